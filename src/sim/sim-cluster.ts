@@ -35,7 +35,7 @@ export interface ClusterNode {
   readonly settings: Settings
   readonly metadataDirectoryId: DirectoryId
   /** Number of times the node has been started. */
-  life: number
+  incarnation: number
   /** Set from the end of startup until the process ends. */
   node: Node | undefined
   /** Whether the node is supposed to be running. If so, it is restarted when it fails. */
@@ -124,7 +124,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       ),
       settings: settingsOf(planned, shape),
       metadataDirectoryId: directoryId(ids.uuid()),
-      life: 0,
+      incarnation: 0,
       node: undefined,
       isWanted: false,
     }))
@@ -187,13 +187,13 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   start(node: ClusterNode): void {
     node.isWanted = true
     if (node.machine.process() !== undefined) return
-    node.life += 1
-    const { life } = node
+    node.incarnation += 1
+    const { incarnation } = node
     const simulated = this.#portsOn(node.machine)
     const process = present(node.machine.process(), 'the process that was started')
     const ports = this.#portsOf?.(node, process, simulated) ?? simulated
     const failed = (cause: unknown): void => {
-      if (node.life === life) this.#restartLater(node, cause)
+      if (node.incarnation === incarnation) this.#restartLater(node, cause)
     }
     Node.start({
       ports,
@@ -202,7 +202,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       nodeId: nodeId(node.planned.id),
       onFailure: failed,
     }).then((started) => {
-      if (node.life !== life || node.machine.process() === undefined) return
+      if (node.incarnation !== incarnation || node.machine.process() === undefined) return
       node.node = started
       this.#onStarted?.(node, started.internals(), ports)
     }, failed)

@@ -24,7 +24,7 @@ export class SimMachine {
   readonly #scheduler: Timeline
   readonly #telemetry: SimTelemetry
   readonly #random: Random
-  #lifeCount = 0
+  #startCount = 0
   #process: SimProcess | undefined
 
   /** Without `telemetry`, log lines are discarded. */
@@ -44,8 +44,8 @@ export class SimMachine {
   /** Starts a process. No other process may be running on the machine. */
   start(): { readonly process: SimProcess; readonly ports: LocalPorts } {
     assert(this.process() === undefined, `${this.name} is already running`)
-    this.#lifeCount += 1
-    const random = this.#random.fork(`life/${this.#lifeCount}`)
+    this.#startCount += 1
+    const random = this.#random.fork(`life/${this.#startCount}`)
     const process = new SimProcess({ name: this.name, random, scheduler: this.#scheduler })
     this.#process = process
     const ports = {

@@ -20,10 +20,10 @@ const linesPerRound = 100
  */
 const limitMs = 900_000
 
-function startWordCount({ bootstrap, dir }: TemporaryCluster, life: number): ChildProcess {
+function startWordCount({ bootstrap, dir }: TemporaryCluster, incarnation: number): ChildProcess {
   const program = new URL('ExactlyOnceWordCount.java', import.meta.url).pathname
   const options = ['-Xmx256M', `-Dlog4j2.configurationFile=${jars?.clientLogging ?? ''}`]
-  const args = ['-cp', jars?.classPath ?? '', program, bootstrap, join(dir, `state-${life}`)]
+  const args = ['-cp', jars?.classPath ?? '', program, bootstrap, join(dir, `state-${incarnation}`)]
   return spawn('java', [...options, ...args], { stdio: ['ignore', 'inherit', 'inherit'] })
 }
 
@@ -47,7 +47,7 @@ test.skipIf(!isWanted)(
       await producer.sendMany('lines', lines)
       await producer.flush()
     }
-    let [life, java] = [1, startWordCount(running, 1)]
+    let [incarnation, java] = [1, startWordCount(running, 1)]
     try {
       await writeRound()
       const topic = client.topic('counts', { key: serde.string, value: serde.bytes })
@@ -59,9 +59,9 @@ test.skipIf(!isWanted)(
         if (isCounted(total)) break
         if (lineCount === total || !isCounted(lineCount - linesPerRound / 2)) continue
         // Kill both in the middle of a round, the broker first.
-        if (life === 1) await running.cluster.kill(2)
+        if (incarnation === 1) await running.cluster.kill(2)
         java.kill('SIGKILL')
-        java = startWordCount(running, (life += 1))
+        java = startWordCount(running, (incarnation += 1))
         await writeRound()
       }
     } finally {

@@ -133,10 +133,12 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
       await stage.topic('t', [1])
       await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
       const known = ['made up']
-      for (const life of [1, 2]) {
+      for (const incarnation of [1, 2]) {
         await stage.sleep(1000)
         const served = new Set<string>()
-        for (const [index, each] of fc.sample(join, { numRuns: 100, seed: life }).entries()) {
+        for (const [index, each] of fc
+          .sample(join, { numRuns: 100, seed: incarnation })
+          .entries()) {
           const {
             kind: [name, send],
             names,
@@ -150,7 +152,7 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
           served.add(name)
         }
         expect([...served].sort()).toEqual(Object.keys(joins))
-        if (life === 2) break
+        if (incarnation === 2) break
         stage.cluster.stop(stage.node(1), 'kill')
         stage.cluster.start(stage.node(1))
         await stage.until(() => stage.isRunning(stage.node(1)))

@@ -101,7 +101,7 @@ function changeMembers(members: readonly TaskMember[], random: Random, at: numbe
   return [...members, { id: `${random.below(1000)}-${at}`, processId, target: new Map() }]
 }
 
-function checkLife(seed: number): void {
+function checkRebalances(seed: number): void {
   const random = seededRandom(`tasks-${seed}`)
   const sources = Array.from({ length: 1 + random.below(4) }, (_, index) => ({
     id: String(index),
@@ -127,7 +127,7 @@ function checkLife(seed: number): void {
 }
 
 test('each task has one owner and standbys in other processes, and the load is balanced as members change', () => {
-  for (let seed = 0; seed < 20; seed++) checkLife(seed)
+  for (let seed = 0; seed < 20; seed++) checkRebalances(seed)
 })
 
 test('a rebalance moves no more tasks than balance requires', () => {

@@ -46,7 +46,7 @@ const env = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...proce
 export class Load {
   readonly #dir: string
   #programs: Program[] = []
-  #life = 1
+  #incarnation = 1
   /** The number of records written by programs that have finished. */
   #writtenCount = 0
   /** The number of records that each program's group committed in earlier incarnations, by program name. */
@@ -58,7 +58,7 @@ export class Load {
 
   /** Starts a program, which is idle until it is given jobs. */
   async start(of: Pick<ProgramStart, 'name' | 'root' | 'client'>): Promise<void> {
-    const start: ProgramStart = { ...of, topic: loadTopic, life: this.#life, dir: this.#dir }
+    const start: ProgramStart = { ...of, topic: loadTopic, life: this.#incarnation, dir: this.#dir }
     const child = fork(new URL('program.ts', import.meta.url), [JSON.stringify(start)], {
       env,
       execArgv: [],
@@ -122,7 +122,7 @@ export class Load {
       if (status !== 0) throw new Error(`${program.name} did not exit cleanly: ${program.output}`)
     }
     this.#programs = []
-    this.#life += 1
+    this.#incarnation += 1
     return total
   }
 

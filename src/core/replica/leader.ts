@@ -184,8 +184,8 @@ export class Leader {
     assert(!this.isStale(fetch.brokerId, fetch.brokerEpoch), 'a stale fetch was not rejected')
     this.#aloneSinceMs = undefined
     const lowBefore = this.lowWatermark()
-    const isSameLife = before.brokerEpoch === fetch.brokerEpoch
-    const known = isSameLife ? before : this.#fresh(fetch.nowMs, fetch.brokerEpoch)
+    const isSameIncarnation = before.brokerEpoch === fetch.brokerEpoch
+    const known = isSameIncarnation ? before : this.#fresh(fetch.nowMs, fetch.brokerEpoch)
     const end = this.#log.endOffset()
     let caughtUpAtMs = known.caughtUpAtMs
     if (fetch.durableOffset >= end) caughtUpAtMs = fetch.nowMs
@@ -211,8 +211,8 @@ export class Leader {
   }: Pick<FollowerFetch, 'brokerId' | 'brokerEpoch' | 'nowMs'>): void {
     const before = this.#followers.get(brokerId)
     assert(before !== undefined, 'a fetch from a non-replica was not rejected')
-    const isSameLife = before.brokerEpoch === brokerEpoch
-    const known = isSameLife ? before : this.#fresh(nowMs, brokerEpoch)
+    const isSameIncarnation = before.brokerEpoch === brokerEpoch
+    const known = isSameIncarnation ? before : this.#fresh(nowMs, brokerEpoch)
     this.#followers.set(brokerId, { ...known, isDamaged: true })
   }
 

@@ -33,13 +33,13 @@ import {
 import type { ConnectionShare } from '../listener/holdings.ts'
 import type { AuthenticationFailure } from './login/server-logins.ts'
 import type { Mapping } from './mapping/mapping.ts'
-import { RequestLife } from '../listener/request-life.ts'
+import { ServerRequestContext } from '../listener/request-life.ts'
 import { writeResponse } from './sent-answers.ts'
 import { overStatus } from './status.ts'
 import { boundReadAhead, breakOff } from './window.ts'
 
 interface RunningRequest {
-  readonly life: RequestLife
+  readonly context: ServerRequestContext
   readonly deadlineAtMs: number
   readonly frameBytes: number
   /** The expected maximum size of the response. */
@@ -170,15 +170,15 @@ export class ServerStream<A extends ApiName> {
     const { request, release } = admitted.value
     const { listener } = service.listen.endpoint
     const facts = { listener, peer, principal: identity.principal, hello, share: this.#share }
-    const life = new RequestLife(facts, deadlineAtMs)
+    const context = new ServerRequestContext(facts, deadlineAtMs)
     const responseBytes = responseBytesOf(request)
-    this.#running.add(correlationId, { life, deadlineAtMs, frameBytes, responseBytes })
+    this.#running.add(correlationId, { context, deadlineAtMs, frameBytes, responseBytes })
     this.#requestBytes += frameBytes
     if (api === 'produce' && this.#requestBytes > ownWindowBytes / 2)
       this.#narrow ??= service.widen(stream.getPeer())
     this.#share.expect(responseBytes)
     const letGo = this.#share.hand(frameBytes)
-    dispatch(service, { api, request, life }, (outcome) => {
+    dispatch(service, { api, request, context }, (outcome) => {
       letGo()
       release()
       const running = this.#running.take(correlationId)
@@ -192,12 +192,12 @@ export class ServerStream<A extends ApiName> {
   #cancel(correlationId: number): void {
     const running = this.#running.take(correlationId)
     if (running === undefined) return
-    running.life.abort()
+    running.context.abort()
     this.#onSettled(running)
   }
 
   #expire(correlationId: number, running: RunningRequest): void {
-    running.life.abort()
+    running.context.abort()
     const sentence = `The request timed out on node ${this.#options.service.listen.nodeId}.`
     this.#respond(correlationId, reject('REQUEST_TIMED_OUT', sentence))
     this.#onSettled(running)
@@ -284,7 +284,7 @@ export class ServerStream<A extends ApiName> {
     this.#narrow?.()
     this.#stallTimer?.cancel()
     for (const running of this.#running.takeAll()) {
-      running.life.abort()
+      running.context.abort()
       this.#letGo(running)
     }
     this.#share.add(-this.#unsentBytes)

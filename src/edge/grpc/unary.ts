@@ -19,7 +19,7 @@ import { greet } from './introduction.ts'
 import { defaultTimeoutMs } from './limits.ts'
 import type { Mapping } from './mapping/mapping.ts'
 import { helloResponseKey, helloKey, helloRejectionKey } from './metadata-keys.ts'
-import { RequestLife } from '../listener/request-life.ts'
+import { ServerRequestContext } from '../listener/request-life.ts'
 import { overStatus } from './status.ts'
 
 /** Creates the grpc-js handler for one API. */
@@ -73,11 +73,11 @@ export function unaryHandler<A extends ApiName>(
       const { principal } = identity
       const { listener } = listen.endpoint
       const facts = { listener, peer, principal, hello: introduction.hello, share }
-      const life = new RequestLife(facts, clock.nowMs() + timeoutOf(call.getDeadline()))
+      const context = new ServerRequestContext(facts, clock.nowMs() + timeoutOf(call.getDeadline()))
       call.on('cancelled', () => {
-        life.abort()
+        context.abort()
       })
-      dispatch(service, { api, request, life }, (done) => {
+      dispatch(service, { api, request, context }, (done) => {
         release()
         letGo()
         respond(done)

@@ -19,7 +19,7 @@ import { systemPasswords } from '../system/system-passwords.ts'
 import { dispatch, failureOf, type Service } from '../listener/dispatch.ts'
 import type { ConnectionShare } from '../listener/holdings.ts'
 import { unauthenticatedFrameBytesMax } from '../listener/limits.ts'
-import { RequestLife } from '../listener/request-life.ts'
+import { ServerRequestContext } from '../listener/request-life.ts'
 import { AdmissionQueue } from './admission-queue.ts'
 import { ResponseQueue } from './answers.ts'
 import { type DecodedRequest, decodeRequest, type InvalidRequest } from './decode-request.ts'
@@ -51,7 +51,7 @@ export interface KafkaConnectionOptions {
 interface RequestInHand {
   readonly header: RequestHeader
   readonly api: ServedApi
-  readonly life: RequestLife
+  readonly context: ServerRequestContext
   readonly send: (parts: readonly Uint8Array[]) => void
 }
 
@@ -64,7 +64,7 @@ export class KafkaConnection {
   readonly #responses: ResponseQueue
   readonly #sessions = new FetchSessions()
   readonly #shareSessions = new ShareSessions()
-  readonly #lives = new Set<RequestLife>()
+  readonly #contexts = new Set<ServerRequestContext>()
   /** Absent if the listener does not use SASL. */
   readonly #authenticator: KafkaAuthenticator | undefined
   readonly #stopWatching: () => void
@@ -234,18 +234,18 @@ export class KafkaConnection {
       share,
       pause: this.#throttle,
     }
-    const life = new RequestLife(facts, service.clock.nowMs() + defaultTimeoutMs)
+    const context = new ServerRequestContext(facts, service.clock.nowMs() + defaultTimeoutMs)
     const letGo = share.hand(frameBytes)
     const releaseItems = service.itemBudget.take(share, itemCount)
     const expect = this.#responses.expect()
-    this.#lives.add(life)
+    this.#contexts.add(context)
     const send = (parts: readonly Uint8Array[]): void => {
-      this.#lives.delete(life)
+      this.#contexts.delete(context)
       letGo()
       expect(parts)
       releaseItems()
     }
-    const exchange = { header, api, life, send }
+    const exchange = { header, api, context, send }
     if (authenticator !== undefined) {
       const saslResult = authenticator.handle(header, request)
       if (saslResult !== undefined) {
@@ -263,7 +263,7 @@ export class KafkaConnection {
         return
       }
     }
-    const topics = service.listen.topicsSeenBy?.(life) ?? served.topics
+    const topics = service.listen.topicsSeenBy?.(context) ?? served.topics
     this.#perform(
       exchange,
       api.plan(request as never, {
@@ -341,11 +341,11 @@ export class KafkaConnection {
   // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
   #dispatch<A extends ApiName>(exchange: RequestInHand, step: OperationSteps<unknown>[A]): void {
     const { service, share } = this.#options
-    const { life } = exchange
-    life.deadlineAtMs = service.clock.nowMs() + (step.timeoutMs ?? defaultTimeoutMs)
+    const { context } = exchange
+    context.deadlineAtMs = service.clock.nowMs() + (step.timeoutMs ?? defaultTimeoutMs)
     const expectedBytes = 'bytesMax' in step.request ? step.request.bytesMax : 0
     share.expect(expectedBytes)
-    const call = { api: step.operation, request: step.request, life }
+    const call = { api: step.operation, request: step.request, context }
     dispatch<A>(service, call, (outcome: Outcome<Apis[A]['response']>) => {
       share.expect(-expectedBytes)
       if (!outcome.ok && outcome.code === 'THROTTLED') this.#throttle(throttleMs)
@@ -367,7 +367,7 @@ export class KafkaConnection {
     return pauseMs
   }
 
-  #respond({ header, api, send }: Omit<RequestInHand, 'life'>, response: object): void {
+  #respond({ header, api, send }: Omit<RequestInHand, 'context'>, response: object): void {
     const to = new WireWriter()
     to.int32(0) // Placeholder for the length, which is set below.
     writeResponseHeader(to, header.correlationId, api.hasTagsInHeader)
@@ -446,7 +446,7 @@ export class KafkaConnection {
     this.#stopWatching()
     this.#admission.close()
     this.#letGoOfArriving?.()
-    for (const life of this.#lives) life.abort()
+    for (const context of this.#contexts) context.abort()
     this.#options.share.close()
   }
 }

@@ -9,7 +9,7 @@ import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
 import type { ListenOptions } from '../../engine/ports/transport.ts'
 import type { ItemBudget } from './item-budget.ts'
-import type { RequestLife } from './request-life.ts'
+import type { ServerRequestContext } from './request-life.ts'
 import type { PendingConnections } from './strangers.ts'
 
 /** The per-listener state that every request uses, whichever protocol it arrived on. */
@@ -35,12 +35,16 @@ export function notServed(service: Service, api: ApiName): Outcome<never> | unde
  */
 export function dispatch<A extends ApiName>(
   service: Pick<Service, 'listen' | 'telemetry'>,
-  call: { readonly api: A; readonly request: Apis[A]['request']; readonly life: RequestLife },
+  call: {
+    readonly api: A
+    readonly request: Apis[A]['request']
+    readonly context: ServerRequestContext
+  },
   respond: (outcome: Outcome<Apis[A]['response']>) => void,
 ): void {
-  const { api, request, life } = call
-  service.listen.handler.handle(api, request, life).then(respond, (cause: unknown) => {
-    respond(failureOf(service, cause, { api, peer: life.peer }))
+  const { api, request, context } = call
+  service.listen.handler.handle(api, request, context).then(respond, (cause: unknown) => {
+    respond(failureOf(service, cause, { api, peer: context.peer }))
   })
 }
 

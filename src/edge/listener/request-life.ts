@@ -19,7 +19,7 @@ export interface CallerFacts {
 }
 
 /** The context that a handler receives. */
-export class RequestLife implements RequestContext {
+export class ServerRequestContext implements RequestContext {
   readonly principal: string
   readonly listener: string
   readonly clientId: string

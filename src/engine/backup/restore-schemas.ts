@@ -46,8 +46,8 @@ export async function restoreSchemas(
     const own = (await client.admin.listTopics()).find(({ name }) => name === schemasTopic)
     if (own?.id === topicId) continue
     const copy = await from.backups.registry({ clusterId: from.clusterId, topicId })
-    const life = `restored from ${from.clusterId}/${topicId}`
-    const one = await restoreCopy(client, { copy, life, hasTopic: own !== undefined })
+    const incarnation = `restored from ${from.clusterId}/${topicId}`
+    const one = await restoreCopy(client, { copy, life: incarnation, hasTopic: own !== undefined })
     if (one !== undefined)
       restored = { ...one, versionCount: one.versionCount + (restored?.versionCount ?? 0) }
   }
@@ -58,7 +58,7 @@ async function restoreCopy(
   client: Client,
   {
     copy,
-    life,
+    life: incarnation,
     hasTopic,
   }: { readonly copy: RegistryCopy; readonly life: string; readonly hasTopic: boolean },
 ): Promise<RestoredSchemas | undefined> {
@@ -66,10 +66,10 @@ async function restoreCopy(
   // The takeover creates `_schemas` with the replication factor that the registry needs.
   if (!hasTopic) await schemas.takeOver()
   const here = await readRegistry(client)
-  const { records } = checked(planRestore(here, copy, life))
+  const { records } = checked(planRestore(here, copy, incarnation))
   const wasOn = await isOn(client)
   // A restore that was interrupted while the registry was disabled left its incarnation in the log.
-  const isResumed = !wasOn && here.lastId().life === life
+  const isResumed = !wasOn && here.lastId().life === incarnation
   if (records.length === 0 && !isResumed) return undefined
   if (!wasOn && !isResumed)
     throw notPermitted(
@@ -79,7 +79,7 @@ async function restoreCopy(
   let plan: RestorePlan
   try {
     // Read again, because a schema may have been registered before the registry was disabled.
-    plan = checked(planRestore(await readRegistry(client), copy, life))
+    plan = checked(planRestore(await readRegistry(client), copy, incarnation))
     await write(client, plan.records)
   } finally {
     await schemas.takeOver()

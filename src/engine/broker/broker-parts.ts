@@ -106,7 +106,7 @@ interface Ground {
   /** The controller connection for AlterPartition only. */
   readonly isrLink: ControllerLink
   /** The controller connection for registration and heartbeats only. */
-  readonly lifeLink: ControllerLink
+  readonly heartbeatConnection: ControllerLink
 }
 
 /** The components that serve the partitions that this broker leads. */
@@ -218,7 +218,7 @@ function makeGround(options: OpenBroker): Ground {
     announcer: new Announcer(purgatory),
     adminLink: newLink(),
     isrLink: newLink(),
-    lifeLink: newLink(),
+    heartbeatConnection: newLink(),
   }
 }
 

@@ -50,7 +50,7 @@ const topicsTimeoutMs = 10_000
 export class Broker {
   readonly #options: OpenBroker
   readonly #deps: HandlerDeps
-  readonly #life: BrokerLifecycle
+  readonly #lifecycle: BrokerLifecycle
 
   constructor(options: OpenBroker) {
     this.#options = options
@@ -102,8 +102,8 @@ export class Broker {
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
     this.#deps = { ...deps, shares, mirrors, groups, transactions, transactionTimeoutMsMax }
     deps.peerLinks.setLocalHandler(async (...call) => this.handle(...call))
-    const { replicas, standing, lifeLink, controllerMoved } = this.#deps
-    this.#life = new BrokerLifecycle({
+    const { replicas, standing, heartbeatConnection, controllerMoved } = this.#deps
+    this.#lifecycle = new BrokerLifecycle({
       ports,
       settings,
       identity,
@@ -111,7 +111,7 @@ export class Broker {
       directories,
       replicas,
       standing,
-      link: lifeLink,
+      link: heartbeatConnection,
       controllerMoved,
     })
   }
@@ -120,7 +120,7 @@ export class Broker {
   start(): void {
     const { background, replicas, upkeep, isr, groups, transactions } = this.#deps
     background.spawn('replay-images', async (signal) => replicas.run(signal))
-    background.spawn('broker-life', async (signal) => this.#life.run(signal))
+    background.spawn('broker-life', async (signal) => this.#lifecycle.run(signal))
     background.spawn('isr-changes', async (signal) => isr.run(signal))
     background.spawn('lag-check', async (signal) => this.#checkLag(signal))
     background.spawn('producers', async (signal) => upkeep.run(signal))
@@ -200,26 +200,26 @@ export class Broker {
   async ready(): Promise<RegistrationRejected | undefined> {
     const { standing } = this.#deps
     await standing.changed.until(() => standing.isServing() || standing.state() === 'stopped')
-    return this.#life.refused()
+    return this.#lifecycle.refused()
   }
 
   /** Why the broker is not registered yet, if known. */
   whyNot(): string | undefined {
-    return this.#life.whyNot()
+    return this.#lifecycle.whyNot()
   }
 
   /** Requests a controlled shutdown. Returns false if leadership was not moved within `timeoutMs`. */
   async shutdown(timeoutMs: number): Promise<boolean> {
-    return this.#life.shutdown(timeoutMs)
+    return this.#lifecycle.shutdown(timeoutMs)
   }
 
   /** Stops immediately: completes all delayed requests and ends background tasks. The log directories stay open. */
   async close(): Promise<void> {
     const { standing, sessions, background, partitions, wheel } = this.#deps
-    const { lifeLink, isrLink, adminLink, peerLinks } = this.#deps
+    const { heartbeatConnection, isrLink, adminLink, peerLinks } = this.#deps
     standing.become('stopped')
     sessions.close()
-    const links = [lifeLink, isrLink, adminLink, peerLinks]
+    const links = [heartbeatConnection, isrLink, adminLink, peerLinks]
     await Promise.all(links.map(async (link) => link.close()))
     await background.close()
     for (const { producers } of partitions.all()) producers.save()

@@ -72,14 +72,14 @@ type Handlers = {
 /**
  * One instance of the state machine, which lasts until storage fails. Events for an earlier incarnation are ignored.
  */
-interface CoreLife {
+interface Incarnation {
   readonly number: number
   readonly raft: Raft
   readonly performer: ReadyPerformer
 }
 
 interface QueuedReady {
-  readonly life: CoreLife
+  readonly incarnation: Incarnation
   readonly ready: Ready
 }
 
@@ -106,7 +106,7 @@ export class Quorum {
   readonly #stepped = new Notifier()
   readonly #incoming: IncomingRequests
   readonly #handlers: Handlers
-  #life: CoreLife
+  #incarnation: Incarnation
   #savedEpoch: Epoch
   #formerLeader: QuorumLeader | undefined
   #shown = ''
@@ -132,8 +132,8 @@ export class Quorum {
       requestTimeoutMs: options.settings['controller.quorum.request.timeout.ms'],
       clock,
       nodeId: options.identity.nodeId,
-      isVoter: () => this.#life.raft.status().isVoter,
-      voterEndpoints: () => this.#life.raft.voterEndpoints(),
+      isVoter: () => this.#incarnation.raft.status().isVoter,
+      voterEndpoints: () => this.#incarnation.raft.voterEndpoints(),
       onRejected: (rejection) => {
         this.#rejection = rejection
         this.leadershipChanged.notify()
@@ -153,7 +153,7 @@ export class Quorum {
       change: (requestId, change) => {
         this.#step({ type: 'change-voters', requestId, change })
       },
-      leads: (epoch) => this.#life.raft.leads(epoch),
+      leads: (epoch) => this.#incarnation.raft.leads(epoch),
       read: async (query) => this.#read(query),
       readSnapshot: async (piece) => options.snapshots.serve(piece),
     })
@@ -161,8 +161,8 @@ export class Quorum {
       ...this.#incoming.handlers(),
       'describe-quorum': async () => Promise.resolve(this.#describe()),
     }
-    this.#life = this.#beginLife(1, start)
-    this.#savedEpoch = this.#life.raft.status().leader.epoch
+    this.#incarnation = this.#startIncarnation(1, start)
+    this.#savedEpoch = this.#incarnation.raft.status().leader.epoch
   }
 
   /**
@@ -172,7 +172,7 @@ export class Quorum {
   static async open(options: OpenQuorum): Promise<Quorum> {
     const start = await readStart(options)
     const quorum = new Quorum(options, start)
-    checkStart(start.raft, quorum.#life.raft, options.ports.telemetry)
+    checkStart(start.raft, quorum.#incarnation.raft, options.ports.telemetry)
     quorum.#step({ type: 'tick' })
     return quorum
   }
@@ -190,7 +190,7 @@ export class Quorum {
    * forget it.
    */
   leadership(): Leadership {
-    const { raft } = this.#life
+    const { raft } = this.#incarnation
     // While the disk is full, report the last known leader so that the broker can keep sending it requests.
     const leader = this.#formerLeader ?? raft.status().leader
     if (leader.epoch > this.#savedEpoch) return { epoch: this.#savedEpoch, isLeader: false }
@@ -203,7 +203,7 @@ export class Quorum {
    * record. An image at that offset includes everything that earlier epochs committed.
    */
   activeSince(): { readonly epoch: Epoch; readonly offset: Offset } | undefined {
-    return this.#life.raft.activeSince()
+    return this.#incarnation.raft.activeSince()
   }
 
   /** Everything below this offset is committed and in the local log. */
@@ -227,7 +227,7 @@ export class Quorum {
    */
   recordedElsewhere(): string | undefined {
     const { controllerListener: own } = this.#options
-    const recorded = this.#life.raft.recordedEndpoint()
+    const recorded = this.#incarnation.raft.recordedEndpoint()
     if (own === undefined || recorded === undefined) return undefined
     const isHere = recorded.host === own.host && recorded.port === own.port
     return isHere ? undefined : `${recorded.host}:${recorded.port}`
@@ -240,17 +240,17 @@ export class Quorum {
 
   /** The voters and observers. Undefined unless this node leads. */
   replicas(): ReturnType<Raft['describe']> {
-    return this.#life.raft.describe(this.#options.ports.clock.nowMs())
+    return this.#incarnation.raft.describe(this.#options.ports.clock.nowMs())
   }
 
   /** The log start offset. */
   startOffset(): Offset {
-    return this.#life.raft.status().logStartOffset
+    return this.#incarnation.raft.status().logStartOffset
   }
 
   /** The log end offset, where the leader appends the next record. */
   endOffset(): Offset {
-    return this.#life.raft.status().logEndOffset
+    return this.#incarnation.raft.status().logEndOffset
   }
 
   /** False while `propose` would be rejected because too much data is uncommitted. */
@@ -267,7 +267,7 @@ export class Quorum {
     readonly records: readonly Uint8Array[]
   }): Proposed | undefined {
     const { epoch, records } = batch
-    const { raft } = this.#life
+    const { raft } = this.#incarnation
     if (!raft.leads(epoch) || records.length === 0 || !this.#proposals.hasRoom()) {
       return undefined
     }
@@ -283,7 +283,7 @@ export class Quorum {
 
   /** The voter set to store in a snapshot that ends at `endOffset`. */
   votersAt(endOffset: Offset): VoterSet {
-    return this.#life.raft.votersAt(endOffset)
+    return this.#incarnation.raft.votersAt(endOffset)
   }
 
   /**
@@ -303,7 +303,7 @@ export class Quorum {
     const { clock } = this.#options.ports
     const ms = this.#options.settings['controller.quorum.request.timeout.ms']
     this.#step({ type: 'resign' })
-    await this.#stepped.until(() => !this.#life.raft.isResigning(), {
+    await this.#stepped.until(() => !this.#incarnation.raft.isResigning(), {
       timeout: { clock, ms },
       signal: this.#lifecycle.signal,
     })
@@ -328,10 +328,10 @@ export class Quorum {
     }
   }
 
-  #beginLife(number: number, start: FoundStart): CoreLife {
+  #startIncarnation(number: number, start: FoundStart): Incarnation {
     const { election, log, ports, snapshots } = this.#options
     const { clock } = ports
-    const isOver = (): boolean => this.#life.number !== number
+    const isOver = (): boolean => this.#incarnation.number !== number
     const performer = new ReadyPerformer({
       clock,
       election,
@@ -365,25 +365,25 @@ export class Quorum {
   /** Every event goes through here. The step is synchronous, and its effects are queued in order. */
   #step(event: RaftEvent, pieces: readonly Uint8Array[] = []): void {
     if (this.#lifecycle.isClosing) return
-    const life = this.#life
+    const incarnation = this.#incarnation
     const ready = this.#stepCore(event)
     for (const operation of ready.log) {
       const hasBytes = operation.type === 'append-proposal' || operation.type === 'append-fetched'
-      if (hasBytes) life.performer.keep(operation.number, pieces)
+      if (hasBytes) incarnation.performer.keep(operation.number, pieces)
     }
     if (ready !== nothingReady) {
-      const isQueued = this.#mailbox.post({ life, ready })
+      const isQueued = this.#mailbox.post({ incarnation, ready })
       assert(isQueued || this.#failure !== undefined, 'the quorum mailbox is full')
     }
     this.#notifyWaiters()
-    this.#wakeup.at(life.raft.nextDeadlineMs())
+    this.#wakeup.at(incarnation.raft.nextDeadlineMs())
     this.#stepped.notify()
   }
 
   /** Steps the state machine. If it throws, the node stops participating. */
   #stepCore(event: RaftEvent): Ready {
     try {
-      return this.#life.raft.step(event, this.#options.ports.clock.nowMs())
+      return this.#incarnation.raft.step(event, this.#options.ports.clock.nowMs())
     } catch (cause) {
       this.#fail(cause)
       throw cause
@@ -399,19 +399,19 @@ export class Quorum {
   }
 
   async #perform(queued: readonly QueuedReady[]): Promise<void> {
-    const life = this.#life
+    const incarnation = this.#incarnation
     const ready = queued
-      .filter((one) => one.life === life)
+      .filter((one) => one.incarnation === incarnation)
       .map((one) => one.ready)
       .reduce(mergeReady, nothingReady)
     try {
-      await life.performer.perform(ready)
+      await incarnation.performer.perform(ready)
     } catch (cause) {
       this.#fail(cause)
       if (!(cause instanceof StorageFault)) throw cause
       return
     }
-    if (this.#failure !== undefined || life !== this.#life) return
+    if (this.#failure !== undefined || incarnation !== this.#incarnation) return
     if (ready.save !== undefined) this.#savedEpoch = ready.save.epoch
     // Advance on a log change too: after a restart, the log catches up to the high watermark from below.
     if (ready.highWatermark !== undefined || ready.log.length > 0) {
@@ -422,7 +422,7 @@ export class Quorum {
 
   /** Completes proposals whose outcome is now known, and reports any leadership change. */
   #notifyWaiters(): void {
-    const { raft } = this.#life
+    const { raft } = this.#incarnation
     const active = raft.activeSince()
     const { role, highWatermark } = raft.status()
     this.#proposals.complete(highWatermark, (epoch) => raft.leads(epoch))
@@ -448,9 +448,9 @@ export class Quorum {
     if (this.#failure !== undefined || this.#lifecycle.isClosing) return
     this.#failure = { cause }
     const { nodeId } = this.#options.identity
-    const { leader } = this.#life.raft.status()
+    const { leader } = this.#incarnation.raft.status()
     if (leader.leaderId !== nodeId) this.#formerLeader = leader
-    this.#life.performer.stopWriting()
+    this.#incarnation.performer.stopWriting()
     this.#options.ports.telemetry.log('error', 'quorum-stopped', { nodeId, cause })
     this.#step({ type: 'halt' })
     this.#proposals.abandon()
@@ -486,8 +486,8 @@ export class Quorum {
       if (!this.#lifecycle.isClosing) onFailure?.(cause)
       return
     }
-    this.#life = this.#beginLife(this.#life.number + 1, start)
-    this.#savedEpoch = this.#life.raft.status().leader.epoch
+    this.#incarnation = this.#startIncarnation(this.#incarnation.number + 1, start)
+    this.#savedEpoch = this.#incarnation.raft.status().leader.epoch
     this.#failure = undefined
     this.#formerLeader = undefined
     this.#options.ports.telemetry.log('info', 'quorum-restarted', { nodeId })
@@ -505,7 +505,7 @@ export class Quorum {
   }
 
   #describe(): Outcome<DescribeQuorumResponse> {
-    const { raft } = this.#life
+    const { raft } = this.#incarnation
     const described = this.replicas()
     const { leader, highWatermark, logStartOffset, snapshot } = raft.status()
     if (described === undefined) {

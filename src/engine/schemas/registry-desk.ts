@@ -25,7 +25,7 @@ import {
   type Candidate,
   decideRegister,
   findVersion,
-  type LogLife,
+  type LogIncarnation,
   pinned,
   planCheck,
   validateRegistration,
@@ -303,7 +303,7 @@ export class RegistryShardService {
     }
   }
 
-  #now(): LogLife {
+  #now(): LogIncarnation {
     return { life: this.#deps.life(), wallMs: this.#deps.clock.wallMs() }
   }
 }

@@ -14,7 +14,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { CommitMark } from './directory/commit-mark.ts'
 import { DirectorySpace, type DiskSpace } from './directory/directory-space.ts'
-import { type DirectoryLife } from './directory/directory-life.ts'
+import { type DirectoryIncarnation } from './directory/directory-life.ts'
 import {
   type CreateLog,
   type FormatLogDirectory,
@@ -45,7 +45,7 @@ export class LogDirectory {
   readonly #lock: DirectoryLock
   readonly #lifecycle: Lifecycle
   readonly #logs = new Map<string, PartitionLog>()
-  #life: DirectoryLife
+  #incarnation: DirectoryIncarnation
   readonly #marker: DirectoryMarker
   readonly #disk: DirectorySpace
   /** True if the disk was full and recovery failed after space was freed. */
@@ -68,9 +68,10 @@ export class LogDirectory {
     this.#lock = lock
     this.#disk = disk
     this.#lifecycle = new Lifecycle(options.ports.telemetry)
-    this.#life = recovered.life
+    this.#incarnation = recovered.incarnation
     this.#marker = recovered.marker
-    for (const log of recovered.life.all()) if (log.state.row.role !== 'future') this.#nameLog(log)
+    for (const log of recovered.incarnation.all())
+      if (log.state.row.role !== 'future') this.#nameLog(log)
     this.#adopt(recovered)
     this.#lifecycle.spawn('watch-space', async (signal) => this.#disk.run(signal))
   }
@@ -134,7 +135,7 @@ export class LogDirectory {
 
   /** Returns the state that determines which writes the directory accepts. */
   state(): DirectoryState {
-    const failure = this.#life.guard.failure()
+    const failure = this.#incarnation.guard.failure()
     if (this.#isLost || failure?.code === 'poisoned') return 'offline'
     if (failure !== undefined) return 'full'
     const level = this.#disk.level()
@@ -143,12 +144,12 @@ export class LogDirectory {
 
   /** Returns the scrubber's position in its current pass, or undefined if it is disabled or has not started. */
   scrubbed(): ScrubCursor | undefined {
-    return this.#life.scrubbed()
+    return this.#incarnation.scrubbed()
   }
 
   /** Returns the scrubber's progress for operators, as a fraction of the current number of extents. */
   scrubProgress(): ScrubProgress | undefined {
-    const cursor = this.#life.scrubbed()
+    const cursor = this.#incarnation.scrubbed()
     if (cursor === undefined) return undefined
     const { extentCount, startedAtMs, damagedCount, lastEndedAtMs, lastDamagedCount } = cursor
     const states = this.copies().map(({ state }) => state)
@@ -175,12 +176,12 @@ export class LogDirectory {
 
   /** Returns all logs in the directory, including those that are not served, such as future logs. */
   copies(): readonly OpenLog[] {
-    return this.#life.all()
+    return this.#incarnation.all()
   }
 
   /** Returns the partition's log among `copies()`. */
   copyOf({ topicId, partition }: Pick<LogRow, 'topicId' | 'partition'>): OpenLog | undefined {
-    return this.#life.find(topicId, partition)
+    return this.#incarnation.find(topicId, partition)
   }
 
   /**
@@ -193,7 +194,7 @@ export class LogDirectory {
 
   /** Returns the partition's future log, if it is moving here from another directory. */
   arriving(topicId: TopicId, partition: PartitionIndex): OpenLog | undefined {
-    const found = this.#life.find(topicId, partition)
+    const found = this.#incarnation.find(topicId, partition)
     return found?.state.row.role === 'future' ? found : undefined
   }
 
@@ -205,7 +206,7 @@ export class LogDirectory {
     what: CreateLog & { readonly role: 'future'; readonly copy: number },
   ): Promise<OpenLog> {
     const { topicId, partition, copy } = what
-    const found = this.#life.find(topicId, partition)
+    const found = this.#incarnation.find(topicId, partition)
     const row = found?.state.row
     if (found !== undefined && row?.role === 'future' && row.unclean === undefined) {
       if (row.copy !== copy) await this.setRole(found, 'future', copy)
@@ -216,12 +217,12 @@ export class LogDirectory {
       'a log cannot move to the directory that serves it',
     )
     if (found !== undefined) await this.dropLog(topicId, partition)
-    return this.#life.createLog(what)
+    return this.#incarnation.createLog(what)
   }
 
   /** Persists a log's role and copy number. The change is durable when this resolves. */
   async setRole({ state }: OpenLog, role: LogRole, copy = state.row.copy): Promise<void> {
-    await this.#life.table.change([state], { role, copy })
+    await this.#incarnation.table.change([state], { role, copy })
   }
 
   /** Completes a move into this directory: `log`, the handle that callers hold, now operates on `copy`. */
@@ -257,7 +258,7 @@ export class LogDirectory {
       ...(lastEpoch !== undefined && { lastEpoch }),
     }
     this.report = { ...this.report, uncleanLogs: [...this.report.uncleanLogs, log] }
-    await this.#life.table.change([state], { role: 'current', unclean: reason })
+    await this.#incarnation.table.change([state], { role: 'current', unclean: reason })
   }
 
   /**
@@ -266,18 +267,18 @@ export class LogDirectory {
    */
   async createLog(what: CreateLog): Promise<PartitionLog> {
     const { topicId, partition } = what
-    let opened = await this.#life.createLog(what)
+    let opened = await this.#incarnation.createLog(what)
     // Replace an unserved copy, left behind when its log was dropped during a move into this directory.
     while (opened.state.row.role !== 'current' && this.find(topicId, partition) === undefined) {
-      await this.#life.dropLog(topicId, partition)
-      opened = await this.#life.createLog(what)
+      await this.#incarnation.dropLog(topicId, partition)
+      opened = await this.#incarnation.createLog(what)
     }
     return this.#nameLog(opened)
   }
 
   /** Drops a log, if it exists. The drop is durable when this resolves, and the files are deleted later. */
   async dropLog(topicId: TopicId, partition: PartitionIndex): Promise<void> {
-    await this.#life.dropLog(topicId, partition)
+    await this.#incarnation.dropLog(topicId, partition)
     this.#logs.delete(nameOf({ topicId, partition }))
   }
 
@@ -287,9 +288,9 @@ export class LogDirectory {
    */
   async dropCopy(what: Pick<LogRow, 'topicId' | 'partition'>, copyMax: number): Promise<void> {
     const { topicId, partition } = what
-    const copy = this.#life.find(topicId, partition)?.state.row.copy ?? Infinity
+    const copy = this.#incarnation.find(topicId, partition)?.state.row.copy ?? Infinity
     if (copy <= copyMax && this.find(topicId, partition) === undefined)
-      await this.#life.dropLog(topicId, partition)
+      await this.#incarnation.dropLog(topicId, partition)
   }
 
   /**
@@ -297,7 +298,7 @@ export class LogDirectory {
    */
   async reportIsTaken(): Promise<void> {
     // A skipped log stays unclean: it is not in the report, and a later open may serve it.
-    await this.#life.clearUnclean((row) => !this.hasLeft(row))
+    await this.#incarnation.clearUnclean((row) => !this.hasLeft(row))
   }
 
   /**
@@ -310,7 +311,7 @@ export class LogDirectory {
     if (this.report.mayMissLogs) return 0
     const strays = this.#strayFiles
     this.#strayFiles = []
-    await this.#life.removal.remove(strays)
+    await this.#incarnation.removal.remove(strays)
     return strays.length
   }
 
@@ -330,15 +331,15 @@ export class LogDirectory {
 
   async #close(): Promise<StorageFault | undefined> {
     await this.#lifecycle.close()
-    await this.#finish(async () => this.#life.checkpointAll())
-    await this.#life.close()
+    await this.#finish(async () => this.#incarnation.checkpointAll())
+    await this.#incarnation.close()
     const marker: DirectoryMarker = { ...this.#marker, state: { type: 'stopped' } }
     await this.#finish(async () =>
       writeMarker(this.#options.ports.files, this.#options.path, marker),
     )
     await this.#marking
     await this.#lock.release()
-    return this.#life.guard.failure()
+    return this.#incarnation.guard.failure()
   }
 
   /**
@@ -347,7 +348,7 @@ export class LogDirectory {
    */
   async #finish(write: () => Promise<void>): Promise<void> {
     try {
-      await this.#life.guard.run(write)
+      await this.#incarnation.guard.run(write)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
     }
@@ -367,14 +368,14 @@ export class LogDirectory {
    * Attaches the `PartitionLog` handles that callers hold to the logs of a new incarnation. The directory's other logs
    * stay unserved: future logs, and sources of moves that are not dropped yet.
    */
-  #adopt({ life, strayFiles }: Recovered): void {
-    this.#life = life
+  #adopt({ incarnation, strayFiles }: Recovered): void {
+    this.#incarnation = incarnation
     this.#strayFiles = strayFiles
     for (const log of this.#logs.values()) {
-      const opened = life.find(log.topicId, log.partition)
+      const opened = incarnation.find(log.topicId, log.partition)
       if (opened !== undefined) log.openIn(this, opened)
     }
-    life.guard.onFailure((failure) => {
+    incarnation.guard.onFailure((failure) => {
       this.#onFailure(failure)
     })
   }
@@ -417,7 +418,7 @@ export class LogDirectory {
     const { telemetry } = this.#options.ports
     const { path } = this.#options
     try {
-      await this.#life.close()
+      await this.#incarnation.close()
       const recovered = await recover(this.#options, this.#disk, losses)
       await this.#carryOver(recovered, losses)
       this.#adopt(recovered)
@@ -444,10 +445,10 @@ export class LogDirectory {
    * Also repeats any change of role and copy number that the failure kept from reaching the disk, before appends
    * resume. Otherwise the copy in another directory could have the higher number and win at the next start.
    */
-  async #carryOver({ life }: Recovered, losses: Losses): Promise<void> {
+  async #carryOver({ incarnation }: Recovered, losses: Losses): Promise<void> {
     try {
       for (const log of this.#logs.values()) {
-        const [before, now] = [this.#life, life].map((each) =>
+        const [before, now] = [this.#incarnation, incarnation].map((each) =>
           each.find(log.topicId, log.partition),
         )
         if (before === undefined) continue
@@ -459,11 +460,11 @@ export class LogDirectory {
         const { row, policy } = before.state
         now.state.adopt(policy)
         const { role, copy } = row
-        if (copy > now.state.row.copy) await life.table.change([now.state], { role, copy })
+        if (copy > now.state.row.copy) await incarnation.table.change([now.state], { role, copy })
       }
-      await this.#dropNeverMade(life)
+      await this.#dropNeverMade(incarnation)
     } catch (cause) {
-      await life.close()
+      await incarnation.close()
       throw cause
     }
   }
@@ -472,12 +473,12 @@ export class LogDirectory {
    * Drops logs that reached the disk although their `createLog` call failed on the full disk. No caller holds them, and
    * the partition may since have left this broker or directory, in which case nothing else would ever drop them.
    */
-  async #dropNeverMade(life: DirectoryLife): Promise<void> {
-    for (const { state } of life.all()) {
+  async #dropNeverMade(incarnation: DirectoryIncarnation): Promise<void> {
+    for (const { state } of incarnation.all()) {
       const { topicId, partition } = state
-      const wasHere = this.#life.find(topicId, partition) !== undefined
+      const wasHere = this.#incarnation.find(topicId, partition) !== undefined
       if (wasHere || this.#logs.has(nameOf(state)) || state.end > 0) continue
-      await life.dropLog(topicId, partition)
+      await incarnation.dropLog(topicId, partition)
     }
   }
 }

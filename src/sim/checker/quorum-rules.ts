@@ -23,7 +23,7 @@ import { imageText } from './image-text.ts'
 export interface QuorumView {
   readonly node: string
   /** Increases each time the node starts. */
-  readonly life: number
+  readonly incarnation: number
   /**
    * The voter sets, as host names, that may have advanced the high watermark: the set at the high watermark and the set
    * at the log end.
@@ -44,7 +44,7 @@ export interface QuorumView {
 }
 
 interface Said {
-  readonly life: number
+  readonly incarnation: number
   readonly epoch: number
   readonly earlier: number
 }
@@ -84,11 +84,11 @@ export class QuorumRules {
    * Records the epoch in a node's message. One incarnation may send its messages out of order, but a later incarnation
    * must know every epoch that an earlier one reported.
    */
-  epochSaid(node: string, life: number, epoch: number): void {
-    const before = this.#saidEpochs.get(node) ?? { life, epoch: 0, earlier: 0 }
-    const earlier = before.life === life ? before.earlier : before.epoch
+  epochSaid(node: string, incarnation: number, epoch: number): void {
+    const before = this.#saidEpochs.get(node) ?? { incarnation, epoch: 0, earlier: 0 }
+    const earlier = before.incarnation === incarnation ? before.earlier : before.epoch
     if (epoch < earlier) this.#broken('R2', `${node} reports epoch ${epoch} after ${earlier}`)
-    this.#saidEpochs.set(node, { life, epoch: Math.max(epoch, before.epoch), earlier })
+    this.#saidEpochs.set(node, { incarnation, epoch: Math.max(epoch, before.epoch), earlier })
   }
 
   /** Records a granted vote. Pre-votes are not reported here. */
@@ -107,7 +107,7 @@ export class QuorumRules {
       const before = this.#seen.get(view.node)
       if (before !== undefined && isSame(before, view)) continue
       hasNews = true
-      this.#checkNode(view, before?.life === view.life ? before : undefined)
+      this.#checkNode(view, before?.incarnation === view.incarnation ? before : undefined)
       this.#seen.set(view.node, view)
     }
     if (hasNews) this.#checkMajority(views)
@@ -209,7 +209,7 @@ export class QuorumRules {
 
 function isSame(left: QuorumView, right: QuorumView): boolean {
   return (
-    left.life === right.life &&
+    left.incarnation === right.incarnation &&
     left.epoch === right.epoch &&
     left.isLeader === right.isLeader &&
     left.highWatermark === right.highWatermark &&

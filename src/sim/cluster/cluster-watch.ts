@@ -21,7 +21,7 @@ import { type ServedRequest } from '../sim-connection.ts'
 
 interface LookedAt {
   readonly node: ClusterNode['node']
-  readonly life: number
+  readonly incarnation: number
   readonly entryCount: number
 }
 /** An offset beyond the end of every log. */
@@ -33,9 +33,12 @@ export class ClusterWatch {
   readonly #quorumViews = new Map<string, QuorumView>()
   readonly #replicaViews = new Map<string, ReplicaView>()
   readonly #halted = new Set<string>()
-  readonly #lives = new Map<string, number>()
+  readonly #incarnations = new Map<string, number>()
   readonly #quorumStarts = new Map<string, number>()
-  readonly #registered = new Map<string, { readonly life: number; readonly epochAtStart: number }>()
+  readonly #registered = new Map<
+    string,
+    { readonly incarnation: number; readonly epochAtStart: number }
+  >()
   /** Cached keys of `#replicaViews`. Rebuilding them after each event would take longer than all the comparisons. */
   readonly #keys = new WeakMap<HostedPartition, string>()
   /** By host: the node that was last inspected, and its process's entry count at that time. */
@@ -104,8 +107,8 @@ export class ClusterWatch {
     const said = (value as Partial<VoteResponse>).leader?.epoch
     // A node whose disk has failed is about to stop, so the epochs that it reports are ignored.
     if (said !== undefined && !this.#halted.has(host)) {
-      const life = this.#lives.get(host) ?? 0
-      this.#quorum.epochSaid(host, life, said)
+      const incarnation = this.#incarnations.get(host) ?? 0
+      this.#quorum.epochSaid(host, incarnation, said)
     }
     if (api === 'vote') {
       const requested = request as VoteRequest
@@ -124,21 +127,21 @@ export class ClusterWatch {
   }
 
   /** Whether the node has run code, started or stopped since the last inspection. */
-  #hasRun({ host, machine, node, life }: ClusterNode): boolean {
+  #hasRun({ host, machine, node, incarnation }: ClusterNode): boolean {
     const entryCount = machine.process()?.entryCount ?? 0
     const before = this.#lookedAt.get(host)
-    const isSame = before?.node === node && before?.life === life
+    const isSame = before?.node === node && before?.incarnation === incarnation
     if (isSame && before.entryCount === entryCount) return false
-    this.#lookedAt.set(host, { node, life, entryCount })
+    this.#lookedAt.set(host, { node, incarnation, entryCount })
     return true
   }
 
   #lookAt(node: ClusterNode, deps: NodeInternals | undefined): void {
-    this.#lives.set(node.host, node.life)
+    this.#incarnations.set(node.host, node.incarnation)
     const before = this.#quorumViews.get(node.host)
     if (deps === undefined) {
       if (before !== undefined) {
-        const hasStarted = node.life > before.life
+        const hasStarted = node.incarnation > before.incarnation
         const view = { ...before, isLeader: false, ...(hasStarted && { isOutdated: hasStarted }) }
         this.#quorumViews.set(node.host, view)
       }
@@ -186,7 +189,7 @@ export class ClusterWatch {
     const highWatermark = deps.quorum.highWatermark()
     return {
       node: node.host,
-      life: node.life + (this.#quorumStarts.get(node.host) ?? 0) / 1000,
+      incarnation: node.incarnation + (this.#quorumStarts.get(node.host) ?? 0) / 1000,
       voters: [highWatermark, logEnd].map((end) => this.#namesOf(deps.quorum.votersAt(end))),
       epoch,
       isLeader,
@@ -213,8 +216,8 @@ export class ClusterWatch {
   #isRegistered(node: ClusterNode): boolean {
     const epoch = this.#image?.brokers.get(nodeId(node.planned.id))?.epoch ?? -1
     const before = this.#registered.get(node.host)
-    if (before === undefined || before.life !== node.life)
-      this.#registered.set(node.host, { life: node.life, epochAtStart: epoch })
+    if (before === undefined || before.incarnation !== node.incarnation)
+      this.#registered.set(node.host, { incarnation: node.incarnation, epochAtStart: epoch })
     return epoch > (this.#registered.get(node.host)?.epochAtStart ?? epoch)
   }
 

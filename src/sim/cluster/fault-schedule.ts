@@ -28,7 +28,7 @@ export class FaultSchedule {
    * The incarnation of the faulty node, and since when it has run without faults. Only then is its scrubber on
    * schedule.
    */
-  #scrubbing: { readonly life: number; readonly sinceMs: number } | undefined
+  #scrubbing: { readonly incarnation: number; readonly sinceMs: number } | undefined
   #isHealed = false
   /** Nodes in controlled shutdown, which cannot be cancelled, with the incarnation that is shutting down. */
   readonly #stopping = new Map<ClusterNode, number>()
@@ -91,7 +91,7 @@ export class FaultSchedule {
 
   /** Whether a node is in controlled shutdown. */
   isStopping(): boolean {
-    return [...this.#stopping].some(([node, life]) => node.life === life)
+    return [...this.#stopping].some(([node, incarnation]) => node.incarnation === incarnation)
   }
 
   /** Returns how long the faulty node has run since it was first seen running after `heal`. */
@@ -99,7 +99,8 @@ export class FaultSchedule {
     const node = this.#brittle
     if (node?.node === undefined) return 0
     const nowMs = this.#cluster.scheduler.nowMs()
-    if (this.#scrubbing?.life !== node.life) this.#scrubbing = { life: node.life, sinceMs: nowMs }
+    if (this.#scrubbing?.incarnation !== node.incarnation)
+      this.#scrubbing = { incarnation: node.incarnation, sinceMs: nowMs }
     return nowMs - this.#scrubbing.sinceMs
   }
 
@@ -241,10 +242,10 @@ export class FaultSchedule {
   #shutdown(node: ClusterNode, then: () => void = () => undefined): void {
     const running = node.node
     if (running === undefined) return
-    const { life } = node
+    const { incarnation } = node
     const done = (): void => {
       this.#stopping.delete(node)
-      if (node.life !== life) return
+      if (node.incarnation !== incarnation) return
       this.#cluster.stop(node, 'kill')
       this.#afterRandomDelay(downMsMax, () => {
         this.#cluster.start(node)
@@ -252,7 +253,7 @@ export class FaultSchedule {
       })
     }
     node.isWanted = false
-    this.#stopping.set(node, life)
+    this.#stopping.set(node, incarnation)
     running.shutdown().then(done, done)
   }
 

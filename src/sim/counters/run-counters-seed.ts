@@ -86,8 +86,8 @@ function prepare(
     onResponse: (served) => {
       watch.onResponse(served)
     },
-    onStarted: ({ host, life }, deps, { clock }) => {
-      const name = `${host}/${life}`
+    onStarted: ({ host, incarnation }, deps, { clock }) => {
+      const name = `${host}/${incarnation}`
       const random = scheduler.random.fork(name)
       const failed = (cause: unknown): void => {
         const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)

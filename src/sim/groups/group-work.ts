@@ -181,13 +181,13 @@ class WorkingGroup {
   async #fill(place: number): Promise<void> {
     const random = this.#random.fork(`place-${place}`)
     const isStatic = this.#plan.hasStaticMembers && random.chance(0.5)
-    for (let life = 0; ; life++) {
+    for (let incarnation = 0; ; incarnation++) {
       await sleep(this.#clock, random.next() * 500)
-      const name = `${this.#place.group}/${place}.${life}`
+      const name = `${this.#place.group}/${place}.${incarnation}`
       const instanceId = isStatic ? { instanceId: `place-${place}` } : {}
       const member = new GroupMember(this.#place, {
         name,
-        random: random.fork(`life-${life}`),
+        random: random.fork(`life-${incarnation}`),
         ...instanceId,
       })
       this.#count('members')

@@ -98,10 +98,13 @@ export class QueueWork implements Guests {
   /** Runs a succession of members in one slot. */
   async #fill(place: number, random: Random): Promise<void> {
     const { clock } = this.#world.cluster
-    for (let life = 0; ; life++) {
+    for (let incarnation = 0; ; incarnation++) {
       await sleep(clock, random.next() * 500)
-      const name = `${group}/${place}.${life}`
-      const member = new QueueMember(this.#place, { name, random: random.fork(`life-${life}`) })
+      const name = `${group}/${place}.${incarnation}`
+      const member = new QueueMember(this.#place, {
+        name,
+        random: random.fork(`life-${incarnation}`),
+      })
       member.run().catch((cause: unknown) => {
         this.#failure ??= { cause }
       })

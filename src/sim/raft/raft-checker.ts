@@ -28,7 +28,7 @@ export interface WatchedNode {
   readonly durable: () => readonly SimBatch[]
 }
 
-interface CheckedLife {
+interface NodeHistory {
   status: RaftStatus | undefined
   /** The highest epoch that the node has sent or persisted, in any incarnation. */
   exposedEpoch: number
@@ -45,7 +45,7 @@ const violationsMax = 5
 export class RaftChecker {
   readonly violations: Violation[] = []
   #nodes: readonly WatchedNode[] = []
-  readonly #lives = new Map<string, CheckedLife>()
+  readonly #histories = new Map<string, NodeHistory>()
   readonly #leaders = new Map<Epoch, string>()
   readonly #votes = new Map<string, string>()
   /** The hash of the log prefix that ends at each `epoch:endOffset`. */
@@ -63,8 +63,13 @@ export class RaftChecker {
     this.#nodes = nodes
     for (const { key } of nodes) {
       const name = nameOf(key)
-      if (!this.#lives.has(name)) {
-        this.#lives.set(name, { status: undefined, exposedEpoch: 0, applied: 0, state: emptyState })
+      if (!this.#histories.has(name)) {
+        this.#histories.set(name, {
+          status: undefined,
+          exposedEpoch: 0,
+          applied: 0,
+          state: emptyState,
+        })
       }
     }
   }
@@ -88,23 +93,23 @@ export class RaftChecker {
 
   /** Called when a node starts. It has lost its volatile state, but must remember its epoch (R2). */
   started(node: WatchedNode, status: RaftStatus): void {
-    const life = this.#lifeOf(node)
-    if (status.leader.epoch < life.exposedEpoch) {
+    const history = this.#historyOf(node)
+    if (status.leader.epoch < history.exposedEpoch) {
       this.#broken(
         'R2',
-        `node ${node.key.nodeId} exposed epoch ${life.exposedEpoch}, but restarts with ${status.leader.epoch}`,
+        `node ${node.key.nodeId} exposed epoch ${history.exposedEpoch}, but restarts with ${status.leader.epoch}`,
       )
     }
-    life.status = undefined
-    life.applied = 0
+    history.status = undefined
+    history.applied = 0
     this.stepped(node, status)
   }
 
   /** Called after a node has handled an event. */
   stepped(node: WatchedNode, status: RaftStatus): void {
-    const life = this.#lifeOf(node)
-    const before = life.status
-    life.status = status
+    const history = this.#historyOf(node)
+    const before = history.status
+    history.status = status
     const id = node.key.nodeId
     const { epoch } = status.leader
     if (before !== undefined && epoch < before.leader.epoch) {
@@ -120,7 +125,7 @@ export class RaftChecker {
     if (status.role === 'leader' && status.highWatermark > (before?.highWatermark ?? 0)) {
       this.#leaderCommits(node, status, before)
     }
-    if (status.highWatermark > life.applied) this.#applies(node, life, status)
+    if (status.highWatermark > history.applied) this.#applies(node, history, status)
   }
 
   /**
@@ -128,8 +133,8 @@ export class RaftChecker {
    * after a restart.
    */
   epochExposed(node: WatchedNode, epoch: Epoch): void {
-    const life = this.#lifeOf(node)
-    life.exposedEpoch = Math.max(life.exposedEpoch, epoch)
+    const history = this.#historyOf(node)
+    history.exposedEpoch = Math.max(history.exposedEpoch, epoch)
   }
 
   /** Called when a voter grants a vote, in a response or to itself as a candidate (R3). */
@@ -195,7 +200,7 @@ export class RaftChecker {
 
   /** Called before a node truncates its log. No committed batch may be lost (R8). */
   truncating(node: WatchedNode, endOffset: Offset): void {
-    const known = this.#lifeOf(node).status?.highWatermark ?? 0
+    const known = this.#historyOf(node).status?.highWatermark ?? 0
     if (endOffset < known) {
       this.#broken(
         'R8',
@@ -205,7 +210,7 @@ export class RaftChecker {
     const lost = this.#committed.find((batch) => batch.endOffset > endOffset)
     if (lost === undefined) return
     // A node whose epoch predates the commit was not counted for it, and may follow a deposed leader.
-    const epoch = this.#lifeOf(node).status?.leader.epoch ?? Infinity
+    const epoch = this.#historyOf(node).status?.leader.epoch ?? Infinity
     if (epoch < (this.#committedIn.get(lost) ?? 0)) return
     const own = node.log().find((batch) => batch.baseOffset === lost.baseOffset)
     // A leader's snapshot that arrived too late to be installed remains on disk, and survives the truncation.
@@ -224,9 +229,9 @@ export class RaftChecker {
    * equal the state that the complete log gives (R13).
    */
   applied(node: WatchedNode, state: SimState): void {
-    const life = this.#lifeOf(node)
-    if (life.state === state) return
-    life.state = state
+    const history = this.#historyOf(node)
+    if (history.state === state) return
+    history.state = state
     const { offset, chain } = state
     const last = this.#committed.findLast((batch) => batch.endOffset <= offset)
     const expected = last ?? { endOffset: emptyState.offset, chain: emptyState.chain }
@@ -251,13 +256,13 @@ export class RaftChecker {
    * may be lost, unless the node had lost its snapshot: its log was then unusable and has already been excused.
    */
   installing(node: WatchedNode, { id, batches }: SimSnapshot): void {
-    const life = this.#lifeOf(node)
-    if (life.status?.role === 'leader')
+    const history = this.#historyOf(node)
+    if (history.status?.role === 'leader')
       this.#broken('R10', `leader ${node.key.nodeId} installs a snapshot`)
     if (!node.hasLostState()) this.truncating(node, id.endOffset)
     this.appended(node, batches)
-    for (const batch of batches) if (batch.endOffset > life.applied) this.#applyOne(node, batch)
-    life.applied = id.endOffset
+    for (const batch of batches) if (batch.endOffset > history.applied) this.#applyOne(node, batch)
+    history.applied = id.endOffset
   }
 
   /**
@@ -321,7 +326,7 @@ export class RaftChecker {
     const id = nameOf(node.key)
     const other = this.#leaders.get(epoch)
     // A sole voter is elected before its vote is saved. If it crashes at that point, no other node has seen the epoch.
-    const isUnheard = other === id && this.#lifeOf(node).exposedEpoch < epoch
+    const isUnheard = other === id && this.#historyOf(node).exposedEpoch < epoch
     if (other !== undefined && !isUnheard) {
       this.#broken('R1', `${other} and ${id} lead epoch ${epoch}`)
     }
@@ -358,13 +363,13 @@ export class RaftChecker {
    * Applies all batches up to the node's high watermark. They must be the same on all nodes (R12), and a majority must
    * have them on disk (R5).
    */
-  #applies(node: WatchedNode, life: CheckedLife, { highWatermark, leader }: RaftStatus): void {
+  #applies(node: WatchedNode, history: NodeHistory, { highWatermark, leader }: RaftStatus): void {
     const log = node.log()
-    const from = log.findIndex((batch) => batch.endOffset > life.applied)
+    const from = log.findIndex((batch) => batch.endOffset > history.applied)
     for (const batch of from < 0 ? [] : log.slice(from)) {
       if (batch.endOffset > highWatermark) break
       this.#applyOne(node, batch, leader.epoch)
-      life.applied = batch.endOffset
+      history.applied = batch.endOffset
     }
   }
 
@@ -407,10 +412,10 @@ export class RaftChecker {
     }
   }
 
-  #lifeOf(node: WatchedNode): CheckedLife {
-    const life = this.#lives.get(nameOf(node.key))
-    if (life === undefined) throw new Error(`node ${node.key.nodeId} is unknown to the checker`)
-    return life
+  #historyOf(node: WatchedNode): NodeHistory {
+    const history = this.#histories.get(nameOf(node.key))
+    if (history === undefined) throw new Error(`node ${node.key.nodeId} is unknown to the checker`)
+    return history
   }
 
   #broken(rule: string, message: string): void {

@@ -39,7 +39,7 @@ export class RaftMembers {
       this.#make(key, {
         endpoint: index < controllerCount ? endpointOf(key.nodeId) : undefined,
         disk: new RaftDisk(index < voterCount ? [bootstrapBatch(this.firstVoters)] : []),
-        earlierLives: 0,
+        priorIncarnations: 0,
       }),
     )
   }
@@ -73,7 +73,7 @@ export class RaftMembers {
     const added = this.#make(this.#newKey(id), {
       endpoint: endpointOf(id),
       disk: new RaftDisk([]),
-      earlierLives: lost.life(),
+      priorIncarnations: lost.incarnation(),
     })
     this.#nodes = this.#nodes.map((node) => (node === lost ? added : node))
     return present(this.byId(id), 'the new node')
@@ -89,7 +89,7 @@ export class RaftMembers {
     parts: {
       readonly endpoint: Endpoint | undefined
       readonly disk: RaftDisk
-      readonly earlierLives: number
+      readonly priorIncarnations: number
     },
   ): SimRaftNode {
     return new SimRaftNode(

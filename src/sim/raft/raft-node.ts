@@ -60,7 +60,7 @@ export interface NodeMake {
   readonly endpoint: Endpoint | undefined
   readonly disk: RaftDisk
   /** Number of incarnations that the node had with its former directories. Default: 0. */
-  readonly earlierLives?: number
+  readonly priorIncarnations?: number
   readonly times: RaftTimes
   readonly random: Random
 }
@@ -77,7 +77,7 @@ export class SimRaftNode implements WatchedNode {
   readonly #make: NodeMake
   readonly #snapshots: RaftSnapshots
   #raft: Raft | undefined
-  #life: number
+  #incarnation: number
   /** The last voter set that this node put into effect as leader, and the epoch in which it did. */
   #changed: { readonly epoch: number; readonly voters: VoterSet } | undefined
   #ready: Ready = nothingReady
@@ -96,12 +96,12 @@ export class SimRaftNode implements WatchedNode {
     this.#snapshots = new RaftSnapshots(make.disk)
     this.key = make.key
     this.isController = make.endpoint !== undefined
-    this.#life = make.earlierLives ?? 0
+    this.#incarnation = make.priorIncarnations ?? 0
   }
 
   /** Increases each time the node starts. A message for an earlier incarnation is dropped. */
-  life(): number {
-    return this.#life
+  incarnation(): number {
+    return this.#incarnation
   }
 
   isUp(): boolean {
@@ -157,7 +157,7 @@ export class SimRaftNode implements WatchedNode {
     const { key, clusterId, endpoint, disk, times, random } = this.#make
     const saved = disk.election()
     const log = this.#snapshots.start()
-    this.#life += 1
+    this.#incarnation += 1
     this.#raft = new Raft(
       {
         clusterId,
@@ -166,7 +166,7 @@ export class SimRaftNode implements WatchedNode {
         ...(saved && { saved }),
         log,
         times,
-        random: random.fork(`life ${this.#life}`),
+        random: random.fork(`life ${this.#incarnation}`),
       },
       this.#world.nowMs(),
     )

@@ -24,7 +24,7 @@ interface SimEvent {
   /** The node that the event belongs to. Absent for events of the simulation itself. */
   readonly node: SimRaftNode | undefined
   /** The node's incarnation when the event was scheduled. A later incarnation does not receive it. */
-  readonly life: number
+  readonly incarnation: number
   readonly work: () => void
 }
 
@@ -32,7 +32,7 @@ interface SimRequest {
   readonly to: SimRaftNode
   readonly request: RaftSend['request']
   readonly from: SimRaftNode
-  readonly fromLife: number
+  readonly senderIncarnation: number
   readonly requestId: number
 }
 
@@ -173,7 +173,7 @@ class RaftWorld {
       tieBreak: this.#ties.next(),
       number: ++this.#eventNumber,
       node: what.node,
-      life: what.node?.life() ?? 0,
+      incarnation: what.node?.incarnation() ?? 0,
       work: what.work,
     })
   }
@@ -197,7 +197,7 @@ class RaftWorld {
   #do(event: SimEvent): void {
     const { node } = event
     if (node !== undefined) {
-      if (!node.isUp() || node.life() !== event.life) return
+      if (!node.isUp() || node.incarnation() !== event.incarnation) return
       if (node.stalledUntilMs() > this.#nowMs) {
         this.#at(node.stalledUntilMs(), { node, work: event.work })
         return
@@ -258,7 +258,7 @@ class RaftWorld {
 
   #post(from: SimRaftNode, send: RaftSend): void {
     const to = this.#find(send)
-    const name = `${from.key.nodeId}/${from.life()}/${send.requestId}`
+    const name = `${from.key.nodeId}/${from.incarnation()}/${send.requestId}`
     this.#outstanding.add(name)
     const loss = (isRejected: boolean): Work => ({
       node: from,
@@ -275,7 +275,7 @@ class RaftWorld {
       return
     }
     const { requestId, request } = send
-    const incoming = { to, from, fromLife: from.life(), requestId, request }
+    const incoming = { to, from, senderIncarnation: from.incarnation(), requestId, request }
     for (let copies = this.#copies(); copies > 0; copies--) {
       this.#at(this.#nowMs + this.#delayMs(), {
         node: to,
@@ -300,8 +300,9 @@ class RaftWorld {
       }
     }
     const to = incoming.from
-    if (this.#cuts.isCut(from, to, this.#nowMs) || to.life() !== incoming.fromLife) return
-    const name = `${to.key.nodeId}/${incoming.fromLife}/${incoming.requestId}`
+    if (this.#cuts.isCut(from, to, this.#nowMs) || to.incarnation() !== incoming.senderIncarnation)
+      return
+    const name = `${to.key.nodeId}/${incoming.senderIncarnation}/${incoming.requestId}`
     for (let copies = this.#copies(); copies > 0; copies--) {
       this.#at(this.#nowMs + this.#delayMs(), {
         node: to,
@@ -408,9 +409,9 @@ class RaftWorld {
     for (const [incomingId, incoming] of this.#incoming) {
       if (incoming.to !== node) continue
       this.#incoming.delete(incomingId)
-      const { from, fromLife, requestId } = incoming
-      if (from.life() !== fromLife || !this.#network.chance(0.8)) continue
-      const name = `${from.key.nodeId}/${fromLife}/${requestId}`
+      const { from, senderIncarnation, requestId } = incoming
+      if (from.incarnation() !== senderIncarnation || !this.#network.chance(0.8)) continue
+      const name = `${from.key.nodeId}/${senderIncarnation}/${requestId}`
       this.#at(this.#nowMs + this.#delayMs(), {
         node: from,
         work: () => {

@@ -87,7 +87,8 @@ export function linesOf(directory: CrashedDirectory): ReadonlySet<FileLine> {
     const groups = files.flatMap((file) => file.groups)
     for (const group of groups)
       group.isVoid = groups.some(
-        ({ life, keptThrough }) => life > group.life && keptThrough < group.number,
+        ({ life: generation, keptThrough }) =>
+          generation > group.life && keptThrough < group.number,
       )
     const isReusedTorn = files.some(
       (file) => file.groups.length > 0 && decodeGroup(file.bytes, 0, seed) === undefined,

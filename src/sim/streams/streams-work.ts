@@ -33,7 +33,7 @@ export interface StreamsPlan extends ApplicationPlan {
 }
 
 interface RunningApplication {
-  readonly life: Application
+  readonly application: Application
   readonly ended: Promise<void>
 }
 
@@ -181,27 +181,27 @@ export class StreamsWork implements Guests {
     const { cluster } = this.#place
     let machine: SimMachine | undefined
     for (;;) {
-      const life = new Application(cluster, this.#plan, machine)
-      this.#living.add(life)
-      const ended = life.run()
+      const application = new Application(cluster, this.#plan, machine)
+      this.#living.add(application)
+      const ended = application.run()
       this.#spawn(ended)
       let ending: (typeof endings)[number] = 'stall'
       while (ending === 'stall') {
         await sleep(cluster.clock, random.next() * this.#plan.stayMsMax)
-        if (this.#isFinishing) return { life, ended }
+        if (this.#isFinishing) return { application, ended }
         ending = endings[random.below(endings.length)] ?? 'leave'
         // Without transactions, nothing fences a process that resumes after its tasks were reassigned.
         if (ending === 'stall' && !this.#plan.isExact) ending = 'kill'
         this.#count(`${ending} in streams`)
-        if (ending === 'stall') await this.#stall(life.machine, random)
+        if (ending === 'stall') await this.#stall(application.machine, random)
       }
       if (ending === 'leave') {
-        life.stop()
+        application.stop()
         await ended
-      } else if (ending === 'kill') life.machine.kill()
-      else life.machine.powerOff()
-      this.#living.delete(life)
-      machine = this.#plan.hasDisk ? life.machine : undefined
+      } else if (ending === 'kill') application.machine.kill()
+      else application.machine.powerOff()
+      this.#living.delete(application)
+      machine = this.#plan.hasDisk ? application.machine : undefined
     }
   }
 
@@ -227,7 +227,7 @@ export class StreamsWork implements Guests {
     }
     this.#missing = 'the results have not been compared yet'
     let different = await this.#difference()
-    for (const { life } of running) life.stop()
+    for (const { application } of running) application.stop()
     await Promise.all(running.map(async ({ ended }) => ended))
     different ??= await this.#difference()
     if (different !== undefined) this.#violation = { rule: 'batch', message: different }
@@ -236,7 +236,7 @@ export class StreamsWork implements Guests {
 
   /** Describes a task that is not running or is lagging. Returns undefined if there is none. */
   #idleTask(): string | undefined {
-    const tasks = [...this.#living].flatMap((life) => life.tasks())
+    const tasks = [...this.#living].flatMap((application) => application.tasks())
     const running = new Map(
       tasks.filter(({ state }) => state === 'running').map((task) => [task.task, task]),
     )

@@ -10,7 +10,7 @@ import { serde } from '../../engine/client/serde.ts'
 import { type Transaction } from '../../engine/client/transaction.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { expected, type Life, TransactionalClient, type WriterPlace } from './writer.ts'
+import { expected, type Incarnation, TransactionalClient, type WriterPlace } from './writer.ts'
 
 const handlerErrorShare = 0.02
 
@@ -25,7 +25,7 @@ export class Copier {
   readonly #stop = new AbortController()
   #count = 0
 
-  constructor(place: WriterPlace, who: Life) {
+  constructor(place: WriterPlace, who: Incarnation) {
     this.#place = place
     this.#name = who.name
     this.#random = who.random

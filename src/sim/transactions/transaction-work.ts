@@ -16,7 +16,7 @@ import { type WorkloadPlace } from '../cluster/start-workload.ts'
 import { ConsumerWork, type WorkTopic } from '../cluster/workload.ts'
 import { type SimMachine } from '../sim-machine.ts'
 import { Copier } from './copier.ts'
-import { expected, type Life, Writer, type WriterPlace } from './writer.ts'
+import { expected, type Incarnation, Writer, type WriterPlace } from './writer.ts'
 
 /** The configuration of a seed's transactions. */
 export interface TransactionPlan {
@@ -37,11 +37,11 @@ interface SimWorker {
 }
 
 interface RunningWorker {
-  readonly life: SimWorker
+  readonly worker: SimWorker
   readonly ended: Promise<void>
 }
 
-type NewLife = (who: Life) => SimWorker
+type WorkerFactory = (who: Incarnation) => SimWorker
 
 const lookAgainMs = 50
 const endings = ['leave', 'kill', 'kill', 'stall', 'zombie'] as const
@@ -137,16 +137,19 @@ export class TransactionWork implements Guests {
   async #fillPlaces(
     kind: string,
     count: number,
-    newLife: NewLife,
+    createWorker: WorkerFactory,
   ): Promise<readonly RunningWorker[]> {
     const places = Array.from({ length: count }, async (_, index) => {
       const transactionalId = `${kind}-${index}`
-      return this.#fill(transactionalId, newLife)
+      return this.#fill(transactionalId, createWorker)
     })
     return (await Promise.all(places)).flat()
   }
 
-  async #fill(transactionalId: string, newLife: NewLife): Promise<readonly RunningWorker[]> {
+  async #fill(
+    transactionalId: string,
+    createWorker: WorkerFactory,
+  ): Promise<readonly RunningWorker[]> {
     const { clock, scheduler } = this.#place.cluster
     const random = scheduler.random.fork(transactionalId)
     const { stayMsMax, transactionTimeoutMs } = this.#plan
@@ -156,24 +159,24 @@ export class TransactionWork implements Guests {
       newest = count
       const isNewest = (): boolean => newest === count
       const name = `${transactionalId}/${count}`
-      const life = newLife({ name, transactionalId, random: random.fork(name), isNewest })
-      const ended = life.run()
+      const worker = createWorker({ name, transactionalId, random: random.fork(name), isNewest })
+      const ended = worker.run()
       this.#spawn(ended)
-      const running = { life, ended }
+      const running = { worker, ended }
       await sleep(clock, random.next() * stayMsMax)
       if (this.#isFinishing) {
-        for (const { life: old } of older) old.stop()
+        for (const { worker: old } of older) old.stop()
         return [...older, running]
       }
       const ending = endings[random.below(endings.length)] ?? 'leave'
       this.#count(`${ending} in transactions`)
-      if (ending === 'kill') life.machine.kill()
+      if (ending === 'kill') worker.machine.kill()
       else if (ending === 'zombie') older.push(running)
       else if (ending === 'leave') {
-        life.stop()
+        worker.stop()
         older.push(running)
       } else {
-        const process = life.machine.process()
+        const process = worker.machine.process()
         process?.pause()
         await sleep(clock, random.next() * 2 * transactionTimeoutMs)
         process?.resume()
@@ -259,7 +262,7 @@ export class TransactionWork implements Guests {
 }
 
 async function ended(running: readonly RunningWorker[]): Promise<void> {
-  for (const { life } of running) life.stop()
+  for (const { worker } of running) worker.stop()
   await Promise.all(running.map(async (one) => one.ended))
 }
 

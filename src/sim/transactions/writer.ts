@@ -28,7 +28,7 @@ export interface WriterPlace extends TransactionTap {
 }
 
 /** One incarnation of a transactional ID. */
-export interface Life {
+export interface Incarnation {
   readonly name: string
   readonly transactionalId: string
   readonly random: Random
@@ -55,7 +55,7 @@ export class TransactionalClient {
   readonly #isNewest: () => boolean
   #fencedCount = 0
 
-  constructor(place: WriterPlace, who: Life) {
+  constructor(place: WriterPlace, who: Incarnation) {
     const { name, transactionalId, random } = who
     const { machine, ports } = place.cluster.clientMachine()
     this.machine = machine
@@ -103,7 +103,7 @@ export class Writer {
   #count = 0
   #isStopped = false
 
-  constructor(place: WriterPlace, who: Life) {
+  constructor(place: WriterPlace, who: Incarnation) {
     this.#place = place
     this.#name = who.name
     this.#random = who.random

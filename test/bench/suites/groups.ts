@@ -71,9 +71,9 @@ async function costsOf(server: KafkaServer, groupCount: number, seconds: number)
     const connection = connections[index % connectionCount] ?? new Connection('bench')
     return new Member(connection, `group-${index % groupCount}`, `member-${index}`)
   })
-  const lives = Promise.all(members.map(async (member) => member.live(stop.signal)))
+  const heartbeats = Promise.all(members.map(async (member) => member.live(stop.signal)))
   try {
-    await Promise.race([lives, untilAssigned(members)])
+    await Promise.race([heartbeats, untilAssigned(members)])
     const joined = cpuSeconds(server.pids)
     await pause(seconds * 1000)
     const [pid] = server.pids
@@ -84,7 +84,7 @@ async function costsOf(server: KafkaServer, groupCount: number, seconds: number)
     }
   } finally {
     stop.abort()
-    await lives
+    await heartbeats
     await Promise.all(connections.map(async (connection) => connection.close()))
   }
 }

@@ -24,7 +24,7 @@ const finishMsMax = 120_000
 const lookOptions = { timeoutMs: 5000 }
 const failuresMax = 20
 /** A word count instance lives longer than other members, because it is more expensive to start. */
-const counterLives = 2
+const wordCountLifetimeFactor = 2
 
 /** The topics that these clients need. */
 export const guestTopics: readonly TextTopic[] = [accounts, copies, wordCounts]
@@ -62,7 +62,7 @@ export class Guests {
     this.#wordCount = new WordCount(this.#client, {
       way,
       count: 2,
-      killEveryMs: counterLives * memberLifeMs,
+      killEveryMs: wordCountLifetimeFactor * memberLifeMs,
       random: random.fork('words'),
       clock,
     })

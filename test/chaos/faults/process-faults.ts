@@ -5,27 +5,27 @@ import { type Fault, mustBe, type Struck } from './fault.ts'
 
 /** Kills all target nodes at once with SIGKILL. */
 export const kill: Fault = async (stage, { ids }) => {
-  const before = await livesOf(stage, ids)
+  const before = await incarnationsOf(stage, ids)
   await all(ids, async (id) => stage.kill(id))
   for (const id of ids) mustBe((await stage.look(id)).state === 'gone', `node ${id} is killed`)
   return {
     isSilencing: true,
     heal: async () => {
       await all(ids, async (id) => stage.start(id))
-      return newLives(stage, ids, before)
+      return expectRestarted(stage, ids, before)
     },
   }
 }
 
 /** Stops the target nodes with SIGTERM. Healing restarts them. */
 export const restart: Fault = async (stage, { ids }) => {
-  const before = await livesOf(stage, ids)
+  const before = await incarnationsOf(stage, ids)
   await all(ids, async (id) => stage.stop(id))
   return {
     isSilencing: true,
     heal: async () => {
       await all(ids, async (id) => stage.start(id))
-      return newLives(stage, ids, before)
+      return expectRestarted(stage, ids, before)
     },
   }
 }
@@ -33,13 +33,13 @@ export const restart: Fault = async (stage, { ids }) => {
 /** Restarts one node at a time, as in an upgrade, and waits for a healthy cluster after each. */
 export function rollingRestart(isWhole: () => Promise<unknown>): Fault {
   return async (stage, { ids }) => {
-    const before = await livesOf(stage, ids)
+    const before = await incarnationsOf(stage, ids)
     for (const id of ids) {
       await stage.stop(id)
       await stage.start(id)
       await isWhole()
     }
-    return { isSilencing: false, heal: async () => newLives(stage, ids, before) }
+    return { isSilencing: false, heal: async () => expectRestarted(stage, ids, before) }
   }
 }
 
@@ -86,16 +86,16 @@ async function standStill(
   }
 }
 
-async function livesOf(stage: Stage, ids: readonly number[]): Promise<readonly string[]> {
-  return Promise.all(ids.map(async (id) => (await stage.look(id)).life))
+async function incarnationsOf(stage: Stage, ids: readonly number[]): Promise<readonly string[]> {
+  return Promise.all(ids.map(async (id) => (await stage.look(id)).incarnation))
 }
 
-async function newLives(
+async function expectRestarted(
   stage: Stage,
   ids: readonly number[],
   before: readonly string[],
 ): Promise<string> {
-  const now = await livesOf(stage, ids)
+  const now = await incarnationsOf(stage, ids)
   for (const [index, id] of ids.entries())
     mustBe(now[index] !== before[index] && before[index] !== '', `node ${id} restarted`)
   return `${nodes(ids)} restarted`

@@ -23,7 +23,7 @@ import { Lock, needsLock } from './lock.ts'
 import { Proxies } from './proxies.ts'
 import { Starvation } from './starvation.ts'
 import {
-  type NodeLife,
+  type NodeStatus,
   nodesOf,
   type Stage,
   type StageNode,
@@ -164,12 +164,15 @@ class ContainerStage implements Stage {
     await Promise.all([...this.#planned.values()].map(async (one) => this.#create(one, quorum)))
   }
 
-  async look(id: number): Promise<NodeLife> {
+  async look(id: number): Promise<NodeStatus> {
     const { State } = await this.#container(id).inspect()
-    if (!State.Running) return { life: '', state: 'gone' }
+    if (!State.Running) return { incarnation: '', state: 'gone' }
     const { stdout } = await run('ps', ['-o', 'state=', '-p', String(State.Pid)])
     const isFrozen = State.Paused || stdout.startsWith('T')
-    return { life: `${State.Pid} ${State.StartedAt}`, state: isFrozen ? 'frozen' : 'running' }
+    return {
+      incarnation: `${State.Pid} ${State.StartedAt}`,
+      state: isFrozen ? 'frozen' : 'running',
+    }
   }
 
   async kill(id: number): Promise<void> {

@@ -35,7 +35,7 @@ import { Lock, needsLock } from './lock.ts'
 import { Starvation } from './starvation.ts'
 import { Proxies } from './proxies.ts'
 import {
-  type NodeLife,
+  type NodeStatus,
   nodesOf,
   type Stage,
   type StageNode,
@@ -160,13 +160,13 @@ class ProcessStage implements Stage {
     await writeFile(file, writeProperties(config))
   }
 
-  async look(id: number): Promise<NodeLife> {
+  async look(id: number): Promise<NodeStatus> {
     const identity = this.#processes.get(id)
     const seen = identity === undefined ? 'gone' : stateOf(identity)
     if (identity === undefined || seen === 'gone')
-      return Promise.resolve({ life: '', state: 'gone' })
+      return Promise.resolve({ incarnation: '', state: 'gone' })
     const state = seen === 'paused' ? 'frozen' : 'running'
-    return Promise.resolve({ life: `${identity.pid} ${identity.birth}`, state })
+    return Promise.resolve({ incarnation: `${identity.pid} ${identity.birth}`, state })
   }
 
   async kill(id: number): Promise<void> {

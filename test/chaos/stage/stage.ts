@@ -15,8 +15,8 @@ export interface StageNode {
 }
 
 /** The state of a node's process. `incarnation` is unique among the run's processes, and empty if the node is down. */
-export interface NodeLife {
-  readonly life: string
+export interface NodeStatus {
+  readonly incarnation: string
   readonly state: 'running' | 'frozen' | 'gone'
 }
 
@@ -27,7 +27,7 @@ export interface Stage {
   readonly network: Network
   /** Undefined if the cluster runs without TLS, authentication and ACLs. */
   readonly lock: Lock | undefined
-  readonly look: (id: number) => Promise<NodeLife>
+  readonly look: (id: number) => Promise<NodeStatus>
   /** Sends SIGKILL. */
   readonly kill: (id: number) => Promise<void>
   /** Sends SIGTERM and waits for the process to exit. */

@@ -4,7 +4,7 @@ import { controllerMutants } from './controller.ts'
 import { groupMutants } from './groups.ts'
 import { idempotenceMutants } from './idempotence.ts'
 import { scheduledMutants } from './later.ts'
-import { logLifeMutants } from './log-life.ts'
+import { logLifecycleMutants } from './log-life.ts'
 import { mirrorMutants } from './mirror.ts'
 import { type Mutant } from './mutant.ts'
 import { queueMutants } from './queues.ts'
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...recoveryMutants,
   ...replicaMutants,
   ...serviceMutants,
-  ...logLifeMutants,
+  ...logLifecycleMutants,
   ...idempotenceMutants,
   ...mirrorMutants,
   ...termMutants,

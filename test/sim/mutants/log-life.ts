@@ -4,7 +4,7 @@ import { type Mutant } from './mutant.ts'
 const found = { scenario: 'cluster', seedCountMax: 20 } as const
 
 /** Edits of the broker, its storage engine and mirror partitions. */
-export const logLifeMutants: readonly Mutant[] = [
+export const logLifecycleMutants: readonly Mutant[] = [
   {
     ...found,
     name: 'a follower advances its log start offset past the committed records',

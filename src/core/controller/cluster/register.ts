@@ -54,7 +54,7 @@ export function decideRegister(
   ])
   const { brokerId, machine } = request
   if (machine !== undefined) draft.add([{ type: 'broker-machine', brokerId, machine }])
-  endPreviousLife(draft, request, uncleanLogs)
+  endPreviousIncarnation(draft, request, uncleanLogs)
   // The registration is the first record, so its offset is the broker epoch.
   const reply = (baseOffset: number): RegisterBrokerResponse => ({
     brokerEpoch: brokerEpoch(baseOffset),
@@ -163,7 +163,7 @@ function nameOf({ topicId, partition }: Pick<UncleanLog, 'topicId' | 'partition'
   return `${topicId}/${partition}`
 }
 
-function endPreviousLife(
+function endPreviousIncarnation(
   draft: Draft,
   request: RegisterBrokerRequest,
   uncleanLogs: readonly UncleanLog[],

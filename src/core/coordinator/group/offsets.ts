@@ -359,9 +359,16 @@ export function committedPositions(
   const positions: CommittedPosition[] = []
   for (const group of groups.ids()) {
     for (const stored of groups.offsets(group)) {
-      const { topic, partition, offset: committed, topicId: ofLife, metadata, isFromStart } = stored
+      const {
+        topic,
+        partition,
+        offset: committed,
+        topicId: storedTopicId,
+        metadata,
+        isFromStart,
+      } = stored
       const topicId = topics.byName(topic)?.id
-      if (topicId === undefined || (ofLife ?? topicId) !== topicId) continue
+      if (topicId === undefined || (storedTopicId ?? topicId) !== topicId) continue
       if (positions.length >= countMax) return positions
       const mark = isFromStart && { isFromStart }
       positions.push({ group, topic, topicId, partition, committed, metadata, ...mark })

@@ -58,7 +58,7 @@ interface OpenChange {
 }
 
 /** Observers that have not fetched for this long are forgotten. */
-const observerLifeMs = 60_000
+const observerExpiryMs = 60_000
 /** The leader resigns after this many fetch timeouts without fetches from a majority. */
 const silentTimeoutCount = 1.5
 
@@ -241,7 +241,7 @@ export class Leader implements Role {
       }
     }
     const observers = this.#replicas.filter(
-      (one) => !voterSet.has(one.key) && nowMs - one.lastFetchAtMs < observerLifeMs,
+      (one) => !voterSet.has(one.key) && nowMs - one.lastFetchAtMs < observerExpiryMs,
     )
     return { voters: this.#voterProgress().map(show), observers: observers.map(show) }
   }
@@ -341,7 +341,7 @@ export class Leader implements Role {
     if (known !== undefined) return known
     const added = { ...this.#unheard(key), firstFetchAtMs: nowMs }
     const kept = this.#replicas.filter(
-      (one) => this.#state.voters().has(one.key) || nowMs - one.lastFetchAtMs < observerLifeMs,
+      (one) => this.#state.voters().has(one.key) || nowMs - one.lastFetchAtMs < observerExpiryMs,
     )
     this.#replicas = [...kept, added]
     return added

@@ -11,7 +11,7 @@ import { referringTo, versionIn, versionsIn } from './reads.ts'
 import { type RegistryRecord, type StoredVersion } from './records.ts'
 import {
   checksumOf,
-  type LogLife,
+  type LogIncarnation,
   notPermitted,
   rejectIfReadOnly,
   validateSubject,
@@ -27,7 +27,7 @@ type DeleteRequest = Apis['delete-schemas']['request']
 export function decideDelete(
   registry: Registry,
   request: DeleteRequest,
-  now: LogLife,
+  now: LogIncarnation,
 ): Decision<RegistryRecord, Apis['delete-schemas']['response']> {
   const { subject, version, isPermanent } = request
   const found =
@@ -111,7 +111,7 @@ function hiding(
 function removal(
   registry: Registry,
   doomed: readonly StoredVersion[],
-  now: LogLife,
+  now: LogIncarnation,
 ): readonly RegistryRecord[] {
   const gone = new Set(doomed)
   const retired = doomed.filter(({ id }) => registry.withId(id).every((one) => gone.has(one)))

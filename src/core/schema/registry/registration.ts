@@ -187,7 +187,7 @@ export function rejectIfReadOnly(
 }
 
 /** The log incarnation and the wall-clock time of a decision. */
-export interface LogLife {
+export interface LogIncarnation {
   /**
    * The incarnation of `_schemas`. It changes whenever the log may have lost its tail: after a restore, a new takeover
    * or an unclean leader election.
@@ -200,7 +200,7 @@ export interface LogLife {
 export function decideRegister(
   registry: Registry,
   candidate: Candidate,
-  { life, wallMs, ...wanted }: Wanted & LogLife,
+  { life, wallMs, ...wanted }: Wanted & LogIncarnation,
 ): Decision<RegistryRecord, SubjectVersion> {
   const { subject } = candidate
   const next = (registry.versionsOf(subject).at(-1)?.version ?? 0) + 1
@@ -243,7 +243,7 @@ export function decideRegister(
  * of its highest IDs, which other topics and running clients still use. In that case IDs continue from at least the
  * number of seconds since 2026, so that two restores of the same backup do not assign the same IDs either.
  */
-export function safeLastId(registry: Registry, { life, wallMs }: LogLife): number {
+export function safeLastId(registry: Registry, { life, wallMs }: LogIncarnation): number {
   const last = registry.lastId()
   if (last.life === life || last.id === 0) return last.id
   const leapt =

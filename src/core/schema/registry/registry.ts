@@ -25,7 +25,7 @@ export class Registry implements Machine<RegistryRecord> {
   readonly #spellings = new Map<string, Set<string>>()
   readonly #leftOut = new Map<LeftOutReason, { count: number; readonly first: Offset }>()
   #lastId = 0
-  #life: string | undefined
+  #incarnation: string | undefined
   #textLength = 0
   #replayedCount = 0
 
@@ -48,7 +48,7 @@ export class Registry implements Machine<RegistryRecord> {
         return
       case 'last-id':
         this.#lastId = Math.max(this.#lastId, record.value.id)
-        this.#life = record.value.life
+        this.#incarnation = record.value.life
         return
       case 'retired-id':
         this.#retired.set(record.id, record.value)
@@ -108,7 +108,7 @@ export class Registry implements Machine<RegistryRecord> {
 
   /** The highest ID so far, and the log incarnation in which this registry last assigned one. */
   lastId(): { readonly id: number; readonly life: string | undefined } {
-    return { id: this.#lastId, life: this.#life }
+    return { id: this.#lastId, life: this.#incarnation }
   }
 
   /** The checksum of the schema that an ID had before it was permanently deleted. */

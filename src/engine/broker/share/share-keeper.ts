@@ -35,7 +35,7 @@ export const shareStatePlan: MachinePlan<ShareStates, ShareStateRecord> = {
 const sweepPauseMs = 600_000
 const sweepTimeoutMs = 5000
 const changeCountMax = 10_000
-const tokenLifeMs = 5000
+const tokenTtlMs = 5000
 
 export class ShareKeeper {
   readonly #deps: BrokerDeps
@@ -77,7 +77,7 @@ export class ShareKeeper {
       const version = `${machineId}/${states.revisionOf(request.groupId)}`
       const [readVersion, expiresAtMs] = token?.split('@') ?? [version, Infinity]
       const isStale = !isDone && !(readVersion === version && clock.nowMs() < Number(expiresAtMs))
-      added = isStale ? { isStale } : { token: `${version}@${clock.nowMs() + tokenLifeMs}` }
+      added = isStale ? { isStale } : { token: `${version}@${clock.nowMs() + tokenTtlMs}` }
       const decision = states.decideReset(
         isDone || isStale ? { groupId: request.groupId, partitions: [] } : request,
       )

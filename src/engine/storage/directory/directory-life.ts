@@ -41,7 +41,7 @@ export interface FoundDirectory extends IncarnationDeps, FoundTable {
   readonly mayMissLogs: boolean
 }
 
-export class DirectoryLife {
+export class DirectoryIncarnation {
   readonly guard: Guard
   readonly table: SegmentTable
   readonly checkpointer: Checkpointer

@@ -161,9 +161,9 @@ export class GroupCommit {
       bodies.push(entry.bytes)
       bodiesBytes += entry.bytes.length
     }
-    const { bytes, place, isNewLife } = this.ring.encode(entries, bodiesBytes)
+    const { bytes, place, isNewGeneration } = this.ring.encode(entries, bodiesBytes)
     // Checkpoint every log that keeps a journal file other than the newest two in use.
-    if (isNewLife) this.#deps.checkpointer.checkpointAllSoon(this.ring.staleLives())
+    if (isNewGeneration) this.#deps.checkpointer.checkpointAllSoon(this.ring.staleGenerations())
     return { journaled, direct, place, slices: [bytes, ...bodies] }
   }
 

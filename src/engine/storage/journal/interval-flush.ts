@@ -11,7 +11,7 @@ import { type SegmentHandle } from '../files/segment-files.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type Extent } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
-import { type CommittedGroup, type JournalLife } from './journal-ring.ts'
+import { type CommittedGroup, type JournalGeneration } from './journal-ring.ts'
 
 const syncBytes = 16 * 1024 * 1024
 const syncsAtOnce = 4
@@ -20,7 +20,7 @@ interface Dirty {
   readonly file: File
   readonly syncing: Coalescer
   /** For a journal file, its current generation. Once that is retired, the file needs no sync. */
-  life: JournalLife | undefined
+  life: JournalGeneration | undefined
   /** Held while the file is dirty. */
   handles: SegmentHandle[]
   writes: UnsyncedWrite[]
@@ -37,7 +37,7 @@ export interface PlacedExtents {
   /** The last journal group that the extents cover. */
   readonly group: number
   /** The generation of each journal entry that the extents cover. */
-  readonly holds: readonly JournalLife[]
+  readonly holds: readonly JournalGeneration[]
 }
 
 interface UnsyncedWrite {

@@ -37,7 +37,7 @@ interface FreeFile extends RingFile {
 }
 
 /** One use of a journal file, from its first group until it is retired. */
-export interface JournalLife {
+export interface JournalGeneration {
   readonly ring: JournalRing
   readonly life: number
   readonly file: RingFile
@@ -53,13 +53,13 @@ export interface JournalLife {
 /** A group that is durable under its flush mode. */
 export interface CommittedGroup {
   readonly number: number
-  readonly life: JournalLife
+  readonly life: JournalGeneration
 }
 
 /** The state of a ring after recovery. */
 export interface RecoveredRing {
   /** The generations that are still needed, oldest first. */
-  readonly lives: readonly Pick<JournalLife, 'life' | 'file' | 'firstGroup'>[]
+  readonly lives: readonly Pick<JournalGeneration, 'life' | 'file' | 'firstGroup'>[]
   readonly freeFiles: readonly RingFile[]
   readonly lastLife: number
   /** The last group that recovery kept. */
@@ -72,7 +72,7 @@ export interface RecoveredRing {
 
 /** Where a group is to be written. */
 export interface GroupPlace {
-  readonly life: JournalLife
+  readonly life: JournalGeneration
   readonly position: number
   readonly header: GroupHeader
 }
@@ -87,10 +87,10 @@ export class JournalRing {
   readonly #directory: string
   readonly #seed: number
   readonly #retiring: Coalescer
-  readonly #lives: JournalLife[]
+  readonly #generations: JournalGeneration[]
   readonly #free: FreeFile[] = []
   #fileCount: number
-  #previousLife: number
+  #previousGeneration: number
   #nextGroup: number
   #keptThrough: number
   #previousCrc: number
@@ -98,16 +98,16 @@ export class JournalRing {
   /** False until recovery has replayed the existing generations. */
   #mayRetire = false
   /** The generation that this process writes to. Recovered generations are read-only. */
-  #current: JournalLife | undefined
+  #current: JournalGeneration | undefined
 
   private constructor(deps: IncarnationDeps, { mode, directoryId, recovered }: OpenRing) {
     this.mode = mode
     this.#deps = deps
     this.#directory = `${deps.path}/journal`
     this.#seed = ringSeed(directoryId, mode)
-    this.#lives = recovered.lives.map((life) => lifeIn(this, life))
+    this.#generations = recovered.lives.map((life) => newGeneration(this, life))
     this.#fileCount = recovered.fileCount
-    this.#previousLife = recovered.lastLife
+    this.#previousGeneration = recovered.lastLife
     this.#keptThrough = recovered.lastGroup
     this.#nextGroup = recovered.nextGroup
     this.#previousCrc = recovered.lastCrc
@@ -154,13 +154,13 @@ export class JournalRing {
   }
 
   /** Returns all generations except the newest two. Their entries should be checkpointed. */
-  staleLives(): readonly JournalLife[] {
-    return this.#lives.slice(0, -2)
+  staleGenerations(): readonly JournalGeneration[] {
+    return this.#generations.slice(0, -2)
   }
 
   /** Returns the generations in use, oldest first, including the current one. */
-  lives(): readonly JournalLife[] {
-    return this.#lives
+  lives(): readonly JournalGeneration[] {
+    return this.#generations
   }
 
   /**
@@ -192,16 +192,16 @@ export class JournalRing {
   encode(
     entries: readonly JournalEntry[],
     bodiesBytes: number,
-  ): { readonly bytes: Uint8Array; readonly place: GroupPlace; readonly isNewLife: boolean } {
+  ): { readonly bytes: Uint8Array; readonly place: GroupPlace; readonly isNewGeneration: boolean } {
     const number = this.#nextGroup
     const length = aligned(tableBytes(entries.length) + bodiesBytes)
-    const lifeCount = this.#lives.length
-    const life = this.#lifeFor(length, number)
+    const generationCount = this.#generations.length
+    const life = this.#generationFor(length, number)
     const header: GroupHeader = {
       life: life.life,
       number,
       answered: this.#deps.mark.state().rings[this.mode].acknowledged,
-      previousLife: this.#previousLife,
+      previousLife: this.#previousGeneration,
       keptThrough: this.#keptThrough,
       previousCrc: this.#previousCrc,
     }
@@ -211,20 +211,20 @@ export class JournalRing {
     this.#keptThrough = number
     this.#nextGroup += 1
     this.#previousCrc = crc
-    const isNewLife = this.#lives.length > lifeCount
-    return { bytes, place: { life, position, header }, isNewLife }
+    const isNewGeneration = this.#generations.length > generationCount
+    return { bytes, place: { life, position, header }, isNewGeneration }
   }
 
   /** Counts an entry against its generation, which stays in use until the table covers the entry. */
-  hold(life: JournalLife): void {
+  hold(life: JournalGeneration): void {
     life.heldCount += 1
   }
 
   /** Releases an entry that a synced table batch now covers. */
-  release(life: JournalLife): void {
+  release(life: JournalGeneration): void {
     life.heldCount -= 1
     assert(life.heldCount >= 0, 'a journal entry was released twice')
-    if (life === this.#lives[0]) this.#retireSoon()
+    if (life === this.#generations[0]) this.#retireSoon()
   }
 
   /** Allows generations that hold no entries to retire. Called once recovery has counted the entries of all of them. */
@@ -240,35 +240,35 @@ export class JournalRing {
   async retireAll(): Promise<void> {
     await this.#retiring.run()
     const newest = this.#newest()
-    if (this.#lives.length > 1 || newest.heldCount > 0) return
+    if (this.#generations.length > 1 || newest.heldCount > 0) return
     const last = this.lastGroup()
     this.#deps.mark.noteRing(this.mode, { acknowledged: last, floor: last + 1 })
   }
 
   async close(): Promise<void> {
-    for (const { file } of [...this.#lives.map((life) => life.file), ...this.#free])
+    for (const { file } of [...this.#generations.map((life) => life.file), ...this.#free])
       await file.close()
   }
 
-  #newest(): JournalLife {
-    return present(this.#lives.at(-1), 'a generation of the journal ring')
+  #newest(): JournalGeneration {
+    return present(this.#generations.at(-1), 'a generation of the journal ring')
   }
 
-  #lifeFor(length: number, number: number): JournalLife {
+  #generationFor(length: number, number: number): JournalGeneration {
     const current = this.#current
     if (current !== undefined && current.position + length <= current.file.capacity) return current
     const file = this.#free.shift()
     assert(file !== undefined && length <= file.capacity, 'no journal file is ready')
-    this.#previousLife = current?.life ?? this.#previousLife
-    this.#current = lifeIn(this, { life: file.life, file, firstGroup: number })
-    this.#lives.push(this.#current)
+    this.#previousGeneration = current?.life ?? this.#previousGeneration
+    this.#current = newGeneration(this, { life: file.life, file, firstGroup: number })
+    this.#generations.push(this.#current)
     this.#retireSoon()
     return this.#current
   }
 
   #retireSoon(): void {
-    const oldest = this.#lives[0]
-    if (oldest === undefined || oldest.heldCount > 0 || this.#lives.length === 1) return
+    const oldest = this.#generations[0]
+    if (oldest === undefined || oldest.heldCount > 0 || this.#generations.length === 1) return
     if (!this.#mayRetire) return
     this.#deps.lifecycle.spawn('retire-journal', async () => this.#retiring.run())
   }
@@ -279,18 +279,18 @@ export class JournalRing {
 
   /** Retires the oldest generations that hold no entries. Returns false if the oldest is still needed. */
   async #retireOldest(): Promise<boolean> {
-    const retired: JournalLife[] = []
-    for (const [index, life] of this.#lives.entries()) {
-      if (life.heldCount > 0 || index === this.#lives.length - 1) break
+    const retired: JournalGeneration[] = []
+    for (const [index, life] of this.#generations.entries()) {
+      if (life.heldCount > 0 || index === this.#generations.length - 1) break
       retired.push(life)
     }
-    const next = this.#lives[retired.length]
+    const next = this.#generations[retired.length]
     if (retired.length === 0 || next === undefined) return false
     const { acknowledged } = this.#deps.mark.state().rings[this.mode]
     const floor = next.firstGroup
     this.#deps.mark.noteRing(this.mode, { acknowledged: Math.max(acknowledged, floor - 1), floor })
     await this.#deps.mark.writeBoth()
-    this.#lives.splice(0, retired.length)
+    this.#generations.splice(0, retired.length)
     for (const life of retired) {
       const { file } = life
       life.isRetired = true
@@ -303,7 +303,7 @@ export class JournalRing {
   }
 
   #wantedBytes(): number {
-    const largest = this.#lives.reduce((most, { file }) => Math.max(most, file.capacity), 0)
+    const largest = this.#generations.reduce((most, { file }) => Math.max(most, file.capacity), 0)
     const { journalBytes, journalFirstBytes } = this.#deps.settings
     return Math.min(journalBytes, Math.max(journalFirstBytes, largest * growthFactor))
   }
@@ -343,6 +343,6 @@ export interface OpenRing {
   readonly recovered: RecoveredRing
 }
 
-function lifeIn(ring: JournalRing, life: RecoveredRing['lives'][number]): JournalLife {
+function newGeneration(ring: JournalRing, life: RecoveredRing['lives'][number]): JournalGeneration {
   return { ...life, ring, position: 0, heldCount: 0, isRetired: false }
 }

@@ -21,7 +21,7 @@ import { EpochHistory } from '../../../core/record/epoch-history.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { SegmentWriter, type SegmentFill, type SharedRoom } from '../files/segment-writer.ts'
-import { type JournalLife } from '../journal/journal-ring.ts'
+import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type LogPolicy, plainPolicy } from '../log-policy.ts'
 import { type ProducersSnapshot, type SegmentView } from '../log-query.ts'
 import { extentIndex, type Extent } from '../table/extent.ts'
@@ -55,7 +55,7 @@ export type LogPhase = 'replaying' | 'open' | 'resting' | 'alone' | 'dropped'
 
 /** A journal entry that no table batch covers yet. */
 export interface HeldEntry {
-  readonly life: JournalLife
+  readonly life: JournalGeneration
   readonly group: number
   /** Undefined for a truncation or restart. */
   readonly entry: TailEntry | undefined
@@ -135,7 +135,15 @@ class OwnState {
   /** True if the row is `unclean` only because of a corrupt range found during this incarnation. */
   #isUncleanByDamage = false
 
-  constructor({ row, table, producers, quarantined, pool, sharedRoom, life }: LogDeps) {
+  constructor({
+    row,
+    table,
+    producers,
+    quarantined,
+    pool,
+    sharedRoom,
+    life: incarnation,
+  }: LogDeps) {
     this.logId = row.logId
     this.topicId = row.topicId
     this.partition = row.partition
@@ -153,7 +161,7 @@ class OwnState {
     this.epochs.truncateStart(this.start, this.end)
     for (const range of quarantined) this.foundDamage(range)
     this.sharedRoom = sharedRoom
-    this.writer = new SegmentWriter(this, table.segments.at(-1)?.fileId, life)
+    this.writer = new SegmentWriter(this, table.segments.at(-1)?.fileId, incarnation)
   }
 
   /** The entries that are in the journal but not yet in a segment file, oldest first. */

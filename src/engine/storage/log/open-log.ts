@@ -12,7 +12,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { Gate } from '../../runtime/gate.ts'
 import { type GroupCommit } from '../journal/group-commit.ts'
 import { type CutEntry } from '../journal/journal-group.ts'
-import { type JournalLife } from '../journal/journal-ring.ts'
+import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type FlushMode, type LogPolicy } from '../log-policy.ts'
 import { isBehind } from '../log-query.ts'
 import { type TableDeps } from '../table/segment-table.ts'
@@ -124,7 +124,7 @@ export class OpenLog {
   }
 
   /** Replays a start offset change from the journal during recovery. */
-  replayStart(offset: Offset, life: JournalLife): void {
+  replayStart(offset: Offset, life: JournalGeneration): void {
     life.ring.hold(life)
     this.state.moveStart(offset)
     this.#dropBelowStart([life])
@@ -304,7 +304,7 @@ export class OpenLog {
     this.#restartTable(offsetOf(0), group)
   }
 
-  #takeHeld(): readonly JournalLife[] {
+  #takeHeld(): readonly JournalGeneration[] {
     const held = this.state.takeHeld()
     this.deps.checkpointer.forget(held)
     return held.map(({ life }) => life)
@@ -324,7 +324,7 @@ export class OpenLog {
   }
 
   /** Drops the table's rows below the current start offset. */
-  #dropBelowStart(holds: readonly JournalLife[] = []): void {
+  #dropBelowStart(holds: readonly JournalGeneration[] = []): void {
     const { state } = this
     const act = { type: 'start' as const, offset: state.start, mayDropLast: false }
     this.deps.table.enqueue({ log: state, act, holds })

@@ -77,7 +77,7 @@ export async function readRing(
     ? []
     : await mapBounded(filesAtOnce, found, async (file) => scanGroups(file, floor, seed))
   const groups = read.flat()
-  const lastLife = groups.reduce((most, { life }) => Math.max(most, life), 0)
+  const lastGeneration = groups.reduce((most, { life }) => Math.max(most, life), 0)
   // Discarded groups remain in their files, so their numbers must also end up below the floor.
   const lastFound = groups.reduce((most, { number }) => Math.max(most, number), 0)
   const chosen = await choose(chain(groups), judge)
@@ -93,7 +93,7 @@ export async function readRing(
     ring: {
       lives: [...usedBy.values()],
       freeFiles: found.filter((file) => !usedBy.has(file)),
-      lastLife,
+      lastLife: lastGeneration,
       lastGroup,
       nextGroup: Math.max(lastGroup, lastFound, judge.lastCheckpointed) + 1,
       lastCrc: last?.crc ?? 0,

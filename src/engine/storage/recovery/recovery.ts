@@ -10,7 +10,7 @@ import { mapBounded } from '../../runtime/gate.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { CommitMark } from '../directory/commit-mark.ts'
-import { DirectoryLife } from '../directory/directory-life.ts'
+import { DirectoryIncarnation } from '../directory/directory-life.ts'
 import { type DirectorySpace } from '../directory/directory-space.ts'
 import { type OpenLogDirectory } from '../directory-options.ts'
 import { type LogState } from '../log/log-state.ts'
@@ -29,7 +29,7 @@ import { segmentHeaderBytes, SegmentFiles } from '../files/segment-files.ts'
 
 /** The result of a successful recovery. */
 export interface Recovered {
-  readonly life: DirectoryLife
+  readonly incarnation: DirectoryIncarnation
   readonly marker: DirectoryMarker
   readonly report: DirectoryReport
   /** Segment files that nothing references. They are reported but never read. */
@@ -112,13 +112,13 @@ export async function recover(
     await syncOrMark(opening, marker)
     const { strayFiles, emptyFiles } = await findStrays(opening)
     const doomed = [...image.doomed, ...emptyFiles]
-    const life = new DirectoryLife({ ...deps, ...image, directoryId, store, doomed })
-    closers.push(async () => life.close())
-    await bringBack(opening, life)
+    const incarnation = new DirectoryIncarnation({ ...deps, ...image, directoryId, store, doomed })
+    closers.push(async () => incarnation.close())
+    await bringBack(opening, incarnation)
     if (!wasClean) await writeMarker(ports.files, path, running)
-    const uncleanLogs = life.all().flatMap(({ state }) => uncleanLog(state))
+    const uncleanLogs = incarnation.all().flatMap(({ state }) => uncleanLog(state))
     const report = { directoryId, wasClean, uncleanLogs, mayMissLogs: image.mayMissLogs }
-    return { life, marker: running, report, strayFiles }
+    return { incarnation, marker: running, report, strayFiles }
   } catch (cause) {
     for (const close of closers.reverse()) await close()
     throw cause
@@ -231,7 +231,10 @@ function filesNamedBy(rings: readonly RingImage[]): ReadonlySet<number> {
 }
 
 /** Starts new journal generations, then replays the journals into the logs. */
-async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promise<void> {
+async function bringBack(
+  opening: OpeningDirectory,
+  incarnation: DirectoryIncarnation,
+): Promise<void> {
   const { image, rings, deps, losses } = opening
   const { mark, telemetry } = deps
   const logs = image.logs.map((log) => ({ ...log, row: judged(log, opening) }))
@@ -241,28 +244,28 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
   for (const { row } of unclean) losses.logIds.add(row.logId)
   losses.isTableHoled ||= image.isHoled
   const operations = [...image.repairs, ...unclean.map(({ row }) => put(logRow(row)))]
-  life.table.enqueue({ rows: operations })
-  await life.table.flush()
+  incarnation.table.enqueue({ rows: operations })
+  await incarnation.table.flush()
   const opened = []
   for (const ring of rings) {
     const isUsed = ring.mode === 'ack' || ring.ring.fileCount > 0
-    if (isUsed) opened.push({ image: ring, ring: await life.openRing(ring.mode, ring.ring) })
+    if (isUsed) opened.push({ image: ring, ring: await incarnation.openRing(ring.mode, ring.ring) })
   }
-  for (const { row } of logs) await life.commitOf(row.flush)
-  const { table, checkpointer, shared } = life
-  const byId = new Map(logs.map((log) => [log.row.logId, life.addLog(log)]))
+  for (const { row } of logs) await incarnation.commitOf(row.flush)
+  const { table, checkpointer, shared } = incarnation
+  const byId = new Map(logs.map((log) => [log.row.logId, incarnation.addLog(log)]))
   for (const each of opened) {
     const replaying = { logs: byId, table, checkpointer, shared, telemetry, losses }
     await replay(each.image, each.ring, replaying)
   }
   // Report a gap only once: after a checkpoint nothing is held, so the journal files that contain the gap retire.
-  const holding = life.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
+  const holding = incarnation.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
   if (rings.some(({ isHoled }) => isHoled)) await checkpointer.checkpoint(holding)
   await table.flush()
   for (const { ring } of opened) mark.noteRing(ring.mode, { acknowledged: ring.lastGroup() })
   await mark.writeBoth()
   for (const { ring } of opened) await ring.beginRetiring()
-  life.begin()
+  incarnation.begin()
 }
 
 /** Logs why logs are unclean. An unclean replica cannot become leader until it has caught up from an intact one. */

@@ -5,7 +5,7 @@
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { type Extent, isShared } from '../table/extent.ts'
 import { type JournalEntry } from '../journal/journal-group.ts'
-import { type JournalLife, type JournalRing } from '../journal/journal-ring.ts'
+import { type JournalGeneration, type JournalRing } from '../journal/journal-ring.ts'
 import { type HeldEntry, type LogState, nameOf } from '../log/log-state.ts'
 import { type OpenLog } from '../log/open-log.ts'
 import { heldRun, type RingImage } from './read-journal.ts'
@@ -108,7 +108,7 @@ function isWanted(
 }
 
 interface At {
-  readonly life: JournalLife
+  readonly life: JournalGeneration
   readonly group: number
   readonly bodies: Uint8Array
   /** True if entries may remain views of `bodies`, because they use enough of that buffer. */

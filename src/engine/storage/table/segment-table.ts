@@ -22,7 +22,7 @@ import { Turns } from '../../runtime/turns.ts'
 import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { SharedTally } from '../files/shared-tally.ts'
-import { type JournalLife } from '../journal/journal-ring.ts'
+import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type RunSummary } from '../log/run.ts'
 import { decodeExtent, type Extent } from './extent.ts'
@@ -52,7 +52,7 @@ export interface TableWork {
   /** With this change, the table covers all of the log's entries in journal groups up to this number. */
   readonly settledThrough?: number
   /** The generation of each journal entry that the change covers. */
-  readonly holds?: readonly JournalLife[]
+  readonly holds?: readonly JournalGeneration[]
 }
 
 /** A change to one log, or raw row operations. */

@@ -7,7 +7,7 @@ import { present } from '../../../base/assert.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { type SharedWriter } from '../files/shared-writer.ts'
 import { type IntervalFlush, type PlacedExtents } from '../journal/interval-flush.ts'
-import { type JournalLife } from '../journal/journal-ring.ts'
+import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type HeldEntry, type LogState } from '../log/log-state.ts'
 import { extentsOf, newestOf } from '../log/placement.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
@@ -94,10 +94,10 @@ export class Checkpointer {
    * Queues an urgent checkpoint of every log that has held entries. With `generations`, only of the logs whose oldest
    * entry is in one of them.
    */
-  checkpointAllSoon(lives?: readonly JournalLife[]): void {
+  checkpointAllSoon(generations?: readonly JournalGeneration[]): void {
     for (const log of this.#deps.logs) {
       const [oldest] = log.held
-      if (oldest !== undefined && lives?.includes(oldest.life) !== false) this.#enqueue(log)
+      if (oldest !== undefined && generations?.includes(oldest.life) !== false) this.#enqueue(log)
     }
     this.#isUrgent ||= this.#queue.size > 0
     this.#wake()

@@ -25,8 +25,8 @@ export const groupSettings: GroupSettings = {
 }
 
 /** Returns the fixture's ID for a topic name. `incarnation` distinguishes recreated topics. */
-export function topicIdOf(name: string, life = 0): TopicId {
-  return topicId(idOf(`${name}${life === 0 ? '' : life}`))
+export function topicIdOf(name: string, incarnation = 0): TopicId {
+  return topicId(idOf(`${name}${incarnation === 0 ? '' : incarnation}`))
 }
 
 export class GroupClerk {
@@ -42,8 +42,8 @@ export class GroupClerk {
   #authorizer: MemberAuthorizer | undefined
 
   /** Creates or resizes a topic. A partition count of 0 deletes it. */
-  setTopic(name: string, partitionCount: number, life = 0): void {
-    const id = topicIdOf(name, life)
+  setTopic(name: string, partitionCount: number, incarnation = 0): void {
+    const id = topicIdOf(name, incarnation)
     const partitions = Array.from({ length: partitionCount }, (): TopicImage['partitions'][0] => {
       const sets = { replicas: [], directories: [], isr: [], elr: [], lastKnownElr: [] }
       const changes = { addingReplicas: [], removingReplicas: [], uncleanElectionCount: 0 }

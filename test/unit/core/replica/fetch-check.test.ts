@@ -6,7 +6,7 @@ import {
   planTruncation,
   type FetchVerdict,
 } from '../../../../src/core/replica/fetch-check.ts'
-import { firstLife, NumberLog, positionOf, Stage } from './stage.ts'
+import { firstBrokerEpoch, NumberLog, positionOf, Stage } from './stage.ts'
 
 /** Broker 1 leads epoch 7. Its log has epoch 3 from offset 0 and epoch 5 from offset 100, and ends at 150. */
 function leading(): Stage {
@@ -21,7 +21,7 @@ function leading(): Stage {
 function check(stage: Stage, given: Parameters<typeof positionOf>[0], from = 2): FetchVerdict {
   return checkReplicaFetch(stage.partition, stage.log, {
     position: positionOf({ leaderEpoch: 7, ...given }),
-    fetcher: { replicaId: nodeId(from), brokerEpoch: firstLife(from) },
+    fetcher: { replicaId: nodeId(from), brokerEpoch: firstBrokerEpoch(from) },
   })
 }
 
@@ -123,7 +123,7 @@ test('an accepted position of an empty log is not rejected later', () => {
   const stage = leading()
   stage.partition.leader()?.followerFetched({
     brokerId: nodeId(2),
-    brokerEpoch: firstLife(2),
+    brokerEpoch: firstBrokerEpoch(2),
     durableOffset: offset(60),
     logStartOffset: offset(60),
     nowMs: 0,

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { brokerEpoch, nodeId, offset } from '../../../../src/base/id.ts'
 import { present } from '../../../../src/base/assert.ts'
-import { factsOf, firstLife, registered, Stage } from './stage.ts'
+import { factsOf, firstBrokerEpoch, registered, Stage } from './stage.ts'
 
 function leading(isr: readonly number[] = [1, 2, 3]): Stage {
   const stage = new Stage()
@@ -131,9 +131,9 @@ test('a replica joins only when its log start offset has reached the leader’s'
   stage.append(10)
   stage.acknowledge(2, 10)
   stage.log.startAt(5)
-  stage.acknowledge(3, 10, firstLife(3), 4)
+  stage.acknowledge(3, 10, firstBrokerEpoch(3), 4)
   expect(stage.wishes()).toBeUndefined()
-  stage.acknowledge(3, 10, firstLife(3), 5)
+  stage.acknowledge(3, 10, firstBrokerEpoch(3), 5)
   expect(stage.wishes()).toEqual([1, 2, 3])
 })
 
@@ -143,11 +143,11 @@ test('the low watermark waits for both ISR and ELR members', () => {
   stage.acknowledge(2, 10)
   stage.log.startAt(5)
   expect(stage.leader().lowWatermark()).toBe(0)
-  stage.acknowledge(2, 10, firstLife(2), 5)
+  stage.acknowledge(2, 10, firstBrokerEpoch(2), 5)
   expect(stage.leader().lowWatermark()).toBe(5)
   stage.image({ isr: [1], elr: [3], partitionEpoch: 2 })
   expect(stage.leader().lowWatermark()).toBe(0)
-  stage.acknowledge(3, 10, firstLife(3), 5)
+  stage.acknowledge(3, 10, firstBrokerEpoch(3), 5)
   expect(stage.leader().lowWatermark()).toBe(5)
 })
 
@@ -240,7 +240,7 @@ test('a follower’s new incarnation starts without a durable offset', () => {
   stage.append(5)
   stage.acknowledge(2, 15)
   expect(stage.partition.highWatermark()).toBe(8)
-  expect(stage.leader().isStale(nodeId(3), firstLife(3))).toBe(true)
+  expect(stage.leader().isStale(nodeId(3), firstBrokerEpoch(3))).toBe(true)
   stage.acknowledge(3, 15, brokerEpoch(500))
   expect(stage.partition.highWatermark()).toBe(15)
 })
@@ -298,9 +298,9 @@ test('a proposal carries the broker epoch from each member’s fetches', () => {
   stage.acknowledge(3, 0)
   stage.wishes()
   expect(stage.leader().proposal()?.newIsr).toEqual([
-    { brokerId: 1, brokerEpoch: firstLife(1) },
+    { brokerId: 1, brokerEpoch: firstBrokerEpoch(1) },
     { brokerId: 2, brokerEpoch: 700 },
-    { brokerId: 3, brokerEpoch: firstLife(3) },
+    { brokerId: 3, brokerEpoch: firstBrokerEpoch(3) },
   ])
 })
 

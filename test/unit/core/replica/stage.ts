@@ -92,13 +92,13 @@ export function registered(
 }
 
 /** The broker epoch of a broker's first incarnation. */
-export function firstLife(id: number): ReturnType<typeof brokerEpoch> {
+export function firstBrokerEpoch(id: number): ReturnType<typeof brokerEpoch> {
   return brokerEpoch(100 + id)
 }
 
 /** An active broker, by default in its first incarnation. */
 export function factsOf(id: number, given: Partial<BrokerFacts> = {}): BrokerFacts {
-  return { epoch: firstLife(id), isActive: true, directoryIds: [onlyDirectory], ...given }
+  return { epoch: firstBrokerEpoch(id), isActive: true, directoryIds: [onlyDirectory], ...given }
 }
 
 /** One replica, by default on broker 1, with its log, broker metadata and clock. */
@@ -143,10 +143,15 @@ export class Stage {
   }
 
   /** Applies a valid follower fetch. */
-  acknowledge(id: number, durable: number, life = firstLife(id), start = 0): boolean {
+  acknowledge(
+    id: number,
+    durable: number,
+    epochOfBroker = firstBrokerEpoch(id),
+    start = 0,
+  ): boolean {
     return this.leader().followerFetched({
       brokerId: nodeId(id),
-      brokerEpoch: life,
+      brokerEpoch: epochOfBroker,
       durableOffset: offset(durable),
       logStartOffset: offset(start),
       nowMs: this.nowMs,
@@ -155,7 +160,7 @@ export class Stage {
 
   /** Applies a follower fetch that reports a corrupt log. */
   damage(id: number): void {
-    const fetch = { brokerId: nodeId(id), brokerEpoch: firstLife(id), nowMs: this.nowMs }
+    const fetch = { brokerId: nodeId(id), brokerEpoch: firstBrokerEpoch(id), nowMs: this.nowMs }
     this.leader().followerDamaged(fetch)
   }
 

@@ -52,7 +52,7 @@ export interface Replica {
   readonly id: number
   readonly log: RecordLog
   partition: Partition
-  life: number
+  incarnation: number
   isUp: boolean
 }
 
@@ -66,13 +66,13 @@ export class Trio {
   registration = registered({ leader: 1, leaderEpoch: 1 })
   nowMs = 0
   #valueCount = 0
-  #lifeCount = 0
+  #incarnationCount = 0
 
   constructor() {
     this.replicas = [1, 2, 3].map((id) => {
       const log = new RecordLog()
       const partition = new Partition({ localId: nodeId(id), log })
-      return { id, log, partition, life: (this.#lifeCount += 1), isUp: true }
+      return { id, log, partition, incarnation: (this.#incarnationCount += 1), isUp: true }
     })
     for (const { id } of this.replicas) this.deliver(id)
   }
@@ -122,7 +122,7 @@ export class Trio {
     const position = this.positionOf(follower, following.leaderEpoch)
     const verdict = checkReplicaFetch(leading.partition, leading.log, {
       position,
-      fetcher: { replicaId: nodeId(id), brokerEpoch: brokerEpoch(follower.life) },
+      fetcher: { replicaId: nodeId(id), brokerEpoch: brokerEpoch(follower.incarnation) },
     })
     if (verdict.type === 'refuse') return `refused ${verdict.code}`
     if (verdict.type === 'later') return 'waits for the leader’s image'
@@ -135,7 +135,7 @@ export class Trio {
     const leader = leading.partition.leader()
     leader?.followerFetched({
       brokerId: nodeId(id),
-      brokerEpoch: brokerEpoch(follower.life),
+      brokerEpoch: brokerEpoch(follower.incarnation),
       durableOffset: position.durableOffset,
       logStartOffset: position.logStartOffset,
       nowMs: this.nowMs,
@@ -165,7 +165,7 @@ export class Trio {
     const isFit = newIsr.every(
       (member) =>
         this.replica(member.brokerId).isUp &&
-        this.replica(member.brokerId).life === member.brokerEpoch,
+        this.replica(member.brokerId).incarnation === member.brokerEpoch,
     )
     if (!isFit) {
       leader.proposalRefused(proposal)
@@ -197,8 +197,8 @@ export class Trio {
   restart(id: number): void {
     const replica = this.replica(id)
     if (replica.isUp) return
-    this.#lifeCount += 1
-    replica.life = this.#lifeCount
+    this.#incarnationCount += 1
+    replica.incarnation = this.#incarnationCount
     replica.isUp = true
     replica.partition = new Partition({ localId: nodeId(id), log: replica.log })
     const { isr, leader, leaderEpoch } = this.registration
@@ -224,8 +224,8 @@ export class Trio {
       isPresent: true,
       nowMs: this.nowMs,
     })
-    for (const { id: other, life } of this.replicas) {
-      partition.leader()?.brokerRegistered(nodeId(other), brokerEpoch(life), this.nowMs)
+    for (const { id: other, incarnation } of this.replicas) {
+      partition.leader()?.brokerRegistered(nodeId(other), brokerEpoch(incarnation), this.nowMs)
     }
   }
 
@@ -241,8 +241,8 @@ export class Trio {
   }
 
   #factsOf(id: number): ReturnType<Parameters<Leader['decideIsr']>[0]['brokers']> {
-    const { life, isUp } = this.replica(id)
-    return factsOf(id, { epoch: brokerEpoch(life), isActive: isUp })
+    const { incarnation, isUp } = this.replica(id)
+    return factsOf(id, { epoch: brokerEpoch(incarnation), isActive: isUp })
   }
 
   #commit(change: Change): void {

@@ -37,7 +37,7 @@ test('a failed directory takes only its own partitions offline, and their leader
       await stage.until(() => stage.replica(2, 'one')?.state.registration()?.leader !== 1)
       await stage.until(() => stage.replica(2, 'one')?.state.registration()?.isr.length === 2)
       expect(statesOf(stage, 1)).toEqual(['offline', 'online'])
-      expect(stage.node(1).life).toBe(1)
+      expect(stage.node(1).incarnation).toBe(1)
       expect(await stage.produce(1, two)).toMatchObject({ baseOffset: 0 })
       expect(stage.replica(1, 'two')?.state.registration()?.isr).toHaveLength(3)
       expect(await stage.produce(await stage.leaderOf('one'), one)).toMatchObject({

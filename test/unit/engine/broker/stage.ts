@@ -213,7 +213,7 @@ export class BrokerStage {
 
   #channel(id: number, hello: Hello): Channel {
     const node = this.node(id)
-    const key = `${id}/${node.life}/${hello.broker?.brokerId ?? hello.clientId}`
+    const key = `${id}/${node.incarnation}/${hello.broker?.brokerId ?? hello.clientId}`
     const known = this.#channels.get(key)
     if (known !== undefined) return known
     const options = { host: node.host, port: 7092, hello, role: 'client' as const }

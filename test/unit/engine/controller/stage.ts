@@ -127,7 +127,7 @@ export class StageBroker {
   readonly id: number
   readonly machine: SimMachine
   readonly #stage: Stage
-  #lifeCount = 0
+  #incarnationCount = 0
   #epoch: BrokerEpoch = brokerEpoch(0)
 
   constructor(stage: Stage, id: number) {
@@ -140,7 +140,7 @@ export class StageBroker {
   async start(): Promise<void> {
     const stage = this.#stage
     const { process } = this.machine.start()
-    this.#lifeCount += 1
+    this.#incarnationCount += 1
     await stage.network.portsOf(`broker${this.id}`, process).listeners.listen({
       endpoint: { listener: 'CLIENT', host: `broker${this.id}`, port: 9 },
       clusterId: cluster,
@@ -153,7 +153,7 @@ export class StageBroker {
     const registered = await stage.request('register-broker', {
       brokerId: nodeId(this.id),
       clusterId: cluster,
-      incarnationId: incarnationId(idOf(`life${this.id}x${this.#lifeCount}`)),
+      incarnationId: incarnationId(idOf(`life${this.id}x${this.#incarnationCount}`)),
       endpoints: [{ listener: 'CLIENT', host: `broker${this.id}`, port: 9 }],
       features: supportedFeatures,
       directories: [

@@ -88,7 +88,7 @@ test.each([3000, 12_000, 1e9])(
       await state.save(random.chance(0.2) ? at(changelog.length) : undefined)
       expect(state.isFull()).toBe(false)
     }
-    for (let life = 0; life < 8; life++) {
+    for (let incarnation = 0; incarnation < 8; incarnation++) {
       folder.disk.batchesLeft = Infinity
       const state = await folder.open(changelog.length, bytesMax)
       for (const [key, value] of changelog.slice(state.checkpoint(store))) put(state, key, value)

@@ -11,7 +11,7 @@ type Entries = readonly (readonly [epoch: number, startOffset: number])[]
 function view(node: string, over: Partial<QuorumView> = {}, epochs: Entries = []): QuorumView {
   return {
     node,
-    life: 1,
+    incarnation: 1,
     voters: [['a', 'b', 'c']],
     epoch: 1,
     isLeader: false,
@@ -64,7 +64,7 @@ test('a quorum that elects, commits, and elects again passes', () => {
       view('c', { epoch: 2, ...log(2) }, [[1, 0]]),
     ])
     rules.observe([
-      view('a', { life: 2, epoch: 2, ...log(2) }, [[1, 0]]),
+      view('a', { incarnation: 2, epoch: 2, ...log(2) }, [[1, 0]]),
       view('b', { epoch: 2, isLeader: true, highWatermark: 3, ...log(3) }, [
         [1, 0],
         [2, 2],
@@ -97,7 +97,7 @@ test('R2: an epoch decreases, in a message or across a restart', () => {
   expect(
     rulesBroken((rules) => {
       rules.epochSaid('a', 1, 3)
-      rules.observe([view('a', { life: 2, epoch: 2 })])
+      rules.observe([view('a', { incarnation: 2, epoch: 2 })])
     }),
   ).toEqual(['R2'])
 })
@@ -143,7 +143,7 @@ test('R5: a starting node may have fetched committed records, and is checked onc
       for (const follower of [starting, ...later]) rules.observe([leader, follower, view('c')])
     })
   expect(broken()).toEqual([])
-  expect(broken(view('b', { ...log(1), life: 2 }, [[1, 0]]))).toEqual(['R5'])
+  expect(broken(view('b', { ...log(1), incarnation: 2 }, [[1, 0]]))).toEqual(['R5'])
 })
 
 test('R6: one epoch starts at two offsets, or after two epochs', () => {
@@ -185,11 +185,11 @@ test('R7: a leader lacks previously committed records', () => {
 })
 
 test('R8: a log is truncated below its high watermark', () => {
-  const rules = (life: number): readonly string[] =>
+  const rules = (incarnation: number): readonly string[] =>
     rulesBroken((watch) => {
       const others = [view('b', log(2), [[1, 0]]), view('c', log(2), [[1, 0]])]
       watch.observe([view('a', { highWatermark: 2, ...log(2) }, [[1, 0]]), ...others])
-      watch.observe([view('a', { life, highWatermark: 2, ...log(1) }, [[1, 0]]), ...others])
+      watch.observe([view('a', { incarnation, highWatermark: 2, ...log(1) }, [[1, 0]]), ...others])
     })
   expect(rules(1)).toEqual(['R8'])
   expect(rules(2)).toEqual([])
