@@ -73,10 +73,10 @@ async function openFlipped(
       ).toBe(0)
     const { uncleanLogs, mayMissLogs } = opened.report
     const isUnclean = mayMissLogs || uncleanLogs.some(({ topicId }) => topicId === topicOf(index))
-    const isDamaged = log?.damagedFrom() !== undefined
+    const isCorrupt = log?.corruptFrom() !== undefined
     if (found.size < batches.length) {
       expect(
-        isUnclean || isDamaged,
+        isUnclean || isCorrupt,
         `${flipped}: log ${index} does not report its missing records`,
       ).toBe(true)
       isWhole = false

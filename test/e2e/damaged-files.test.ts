@@ -98,7 +98,7 @@ test('a corrupt journal leaves a single-replica partition leaderless, and the CL
     await on(['produce', 'held'], `${line}\n`)
   await running.cluster.kill(1)
   const journals = join(nodeDirOf(running.dir, 1), 'data', 'journal')
-  const damaged = readdirSync(journals).filter((name) => {
+  const corrupted = readdirSync(journals).filter((name) => {
     const bytes = readFileSync(join(journals, name))
     const at = bytes.indexOf('third')
     if (at < 0) return false
@@ -106,7 +106,7 @@ test('a corrupt journal leaves a single-replica partition leaderless, and the CL
     writeFileSync(join(journals, name), bytes)
     return true
   })
-  expect(damaged).toHaveLength(1)
+  expect(corrupted).toHaveLength(1)
   await running.cluster.start(1)
   const waiting = await on(['consume', 'held', '--timeout', '8s'])
   expect(waiting.stderr).toContain(

@@ -33,7 +33,7 @@ export async function openKafkaSource(
     users: [],
     deniedTopics: new Set(),
     partitionBytesMax: Infinity,
-    damaged: (records) => records,
+    maybeCorrupt: (records) => records,
   }
   return {
     address: `127.0.0.1:${port}`,

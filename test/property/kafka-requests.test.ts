@@ -186,10 +186,10 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
   '%s: corrupt bytes either decode or are rejected as malformed',
   (_, api) => {
     const { schema } = api
-    const damage = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }), fc.nat({ max: 3 }))
+    const corruption = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }), fc.nat({ max: 3 }))
     fc.assert(
       fc.property(
-        fc.tuple(versionsOf(api), arbitraryOf(schema.request), damage),
+        fc.tuple(versionsOf(api), arbitraryOf(schema.request), corruption),
         ([version, request, [place, value, cut]]) => {
           const codec = codecOf(schema, schema.request, version)
           const to = new WireWriter()

@@ -44,7 +44,7 @@ for (const { name, afterMs, change } of [
         await world.pass(afterMs)
         await change(log)
         expect(await compacting).toMatchObject({ code: 'closed' })
-        expect(log.damagedFrom()).toBeUndefined()
+        expect(log.corruptFrom()).toBeUndefined()
         const found = await readKeyed(log)
         expect(found.map((record): number => record.offset)).toEqual(
           Array.from(

@@ -223,7 +223,7 @@ test('a flipped bit in a segment file fails reads of that range as corrupt, and 
         { topicId: topicOf(0), reason: 'damaged', endOffset: 6 },
       ])
       const same = await makeLog(again, 0)
-      expect(same.damagedFrom()).toBe(2)
+      expect(same.corruptFrom()).toBe(2)
       await expect(same.read({ from: offset(2), bytesMax: 1 })).rejects.toMatchObject({
         code: 'corrupt',
       })

@@ -88,7 +88,7 @@ async function findLog({ path, topic, partition, metadata }: WriteKafkaSegment):
 }
 
 async function write(log: PartitionLog, target: string): Promise<WrittenSegment> {
-  const damagedFrom = log.damagedFrom()
+  const damagedFrom = log.corruptFrom()
   if (damagedFrom !== undefined)
     throw new Error(`The log is corrupt from offset ${damagedFrom} on: nothing was written`)
   const startOffset = log.startOffset()

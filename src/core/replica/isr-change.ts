@@ -20,7 +20,7 @@ export interface FollowerProgress {
   /** The follower refuses connections, so its process has probably exited, or it has stopped confirming reads. */
   readonly isSuspect: boolean
   /** The follower's log is corrupt. It cannot be in sync or lead until it has fetched those records again. */
-  readonly isDamaged: boolean
+  readonly isCorrupt: boolean
 }
 
 /** A broker's state in the metadata image. */
@@ -63,7 +63,7 @@ export function planIsr(situation: IsrSituation): readonly NodeId[] | undefined 
 
 function mustLeave(follower: FollowerProgress | undefined, situation: IsrSituation): boolean {
   if (follower === undefined) return false
-  if (follower.isSuspect || follower.isDamaged) return true
+  if (follower.isSuspect || follower.isCorrupt) return true
   // An ISR member once had everything below the high watermark, so its disk has lost records.
   if ((follower.durableOffset ?? Infinity) < situation.highWatermark) return true
   const hasAll =

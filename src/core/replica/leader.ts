@@ -130,7 +130,7 @@ export class Leader {
   mayRebuild(id: NodeId, durable: Offset): boolean {
     const follower = this.#followers.get(id)
     const known = follower?.durableOffset ?? durable
-    const lacks = follower?.isDamaged === true || Math.max(known, durable) < this.#highWatermark
+    const lacks = follower?.isCorrupt === true || Math.max(known, durable) < this.#highWatermark
     return lacks && !this.countsOn(id)
   }
 
@@ -198,13 +198,13 @@ export class Leader {
       fetchedAtMs: fetch.nowMs,
       endAtFetch: end,
       isSuspect: false,
-      isDamaged: false,
+      isCorrupt: false,
     })
     return this.advance() || this.lowWatermark() > lowBefore
   }
 
   /** Marks a follower's log as corrupt, until a later fetch no longer reports that. */
-  followerDamaged({
+  followerReportedCorruption({
     brokerId,
     brokerEpoch,
     nowMs,
@@ -213,7 +213,7 @@ export class Leader {
     assert(before !== undefined, 'a fetch from a non-replica was not rejected')
     const isSameIncarnation = before.brokerEpoch === brokerEpoch
     const known = isSameIncarnation ? before : this.#fresh(nowMs, brokerEpoch)
-    this.#followers.set(brokerId, { ...known, isDamaged: true })
+    this.#followers.set(brokerId, { ...known, isCorrupt: true })
   }
 
   /** Called after an append. Followers that had reached the previous log end offset were caught up until now. */
@@ -325,7 +325,7 @@ export class Leader {
     return [...elr, ...isr].find((id) => {
       const follower = this.#followers.get(id)
       return (
-        follower?.isDamaged === true || (follower?.durableOffset ?? Infinity) < this.#highWatermark
+        follower?.isCorrupt === true || (follower?.durableOffset ?? Infinity) < this.#highWatermark
       )
     })
   }
@@ -335,8 +335,8 @@ export class Leader {
     const { isr, replicas } = this.#registration
     if (isr.length < replicas.length) return false
     const end = this.#log.endOffset()
-    for (const { durableOffset = -1, isSuspect, isDamaged } of this.#followers.values())
-      if (durableOffset < end || isSuspect || isDamaged) return false
+    for (const { durableOffset = -1, isSuspect, isCorrupt } of this.#followers.values())
+      if (durableOffset < end || isSuspect || isCorrupt) return false
     return true
   }
 
@@ -376,7 +376,7 @@ export class Leader {
       fetchedAtMs: nowMs,
       endAtFetch: this.#log.endOffset(),
       isSuspect: false,
-      isDamaged: false,
+      isCorrupt: false,
     }
   }
 }

@@ -50,11 +50,11 @@ export interface TopicBackup extends TopicPlace {
   /** Absent unless the topic was deleted in its cluster. */
   readonly deletedAtMs?: number
   /** The partitions whose manifest is corrupt, or missing although their objects exist. */
-  readonly damaged: readonly Damage[]
+  readonly damaged: readonly BackupLoss[]
 }
 
 /** Data that is corrupt or missing in a backup. */
-export interface Damage {
+export interface BackupLoss {
   /** Absent if the loss concerns the committed offsets of some groups. */
   readonly partition?: number
   /** Absent if all records of the partition are lost. */
@@ -65,7 +65,7 @@ export interface Damage {
 /** A run of complete batches. If `damage` is set, they are only placeholders for lost offsets. */
 export interface BackupRun {
   readonly bytes: Uint8Array
-  readonly damage?: Damage
+  readonly damage?: BackupLoss
 }
 
 /** A block of an object, or the reason why the offsets up to `next` cannot be read. */
@@ -175,14 +175,14 @@ export class Backups {
 
   async positions(backup: TopicBackup): Promise<{
     readonly positions: readonly StoredPosition[]
-    readonly damaged: readonly Damage[]
+    readonly damaged: readonly BackupLoss[]
   }> {
     const prefix = topicPrefix(backup) + groupsFolder
     const names = await this.#persistently(async () => this.#bucket.list(prefix))
     // A directory that was browsed or copied may also contain unrelated files.
     const own = names.filter((name) => /^\d+\.json$/.test(name))
     const found = await mapBounded(togetherMax, own, async (name) =>
-      this.#orDamage(async () => this.#bucket.get(prefix + name, decodePositions)),
+      this.#orCorruption(async () => this.#bucket.get(prefix + name, decodePositions)),
     )
     return {
       positions: found.flatMap((one) => (typeof one === 'string' ? [] : (one?.value ?? []))),
@@ -243,13 +243,13 @@ export class Backups {
 
   async *#pieces(stored: StoredPartition, objects: readonly StoredObject[]): AsyncGenerator<Piece> {
     for (const object of objects) {
-      const index = await this.#orDamage(async () => stored.index(object))
+      const index = await this.#orCorruption(async () => stored.index(object))
       if (typeof index === 'string') {
         yield { type: 'lost', next: object.next, reason: index }
         continue
       }
       for (const block of index.blocks.filter(({ base }) => base < object.next)) {
-        const bytes = await this.#orDamage(async () => stored.block(object, block))
+        const bytes = await this.#orCorruption(async () => stored.block(object, block))
         const next = lesser(block.next, object.next)
         if (typeof bytes === 'string') {
           yield { type: 'lost', next, reason: bytes }
@@ -280,7 +280,7 @@ export class Backups {
       ({ first }) => manifest.objects[objectIndexAt(manifest, first)] ?? [],
     )
     const indexes = await mapBounded(togetherMax, [...new Set(objects)], async (object) =>
-      this.#orDamage(async () => stored.index(object)),
+      this.#orCorruption(async () => stored.index(object)),
     )
     return indexes.flatMap((index) => (typeof index === 'string' ? [] : index.aborted))
   }
@@ -289,7 +289,7 @@ export class Backups {
     stored: StoredPartition,
     object: StoredObject | undefined,
   ): Promise<ProducerState> {
-    const found = object && (await this.#orDamage(async () => stored.producers(object, 0)))
+    const found = object && (await this.#orCorruption(async () => stored.producers(object, 0)))
     return found instanceof ProducerState ? found : new ProducerState(offset(0), true)
   }
 
@@ -303,11 +303,11 @@ export class Backups {
     const partitions = names
       .filter((name) => /^\d{1,9}\/$/.test(name))
       .map((name) => parseInt(name))
-    const damaged: Damage[] = []
+    const damaged: BackupLoss[] = []
     let goneCount = 0
     const loaded = await mapBounded(togetherMax, partitions, async (partition) => {
       const stored = this.#partition(place, partition)
-      const found = await this.#orDamage(async () => this.#manifestOf(stored))
+      const found = await this.#orCorruption(async () => this.#manifestOf(stored))
       if (found === undefined) return []
       if (typeof found === 'string') damaged.push({ partition, reason: found })
       else if ('manifest' in found) return [[partition, found.manifest] as const]
@@ -327,7 +327,7 @@ export class Backups {
     const [facts] = all.toSorted((one, other) => other.asOf - one.asOf)
     if (facts?.configs['remote.storage.enable'] !== 'true') return undefined
     const deletion = names.includes(deletedName)
-      ? await this.#orDamage(async () => this.#bucket.get(prefix + deletedName, decodeDeletion))
+      ? await this.#orCorruption(async () => this.#bucket.get(prefix + deletedName, decodeDeletion))
       : undefined
     // A corrupt deletion marker still proves that the topic was deleted, at some time after its last upload.
     const copiedAtMs = [...manifests.values()].reduce((ms, one) => Math.max(ms, one.copiedAtMs), 0)
@@ -364,7 +364,7 @@ export class Backups {
   }
 
   /** Returns the result of `work`, or an error message that names the corrupt object if it hits one. */
-  async #orDamage<T extends object | undefined>(work: () => Promise<T>): Promise<T | string> {
+  async #orCorruption<T extends object | undefined>(work: () => Promise<T>): Promise<T | string> {
     try {
       return await this.#persistently(work)
     } catch (cause) {

@@ -26,7 +26,7 @@ import { type Deadline } from '../client/waiting.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type Backups, type Damage, type TopicBackup } from './backups.ts'
+import { type Backups, type BackupLoss, type TopicBackup } from './backups.ts'
 
 export interface RestoreOptions {
   /** Defaults to the original name. */
@@ -42,7 +42,7 @@ export interface RestoreOptions {
   /** Called with the size in bytes of each run of batches that the cluster has accepted. */
   readonly onCopied?: (bytes: number) => void
   /** If set, the restore skips corrupt or missing data. It is called for each loss before that loss is skipped. */
-  readonly onSkipped?: (damage: Damage) => void
+  readonly onSkipped?: (damage: BackupLoss) => void
 }
 
 export interface RestoredTopic {
@@ -55,7 +55,7 @@ export interface RestoredTopic {
   /** Configs in the backup that were not applied, because they refer to brokers of the source cluster. */
   readonly settingsLeftOut: readonly string[]
   /** The losses that this run skipped. */
-  readonly skipped: readonly Damage[]
+  readonly skipped: readonly BackupLoss[]
 }
 
 /** The part of a client that a restore uses. */
@@ -91,7 +91,7 @@ export async function restoreTopic(
 }
 
 /** Formats a loss, for example `offsets 10 to 19 of partition 2: REASON`. */
-export function describeDamage({ partition, offsets, reason }: Damage): string {
+export function describeDamage({ partition, offsets, reason }: BackupLoss): string {
   if (partition === undefined) return `the committed offsets of some groups: ${reason}`
   const which =
     offsets === undefined ? 'all records' : `offsets ${offsets.from} to ${offsets.to - 1}`
@@ -110,7 +110,7 @@ interface RestoreDeps {
 class Restore {
   readonly #deps: RestoreDeps
   readonly #source: string
-  readonly #damages: Damage[] = []
+  readonly #losses: BackupLoss[] = []
 
   constructor(deps: RestoreDeps) {
     this.#deps = deps
@@ -139,7 +139,7 @@ class Restore {
     for (const damage of [...backup.damaged, ...damaged]) this.#skips(damage)
     if (mark !== copied)
       await mapBounded(partitionsTogetherMax, indexes, async (index) => this.#copy(index))
-    const skipped = this.#damages.toSorted(
+    const skipped = this.#losses.toSorted(
       (one, other) => (one.partition ?? -1) - (other.partition ?? -1),
     )
     if (skipped.length > 0 && this.#deps.options.onSkipped === undefined)
@@ -159,9 +159,9 @@ class Restore {
   }
 
   /** Records a loss. Returns true if the restore skips it and continues. */
-  #skips(damage: Damage): boolean {
+  #skips(damage: BackupLoss): boolean {
     const { onSkipped } = this.#deps.options
-    this.#damages.push(damage)
+    this.#losses.push(damage)
     onSkipped?.(damage)
     return onSkipped !== undefined
   }

@@ -251,7 +251,7 @@ export class Broker {
     const { partitions, isr, storage } = this.#deps
     const look = (hosted: HostedPartition): void => {
       isr.consider(hosted)
-      storage.considerDamage(hosted)
+      storage.checkCorruption(hosted)
     }
     while (!signal.aborted) {
       await sleep(ports.clock, settings['replica.lag.time.max.ms'] / 4, signal)

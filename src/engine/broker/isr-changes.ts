@@ -76,7 +76,7 @@ export class IsrChanges {
     const inputs = { brokers, lagMsMax, nowMs: clock.nowMs() }
     const proposal = leader.decideIsr(inputs)
     // The leader of a corrupt log resigns through `storage-failure-handler.ts` instead, and never with `hasAll`.
-    const isWhole = hosted.log.damagedFrom() === undefined
+    const isWhole = hosted.log.corruptFrom() === undefined
     if (isWhole && this.#deps.mayHandOver() && leader.decideHandOver(inputs)) {
       const { topicName: topic, partition } = hosted
       this.#deps.telemetry.log('warn', 'leader-hands-over', { topic, partition })

@@ -234,7 +234,7 @@ export class ReplicaSessions {
     const hasMoved =
       verdict.type === 'serve' &&
       leader.followerFetched({ ...fetch, durableOffset, logStartOffset })
-    if (isDamagedFor(verdict, position)) leader.followerDamaged(fetch)
+    if (isCorruptBeforeDivergence(verdict, position)) leader.followerReportedCorruption(fetch)
     else if (verdict.type !== 'serve') return
     this.#deps.isr.consider(hosted)
     if (!hasMoved) return
@@ -436,7 +436,7 @@ function isWordOnly({ error, diverging, mayRebuild: rebuilds, records }: Replica
 }
 
 /** Whether the follower's log is corrupt below any point of divergence, so that truncation would not repair it. */
-function isDamagedFor(verdict: FetchVerdict, position: ReplicaPosition): boolean {
+function isCorruptBeforeDivergence(verdict: FetchVerdict, position: ReplicaPosition): boolean {
   if (position.isDamaged !== true) return false
   if (verdict.type === 'diverging') return position.durableOffset < verdict.endOffset
   return verdict.type === 'serve'
@@ -454,7 +454,7 @@ function mayRebuild(
 ): boolean {
   return (
     durableOffset < fetchOffset &&
-    log.damagedFrom() === undefined &&
+    log.corruptFrom() === undefined &&
     state.leader()?.mayRebuild(replicaId, durableOffset) === true
   )
 }

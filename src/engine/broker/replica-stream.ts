@@ -293,9 +293,9 @@ export class ReplicaStream {
     fetched: ReplicaFetched,
     sent: ReplicaPosition,
   ): Promise<void> {
-    const damagedFrom = fetched.mayRebuild === true ? hosted.log.damagedFrom() : undefined
+    const corruptFrom = fetched.mayRebuild === true ? hosted.log.corruptFrom() : undefined
     if (fetched.error !== undefined) await this.#handleError(hosted, fetched)
-    else if (damagedFrom !== undefined) await this.#rebuild(hosted, damagedFrom)
+    else if (corruptFrom !== undefined) await this.#rebuild(hosted, corruptFrom)
     else if (fetched.diverging !== undefined) {
       const end = planTruncation(hosted.log, fetched.diverging)
       // If compaction removed records in favour of newer ones that are now truncated, only the leader has the removed

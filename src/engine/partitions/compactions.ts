@@ -46,7 +46,7 @@ export class Compactions {
   /** Shared by all directories, because the setting is a total. */
   readonly #throttle: Throttle
   /** The range end at which compaction failed for each corrupt log. It is not retried until that range grows. */
-  readonly #damaged = new WeakMap<HostedPartition, number>()
+  readonly #corrupt = new WeakMap<HostedPartition, number>()
 
   constructor(deps: LogCleanerDeps) {
     this.#deps = deps
@@ -111,7 +111,7 @@ export class Compactions {
   #dueOf(hosted: HostedPartition, home: LogHome): DueCompaction | undefined {
     const plan = this.#planOf(hosted)
     if (plan === undefined || hosted.log.home() !== home) return undefined
-    return this.#damaged.get(hosted) === plan.upTo ? undefined : { hosted, plan }
+    return this.#corrupt.get(hosted) === plan.upTo ? undefined : { hosted, plan }
   }
 
   #planOf(hosted: HostedPartition): CompactionPlan | undefined {
@@ -165,7 +165,7 @@ export class Compactions {
       return result.cleanedTo > plan.from
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
-      if (cause.code === 'corrupt') this.#damaged.set(hosted, plan.upTo)
+      if (cause.code === 'corrupt') this.#corrupt.set(hosted, plan.upTo)
       if (!signal.aborted)
         ports.telemetry.log('warn', 'log-not-compacted', { topic, partition, cause })
       return false

@@ -329,7 +329,7 @@ export class HostedPartition {
     if (leaderEpoch === undefined) return undefined
     const { log, topicId, partition } = this
     const durableOffset = log.durableOffset()
-    const damagedFrom = log.damagedFrom()
+    const corruptFrom = log.corruptFrom()
     const lastFetchedEpoch = log.lastEpoch()
     return {
       topicId,
@@ -337,10 +337,10 @@ export class HostedPartition {
       leaderEpoch,
       fetchOffset: log.endOffset(),
       ...(lastFetchedEpoch !== undefined && { lastFetchedEpoch }),
-      durableOffset: offset(Math.min(durableOffset, damagedFrom ?? durableOffset)),
+      durableOffset: offset(Math.min(durableOffset, corruptFrom ?? durableOffset)),
       highWatermark: this.state.highWatermark(),
       logStartOffset: log.startOffset(),
-      ...(damagedFrom !== undefined && { isDamaged: true }),
+      ...(corruptFrom !== undefined && { isDamaged: true }),
       ...(isFull && { isFull }),
     }
   }

@@ -55,7 +55,7 @@ export class PartitionProducers {
 
   /** True if the state has reached the log end offset. */
   isCurrent(): boolean {
-    if (this.#isDamageGone()) this.invalidate()
+    if (this.#isSkipObsolete()) this.invalidate()
     return this.#state?.endOffset() === this.#log.endOffset()
   }
 
@@ -74,7 +74,7 @@ export class PartitionProducers {
    * last stable offset at the log start offset, because consumers cannot read from a lower offset.
    */
   lastStableOffset(highWatermark: Offset): Offset {
-    if (this.#isDamageGone()) this.invalidate()
+    if (this.#isSkipObsolete()) this.invalidate()
     const state = this.#state
     if (state === undefined) return this.#log.startOffset()
     const stable = state.transactions.lastStableOffset(highWatermark)
@@ -222,9 +222,9 @@ export class PartitionProducers {
    * Whether the log no longer lists a skipped range as corrupt. That happens if compaction produced an intact copy, or
    * if the directory was reopened after failing to persist the quarantine.
    */
-  #isDamageGone(state = this.#state): boolean {
+  #isSkipObsolete(state = this.#state): boolean {
     return this.#skipsInLog(state).some((skip) => {
-      const ranges = this.#log.damagedRanges()
+      const ranges = this.#log.corruptRanges()
       return !ranges.some(({ first, next }) => first < skip.next && skip.next <= next)
     })
   }
@@ -249,7 +249,7 @@ export class PartitionProducers {
     if (snapshot === undefined) return new ProducerState(start, start > 0)
     const at = { endOffset: snapshot.endOffset, nowMs: this.#clock.nowMs() }
     const state = decodeProducers(snapshot.bytes, at)
-    return state === undefined || this.#isDamageGone(state)
+    return state === undefined || this.#isSkipObsolete(state)
       ? new ProducerState(start, start > 0)
       : state
   }
@@ -257,19 +257,19 @@ export class PartitionProducers {
   /** Replays the next batches. Returns false if there are none, because the log was truncated or its start advanced. */
   async #replaySome(state: ProducerState): Promise<boolean> {
     const from = state.endOffset()
-    const known = this.#log.damagedRanges()
+    const known = this.#log.corruptRanges()
     try {
       for (const slice of await this.#read(from)) state.replayRun(slice, this.#clock.nowMs())
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
       if (cause.code === 'not-found') return false
       if (cause.code !== 'corrupt') throw cause
-      const damaged = this.#log.damagedRanges()
+      const corrupt = this.#log.corruptRanges()
       // This read found new corruption, possibly further on. The next read stops before it.
-      if (damaged !== known) return true
+      if (corrupt !== known) return true
       // Consumers cannot read the corrupt range but can read past it, so later transactions must still be replayed.
       // Producers may continue, although their state from that range is lost.
-      const range = damaged.find(({ first, next }) => first <= from && from < next)
+      const range = corrupt.find(({ first, next }) => first <= from && from < next)
       if (range === undefined) throw cause
       state.skipTo(offset(Math.min(range.next, this.#log.endOffset())))
     }

@@ -60,7 +60,7 @@ export class StorageFailures {
 
   /** Handles a failed read. Returns true if the data is corrupt and no other replica has it, so a retry cannot help. */
   readFailed(hosted: HostedPartition, cause: StorageFault): boolean {
-    if (cause.code === 'corrupt') return this.foundDamage(hosted, cause)
+    if (cause.code === 'corrupt') return this.handleCorruption(hosted, cause)
     const { topicName: topic, partition } = hosted
     this.#telemetry.log('warn', 'log-read-failed', { topic, partition, cause })
     return false
@@ -71,8 +71,8 @@ export class StorageFailures {
    * can lead, it serves the intact records and resigns again once another replica can. Returns true if it was
    * re-elected and the ISR and ELR have no other member, online or not.
    */
-  foundDamage(hosted: HostedPartition, cause: StorageFault): boolean {
-    const from = hosted.log.damagedFrom()
+  handleCorruption(hosted: HostedPartition, cause: StorageFault): boolean {
+    const from = hosted.log.corruptFrom()
     const registration = hosted.state.leader()?.registration()
     if (registration !== undefined) {
       const isKnown = from !== undefined && this.#resignedFor.get(hosted) === from
@@ -88,16 +88,16 @@ export class StorageFailures {
   }
 
   /** Handles corruption that the scrubber or log recovery found, rather than a read. */
-  considerDamage(hosted: HostedPartition): void {
-    const from = hosted.log.damagedFrom()
+  checkCorruption(hosted: HostedPartition): void {
+    const from = hosted.log.corruptFrom()
     if (from === undefined || hosted.isDropped()) return
     const { topicName, partition } = hosted
     const message = `${topicName}-${partition} is corrupt from offset ${from} on`
-    this.foundDamage(hosted, new StorageFault('corrupt', message))
+    this.handleCorruption(hosted, new StorageFault('corrupt', message))
   }
 }
 
 /** Whether the log still has every record that it acknowledged, even if it accepts no more. */
 function isWhole(hosted: HostedPartition): boolean {
-  return hosted.log.damagedFrom() === undefined && hosted.config().flush === 'ack'
+  return hosted.log.corruptFrom() === undefined && hosted.config().flush === 'ack'
 }

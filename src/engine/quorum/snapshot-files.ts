@@ -102,11 +102,11 @@ export class SnapshotWriter {
 
 export class SnapshotFiles {
   /** Notified when a corrupt snapshot is found, so that the node writes a new one from its image. */
-  readonly damaged = new Notifier()
+  readonly corruptionFound = new Notifier()
   readonly #deps: SnapshotFilesDeps
   readonly #files: FileStore
   readonly #directory: string
-  #damagedCount = 0
+  #corruptCount = 0
 
   private constructor(deps: SnapshotFilesDeps, path: string) {
     this.#deps = deps
@@ -150,7 +150,7 @@ export class SnapshotFiles {
         position += bytes.length
         if (position >= sizeBytes) return reader.finish()
       } catch (cause) {
-        throw this.#damaged(id, cause)
+        throw this.#reportCorruption(id, cause)
       }
     }
   }
@@ -187,8 +187,8 @@ export class SnapshotFiles {
   }
 
   /** How many times this process has found a corrupt snapshot. */
-  damagedCount(): number {
-    return this.#damagedCount
+  corruptCount(): number {
+    return this.#corruptCount
   }
 
   /** Deletes the snapshots that end before `from`. */
@@ -209,17 +209,18 @@ export class SnapshotFiles {
       const length = wholeBatchBytes(bytes, end)
       if (length === undefined) break
       const wrong = verifyBatch(bytes, end)
-      if (wrong !== undefined) throw this.#damaged(id, new MalformedBytesError(wrong))
+      if (wrong !== undefined) throw this.#reportCorruption(id, new MalformedBytesError(wrong))
       end += length
     }
-    if (end === 0) throw this.#damaged(id, new MalformedBytesError('a batch is incomplete'))
+    if (end === 0)
+      throw this.#reportCorruption(id, new MalformedBytesError('a batch is incomplete'))
     return bytes.subarray(0, end)
   }
 
-  #damaged(id: SnapshotId, cause: unknown): unknown {
+  #reportCorruption(id: SnapshotId, cause: unknown): unknown {
     if (!(cause instanceof MalformedBytesError)) return cause
-    this.#damagedCount += 1
-    this.damaged.notify()
+    this.#corruptCount += 1
+    this.corruptionFound.notify()
     return new StorageFault('corrupt', `${this.pathOf(id)} is corrupt: ${cause.message}`, { cause })
   }
 }

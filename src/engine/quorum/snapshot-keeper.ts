@@ -69,19 +69,19 @@ export class SnapshotKeeper {
   /** Writes snapshots until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, metadata, files } = this.#deps
-    let last = { bytes: 0, atMs: clock.nowMs(), damagedCount: files.damagedCount() }
+    let last = { bytes: 0, atMs: clock.nowMs(), damagedCount: files.corruptCount() }
     while (!signal.aborted) {
       const ms = this.#time.now().nowMs - last.atMs
       const since = { bytes: metadata.logBytes() - last.bytes, ms }
-      const isDamaged = files.damagedCount() > last.damagedCount
-      if (!isDamaged && !isSnapshotDue(since, this.#limits)) {
+      const foundCorruption = files.corruptCount() > last.damagedCount
+      if (!foundCorruption && !isSnapshotDue(since, this.#limits)) {
         await this.#wait(since, signal)
         continue
       }
       const begun = {
         bytes: metadata.logBytes(),
         atMs: clock.nowMs(),
-        damagedCount: files.damagedCount(),
+        damagedCount: files.corruptCount(),
       }
       if (await this.#take(metadata.current())) last = begun
       else await sleep(clock, retryMs, signal)
@@ -92,7 +92,7 @@ export class SnapshotKeeper {
     const { clock, metadata, files } = this.#deps
     const ms = since.bytes > 0 ? msToSnapshot(since, this.#limits) : Infinity
     const timeout = { clock, ms: Math.min(ms, waitMsMax) }
-    await Notifier.any([metadata.published, files.damaged], { signal, timeout })
+    await Notifier.any([metadata.published, files.corruptionFound], { signal, timeout })
   }
 
   /** Returns false if the write failed. The quorum continues without the snapshot. */

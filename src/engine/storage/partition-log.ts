@@ -22,7 +22,7 @@ import {
   type SegmentView,
   type TimeQuery,
 } from './log-query.ts'
-import { type DamagedRange } from './log/log-state.ts'
+import { type CorruptRange } from './log/log-state.ts'
 import { batchAtTime, greatestTimestampMs } from './log/log-times.ts'
 import { type OpenLog } from './log/open-log.ts'
 import { clean } from './upkeep/cleaner.ts'
@@ -91,12 +91,12 @@ export class PartitionLog {
   }
 
   /** Returns the first offset known to be corrupt. The log cannot be trusted from there on until it is truncated. */
-  damagedFrom(): Offset | undefined {
-    return this.#log.state.damagedFrom()
+  corruptFrom(): Offset | undefined {
+    return this.#log.state.corruptFrom()
   }
 
   /** Returns the known corrupt ranges in offset order. The array is replaced whenever they change. */
-  damagedRanges(): readonly DamagedRange[] {
+  corruptRanges(): readonly CorruptRange[] {
     return this.#log.state.damaged
   }
 

@@ -59,7 +59,7 @@ export class TierUpkeep {
   /** The log's truncation count when this follower last began to read the manifest. */
   #lookedCutCount = 0
   /** The last object whose index was found to be corrupt. */
-  #damagedName: string | undefined
+  #corruptObjectName: string | undefined
 
   constructor(deps: TierMaintenanceDeps) {
     this.#deps = deps
@@ -255,12 +255,12 @@ export class TierUpkeep {
    */
   async #producersAfter(object: StoredObject): Promise<ProducerState | undefined> {
     const { partition: hosted, stored, ports } = this.#deps
-    if (object.name === this.#damagedName) return undefined
+    if (object.name === this.#corruptObjectName) return undefined
     try {
       return await stored.producers(object, ports.clock.nowMs())
     } catch (cause) {
       if (!(cause instanceof ObjectStoreFault) || cause.code !== 'damaged') throw cause
-      this.#damagedName = object.name
+      this.#corruptObjectName = object.name
       const where = { topic: hosted.topicName, partition: hosted.partition }
       ports.telemetry.log('error', 'object-damaged', { ...where, reason: cause.message })
       return undefined

@@ -60,7 +60,7 @@ export interface KafkaState {
   readonly deniedTopics: ReadonlySet<string>
   readonly partitionBytesMax: number
   /** Returns the records as the client receives them, possibly corrupted. */
-  readonly damaged: (records: Uint8Array) => Uint8Array
+  readonly maybeCorrupt: (records: Uint8Array) => Uint8Array
 }
 
 interface SourceRequest {
@@ -257,7 +257,8 @@ function fetch(
       if (fetchOffset < logStartOffset || fetchOffset > highWatermark)
         return { ...none, errorCode: errorNumbers.OFFSET_OUT_OF_RANGE }
       const bytesMax = Math.min(wanted.partitionMaxBytes, kafka.partitionBytesMax, leftBytes)
-      const records = bytesMax > 0 ? kafka.damaged(log.read(fetchOffset, bytesMax)) : none.records
+      const records =
+        bytesMax > 0 ? kafka.maybeCorrupt(log.read(fetchOffset, bytesMax)) : none.records
       leftBytes -= records.length
       return { ...none, errorCode: 0, highWatermark, logStartOffset, records }
     })

@@ -274,7 +274,7 @@ export class MirrorWork implements Guests {
       const end = watch.highWatermarkOf(topic, partition)
       const isDone = replicas.every(
         ({ log, producers }) =>
-          log.endOffset() === end && producers.isCurrent() && log.damagedFrom() === undefined,
+          log.endOffset() === end && producers.isCurrent() && log.corruptFrom() === undefined,
       )
       return isDone && replicas.length === replicas[0]?.state.registration()?.replicas.length
     }

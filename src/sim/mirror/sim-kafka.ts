@@ -72,7 +72,7 @@ export class SimKafka implements KafkaState {
     this.groups.set(group, offsets.set(place, offset))
   }
 
-  damaged(records: Uint8Array): Uint8Array {
+  maybeCorrupt(records: Uint8Array): Uint8Array {
     if (records.length < 70 || !this.#random.chance(this.chances.flip)) return records
     return records.with(62, (records[62] ?? 0) ^ 1)
   }

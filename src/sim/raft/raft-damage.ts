@@ -21,7 +21,7 @@ export interface DamageDeps {
   readonly count: (name: string) => void
 }
 
-export class RaftDamage {
+export class RaftCorruption {
   readonly #deps: DamageDeps
   #hasLostState = false
 
@@ -47,7 +47,7 @@ export class RaftDamage {
       this.#deps.checker.excuse(victim)
       this.#deps.restart(victim, 20)
       victim.disk().loseSynced(random)
-      this.#deps.operator.noteDamage(victim)
+      this.#deps.operator.noteCorruption(victim)
       cutOff(leader, 4000)
     })
   }
@@ -57,7 +57,7 @@ export class RaftDamage {
    * per seed, all snapshots of a node are corrupted, so that it loses its data. That happens only if the quorum can
    * spare a voter.
    */
-  damageSnapshot(mayLoseState: boolean): void {
+  corruptSnapshot(mayLoseState: boolean): void {
     const { members, operator, checker, random, restart, count } = this.#deps
     const nodes = members.all().filter((node) => node.isUp())
     const victim = nodes[random.below(Math.max(1, nodes.length))]
@@ -65,19 +65,19 @@ export class RaftDamage {
     const disk = victim.disk()
     // The core may already have advanced the log start, as for a leader's snapshot, with the disk about to follow.
     const start = Math.max(disk.contents().start, victim.raft()?.status().logStartOffset ?? 0)
-    const sound = disk.snapshots().filter((one) => !one.isDamaged && one.id.endOffset >= start)
+    const sound = disk.snapshots().filter((one) => !one.isCorrupt && one.id.endOffset >= start)
     if (sound.length === 0) return
     if (mayLoseState && !this.#hasLostState && start > 0 && operator.canSpareOne()) {
       this.#hasLostState = true
       count('states lost')
       checker.excuse(victim)
       restart(victim, 20)
-      disk.damageSnapshots(Infinity)
-      operator.noteDamage(victim)
-    } else if ((sound.length > 1 || start === 0) && disk.snapshots().at(-2)?.isDamaged !== true) {
+      disk.corruptSnapshots(Infinity)
+      operator.noteCorruption(victim)
+    } else if ((sound.length > 1 || start === 0) && disk.snapshots().at(-2)?.isCorrupt !== true) {
       // Only the two newest snapshots are retained, so a valid older one may be about to be deleted.
       count('snapshots corrupted')
-      disk.damageSnapshots(1)
+      disk.corruptSnapshots(1)
     }
   }
 }

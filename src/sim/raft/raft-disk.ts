@@ -99,10 +99,10 @@ export class RaftDisk {
   }
 
   /** Corrupts the newest `count` snapshots. */
-  damageSnapshots(count: number): void {
+  corruptSnapshots(count: number): void {
     const from = this.#snapshots.length - count
     this.#snapshots = this.#snapshots.map((one, index) =>
-      index >= from ? { ...one, isDamaged: true } : one,
+      index >= from ? { ...one, isCorrupt: true } : one,
     )
     this.#whole = {}
   }
@@ -190,7 +190,7 @@ function wholeOf(
   { start, batches }: Contents,
   snapshots: readonly SimSnapshot[],
 ): readonly SimBatch[] {
-  const newest = snapshots.findLast((one) => !one.isDamaged && one.id.endOffset >= start)
+  const newest = snapshots.findLast((one) => !one.isCorrupt && one.id.endOffset >= start)
   if (newest === undefined) return start === 0 ? batches : []
   const { state } = newest
   const isFollowed =

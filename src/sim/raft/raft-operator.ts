@@ -24,7 +24,7 @@ export class RaftOperator {
   /**
    * Nodes that have lost batches and have not been seen to recover them. A node that is down cannot report this itself.
    */
-  readonly #damaged = new Set<SimRaftNode>()
+  readonly #corrupted = new Set<SimRaftNode>()
 
   constructor(deps: OperatorDeps) {
     this.#deps = deps
@@ -61,8 +61,8 @@ export class RaftOperator {
    * Records that a node has lost batches. Until it recovers, the operator makes no change that would leave too few
    * intact voters.
    */
-  noteDamage(node: SimRaftNode): void {
-    this.#damaged.add(node)
+  noteCorruption(node: SimRaftNode): void {
+    this.#corrupted.add(node)
   }
 
   /**
@@ -99,9 +99,11 @@ export class RaftOperator {
 
   #isWhole(voters: VoterSet): boolean {
     const present = this.#deps.members.voters(voters)
-    for (const node of this.#damaged)
-      if (node.raft()?.isShortOfMark() === false) this.#damaged.delete(node)
-    const isShort = present.some((node) => node.raft()?.isShortOfMark() ?? this.#damaged.has(node))
+    for (const node of this.#corrupted)
+      if (node.raft()?.isShortOfMark() === false) this.#corrupted.delete(node)
+    const isShort = present.some(
+      (node) => node.raft()?.isShortOfMark() ?? this.#corrupted.has(node),
+    )
     return !isShort && this.#lostVoter(voters) === undefined
   }
 

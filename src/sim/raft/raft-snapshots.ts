@@ -63,7 +63,7 @@ export class RaftSnapshots {
   start(): RaftLog {
     const disk = this.#disk
     const { start, batches } = disk.contents()
-    const sound = disk.snapshots().filter(({ isDamaged }) => !isDamaged)
+    const sound = disk.snapshots().filter(({ isCorrupt }) => !isCorrupt)
     const endOffset = batches.at(-1)?.endOffset ?? start
     const epochs = epochsOf(batches)
     const plan = planStart({
@@ -113,14 +113,14 @@ export class RaftSnapshots {
   /** Returns a snapshot of the state, or undefined if a valid one already exists. */
   take(votersAt: (endOffset: Offset) => VoterSet): SimSnapshot | undefined {
     const state = this.#state
-    const sound = this.#disk.snapshots().findLast(({ isDamaged }) => !isDamaged)
+    const sound = this.#disk.snapshots().findLast(({ isCorrupt }) => !isCorrupt)
     const newestEnd = sound?.id.endOffset ?? 0
     if (state.offset <= newestEnd) return undefined
     const batches = [...this.#applied]
     const last = batches.at(-1)
     if (last === undefined) return undefined
     const id = { endOffset: state.offset, epoch: last.epoch }
-    return { id, state, voters: votersAt(state.offset), batches, isDamaged: false }
+    return { id, state, voters: votersAt(state.offset), batches, isCorrupt: false }
   }
 
   /** Reads one chunk. Returns undefined if the snapshot is deleted or corrupt. */
@@ -131,7 +131,7 @@ export class RaftSnapshots {
   }): SimPiece | undefined {
     const { snapshot, position, countMax } = read
     const found = this.#disk.snapshots().find(({ id }) => isSameSnapshot(id, snapshot))
-    if (found === undefined || found.isDamaged) return undefined
+    if (found === undefined || found.isCorrupt) return undefined
     const batches = found.batches.slice(position, position + countMax)
     const { state, voters } = found
     return { snapshot, position, sizeBytes: found.batches.length, batches, state, voters }
@@ -151,7 +151,7 @@ export class RaftSnapshots {
     this.#gathered = undefined
     const whole = batches.reduce(applied, emptyState)
     if (whole.chain !== state.chain) return { position: 0, error: 'CORRUPT_MESSAGE' }
-    const loaded = { id: snapshot, state: whole, voters, batches, isDamaged: false }
+    const loaded = { id: snapshot, state: whole, voters, batches, isCorrupt: false }
     this.#loaded.set(snapshot.endOffset, loaded)
     return { position: sizeBytes, loaded: { snapshot, voters } }
   }

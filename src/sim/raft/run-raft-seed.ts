@@ -10,7 +10,7 @@ import { type RaftSend } from '../../core/raft/ready.ts'
 import { type SeedResult } from '../seed-result.ts'
 import { RaftChecker } from './raft-checker.ts'
 import { RaftCuts } from './raft-cuts.ts'
-import { RaftDamage } from './raft-damage.ts'
+import { RaftCorruption } from './raft-damage.ts'
 import { RaftMembers } from './raft-members.ts'
 import { type NodeWorld, type SimRaftNode, type SimResponse } from './raft-node.ts'
 import { RaftOperator } from './raft-operator.ts'
@@ -63,7 +63,7 @@ class RaftWorld {
   readonly #clients: Random
   readonly #members: RaftMembers
   readonly #operator: RaftOperator
-  readonly #damage: RaftDamage
+  readonly #corruption: RaftCorruption
   readonly #checker: RaftChecker
   readonly #incoming = new Map<number, SimRequest>()
   readonly #outstanding = new Set<string>()
@@ -99,7 +99,7 @@ class RaftWorld {
       replace: this.#replace.bind(this),
       cut: this.#cut.bind(this),
     })
-    this.#damage = new RaftDamage({
+    this.#corruption = new RaftCorruption({
       members: this.#members,
       operator: this.#operator,
       checker: this.#checker,
@@ -121,7 +121,7 @@ class RaftWorld {
     for (const deed of deeds) this.#every(deed)
     if (this.#plan.losesSynced) {
       const atMs = this.#faults.next() * this.#plan.faultMs
-      this.#at(atMs, { work: this.#damage.loseSynced.bind(this.#damage) })
+      this.#at(atMs, { work: this.#corruption.loseSynced.bind(this.#corruption) })
     }
     this.#runUntil(this.#plan.faultMs)
     this.#heal()
@@ -250,7 +250,7 @@ class RaftWorld {
     else if (deed === 'resign') this.#resign()
     else if (deed === 'change voters') this.#operator.changeVoters()
     else if (deed === 'take snapshot') this.#takeSnapshot()
-    else if (deed === 'damage snapshot') this.#damage.damageSnapshot(this.#plan.losesState)
+    else if (deed === 'damage snapshot') this.#corruption.corruptSnapshot(this.#plan.losesState)
     else if (this.#operator.loseDisk()) this.#count('disks lost')
   }
 

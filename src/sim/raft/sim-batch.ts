@@ -36,7 +36,7 @@ export interface SimSnapshot {
   /** The covered batches, which are sent in chunks and inspected by the checker. A node restores from `state` alone. */
   readonly batches: readonly SimBatch[]
   /** Whether the snapshot fails its checksum. */
-  readonly isDamaged: boolean
+  readonly isCorrupt: boolean
 }
 
 /** The state after one more batch. */

@@ -45,7 +45,7 @@ const plainBytesMax = 8 * 1024 * 1024
 
 export async function scan(order: ScanOrder, compressor: Compressor): Promise<Scanned> {
   const { bytes, range, countMax } = order
-  const damages: string[] = []
+  const batchErrors: string[] = []
   let kept: Read[] = []
   let reached = range.from
   let plainBytes = 0
@@ -78,13 +78,13 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError || cause instanceof StorageFault)) throw cause
       const offsets = `${baseOffset(bytes, at)} to ${nextOffset(bytes, at) - 1}`
-      damages.push(`The records at offsets ${offsets} cannot be read: ${cause.message}.`)
+      batchErrors.push(`The records at offsets ${offsets} cannot be read: ${cause.message}.`)
     }
     const next = isEnough() ? (oldest.at(-1)?.record.offset ?? 0) + 1 : nextOffset(bytes, at)
     reached = Math.min(range.to, Math.max(reached, next))
   }
   const found = order.order === 'oldest' ? oldest : newestOf(order, kept)
-  return { found, hasOlder: found.length < kept.length, reached, plainBytes, damages }
+  return { found, hasOlder: found.length < kept.length, reached, plainBytes, damages: batchErrors }
 }
 
 /** The newest records that fit in a page. Only those are converted to JSON. */

@@ -215,8 +215,8 @@ function lostForGood(what: string): ItemError {
  * of the producer's next one. It resigns before serving those records, rather than when the consumer reaches the range.
  */
 function resignIfUnsure(deps: BrokerDeps, hosted: HostedPartition, entry: PartitionFetch): void {
-  const isBefore = hosted.log.damagedRanges().some(({ first }) => entry.fetchOffset < first)
-  if (isBefore && hosted.state.leader() !== undefined) deps.storage.considerDamage(hosted)
+  const isBefore = hosted.log.corruptRanges().some(({ first }) => entry.fetchOffset < first)
+  if (isBefore && hosted.state.leader() !== undefined) deps.storage.checkCorruption(hosted)
 }
 
 async function readTogether(

@@ -203,7 +203,7 @@ export class LedShare {
     let outcome = await read({})
     // A member cannot refetch a corrupt batch as a consumer does, so the broker does it. A verified read is only the
     // fallback, because it loads a whole extent from disk, which is up to 1 MiB for one record.
-    if (outcome.ok && outcome.value.partitions[0]?.records.some(isDamaged) === true)
+    if (outcome.ok && outcome.value.partitions[0]?.records.some(isCorrupt) === true)
       outcome = await read({ isSuspect: true })
     if (!outcome.ok) return { records: [], error: outcome }
     const [read] = outcome.value.partitions
@@ -299,7 +299,7 @@ export class LedShare {
   }
 }
 
-function isDamaged(batches: Uint8Array): boolean {
+function isCorrupt(batches: Uint8Array): boolean {
   for (let at = 0; at < batches.length; at += batchBytes(batches, at))
     if (verifyBatch(batches, at) !== undefined) return true
   return false

@@ -12,7 +12,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { SegmentReads } from '../files/segment-reads.ts'
 import { type Extent } from '../table/extent.ts'
 import { quarantine } from '../upkeep/quarantine.ts'
-import { type DamagedRange, type LogState, nameOf } from './log-state.ts'
+import { type CorruptRange, type LogState, nameOf } from './log-state.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import { extentBytesMax } from './placement.ts'
 import { ReadsAhead } from './reads-ahead.ts'
@@ -30,7 +30,7 @@ export interface CheckedRange {
   readonly bytes: number
   /** The offset at which to continue. */
   readonly next: Offset
-  readonly isDamaged: boolean
+  readonly isCorrupt: boolean
 }
 
 export class LogReader {
@@ -95,7 +95,7 @@ export class LogReader {
       if (fromMemory !== undefined) return fromMemory
       const limit = query.from < log.tableEnd ? log.tableEnd : log.placedEnd
       const end = diskEndOf(log, query)
-      if (log.isDamagedAt(query.from)) throw damagedAt(log, query.from)
+      if (log.isCorruptAt(query.from)) throw corruptionFault(log, query.from)
       const { from, provesBodies = false } = query
       const recent = provesBodies ? undefined : this.#recent.find(log, from)
       const again = recent && cut(recent.bytes, query, end)
@@ -129,7 +129,7 @@ export class LogReader {
 
   /** Reads an entire extent and verifies it against its row. */
   async bytesOfExtent(log: LogState, extent: Extent, provesBodies: boolean): Promise<Uint8Array> {
-    if (log.isDamagedAt(extent.first)) throw damagedAt(log, extent.first)
+    if (log.isCorruptAt(extent.first)) throw corruptionFault(log, extent.first)
     const how = { layout: log.layout, provesBodies }
     const bytes = await this.#bytesOf(log, [extent], how)
     if (bytes === undefined)
@@ -162,7 +162,7 @@ export class LogReader {
   }
 
   /** Returns the range from an offset that has no row up to the next valid row. */
-  async #missing(log: LogState, from: Offset): Promise<DamagedRange> {
+  async #missing(log: LogState, from: Offset): Promise<CorruptRange> {
     const row = await this.#deps.table.nextSound(log.logId, from)
     return { first: from, next: row !== undefined && row.first > from ? row.first : log.tableEnd }
   }
@@ -297,7 +297,7 @@ function stretchesOf(
   for (const extent of found) {
     const isEnough = bytes >= bytesMax || bytes + extent.length > extentBytesMax
     if (last !== undefined && (isEnough || last.next !== extent.first)) break
-    if (last !== undefined && log.isDamagedAt(extent.first)) break
+    if (last !== undefined && log.isCorruptAt(extent.first)) break
     const isNeighbour =
       last?.fileId === extent.fileId && last.position + last.length === extent.position
     if (isNeighbour) stretches.at(-1)?.push(extent)
@@ -313,12 +313,12 @@ function isLoss(cause: unknown): boolean {
   return cause instanceof StorageFault && (cause.code === 'io' || cause.code === 'not-found')
 }
 
-function damagedAt(log: LogState, from: Offset): StorageFault {
+function corruptionFault(log: LogState, from: Offset): StorageFault {
   return new StorageFault('corrupt', `offset ${from} of ${nameOf(log)} is corrupt on disk`)
 }
 
-function checked(extents: readonly Extent[], next: Offset, isDamaged: boolean): CheckedRange {
-  return { extentCount: extents.length, bytes: lengthOf(extents), next, isDamaged }
+function checked(extents: readonly Extent[], next: Offset, isCorrupt: boolean): CheckedRange {
+  return { extentCount: extents.length, bytes: lengthOf(extents), next, isCorrupt }
 }
 
 function lengthOf(extents: readonly Extent[]): number {

@@ -70,14 +70,14 @@ export interface LogDeps {
   readonly table: LogTable
   readonly producers: readonly ProducersSnapshot[]
   /** Extents whose bytes are known to be corrupt. */
-  readonly quarantined: readonly DamagedRange[]
+  readonly quarantined: readonly CorruptRange[]
   readonly pool: ChunkPool
   readonly sharedRoom: SharedRoom
   readonly life: IncarnationDeps
 }
 
 /** A range of offsets whose records cannot be read from disk. */
-export interface DamagedRange {
+export interface CorruptRange {
   readonly first: Offset
   readonly next: Offset
 }
@@ -118,7 +118,7 @@ class OwnState {
    */
   layout = 0
   /** Quarantined ranges, whose data on disk differs from what was written. Truncating a range away removes it. */
-  damaged: readonly DamagedRange[] = []
+  damaged: readonly CorruptRange[] = []
   heldBytes = 0
   /** True if the last appends were large enough to bypass the journal. The next direct write absorbs the held bytes. */
   goesStraight = false
@@ -133,7 +133,7 @@ class OwnState {
   /** The highest `supersededBy` of any leader that this replica has fetched from. */
   #fetchedUnder = offset(0)
   /** True if the row is `unclean` only because of a corrupt range found during this incarnation. */
-  #isUncleanByDamage = false
+  #isUncleanByCorruption = false
 
   constructor({
     row,
@@ -159,7 +159,7 @@ class OwnState {
     this.tableEnd = table.end
     this.placedEnd = table.end
     this.epochs.truncateStart(this.start, this.end)
-    for (const range of quarantined) this.foundDamage(range)
+    for (const range of quarantined) this.addCorruptRange(range)
     this.sharedRoom = sharedRoom
     this.writer = new SegmentWriter(this, table.segments.at(-1)?.fileId, incarnation)
   }
@@ -228,7 +228,7 @@ class OwnState {
   /** Updates fields of the log's row in memory. The caller writes the row. */
   change(fields: Partial<LogRow>): void {
     this.row = { ...this.row, ...fields }
-    if ('unclean' in fields) this.#isUncleanByDamage = false
+    if ('unclean' in fields) this.#isUncleanByCorruption = false
   }
 
   /**
@@ -236,7 +236,7 @@ class OwnState {
    * row.
    */
   lostRow(): void {
-    this.#isUncleanByDamage ||= this.row.unclean === undefined
+    this.#isUncleanByCorruption ||= this.row.unclean === undefined
     this.row = { ...this.row, unclean: 'corrupt' }
   }
 
@@ -282,7 +282,7 @@ class OwnState {
     if (at <= this.start) return
     this.start = at
     this.epochs.truncateStart(at, this.end)
-    this.#keepDamage(({ next }) => next > at)
+    this.#filterCorruptRanges(({ next }) => next > at)
   }
 
   /** Appends batches in memory. `mayHaveGaps` allows offset gaps, for batches from a compacted log. */
@@ -385,19 +385,19 @@ class OwnState {
   }
 
   /** Records a quarantined range, unless it is already known. */
-  foundDamage({ first, next }: DamagedRange): void {
-    if (this.isDamagedAt(first)) return
+  addCorruptRange({ first, next }: CorruptRange): void {
+    if (this.isCorruptAt(first)) return
     const after = this.damaged.findIndex((range) => range.first > first)
     const at = after < 0 ? this.damaged.length : after
     this.damaged = this.damaged.toSpliced(at, 0, { first, next })
   }
 
-  isDamagedAt(at: Offset): boolean {
+  isCorruptAt(at: Offset): boolean {
     return this.damaged.some(({ first, next }) => first <= at && at < next)
   }
 
   /** Returns the first offset in the log that is known to be corrupt. */
-  damagedFrom(): Offset | undefined {
+  corruptFrom(): Offset | undefined {
     const range = this.damaged.find(({ next }) => next > this.start)
     if (range === undefined) return undefined
     return range.first < this.start ? this.start : range.first
@@ -410,7 +410,7 @@ class OwnState {
     if (!isTaken || joined === undefined || first === undefined || last === undefined) return
     this.tail.dropBefore(last.next)
     // Compaction verified what it copied, so any corruption known in this range was in the old locations.
-    this.#keepDamage((range) => range.next <= first.first || range.first >= last.next)
+    this.#filterCorruptRanges((range) => range.next <= first.first || range.first >= last.next)
   }
 
   /**
@@ -446,7 +446,7 @@ class OwnState {
     this.durable = lesser(this.durable, end)
     this.tableEnd = lesser(this.tableEnd, end)
     this.placedEnd = lesser(this.placedEnd, end)
-    this.#keepDamage(({ first }) => first < end)
+    this.#filterCorruptRanges(({ first }) => first < end)
   }
 
   /** Empties the in-memory state and restarts the log at `at`. */
@@ -464,10 +464,11 @@ class OwnState {
    * Keeps only the corrupt ranges that satisfy `isKept`. If none remain, the log is clean again, unless it was already
    * unclean when it was opened: records may then also be missing at its end, which the controller must learn.
    */
-  #keepDamage(isKept: (range: DamagedRange) => boolean): void {
+  #filterCorruptRanges(isKept: (range: CorruptRange) => boolean): void {
     if (this.damaged.length === 0) return
     this.damaged = this.damaged.filter(isKept)
-    if (this.damaged.length === 0 && this.#isUncleanByDamage) this.change({ unclean: undefined })
+    if (this.damaged.length === 0 && this.#isUncleanByCorruption)
+      this.change({ unclean: undefined })
   }
 }
 

@@ -230,7 +230,7 @@ async function readLog(store: KeyValueStore, row: LogRow, rows: LogRows): Promis
   const table = missesRows ? undefined : await readSound(store, logId, rows)
   const quarantined = await stillThere(store, rows.quarantine)
   if (table !== undefined) return soundLog(row, table, quarantined)
-  return readDamaged(store, row, { ...rows, quarantined })
+  return readCorrupt(store, row, { ...rows, quarantined })
 }
 
 function soundLog(row: LogRow, table: LogTable, quarantined: readonly Extent[]): ReadLog {
@@ -310,7 +310,7 @@ async function addRest(
 }
 
 /** Builds a log's table state up to its first gap, and quarantines everything after the gap. */
-async function readDamaged(
+async function readCorrupt(
   store: KeyValueStore,
   row: LogRow,
   { tail, quarantine, quarantined, cutOff }: LogRows & { readonly quarantined: readonly Extent[] },

@@ -273,11 +273,11 @@ function logCorruption(
   { deps, image, rings, hasFailed }: OpeningDirectory,
   logCount: number,
 ): void {
-  const damaged = rings.filter(({ isHoled }) => isHoled).map(({ mode }) => mode)
+  const corrupt = rings.filter(({ isHoled }) => isHoled).map(({ mode }) => mode)
   const why = image.isHoled
     ? 'rows of the segment table are missing'
-    : damaged.length > 0
-      ? `acknowledged groups of the journal (${damaged.join(', ')}) are missing`
+    : corrupt.length > 0
+      ? `acknowledged groups of the journal (${corrupt.join(', ')}) are missing`
       : hasFailed
         ? 'a write failed before the node stopped'
         : undefined
@@ -319,9 +319,9 @@ async function findStrays({ deps, image, rings, foundFiles }: OpeningDirectory):
 }
 
 function uncleanLog(state: LogState): readonly UncleanLog[] {
-  const { row, damaged, topicId, partition, end } = state
+  const { row, damaged: corrupt, topicId, partition, end } = state
   const reason: UncleanLog['reason'] | undefined =
-    row.unclean ?? (damaged.length === 0 ? undefined : 'damaged')
+    row.unclean ?? (corrupt.length === 0 ? undefined : 'damaged')
   if (reason === undefined || row.role === 'future') return []
   const lastEpoch = state.epochs.lastEpoch()
   const log = { topicId, partition, reason, endOffset: end }

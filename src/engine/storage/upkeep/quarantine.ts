@@ -3,7 +3,7 @@
  * before the caller continues, so that no restart serves the range again, and only then is memory updated. The bytes
  * stay on disk, and the offsets remain part of the log.
  */
-import { type DamagedRange, type LogState, nameOf } from '../log/log-state.ts'
+import { type CorruptRange, type LogState, nameOf } from '../log/log-state.ts'
 import { extentRow, type Extent } from '../table/extent.ts'
 import { extentKey } from '../table/keys.ts'
 import { put } from '../table/log-table.ts'
@@ -15,7 +15,7 @@ import { type TableDeps } from '../table/segment-table.ts'
 export async function quarantine(
   { table, telemetry, guard }: TableDeps,
   log: LogState,
-  { range, extent }: { readonly range: DamagedRange; readonly extent?: Extent },
+  { range, extent }: { readonly range: CorruptRange; readonly extent?: Extent },
 ): Promise<void> {
   const { layout, logId } = log
   const { first, next } = range
@@ -27,5 +27,5 @@ export async function quarantine(
     const written = extent === undefined ? table.change([log], {}) : table.flush()
     await written.catch(() => undefined) // A failed write fails the directory and is reported there.
   }
-  if (layout === log.layout) log.foundDamage(range)
+  if (layout === log.layout) log.addCorruptRange(range)
 }

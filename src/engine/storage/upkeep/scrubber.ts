@@ -125,7 +125,7 @@ export class Scrubber {
       next: found.next,
       extentCount: cursor.extentCount + found.extentCount,
       bytes: cursor.bytes + found.bytes,
-      damagedCount: cursor.damagedCount + (found.isDamaged ? 1 : 0),
+      damagedCount: cursor.damagedCount + (found.isCorrupt ? 1 : 0),
     }
     this.#isSaved = false
     if (this.#deps.clock.nowMs() - this.#savedAtMs >= saveMs) this.save()

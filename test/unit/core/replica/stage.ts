@@ -159,9 +159,9 @@ export class Stage {
   }
 
   /** Applies a follower fetch that reports a corrupt log. */
-  damage(id: number): void {
+  reportCorruption(id: number): void {
     const fetch = { brokerId: nodeId(id), brokerEpoch: firstBrokerEpoch(id), nowMs: this.nowMs }
-    this.leader().followerDamaged(fetch)
+    this.leader().followerReportedCorruption(fetch)
   }
 
   /** Runs the leader's ISR decision and returns the proposed ISR. */

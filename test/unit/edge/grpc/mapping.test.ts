@@ -154,7 +154,7 @@ test('records are views of the frame, not copies', () => {
 test.each(apiNames)('a corrupt %s request either decodes or throws a decoding error', (api) => {
   const { readRequest, requestMessage } = mappings[api] as Mapping<ApiName>
   const request: fc.Arbitrary<Apis[ApiName]['request']> = arbitraries[api].request
-  const damaged = fc
+  const corrupted = fc
     .tuple(request, fc.nat(), fc.nat(255), fc.boolean())
     .map(([value, at, byte, isCut]) => {
       const bytes = bytesOf(requestMessage(value))
@@ -166,7 +166,7 @@ test.each(apiNames)('a corrupt %s request either decodes or throws a decoding er
   fc.assert(
     fc.property(
       fc.oneof(
-        damaged,
+        corrupted,
         fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.from(bytes)),
       ),
       (bytes) => {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
-import { type Damage } from '../../../../src/engine/backup/backups.ts'
+import { type BackupLoss } from '../../../../src/engine/backup/backups.ts'
 import {
   type RestoredTopic,
   type RestoreOptions,
@@ -181,7 +181,7 @@ test('a manifest preserved after an unclean election can be restored', async () 
  * Corrupts or deletes the object that holds an offset of `t`. Returns the object's offset range and a function that
  * undoes the change.
  */
-function damage(
+function corruptObject(
   stage: TieredStage,
   at: number,
   change: (bytes: Uint8Array) => Uint8Array | undefined,
@@ -207,11 +207,11 @@ test('a restore stops at a corrupt object, and resumes once it is repaired or sk
       await stage.leftBrokers([1], end)
     }
     const from = await stage.found()
-    const mended = damage(stage, 4, () => undefined)
+    const mended = corruptObject(stage, 4, () => undefined)
     const lost = [
-      damage(stage, 8, (bytes) => bytes.subarray(0, -9)),
-      damage(stage, 12, (bytes) => bytes.with(70, (bytes[70] ?? 0) ^ 1)),
-      damage(stage, 23, () => undefined),
+      corruptObject(stage, 8, (bytes) => bytes.subarray(0, -9)),
+      corruptObject(stage, 12, (bytes) => bytes.with(70, (bytes[70] ?? 0) ^ 1)),
+      corruptObject(stage, 23, () => undefined),
     ]
     const options = { name: 'again', timeoutMs: 30_000 }
     const stopsAt = async (at: number) =>
@@ -224,8 +224,8 @@ test('a restore stops at a corrupt object, and resumes once it is repaired or sk
     await stopsAt(4)
     mended.undo()
     await stopsAt(8)
-    const reported: Damage[] = []
-    const skipping = { ...options, onSkipped: (one: Damage) => reported.push(one) }
+    const reported: BackupLoss[] = []
+    const skipping = { ...options, onSkipped: (one: BackupLoss) => reported.push(one) }
     // A failing store has lost no data, so nothing may be skipped.
     stage.store.faults = ({ operation }) => (operation === 'read' ? 'refused' : undefined)
     await expect(restoreTopic(stage.client, from, skipping)).rejects.toMatchObject({
@@ -269,7 +269,9 @@ test.each([
         await stage.leftBrokers([1], 4)
         const from = await stage.found()
         // The block holds the first marker and the next record. The second marker has the opposite outcome.
-        expect(damage(stage, 1, (bytes) => bytes.with(30, (bytes[30] ?? 0) ^ 1)).from).toBe(1)
+        expect(corruptObject(stage, 1, (bytes) => bytes.with(30, (bytes[30] ?? 0) ^ 1)).from).toBe(
+          1,
+        )
         const options = { name: 'again', timeoutMs: 30_000 }
         await expect(restoreTopic(stage.client, from, options)).rejects.toThrow('offsets 1 to 2 ')
         await restoreTopic(stage.client, from, { ...options, onSkipped: () => undefined })
@@ -305,7 +307,7 @@ test('a transaction with a lost marker stays aborted, even if a replica that nev
       await stage.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2] }])
       await stage.leftBrokers([2], 4)
       const from = await stage.found()
-      expect(damage(stage, 3, () => undefined).from).toBe(3)
+      expect(corruptObject(stage, 3, () => undefined).from).toBe(3)
       const options = { name: 'again', timeoutMs: 30_000 }
       await expect(restoreTopic(stage.client, from, options)).rejects.toThrow('offsets 3 to 3 ')
       await restoreTopic(stage.client, from, { ...options, onSkipped: () => undefined })

@@ -55,9 +55,9 @@ test('a deleted key stays deleted on a follower that refetches a corrupt range',
         disk.filePaths().find((path) => /^\/data\/.*\.segment$/.test(path)) ?? '',
         64 + 90_000,
       )
-      const damagedFrom = () => stage.replica(2, 't')?.log.damagedFrom()
-      await stage.until(() => damagedFrom() !== undefined)
-      await stage.until(() => damagedFrom() === undefined)
+      const corruptFrom = () => stage.replica(2, 't')?.log.corruptFrom()
+      await stage.until(() => corruptFrom() !== undefined)
+      await stage.until(() => corruptFrom() === undefined)
       await stage.until(() => stage.replica(1, 't')?.state.registration()?.isr.length === 2)
       expect([await valueAt(1), await valueAt(2)]).toEqual([undefined, undefined])
     },

@@ -17,7 +17,7 @@ async function fill(stage: BrokerStage, topicId: Parameters<BrokerStage['produce
 }
 
 /** Corrupts the header or only the body of the first batch in every segment file. */
-function damage(stage: BrokerStage, id: number, where: 'header' | 'body' = 'header'): void {
+function corrupt(stage: BrokerStage, id: number, where: 'header' | 'body' = 'header'): void {
   const { disk } = stage.node(id).machine
   for (const path of disk.filePaths()) {
     if (path.includes('/data/') && path.endsWith('.segment'))
@@ -27,8 +27,8 @@ function damage(stage: BrokerStage, id: number, where: 'header' | 'body' = 'head
 
 /** Waits until broker `id` has detected its corruption, refetched the records and rejoined the ISR. */
 async function isHealed(stage: BrokerStage, id: number): Promise<void> {
-  await stage.until(() => stage.replica(id, 't')?.log.damagedFrom() !== undefined)
-  await stage.until(() => stage.replica(id, 't')?.log.damagedFrom() === undefined)
+  await stage.until(() => stage.replica(id, 't')?.log.corruptFrom() !== undefined)
+  await stage.until(() => stage.replica(id, 't')?.log.corruptFrom() === undefined)
   await stage.until(() => stage.replica(id, 't')?.state.registration()?.isr.length === 3)
   expect(await isReadable(stage.replica(id, 't'))).toBe(true)
 }
@@ -52,12 +52,12 @@ test('a leader with a corrupt log rejoins the ISR only after refetching from its
     async (stage) => {
       const id = await stage.topic('t', [1, 2, 3])
       await fill(stage, id)
-      damage(stage, 1)
+      corrupt(stage, 1)
       expect(await stage.fetch(1, id)).toMatchObject({ error: { code: 'KAFKA_STORAGE_ERROR' } })
       await stage.until(() => stage.replica(2, 't')?.state.registration()?.leader !== 1)
       await stage.until(() => stage.replica(2, 't')?.state.registration()?.isr.length === 3)
       expect(await isReadable(stage.replica(1, 't'))).toBe(true)
-      expect(stage.replica(1, 't')?.log.damagedFrom()).toBeUndefined()
+      expect(stage.replica(1, 't')?.log.corruptFrom()).toBeUndefined()
       await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
       expect((await stage.fetch(1, id))?.records.length).toBeGreaterThan(0)
     },
@@ -72,7 +72,7 @@ test('a timestamp lookup that hits a corrupt batch body fails over to the next l
       const id = await stage.topic('t', [1, 2, 3])
       const other = await stage.topic('u', [1])
       await fill(stage, id)
-      damage(stage, 1, 'body')
+      corrupt(stage, 1, 'body')
       const query = { type: 'at-time', timestampMs: 1 } as const
       const list = async (from: number): Promise<readonly ListedOffset[]> => {
         const partitions = [id, other].map((topicId) => ({
@@ -83,8 +83,8 @@ test('a timestamp lookup that hits a corrupt batch body fails over to the next l
         const outcome = await stage.request(from, 'list-offsets', { partitions })
         return outcome.ok ? outcome.value.partitions : []
       }
-      const [damaged, sound] = await list(1)
-      expect(damaged?.error?.code).toBe('KAFKA_STORAGE_ERROR')
+      const [broken, sound] = await list(1)
+      expect(broken?.error?.code).toBe('KAFKA_STORAGE_ERROR')
       expect(sound).not.toHaveProperty('error')
       await isHealed(stage, 1)
       expect((await list(await stage.leaderOf('t')))[0]).toMatchObject({ offset: 0 })
@@ -99,7 +99,7 @@ test('a corrupt range without another replica returns CORRUPT_MESSAGE, and nothi
     async (stage) => {
       const id = await stage.topic('t', [1])
       await fill(stage, id)
-      damage(stage, 1)
+      corrupt(stage, 1)
       const { leaderEpoch = 0 } = stage.replica(1, 't')?.state.registration() ?? {}
       // The first error is retriable, because another replica might take over. Later ones are permanent.
       for (const code of ['KAFKA_STORAGE_ERROR', 'CORRUPT_MESSAGE', 'CORRUPT_MESSAGE']) {
@@ -121,7 +121,7 @@ test('a replica that restarts with known corruption rejoins the ISR only after r
     async (stage) => {
       const id = await stage.topic('t', [1, 2, 3])
       await fill(stage, id)
-      damage(stage, 1)
+      corrupt(stage, 1)
       const { links } = stage.cluster.network
       const [own, ...others] = stage.cluster.nodes.map(({ host }) => host)
       for (const other of others) {
@@ -147,9 +147,9 @@ test('a corrupt batch body is detected when a consumer reports a CRC failure', a
     async (stage) => {
       const id = await stage.topic('t', [1, 2, 3])
       await fill(stage, id)
-      damage(stage, 1, 'body')
+      corrupt(stage, 1, 'body')
       expect((await stage.fetch(1, id))?.error).toBeUndefined()
-      expect(stage.replica(1, 't')?.log.damagedFrom()).toBeUndefined()
+      expect(stage.replica(1, 't')?.log.corruptFrom()).toBeUndefined()
       const checked = await stage.fetch(1, id, { isSuspect: true })
       expect(checked).toMatchObject({ error: { code: 'KAFKA_STORAGE_ERROR' } })
       await isHealed(stage, 1)
@@ -166,7 +166,7 @@ test.each([1, 2])(
       async (stage) => {
         const id = await stage.topic('t', [1, 2, 3])
         await fill(stage, id)
-        damage(stage, at, 'body')
+        corrupt(stage, at, 'body')
         await isHealed(stage, at)
       },
       { ...settings, 'log.scrub.interval.ms': '3000' },
@@ -179,7 +179,7 @@ test('a log directory move detects a corrupt batch body and completes after the 
     3,
     async (stage) => {
       await fill(stage, await stage.topic('t', [1, 2, 3]))
-      damage(stage, 2, 'body')
+      corrupt(stage, 2, 'body')
       const moves = [{ topic: 't', partition: partitionIndex(0), path: '/more' }]
       await stage.request(2, 'alter-replica-log-dirs', { moves })
       await stage.sleep(12_000)
@@ -196,7 +196,7 @@ test('a sole replica with corruption leads again after a restart and serves its 
     async (stage) => {
       const id = await stage.topic('t', [1])
       await fill(stage, id)
-      damage(stage, 1)
+      corrupt(stage, 1)
       expect(await stage.fetch(1, id)).toMatchObject({ error: { code: 'KAFKA_STORAGE_ERROR' } })
       await stage.sleep(500)
       stage.cluster.stop(stage.node(1), 'power-loss')
@@ -221,7 +221,7 @@ test('a corrupt ELR member is repaired after all replicas restart', async () => 
       await stage.sleep(1500)
       stage.cluster.stop(stage.node(2), 'kill')
       await stage.until(() => stage.replica(1, 't')?.state.registration()?.elr.length === 1)
-      damage(stage, 2)
+      corrupt(stage, 2)
       stage.cluster.stop(stage.node(1), 'kill')
       stage.cluster.start(stage.node(1))
       await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
@@ -231,13 +231,13 @@ test('a corrupt ELR member is repaired after all replicas restart', async () => 
       const [leading = '', eligible = ''] = stage.cluster.nodes.map(({ host }) => host)
       network.links.cut(eligible, leading)
       stage.cluster.start(stage.node(2))
-      await stage.until(() => stage.replica(2, 't')?.log.damagedFrom() !== undefined)
+      await stage.until(() => stage.replica(2, 't')?.log.corruptFrom() !== undefined)
       // Drop the fetches that were sent before the corruption was detected.
       network.resetBetween(eligible, leading)
       network.links.healAll()
       await stage.sleep(10_000)
       expect(await stage.describe('t')).toMatchObject({ isr: [1, 2], elr: [] })
-      expect(stage.replica(2, 't')?.log.damagedFrom()).toBeUndefined()
+      expect(stage.replica(2, 't')?.log.corruptFrom()).toBeUndefined()
       expect(await stage.produce(1, id)).toMatchObject({ baseOffset: 60 })
     },
     { ...settings, 'log.scrub.interval.ms': '3000' },
@@ -250,7 +250,7 @@ test('replicas that are corrupt in different ranges keep the only intact copy of
     async (stage) => {
       const id = await stage.topic('t', [1, 2])
       await fill(stage, id)
-      damage(stage, 1, 'body')
+      corrupt(stage, 1, 'body')
       const { disk } = stage.node(2).machine
       for (const path of disk.filePaths()) {
         const entry = disk.find(path)
@@ -262,7 +262,7 @@ test('replicas that are corrupt in different ranges keep the only intact copy of
       network.links.cut(first, second)
       network.links.cut(second, first)
       const replicas = [1, 2].map((broker) => stage.replica(broker, 't'))
-      await stage.until(() => replicas.every((one) => one?.log.damagedFrom() !== undefined))
+      await stage.until(() => replicas.every((one) => one?.log.corruptFrom() !== undefined))
       network.resetBetween(first, second)
       network.links.healAll()
       await stage.sleep(10_000)
@@ -286,16 +286,16 @@ test('a corrupt follower is repaired even if the ISR drops below min.insync.repl
       const { disk } = stage.node(2).machine
       for (const path of disk.filePaths())
         if (path.includes('/data/') && path.endsWith('.segment')) disk.flipBit(path, 64 + 500)
-      const damagedFrom = () => stage.replica(2, 't')?.log.damagedFrom()
+      const corruptFrom = () => stage.replica(2, 't')?.log.corruptFrom()
       let wasEligible = false
       stage.cluster.scheduler.afterEachEvent(() => {
         if (stage.replica(1, 't')?.state.registration()?.elr.length !== 0) wasEligible = true
       })
-      await stage.until(() => damagedFrom() !== undefined)
+      await stage.until(() => corruptFrom() !== undefined)
       await stage.sleep(60_000)
       expect(wasEligible).toBe(false)
       expect(await stage.describe('t')).toMatchObject({ isr: [1, 2], elr: [] })
-      expect(damagedFrom()).toBeUndefined()
+      expect(corruptFrom()).toBeUndefined()
       expect(await stage.produce(1, id)).toMatchObject({ baseOffset: 60 })
     },
     { 'log.tail.cache.bytes': '100000', 'log.scrub.interval.ms': '3000' },

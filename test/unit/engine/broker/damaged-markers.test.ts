@@ -79,7 +79,7 @@ async function skipAbort(stage: BrokerStage, replicas: number[], beforeRot?: () 
   const abort = marker(false, 1)
   await lead(stage, [record('aborted', 0), abort, record('committed', 1), marker(true, 2)])
   await skip(stage, abort, beforeRot)
-  expect(stage.replica(1, 't')?.log.damagedFrom()).toBe(1)
+  expect(stage.replica(1, 't')?.log.corruptFrom()).toBe(1)
   return async (id: number, from = 0): Promise<string> => {
     const entry = { topicId, partition: partitionIndex(0), fetchOffset: offset(from), bytesMax: 1 }
     const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
@@ -148,7 +148,7 @@ test('uploads stop before a transaction whose marker may be corrupt', async () =
         marker(true, 2),
       ])
       await skip(stage, abort)
-      expect(stage.replica(1, 't')?.log.damagedFrom()).toBe(2)
+      expect(stage.replica(1, 't')?.log.corruptFrom()).toBe(2)
       await alter(stage, 1, 't', { key: 'retention.ms', value: '-1' })
       await alter(stage, 1, 't', { key: 'remote.storage.enable', value: 'true' })
       await stage.sleep(10_000)

@@ -21,7 +21,7 @@ test.each([
     const resign = vi.spyOn(changes, 'resign').mockReturnValue()
     const none = (): undefined => undefined
     const leader = { proposal: none, decideIsr: none, decideHandOver: () => true }
-    const hosted = { state: { leader: () => leader }, log: { damagedFrom: () => corruptAt } }
+    const hosted = { state: { leader: () => leader }, log: { corruptFrom: () => corruptAt } }
     changes.consider(hosted as never)
     expect(resign).toHaveBeenCalledTimes(resignCount)
   },

@@ -71,7 +71,7 @@ test('transactions before and after a corrupt range are replayed', async () => {
     rot(world, 'rotten')
     const producers = new PartitionProducers(log, world.clock)
     await producers.load()
-    expect(log.damagedFrom()).toBe(2)
+    expect(log.corruptFrom()).toBe(2)
     // The range may hold a marker of producer 7, in which case the abort at 4 ends a different transaction.
     expect([0, 3].map((from) => producers.unsureFrom(offset(from)))).toEqual([0, undefined])
     expect(producers.openTransactions()).toMatchObject([{ producerId: 8, first: 5 }])
@@ -85,7 +85,7 @@ test('a truncated corrupt range does not affect earlier records, even while the 
     await log.truncateTo(offset(3))
     const producers = new PartitionProducers(log, world.clock)
     await producers.load()
-    expect(log.damagedFrom()).toBeUndefined()
+    expect(log.corruptFrom()).toBeUndefined()
     expect(producers.abortedIn(offset(0), offset(3))).toEqual(aborted)
     await world.pass(500)
     world.kill()
@@ -104,7 +104,7 @@ test('a failed read has registered its corrupt range, whenever a truncation race
       const cut = world.pass(afterMs).then(async () => log.truncateTo(offset(4)))
       const reading = (async () => log.read({ from: offset(3), bytesMax: 1 }))()
       await expect(reading).rejects.toMatchObject({ code: 'corrupt' })
-      expect(log.damagedFrom(), `truncated after ${afterMs} ms`).toBe(3)
+      expect(log.corruptFrom(), `truncated after ${afterMs} ms`).toBe(3)
       await cut
     })
 })
@@ -140,7 +140,7 @@ test.each([
       const producers = new PartitionProducers(log, world.clock)
       await producers.load()
       expect(producers.unsureFrom(offset(0))).toBe(0)
-      expect(log.damagedFrom()).toBe(1)
+      expect(log.corruptFrom()).toBe(1)
     })
   },
 )
@@ -189,10 +189,10 @@ test('a state that skipped a range is discarded once the range is no longer corr
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
     const producers = new PartitionProducers(log, world.clock)
     await producers.load()
-    expect(log.damagedFrom()).toBe(1)
+    expect(log.corruptFrom()).toBe(1)
     flip()
     await world.pass(10_000)
-    expect(log.damagedFrom()).toBeUndefined()
+    expect(log.corruptFrom()).toBeUndefined()
     producers.save()
     for (const each of [new PartitionProducers(log, world.clock), producers]) {
       await each.load()

@@ -157,7 +157,7 @@ export class QuorumStage {
   }
 
   /** Flips a bit in the middle of a running node's snapshot. */
-  async damage(node: StagedNode, id: SnapshotId): Promise<void> {
+  async corruptSnapshot(node: StagedNode, id: SnapshotId): Promise<void> {
     const name = present(node.snapshots, 'the snapshots').pathOf(id)
     const file = await present(node.files, 'the files').open(name, { mode: 'write' })
     const at = Math.floor((await file.size()) / 2)

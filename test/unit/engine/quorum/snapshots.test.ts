@@ -79,7 +79,7 @@ test('a node starts from the newest snapshot, or from the previous one if that i
     stage.stop(leader)
     await stage.start(leader)
     expect(stateOf(leader)).toEqual([taken[0].endOffset, taken[1].endOffset])
-    await stage.damage(leader, taken[1])
+    await stage.corruptSnapshot(leader, taken[1])
     stage.stop(leader)
     await stage.start(leader)
     expect(stateOf(leader)).toEqual([taken[0].endOffset, taken[0].endOffset])
@@ -93,7 +93,7 @@ test('a sole voter whose snapshots are all corrupt fails to start and says why',
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)
-    for (const id of taken) await stage.damage(leader, id)
+    for (const id of taken) await stage.corruptSnapshot(leader, id)
     stage.stop(leader)
     await expect(stage.start(leader)).rejects.toThrow('the metadata log has no intact snapshot')
   })
@@ -103,7 +103,7 @@ test('a voter whose snapshots are all corrupt fetches its state from the leader'
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)
-    for (const id of taken) await stage.damage(leader, id)
+    for (const id of taken) await stage.corruptSnapshot(leader, id)
     stage.stop(leader)
     const next = await stage.elected()
     expect(next).not.toBe(leader)

@@ -24,7 +24,7 @@ test('bit rot in a file that compaction replaces loses nothing', async () => {
         log.read({ from: log.startOffset(), bytesMax: 1, provesBodies: true })
       await expect(read()).rejects.toMatchObject({ code: 'corrupt' })
       expect((await compacting).cleanedTo).toBeGreaterThan(50)
-      expect(log.damagedFrom()).toBeUndefined() // the new file is intact, so the log must not stay corrupt from 0
+      expect(log.corruptFrom()).toBeUndefined() // the new file is intact, so the log must not stay corrupt from 0
       await read()
     },
     { settings: { tailCacheBytes: 0, checkpointBytes: kib, directBytesMin: 64 * kib } },

@@ -37,7 +37,7 @@ async function append(log: PartitionLog, count: number, leaderEpoch: number): Pr
 }
 
 /** Flips a bit of the journal at the given text. */
-function damage(machine: SimMachine, text: string): void {
+function corrupt(machine: SimMachine, text: string): void {
   for (const path of machine.disk.filePaths()) {
     const entry = machine.disk.find(path)
     if (entry?.type !== 'file' || !path.endsWith('.journal')) continue
@@ -60,7 +60,7 @@ test('records appended after a corrupt journal was truncated survive the next op
     await append(first, 10, 1)
     await new Promise<void>((resolve) => sim.after(300, resolve))
     await append(first, 3, 1)
-    damage(machine, 'value 5 of 1')
+    corrupt(machine, 'value 5 of 1')
 
     const cut = await open()
     expect(cut.report.uncleanLogs).toMatchObject([{ reason: 'corrupt', endOffset: 5 }])

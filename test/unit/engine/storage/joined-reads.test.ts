@@ -95,7 +95,7 @@ test('in a merged read, only the log with the unreadable bytes fails', async () 
     const found = await Promise.allSettled(logs.map(readFrom))
     const lost = found.flatMap(({ status }, index) => (status === 'rejected' ? [index] : []))
     expect(lost).toHaveLength(1)
-    expect(logs.map((log) => log.damagedFrom() !== undefined)).toEqual(
+    expect(logs.map((log) => log.corruptFrom() !== undefined)).toEqual(
       logs.map((_, index) => lost.includes(index)),
     )
   })

@@ -72,7 +72,7 @@ test('an in-flight read returns its records even if retention deletes their file
     expect(concatBytes((await read).slices)).toEqual(batches[0])
     const after = async (): Promise<unknown> => log.read({ from: offset(0), bytesMax: 1 })
     await expect(after()).rejects.toMatchObject({ code: 'not-found' })
-    expect(log.damagedFrom()).toBeUndefined()
+    expect(log.corruptFrom()).toBeUndefined()
     await directory.close()
   })
 })

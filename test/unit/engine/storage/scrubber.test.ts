@@ -61,7 +61,7 @@ test('the scrubber finds a flipped bit in a body within its period, and the batc
   await withLogs(async (world, directory, [log]) => {
     flipBody(world, 7)
     await world.pass(intervalMs)
-    const from = log?.damagedFrom() ?? -1
+    const from = log?.corruptFrom() ?? -1
     expect(from).toBe(7)
     await expect(
       (async () => log?.read({ from: offset(from), bytesMax: 1 }))(),
@@ -72,7 +72,7 @@ test('the scrubber finds a flipped bit in a body within its period, and the batc
     expect(again.report.uncleanLogs).toMatchObject([
       { topicId: topicOf(0), reason: 'damaged', endOffset: batchCount },
     ])
-    expect((await makeLog(again, 0)).damagedFrom()).toBe(from)
+    expect((await makeLog(again, 0)).corruptFrom()).toBe(from)
   })
 })
 
@@ -89,7 +89,7 @@ test('without corruption, a pass reads everything once, spread over the period',
     const reads = world.machine.disk.faults.count('read') - before
     expect(reads).toBeGreaterThan(3)
     expect(reads).toBeLessThan(6 * batchCount)
-    expect(logs.map((log) => log.damagedFrom())).toEqual([undefined, undefined])
+    expect(logs.map((log) => log.corruptFrom())).toEqual([undefined, undefined])
   })
 })
 
@@ -130,7 +130,7 @@ test('a missing row is detected, and the log is reported unclean at the next sta
   await withLogs(async (world, _, [log]) => {
     loseFirstRow(world)
     await world.pass(intervalMs)
-    expect(log?.damagedFrom()).toBe(0)
+    expect(log?.corruptFrom()).toBe(0)
     world.powerOff()
     expect((await world.open()).report.uncleanLogs).toMatchObject([
       { topicId: topicOf(0), reason: 'corrupt' },
@@ -143,7 +143,7 @@ test('a log is clean again once its missing row is truncated away', async () => 
     const log = await makeLog(directory, 0)
     loseFirstRow(world)
     await world.pass(intervalMs)
-    expect(log.damagedFrom()).toBe(0)
+    expect(log.corruptFrom()).toBe(0)
     await log.truncateTo(offset(0))
     await directory.close()
     world.kill()
@@ -158,7 +158,7 @@ test('a log that recovery finds unclean stays unclean, even if replay truncates 
     await log.configure(plainPolicy('interval', 1024 * 1024))
     flipBody(world, 7)
     await world.pass(intervalMs)
-    expect(log.damagedFrom()).toBe(7)
+    expect(log.corruptFrom()).toBe(7)
     await log.truncateTo(offset(7))
     world.powerOff()
     expect((await world.open()).report.uncleanLogs).toMatchObject([

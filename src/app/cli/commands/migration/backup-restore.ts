@@ -5,7 +5,7 @@ import { type Command } from 'commander'
 import { bytesOf } from '../../../../core/tiered/manifest.ts'
 import {
   type Backups,
-  type Damage,
+  type BackupLoss,
   type FoundBackups,
   type TopicBackup,
 } from '../../../../engine/backup/backups.ts'
@@ -171,9 +171,9 @@ function reporting(
     bytesOf([...backup.manifests.values()].flatMap(({ objects }) => objects)),
   )
   let bytes = 0
-  const onSkipped = (damage: Damage): void => {
+  const onSkipped = (corruption: BackupLoss): void => {
     shell.endProgress()
-    shell.note(lossSentence(name, damage))
+    shell.note(lossSentence(name, corruption))
   }
   return {
     onCopied: (more) => {

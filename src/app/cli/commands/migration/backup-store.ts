@@ -7,7 +7,7 @@ import { openObjectStore, storeAddressOf } from '../../../../edge/object-store/o
 import { systemClock } from '../../../../edge/system/system-clock.ts'
 import {
   Backups,
-  type Damage,
+  type BackupLoss,
   type FoundBackups,
   type TopicBackup,
 } from '../../../../engine/backup/backups.ts'
@@ -52,8 +52,8 @@ export async function findBackups(
   return { backups, topics: topics.filter(isChosen), unreadable: unreadable.filter(isChosen) }
 }
 
-export function lossSentence(name: string, damage: Damage): string {
-  return `The backup of ${name} has lost ${describeDamage(damage)}.`
+export function lossSentence(name: string, corruption: BackupLoss): string {
+  return `The backup of ${name} has lost ${describeDamage(corruption)}.`
 }
 
 /**
