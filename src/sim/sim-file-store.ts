@@ -52,7 +52,7 @@ export function simFileStore(disk: SimDisk, process: SimProcess): FileStore {
       acting(on, 'name', () => {
         const entry = disk.find(path)
         if (entry?.type !== 'file') throw notFound(path)
-        entry.inode.cut(length)
+        entry.inode.truncate(length)
       }),
     rename: async (from, to) =>
       acting(on, 'name', () => {

@@ -102,7 +102,7 @@ export class SimInode {
   }
 
   /** Durably truncates the file. `length` must be page-aligned. */
-  cut(length: number): void {
+  truncate(length: number): void {
     assert(length % pageBytes === 0, 'a file is truncated at a page boundary')
     for (const pages of [this.#pages, this.#durablePages])
       for (const page of [...pages.keys()]) if (page * pageBytes >= length) pages.delete(page)

@@ -116,14 +116,14 @@ class Campaign {
     const random = this.#random.fork(`plan ${cycle}`)
     const { shim, isRough = false } = this.#options
     const isClosed = random.chance(0.08) && !isRough
-    const isCut = !isClosed && (random.chance(0.6) || isRough)
+    const killsAtCall = !isClosed && (random.chance(0.6) || isRough)
     const call = 1 + (random.chance(0.3) ? random.below(openingCalls) : random.below(callsMax))
     const staysOn = random.chance(0.35) && !isRough
     const survival = isRough ? roughSurvivals : survivals
     const bytes = survival[random.below(survival.length)] ?? 'none'
     const names = namings[random.below(namings.length)] ?? 'none'
-    const workMs = 10 + random.below(isCut ? 500 : 150)
-    const isCounted = isCut && shim !== undefined
+    const workMs = 10 + random.below(killsAtCall ? 500 : 150)
+    const isCounted = killsAtCall && shim !== undefined
     return {
       // A call count is independent of the host's load, provided that the time limit is generous.
       workMs: isCounted ? countedMsMax : workMs,

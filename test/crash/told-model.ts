@@ -79,7 +79,7 @@ export class ReportingModel implements ActorModel {
     this.#do({ type: 'acknowledged', end })
   }
 
-  cut(offset: number): number {
+  truncate(offset: number): number {
     this.#do({ type: 'cut', offset })
     return this.#inner.end()
   }
@@ -133,7 +133,7 @@ export function perform(model: LogModel, event: ModelEvent): void {
       model.acknowledge(event.end)
       break
     case 'cut':
-      model.cut(event.offset)
+      model.truncate(event.offset)
       break
     case 'restart':
       model.restart(event.offset)

@@ -106,7 +106,7 @@ test('delete-records advances the log start offset, and the remaining records ca
   const file = join(scratch, 'cut.txt')
   writeFileSync(file, Array.from({ length: 10 }, (_, index) => `value ${index}\n`).join(''))
   await on('produce', 'cut', file, '--partition', '0')
-  const cut = async (...args: readonly string[]): Promise<Ended> =>
+  const deleteRecords = async (...args: readonly string[]): Promise<Ended> =>
     on('topic', 'delete-records', 'cut', ...args)
   const deletion = ['topic', 'delete-records', 'cut', '--partition', '0', '--before'] as const
   expect(await json(...deletion, '4')).toEqual({
@@ -118,15 +118,17 @@ test('delete-records advances the log start offset, and the remaining records ca
   expect(await json(...deletion, '2020-01-01T00:00:00Z')).toMatchObject({
     partitions: [{ lowWatermark: 4 }],
   })
-  const beyond = await cut('--partition', '0', '--before', '11')
+  const beyond = await deleteRecords('--partition', '0', '--before', '11')
   expect(beyond).toMatchObject({ status: 1, stdout: '' })
   expect(beyond.stderr).toMatch(/high watermark 10: .* up to offset 11/)
-  const partly = await cut('--before', '6') // the other partition is empty
+  const partly = await deleteRecords('--before', '6') // the other partition is empty
   expect(partly.stderr).toMatch(/cut-1 ends at 0, .* requested offset 6: nothing was deleted/)
   expect((await on('consume', 'cut')).stdout.trimEnd().split('\n')).toEqual(left)
-  expect(await cut()).toMatchObject({ status: 2 })
-  expect((await cut('--before', 'soon')).stderr).toMatch(/--before.*soon/)
-  expect((await cut('--partition', '7', '--before', 'end')).stderr).toMatch(/0 to 1, not 7/)
+  expect(await deleteRecords()).toMatchObject({ status: 2 })
+  expect((await deleteRecords('--before', 'soon')).stderr).toMatch(/--before.*soon/)
+  expect((await deleteRecords('--partition', '7', '--before', 'end')).stderr).toMatch(
+    /0 to 1, not 7/,
+  )
   expect(await json('topic', 'delete-records', 'cut', '--before', 'end')).toMatchObject({
     partitions: [{ lowWatermark: 10 }, { lowWatermark: 0 }],
   })

@@ -153,7 +153,7 @@ export class RaftScript {
         return {
           type: 'snapshot-taken',
           snapshot: snapshotOf(words[1]),
-          mayCut: !words.includes('keep'),
+          mayTrim: !words.includes('keep'),
         }
       case 'halt':
         return { type: 'halt' }

@@ -131,7 +131,7 @@ class Model {
   }
 
   #cut(run: Run<number>): boolean {
-    return this.accumulator.cut(run, { isTooLarge: true, nowMs: this.#nowMs })
+    return this.accumulator.splitRejected(run, { isTooLarge: true, nowMs: this.#nowMs })
   }
 
   finish(): void {

@@ -190,14 +190,16 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
     fc.assert(
       fc.property(
         fc.tuple(versionsOf(api), arbitraryOf(schema.request), corruption),
-        ([version, request, [place, value, cut]]) => {
+        ([version, request, [place, value, truncatedBytes]]) => {
           const codec = codecOf(schema, schema.request, version)
           const to = new WireWriter()
           codec.write(to, request as never)
           const bytes = concatBytes(to.finish())
           if (bytes.length > 0) bytes[place % bytes.length] = value
           try {
-            const read = codec.read(new WireReader(bytes.subarray(0, bytes.length - cut)))
+            const read = codec.read(
+              new WireReader(bytes.subarray(0, bytes.length - truncatedBytes)),
+            )
             respondTo(api, version, read)
           } catch (cause) {
             expect(cause).toBeInstanceOf(MalformedBytesError)

@@ -45,20 +45,26 @@ test('epoch end offsets match a list of the epoch of every record', () => {
     { maxLength: 6 },
   )
   fc.assert(
-    fc.property(lengths, fc.nat({ max: 20 }), fc.nat({ max: 30 }), (runs, queriedEpoch, cut) => {
-      const naive: number[] = []
-      const history = new EpochHistory()
-      let last = 0
-      for (const { epochStep, count } of runs) {
-        last += epochStep
-        history.assign(epoch(last), offset(naive.length))
-        for (let index = 0; index < count; index++) naive.push(last)
-      }
-      naive.length = Math.min(naive.length, cut)
-      history.truncateTo(offset(cut))
-      const below = naive.filter((one) => one <= queriedEpoch)
-      const want = below.length === 0 ? undefined : { epoch: below.at(-1), endOffset: below.length }
-      expect(history.endOffsetFor(epoch(queriedEpoch), offset(naive.length))).toEqual(want)
-    }),
+    fc.property(
+      lengths,
+      fc.nat({ max: 20 }),
+      fc.nat({ max: 30 }),
+      (runs, queriedEpoch, truncateAt) => {
+        const naive: number[] = []
+        const history = new EpochHistory()
+        let last = 0
+        for (const { epochStep, count } of runs) {
+          last += epochStep
+          history.assign(epoch(last), offset(naive.length))
+          for (let index = 0; index < count; index++) naive.push(last)
+        }
+        naive.length = Math.min(naive.length, truncateAt)
+        history.truncateTo(offset(truncateAt))
+        const below = naive.filter((one) => one <= queriedEpoch)
+        const want =
+          below.length === 0 ? undefined : { epoch: below.at(-1), endOffset: below.length }
+        expect(history.endOffsetFor(epoch(queriedEpoch), offset(naive.length))).toEqual(want)
+      },
+    ),
   )
 })

@@ -17,13 +17,13 @@ async function write(log: PartitionLog, count: number): Promise<void> {
   }
 }
 
-async function cutAndWriteAgain(log: PartitionLog): Promise<void> {
+async function truncateAndRewrite(log: PartitionLog): Promise<void> {
   await log.truncateTo(offset(2))
   await write(log, 70)
 }
 
 for (const { name, afterMs, change } of [
-  { name: 'cut and written again', afterMs: 1700, change: cutAndWriteAgain },
+  { name: 'cut and written again', afterMs: 1700, change: truncateAndRewrite },
   {
     name: 'begun later',
     afterMs: 500,

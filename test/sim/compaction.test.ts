@@ -221,7 +221,7 @@ test('readers continue while compaction swaps their files', async () => {
 })
 
 test('a compaction does not write stale data to a log that was truncated, emptied or dropped meanwhile', async () => {
-  for (const [name, cut] of [
+  for (const [name, change] of [
     ['truncated', async ({ log }: Stage) => log.truncateTo(offset(40))],
     ['restarted', async ({ log }: Stage) => log.restartAt(offset(1000))],
     ['dropped', async ({ directory }: Stage) => directory.dropLog(topicOf(0), partition)],
@@ -233,7 +233,7 @@ test('a compaction does not write stale data to a log that was truncated, emptie
           expect(cause).toMatchObject({ name: 'StorageFault', code: 'closed' })
         })
         await world.pass(delayMs)
-        await cut(stage)
+        await change(stage)
         await compacting
         await world.pass(100)
         world.powerOff()

@@ -152,7 +152,7 @@ test('crash during delete and recreate: the new log never shows bytes of the old
 })
 
 test('a journal group that is torn, or whose files are not all durable, is discarded entirely', async () => {
-  let cutCount = 0
+  let discardedCount = 0
   for (let step = 0; step < 40; step++) {
     await inWorld(
       `group ${step}`,
@@ -181,12 +181,12 @@ test('a journal group that is torn, or whose files are not all durable, is disca
         const gained = counts.map((count, index) => count - (before[index] ?? 0))
         expect(new Set(gained).size).toBe(1)
         if (isAcknowledged) expect(gained[0]).toBe(1)
-        if (gained[0] === 0) cutCount += 1
+        if (gained[0] === 0) discardedCount += 1
       },
       { settings: noCheckpoint },
     )
   }
-  expect(cutCount).toBeGreaterThan(3)
+  expect(discardedCount).toBeGreaterThan(3)
 })
 
 test('a second crash during recovery gives the same log, and discarded groups stay discarded', async () => {

@@ -140,9 +140,9 @@ async function verifyOne(path: string, progress: Progress, metadata: string): Pr
 /** Without the commit mark, lost rows cannot be detected. The journal check reports the missing mark. */
 async function lostFrom(path: string): Promise<readonly ExtentFinding[]> {
   try {
-    const { isHoled, cutLogs } = await lostRows(path)
+    const { isHoled, truncatedLogs } = await lostRows(path)
     if (!isHoled)
-      return cutLogs.map(({ topicId, partition }) => ({
+      return truncatedLogs.map(({ topicId, partition }) => ({
         what: 'log' as const,
         name: `${topicId}-${partition}`,
         problem:

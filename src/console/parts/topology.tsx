@@ -59,17 +59,17 @@ export function Topology({ group }: { readonly group: GroupView }): VNode {
             <rect width={width} height={height} rx={topic === undefined ? height / 2 : 6} />
             {topic === undefined ? (
               <text x={width / 2} y={19}>
-                {cut(title)}
+                {truncate(title)}
               </text>
             ) : (
               <a href={link(['topics', topic])}>
                 <text x={width / 2} y={19}>
-                  {cut(title)}
+                  {truncate(title)}
                 </text>
               </a>
             )}
             <text x={width / 2} y={36} class="dim small">
-              {cut(detail)}
+              {truncate(detail)}
             </text>
           </g>
         ))}
@@ -110,6 +110,6 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
   return { boxes, edges }
 }
 
-function cut(text: string): string {
+function truncate(text: string): string {
   return text.length > titleLengthMax ? `${text.slice(0, titleLengthMax - 1)}…` : text
 }

@@ -101,8 +101,8 @@ export const copiedConfigs = list(shape({ key: text, value: text }))
  * A transaction that had no marker at the offset where mirroring of its partition ended. `sinceMs` is the time of its
  * first records.
  */
-const cutTransaction = shape({ producerId, producerEpoch, first: offset, sinceMs: whole })
-export type CutTransaction = Value<typeof cutTransaction>
+const unfinishedTransaction = shape({ producerId, producerEpoch, first: offset, sinceMs: whole })
+export type UnfinishedTransaction = Value<typeof unfinishedTransaction>
 
 /** Why mirroring of a partition has stopped. */
 const halt = shape({
@@ -124,7 +124,7 @@ export const partitionCopy = shape({
   stretches: list(shape({ leaderEpoch: epoch, sourceEpoch: whole, startOffset: offset })),
   halt: optional(halt),
   /** The end offset at promotion, and the transactions that were aborted there. */
-  cut: optional(shape({ endOffset: offset, aborted: list(cutTransaction) })),
+  cut: optional(shape({ endOffset: offset, aborted: list(unfinishedTransaction) })),
   /** The batch that clears the state of the source's producers is committed. */
   isSealed: flag,
   /** For a compacted topic: the partition has everything that the source had at this time. */
@@ -300,7 +300,11 @@ export const reportMirror = {
    * A broker requests reports on the mirror partitions that another broker leads. With `fencesOffsets`, that broker
    * also returns its groups' offsets and fences earlier commits.
    */
-  request: shape({ sourceId: text, aborted: list(cutTransaction), fencesOffsets: optional(mark) }),
+  request: shape({
+    sourceId: text,
+    aborted: list(unfinishedTransaction),
+    fencesOffsets: optional(mark),
+  }),
   /** Older brokers ignore `fencesOffsets` and omit `coordinator`. */
   response: shape({
     copies: list(copyReport),

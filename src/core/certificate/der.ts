@@ -21,7 +21,7 @@ export function firstElement(bytes: Uint8Array): DerElement {
 }
 
 /** Whether `bytes` ends before its first element does. */
-export function isCutShort(bytes: Uint8Array): boolean {
+export function isTruncated(bytes: Uint8Array): boolean {
   return (valueRangeOf(bytes)?.end ?? 0) > bytes.length
 }
 

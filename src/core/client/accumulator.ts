@@ -395,8 +395,8 @@ export class Accumulator<T> {
   }
 
   /** Retries a rejected run in pieces, since one record may be at fault. Returns false for a single record. */
-  cut(run: Run<T>, why: Parameters<PartitionQueue<T>['cut']>[1]): boolean {
-    const halves = run.queue.cut(run, why)
+  splitRejected(run: Run<T>, why: Parameters<PartitionQueue<T>['splitRejected']>[1]): boolean {
+    const halves = run.queue.splitRejected(run, why)
     if (halves === undefined) return false
     const [first] = run.batches
     if (first !== undefined && halves.length > 0) this.#count(first, -1)

@@ -280,7 +280,7 @@ export class PartitionQueue<T> {
    * into halves. Returns undefined, and changes nothing, for a single record. With `isTooLarge`, batches opened from
    * `nowMs` on are temporarily limited to the size of the halves.
    */
-  cut(
+  splitRejected(
     run: Run<T>,
     why: { readonly isTooLarge: boolean; readonly nowMs: number },
   ): readonly PendingBatch<T>[] | undefined {

@@ -5,7 +5,7 @@ import { offset, partitionIndex, type PartitionIndex, type TopicId } from '../..
 import {
   type CopyReport,
   type CopyStatus,
-  type CutTransaction,
+  type UnfinishedTransaction,
   type MirroredTopicStatus,
   type MirrorStatus,
   type TornTransaction,
@@ -82,7 +82,7 @@ export function mirrorStatus(facts: StatusFacts): MirrorStatus {
 export function abortedOf(
   image: MetadataImage,
   sourceId: string,
-): readonly (CopyPlace & { readonly cut: CutTransaction })[] {
+): readonly (CopyPlace & { readonly cut: UnfinishedTransaction })[] {
   return topicsOfMirror(image.mirrors, sourceId).flatMap(({ topicId }) =>
     [...(image.mirrors.copies.get(topicId)?.entries() ?? [])].flatMap(([partition, { cut }]) =>
       (cut?.aborted ?? []).map((aborted) => ({ cut: aborted, topicId, partition })),

@@ -4,17 +4,17 @@
  * epoch is proof. Older producers keep their epoch, which leaves only timestamps, and those depend partly on the
  * producer's clock.
  */
-import { type CopyReport, type CutTransaction } from '../api/mirrors.ts'
+import { type CopyReport, type UnfinishedTransaction } from '../api/mirrors.ts'
 import { forEachBatch, maxTimestampMs, producerEpoch, producerId } from '../record/batch-header.ts'
 import { markerKind } from '../record/transaction-marker.ts'
 
 /** Scans the batches of one partition in offset order. */
 export class CommitSearch {
-  readonly #aborted: readonly CutTransaction[]
+  readonly #aborted: readonly UnfinishedTransaction[]
   /** Maps the index of an aborted transaction to whether the match is certain. */
   readonly #found = new Map<number, boolean>()
 
-  constructor(aborted: readonly CutTransaction[]) {
+  constructor(aborted: readonly UnfinishedTransaction[]) {
     this.#aborted = aborted
   }
 

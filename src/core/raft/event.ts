@@ -79,7 +79,7 @@ export type RaftEvent =
       readonly type: 'snapshot-taken'
       readonly snapshot: api.SnapshotId
       /** Whether the log prefix that snapshots cover may be deleted. */
-      readonly mayCut: boolean
+      readonly mayTrim: boolean
     }
   /** Step down as leader, and delay this node's next election. */
   | { readonly type: 'resign' }

@@ -35,7 +35,7 @@ import {
   type Ready,
 } from './ready.ts'
 import { type RaftStart } from './raft-start.ts'
-import { epochsFrom, logBeginning, Snapshots, type CutBounds } from './snapshots.ts'
+import { epochsFrom, logBeginning, Snapshots, type TrimLimits } from './snapshots.ts'
 import { isSameReplica, VoterHistory, voterSetAt, type VoterSet } from './voter-set.ts'
 
 interface PendingWrite {
@@ -393,7 +393,7 @@ export class QuorumState {
   }
 
   /** Adds a snapshot that this node wrote, and deletes the snapshots and log prefix that are no longer needed. */
-  keepSnapshot(taken: SnapshotId, bounds: CutBounds): void {
+  keepSnapshot(taken: SnapshotId, bounds: TrimLimits): void {
     this.#snapshots.add(taken, bounds)
     const start = this.#snapshots.start()
     this.#epochs = epochsFrom(start, { epochs: this.#epochs, endOffset: this.#logEnd })

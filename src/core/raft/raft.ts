@@ -171,10 +171,10 @@ export class Raft {
         this.#state.synced(event.number)
         return
       case 'snapshot-taken': {
-        const { snapshot, mayCut } = event
+        const { snapshot, mayTrim } = event
         const neededFrom =
           this.#role instanceof Leader ? this.#role.snapshotNeededFrom(nowMs) : Infinity
-        this.#state.keepSnapshot(snapshot, { mayCut, neededFrom })
+        this.#state.keepSnapshot(snapshot, { mayTrim, neededFrom })
         return
       }
       case 'resign':

@@ -28,7 +28,7 @@ export function msToSnapshot({ ms }: SinceSnapshot, { intervalMs }: SnapshotLimi
 }
 
 /** Whether the log exceeds a retention limit, so that the prefix covered by snapshots should be deleted. */
-export function isCutDue(
+export function isTrimDue(
   log: { readonly bytes: number; readonly oldestMs: number },
   { retentionBytes, retentionMs }: SnapshotLimits,
 ): boolean {

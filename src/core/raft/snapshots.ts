@@ -25,9 +25,9 @@ export function isSameSnapshot(left: SnapshotId, right: SnapshotId): boolean {
 }
 
 /** Limits on deleting snapshots and the log prefix. */
-export interface CutBounds {
+export interface TrimLimits {
   /** False while the log is within retention, or while the cluster may have old nodes that cannot fetch snapshots. */
-  readonly mayCut: boolean
+  readonly mayTrim: boolean
   /**
    * The end offset of the oldest snapshot that a follower is downloading, or `Infinity`. That follower will need the
    * entries after it.
@@ -67,7 +67,7 @@ export class Snapshots {
    * Adds a snapshot that this replica took. Drops older ones that are no longer needed, and trims the log at the oldest
    * remaining one.
    */
-  add(taken: SnapshotId, { mayCut, neededFrom }: CutBounds): void {
+  add(taken: SnapshotId, { mayTrim, neededFrom }: TrimLimits): void {
     // A leader's snapshot may have been installed while this one was being written.
     if (taken.endOffset <= (this.newest()?.endOffset ?? this.#start.endOffset)) return
     const all = [...this.#kept, taken]
@@ -75,7 +75,7 @@ export class Snapshots {
       (one, index) => index >= all.length - keptCount || one.endOffset >= neededFrom,
     )
     const [oldest] = this.#kept
-    if (mayCut && oldest !== undefined && this.#kept.length >= keptCount) this.#start = oldest
+    if (mayTrim && oldest !== undefined && this.#kept.length >= keptCount) this.#start = oldest
   }
 
   /**

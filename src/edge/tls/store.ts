@@ -3,7 +3,7 @@
  * instructions for converting them.
  */
 import { decodeLoosely } from '../../base/encoding.ts'
-import { isCutShort } from '../../core/certificate/der.ts'
+import { isTruncated } from '../../core/certificate/der.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
 import { OldEncryptionError, readPkcs12 } from './pkcs12.ts'
 
@@ -30,7 +30,7 @@ export function partsOfStore(path: string, bytes: Buffer, password: string): Pem
 }
 
 function partsOfPkcs12(path: string, bytes: Buffer, password: string): PemParts {
-  if (isCutShort(bytes))
+  if (isTruncated(bytes))
     throw new CertificateProblem(
       `${path} is a truncated PKCS12 file: it ends after ${bytes.length} bytes. Copy or export it again.`,
     )

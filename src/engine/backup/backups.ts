@@ -38,7 +38,7 @@ import { type Clock } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { cutRun, greater, indexOfBatch, lesser } from '../storage/log/run.ts'
+import { sliceRun, greater, indexOfBatch, lesser } from '../storage/log/run.ts'
 import { type Bucket } from '../tiered/bucket.ts'
 import { type StoredManifest, StoredPartition } from '../tiered/stored-partition.ts'
 
@@ -165,10 +165,10 @@ export class Backups {
       // Both calls make the producer state drop completed transactions.
       producers.transactions.lastStableOffset(next)
       producers.transactions.startMoved(next)
-      const cut = cutRun(bytes, from, { upTo: next, bytesMax: Infinity, atLeastOne: true })
+      const sliced = sliceRun(bytes, from, { upTo: next, bytesMax: Infinity, atLeastOne: true })
       const offsets = { from: greater(at, from), to: next }
       const lost = piece.type === 'lost' && { damage: { partition, offsets, reason: piece.reason } }
-      if (cut !== undefined) yield { bytes: cut.slice, ...lost }
+      if (sliced !== undefined) yield { bytes: sliced.slice, ...lost }
       at = next
     }
   }

@@ -307,7 +307,7 @@ export class ReplicaStream {
         from: hosted.log.endOffset(),
         to: end,
       })
-      await this.#cut(hosted, async (log) =>
+      await this.#truncate(hosted, async (log) =>
         isWhole ? log.truncateTo(end) : log.restartAt(log.startOffset()),
       )
     } else await this.#append(hosted, fetched, sent)
@@ -353,7 +353,7 @@ export class ReplicaStream {
     }
     if (planned.restartsAt !== undefined) {
       const { restartsAt } = planned
-      await this.#cut(hosted, async (cut) => cut.restartAt(restartsAt))
+      await this.#truncate(hosted, async (target) => target.restartAt(restartsAt))
       if (hosted.followedEpoch() !== sent.leaderEpoch) return
     }
     if (!hosted.producers.isCurrent()) {
@@ -403,7 +403,7 @@ export class ReplicaStream {
       hosted.uncleanElectionsMet = count
     }
     this.#deps.background.spawn('start-anew', async () =>
-      this.#orRetry(hosted, this.#cut(hosted, restart)),
+      this.#orRetry(hosted, this.#truncate(hosted, restart)),
     )
     return true
   }
@@ -413,8 +413,8 @@ export class ReplicaStream {
     this.#log('damaged-log-cut', { ...nameOf(hosted), from: hosted.log.endOffset(), to: from })
     // Reset a compacted log, because the leader may have removed tombstones for records that would remain here.
     const isWhole = isCompacted(hosted.config()) || hosted.log.supersededBy() > from
-    await this.#cut(hosted, async (log) =>
-      isWhole ? log.restartAt(log.startOffset()) : cutBefore(log, from),
+    await this.#truncate(hosted, async (log) =>
+      isWhole ? log.restartAt(log.startOffset()) : truncateBefore(log, from),
     )
   }
 
@@ -424,12 +424,15 @@ export class ReplicaStream {
     const subject = `${hosted.topicName}-${hosted.partition} at epoch ${hosted.followedEpoch() ?? ''}`
     if (fetched.error !== undefined) this.#rejections.recordRejection(fetched.error, subject)
     if (fetched.error?.code === 'OFFSET_OUT_OF_RANGE') {
-      await this.#cut(hosted, async (log) => log.restartAt(fetched.logStartOffset))
+      await this.#truncate(hosted, async (log) => log.restartAt(fetched.logStartOffset))
     } else this.#retryLater(hosted)
   }
 
-  async #cut(hosted: HostedPartition, how: Parameters<HostedPartition['cut']>[0]): Promise<void> {
-    const { failure } = await hosted.cut(how)
+  async #truncate(
+    hosted: HostedPartition,
+    how: Parameters<HostedPartition['truncate']>[0],
+  ): Promise<void> {
+    const { failure } = await hosted.truncate(how)
     this.#announceChange(hosted)
     if (failure !== undefined) throw failure.cause
   }
@@ -462,7 +465,7 @@ function hasUnprovenProducers({ log, state }: HostedPartition, localId: NodeId):
 }
 
 /** Truncates a log to `from`, or resets it if the corruption prevents locating that offset. */
-async function cutBefore(log: PartitionLog, from: Offset): Promise<void> {
+async function truncateBefore(log: PartitionLog, from: Offset): Promise<void> {
   try {
     await log.truncateTo(from)
   } catch (cause) {

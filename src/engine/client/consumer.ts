@@ -12,7 +12,7 @@ import { PartitionReader } from '../../core/client/partition-reader.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
-import { isCutOff, SluiceError, sluiceErrorOf } from './errors.ts'
+import { isCancelledOrClosed, SluiceError, sluiceErrorOf } from './errors.ts'
 import { type StartSpec } from './fetcher.ts'
 import { requestOffsets } from './list-offsets.ts'
 import { withMissingPermissions } from './missing-rights.ts'
@@ -259,7 +259,7 @@ export class Consumer {
       this.#isIterating = false
       const error = sluiceErrorOf(cause, 'subscribing')
       // `close` ends the loop without an error, even before the first record.
-      if (this.isClosed && isCutOff(error)) return undefined
+      if (this.isClosed && isCancelledOrClosed(error)) return undefined
       return this.#fail(error, handles)
     }
   }

@@ -135,6 +135,6 @@ export function partiallyRejectedError(
 }
 
 /** Whether the error means that `close` or an abort signal interrupted a wait. */
-export function isCutOff(cause: unknown): boolean {
+export function isCancelledOrClosed(cause: unknown): boolean {
   return cause instanceof SluiceError && (cause.code === 'CANCELLED' || cause.code === 'CLOSED')
 }

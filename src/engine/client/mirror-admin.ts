@@ -270,9 +270,9 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
     if (waiting !== undefined) return `${waiting.name} is waiting: ${waiting.message ?? ''}.`
     // Only a running mirror creates topics, and it adds no partitions once a promotion has begun. The result lists any
     // others.
-    const isCut = (name: string): boolean =>
+    const isSealed = (name: string): boolean =>
       topics.some((topic) => topic.name === name && topic.phase !== 'copying')
-    const awaited = phase === 'running' ? missing.filter((name) => !isCut(name)) : []
+    const awaited = phase === 'running' ? missing.filter((name) => !isSealed(name)) : []
     if (awaited.length > 0)
       return `topics or partitions of ${someOf(awaited)} are still missing. If this persists, see: sluice mirror status`
     const behind = copies.filter(({ state }) => state === 'behind').map(({ name }) => name)

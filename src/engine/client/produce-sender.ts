@@ -338,7 +338,7 @@ export class ProduceSender {
     const isOfRecord = mayBeOfRecord(run.queue, failure) && isProven
     if (isOfRecord && !this.#isStopped) {
       const isTooLarge = failure.code.endsWith('_TOO_LARGE')
-      if (this.accumulator.cut(run, { isTooLarge, nowMs })) return
+      if (this.accumulator.splitRejected(run, { isTooLarge, nowMs })) return
     }
     if (failure.isStale) this.#cluster.refreshSoon()
     const isLate = nowMs - first.createdAtMs >= this.#options.deliveryTimeoutMs

@@ -26,7 +26,7 @@ import { ReadingSchemas } from './schemas/reading.ts'
 import { hasSchemas } from './schemas/schema-serde.ts'
 
 /** Limits on the size of a delivered batch, and on the wait for it. */
-export interface BatchCut {
+export interface BatchLimits {
   readonly recordCountMax?: number
   readonly waitMsMax?: number
   readonly signal?: AbortSignal
@@ -175,14 +175,14 @@ export class Reading {
   /** Returns the next batch of records from one partition, or undefined when `nextReader` does. */
   async nextBatch<K, V>(
     handles: Handles<K, V>,
-    cut: BatchCut,
+    limits: BatchLimits,
   ): Promise<RecordBatch<K, V> | undefined> {
-    const countMax = cut.recordCountMax ?? Infinity
+    const countMax = limits.recordCountMax ?? Infinity
     for (;;) {
-      if (this.isRestDue()) await this.rest(cut.signal)
-      const reader = await this.nextReader(cut.signal, cut.ends)
+      if (this.isRestDue()) await this.rest(limits.signal)
+      const reader = await this.nextReader(limits.signal, limits.ends)
       if (reader === undefined) return undefined
-      await this.#fill(reader, cut)
+      await this.#fill(reader, limits)
       const { generation, position } = reader
       const given = handles.get(reader.topic)
       if (position === undefined || given === undefined) continue
@@ -192,7 +192,7 @@ export class Reading {
       const topic = hasSchemas(given) ? await this.schemas.topicFor(given, opened) : given
       if (topic === undefined || reader.generation !== generation || reader.isPaused) continue
       // The consumer may have been stopped during one of the waits above.
-      if (cut.signal?.aborted === true || this.#isOver()) continue
+      if (limits.signal?.aborted === true || this.#isOver()) continue
       const owner = this.ownerOf(reader)
       const source = { topic, partition: reader.partition, owner }
       const whole = { from: position, to: last.nextOffset }
@@ -214,8 +214,8 @@ export class Reading {
   }
 
   /** Waits up to `waitMsMax` for `recordCountMax` records to be buffered. */
-  async #fill(reader: PartitionReader, cut: BatchCut): Promise<void> {
-    const { recordCountMax, waitMsMax, signal } = cut
+  async #fill(reader: PartitionReader, limits: BatchLimits): Promise<void> {
+    const { recordCountMax, waitMsMax, signal } = limits
     if (recordCountMax === undefined || waitMsMax === undefined) return
     const { clock } = this.#cluster.ports
     const { fetcher } = this

@@ -4,7 +4,7 @@
  * partition as sealed once those are committed. A new leader resumes from the last stored step.
  */
 import { offset, type Offset } from '../../base/id.ts'
-import { type CopyReport, type CutTransaction } from '../../core/api/mirrors.ts'
+import { type CopyReport, type UnfinishedTransaction } from '../../core/api/mirrors.ts'
 import { CommitSearch } from '../../core/mirror/torn.ts'
 import { baseOffset, maxTimestampMs } from '../../core/record/batch-header.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -30,7 +30,7 @@ export async function sealSome(deps: MirrorDeps, copies: readonly LedCopy[]): Pr
     const endOffset = hosted.log.endOffset()
     if (hosted.state.highWatermark() < endOffset || copy.isSealed) continue
     if (copy.cut === undefined) {
-      const aborted: CutTransaction[] = []
+      const aborted: UnfinishedTransaction[] = []
       for (const open of hosted.producers.openTransactions())
         aborted.push({ ...open, sinceMs: await timeAt(hosted, open.first) })
       notes.push({ led, copy: { ...copy, cut: { endOffset, aborted } } })
@@ -51,7 +51,7 @@ export async function sealSome(deps: MirrorDeps, copies: readonly LedCopy[]): Pr
  */
 export async function findCommits(
   led: LedCopy,
-  aborted: readonly CutTransaction[],
+  aborted: readonly UnfinishedTransaction[],
   until: { readonly clock: Clock; readonly deadlineAtMs: number },
 ): Promise<CopyReport['commits'] | undefined> {
   const { hosted } = led

@@ -137,11 +137,11 @@ export class Compactions {
   ): Promise<boolean> {
     const { ports } = this.#deps
     const config = hosted.config()
-    const cutCount = hosted.producers.cutCount()
+    const generation = hosted.producers.generation()
     if (!(await hasRoom(home, hosted.log, config['segment.bytes']))) return false
     const ends = await hosted.committedEnds(signal)
     // If the producer state was invalidated meanwhile, it no longer lists the aborted transactions.
-    if (ends === undefined || hosted.producers.cutCount() !== cutCount) return false
+    if (ends === undefined || hosted.producers.generation() !== generation) return false
     const { topicName: topic, partition } = hosted
     try {
       const result = await hosted.log.compact({

@@ -46,7 +46,7 @@ export interface HostPartition {
   readonly tiers?: { readonly of: (hosted: HostedPartition) => OldRecords | undefined } | undefined
 }
 
-export interface CutEnd {
+export interface TruncationResult {
   /** A metadata update that waited for the truncation changed the role or the epoch. */
   readonly roleChanged: boolean
   /** Set if the truncation failed, in which case its outcome is unknown. */
@@ -93,7 +93,7 @@ export class HostedPartition {
   #isHeld = false
   #isPolicyDue = false
   #startMoveCount = 0
-  #lowestCut = Infinity
+  #lowestTruncation = Infinity
   #newsWaiting: PartitionNews | undefined
 
   constructor(options: HostPartition) {
@@ -346,14 +346,14 @@ export class HostedPartition {
   }
 
   /** Returns the lowest truncation offset since the last call. A state machine that replayed past it must reload. */
-  takeLowestCut(): number {
-    const lowest = this.#lowestCut
-    this.#lowestCut = Infinity
+  takeLowestTruncation(): number {
+    const lowest = this.#lowestTruncation
+    this.#lowestTruncation = Infinity
     return lowest
   }
 
   /** Runs a truncation or reset of a follower's log, then applies the deferred metadata update. */
-  async cut(how: (log: PartitionLog) => Promise<void>): Promise<CutEnd> {
+  async truncate(how: (log: PartitionLog) => Promise<void>): Promise<TruncationResult> {
     assert(
       !this.#isBusy && this.state.leader() === undefined,
       'a truncation began on a leader or during another truncation',
@@ -365,7 +365,7 @@ export class HostedPartition {
         await this.#startRests()
         await how(this.log)
       } finally {
-        this.#lowestCut = Math.min(this.#lowestCut, this.log.endOffset())
+        this.#lowestTruncation = Math.min(this.#lowestTruncation, this.log.endOffset())
         this.copyInStep = undefined
         this.producers.invalidate()
       }

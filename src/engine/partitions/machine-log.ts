@@ -43,8 +43,8 @@ export function machineLog(deps: StateMachineLogDeps, hosted: HostedPartition): 
     highWatermark: () => offset(Math.min(state.highWatermark(), log.endOffset())),
     leadership: () => appender.leadership(hosted),
     goesOnFrom: (end, epoch) => {
-      const wasCut = hosted.takeLowestCut() < end
-      if (wasCut || end > log.endOffset() || end < log.startOffset()) return false
+      const wasTruncated = hosted.takeLowestTruncation() < end
+      if (wasTruncated || end > log.endOffset() || end < log.startOffset()) return false
       return epoch === undefined || log.epochs().epochAt(offset(end - 1)) === epoch
     },
     keepFor: (replayedTo) => {

@@ -151,7 +151,7 @@ export class PartitionProducers {
   }
 
   /** Counts invalidations: the log was truncated or reset, or a skipped range is no longer corrupt. */
-  cutCount(): number {
+  generation(): number {
     return this.#generation
   }
 

@@ -289,8 +289,8 @@ export class Quorum {
   /**
    * Reports a durable local snapshot. Older snapshots may then be deleted, and the log prefix too if `mayTrim` is set.
    */
-  snapshotTaken(snapshot: SnapshotId, mayCut: boolean): void {
-    this.#step({ type: 'snapshot-taken', snapshot, mayCut })
+  snapshotTaken(snapshot: SnapshotId, mayTrim: boolean): void {
+    this.#step({ type: 'snapshot-taken', snapshot, mayTrim })
   }
 
   /** The latest reason why this node cannot join the quorum. `leadershipChanged` is notified when it is set. */

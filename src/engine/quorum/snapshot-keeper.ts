@@ -8,7 +8,7 @@ import { encodeSnapshot } from '../../core/metadata/snapshot/snapshot-bytes.ts'
 import { knowsSnapshots } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import {
-  isCutDue,
+  isTrimDue,
   isSnapshotDue,
   msToSnapshot,
   type SinceSnapshot,
@@ -105,7 +105,7 @@ export class SnapshotKeeper {
       this.#latest = { bytes, atMs: clock.nowMs() }
       const ms = Math.round(clock.nowMs() - fromMs)
       telemetry.log('info', 'snapshot-taken', { ...id, bytes, ms })
-      quorum.snapshotTaken(id, knowsSnapshots(image) && (await this.#isCutDue(bytes)))
+      quorum.snapshotTaken(id, knowsSnapshots(image) && (await this.#isTrimDue(bytes)))
       return true
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
@@ -129,13 +129,13 @@ export class SnapshotKeeper {
     }
   }
 
-  async #isCutDue(snapshotBytes: number): Promise<boolean> {
+  async #isTrimDue(snapshotBytes: number): Promise<boolean> {
     const { log } = this.#deps
     const bytes = log.segments().reduce((sum, segment) => sum + segment.bytes, snapshotBytes)
     const oldestAtMs = await this.#oldestTimestampMs()
     const ageOf = this.#ages.at(this.#time.now())
     const oldestMs = oldestAtMs === undefined ? 0 : ageOf('oldest', oldestAtMs)
-    return isCutDue({ bytes, oldestMs }, this.#limits)
+    return isTrimDue({ bytes, oldestMs }, this.#limits)
   }
 
   /**

@@ -8,7 +8,7 @@ import { type Manifest, objectIndexAt, type StoredObject } from '../../core/tier
 import { type Block, type ObjectIndex } from '../../core/tiered/object-index.ts'
 import { type OldQuery, type OldRead } from '../partitions/old-records.ts'
 import { type ObjectStoreFault } from '../ports/object-store.ts'
-import { cutRun, lesser } from '../storage/log/run.ts'
+import { sliceRun, lesser } from '../storage/log/run.ts'
 import { type StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-parts.ts'
 
@@ -97,16 +97,16 @@ export class OldReader {
       bytesMax: walk.query.bytesMax - walk.bytes,
       atLeastOne: walk.bytes === 0,
     }
-    const cut = value && walk.ahead === undefined ? cutRun(value, from, bound) : undefined
-    if (cut !== undefined) {
-      walk.slices.push(cut.slice)
-      walk.bytes += cut.slice.length
-      walk.nextOffset = cut.next
+    const sliced = value && walk.ahead === undefined ? sliceRun(value, from, bound) : undefined
+    if (sliced !== undefined) {
+      walk.slices.push(sliced.slice)
+      walk.bytes += sliced.slice.length
+      walk.nextOffset = sliced.next
       for (const range of place.aborted)
-        if (range.last >= from && range.first < cut.next && !walk.aborted.has(range.last))
+        if (range.last >= from && range.first < sliced.next && !walk.aborted.has(range.last))
           walk.aborted.set(range.last, range)
     }
-    if (cut?.next === block.next) blocks.finished(key)
+    if (sliced?.next === block.next) blocks.finished(key)
     else goAhead(walk, block.bytes)
   }
 }

@@ -57,7 +57,7 @@ export class TierUpkeep {
   /** The local start offset for which this follower last read the manifest. */
   #lookedAt = -1
   /** The log's truncation count when this follower last began to read the manifest. */
-  #lookedCutCount = 0
+  #refreshedTruncationCount = 0
   /** The last object whose index was found to be corrupt. */
   #corruptObjectName: string | undefined
 
@@ -106,17 +106,21 @@ export class TierUpkeep {
     const copy = keeper.copy()
     // A log that has all its records needs nothing from the store.
     const isBehind = localStart > (copy === undefined ? 0 : endOf(copy))
-    const cutCount = partition.producers.cutCount()
+    const truncationCount = partition.producers.generation()
     // A manifest cached before a truncation may list objects, and so producers, of a history that an unclean election
     // has discarded.
-    const isDoubted = cutCount !== this.#lookedCutCount && partition.producers.mayLackSome()
+    const isDoubted =
+      truncationCount !== this.#refreshedTruncationCount && partition.producers.mayLackSome()
     if (isDoubted || (isBehind && this.#lookedAt !== localStart)) {
       await keeper.look()
-      this.#lookedCutCount = cutCount
+      this.#refreshedTruncationCount = truncationCount
     }
     this.#lookedAt = localStart
     const manifest = keeper.copy()
-    if (manifest !== undefined && partition.producers.cutCount() === this.#lookedCutCount)
+    if (
+      manifest !== undefined &&
+      partition.producers.generation() === this.#refreshedTruncationCount
+    )
       await this.#learnProducers(manifest)
   }
 
@@ -239,9 +243,9 @@ export class TierUpkeep {
     if (!producers.mayLackSome()) return
     const object = objects.findLast(({ next }) => next <= log.endOffset())
     if (object === undefined || object.next < log.startOffset()) return
-    const cutCount = producers.cutCount()
+    const truncationCount = producers.generation()
     const earlier = await errands.run(async () => this.#producersAfter(object))
-    if (producers.cutCount() !== cutCount) return
+    if (producers.generation() !== truncationCount) return
     const last = offset(object.next - 1)
     const isOfThisLog =
       object.next === log.startOffset() ||

@@ -126,8 +126,8 @@ export class QuorumRules {
     // The log end offset includes appends in flight. If one fails, the end falls back to the durable offset, possibly
     // below a high watermark that the other voters established. That is legal, because this node never acknowledged
     // those records.
-    const isCut = before !== undefined && view.endOffset < before.durableOffset
-    if (isCut && view.endOffset < view.highWatermark)
+    const isTruncated = before !== undefined && view.endOffset < before.durableOffset
+    if (isTruncated && view.endOffset < view.highWatermark)
       this.#broken(
         'R8',
         `${node} truncated to ${view.endOffset}, below high watermark ${view.highWatermark}`,
@@ -143,8 +143,8 @@ export class QuorumRules {
     let after = -1
     for (const { epoch, startOffset } of view.epochs) {
       const known = this.#epochStarts.get(epoch)
-      const isAtCut = after < 0 && view.startOffset > 0 && startOffset <= view.startOffset
-      if (isAtCut && startOffset >= (known?.startOffset ?? 0)) {
+      const isAtLogStart = after < 0 && view.startOffset > 0 && startOffset <= view.startOffset
+      if (isAtLogStart && startOffset >= (known?.startOffset ?? 0)) {
         after = epoch
         continue
       }

@@ -159,10 +159,10 @@ export class FaultSchedule {
         this.#stop(this.#cluster.nodes, 'power-loss')
         return
       case 'isolate':
-        this.#cut(node, ['in', 'out'])
+        this.#partition(node, ['in', 'out'])
         return
       case 'cut-one-way':
-        this.#cut(node, [this.#random.chance(0.5) ? 'in' : 'out'])
+        this.#partition(node, [this.#random.chance(0.5) ? 'in' : 'out'])
         return
       case 'pause': {
         const process = node.machine.process()
@@ -207,7 +207,7 @@ export class FaultSchedule {
     }
   }
 
-  #cut(node: ClusterNode, directions: readonly ('in' | 'out')[]): void {
+  #partition(node: ClusterNode, directions: readonly ('in' | 'out')[]): void {
     const { links } = this.#cluster.network
     const others = this.#cluster.nodes.filter((other) => other !== node && this.#random.chance(0.8))
     const pairs = others.flatMap(({ host }) =>

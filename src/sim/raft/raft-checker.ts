@@ -215,8 +215,8 @@ export class RaftChecker {
     const own = node.log().find((batch) => batch.baseOffset === lost.baseOffset)
     // A leader's snapshot that arrived too late to be installed remains on disk, and survives the truncation.
     const { start, batches } = node.entries()
-    const isCut = lost.baseOffset < start || batches.some(({ chain }) => chain === lost.chain)
-    if (own?.chain === lost.chain && isCut) {
+    const isTruncated = lost.baseOffset < start || batches.some(({ chain }) => chain === lost.chain)
+    if (own?.chain === lost.chain && isTruncated) {
       this.#broken(
         'R8',
         `node ${node.key.nodeId} truncates to ${endOffset}, below committed offset ${lost.endOffset}`,

@@ -3,7 +3,7 @@
  */
 import { type SimRaftNode } from './raft-node.ts'
 
-export class RaftCuts {
+export class NetworkPartitions {
   readonly #untilMs = new Map<string, number>()
 
   /** Drops every message from `from` to `to` until `untilMs`. */
@@ -12,7 +12,7 @@ export class RaftCuts {
   }
 
   /** Isolates a node from `others` in both directions. */
-  cutOff(node: SimRaftNode, others: readonly SimRaftNode[], untilMs: number): void {
+  isolate(node: SimRaftNode, others: readonly SimRaftNode[], untilMs: number): void {
     for (const other of others) {
       this.cut(node, other, untilMs)
       this.cut(other, node, untilMs)

@@ -15,7 +15,7 @@ export interface DamageDeps {
   readonly random: Random
   /** Returns the committed voters whose directories are not lost. */
   readonly voters: () => readonly SimRaftNode[]
-  readonly cutOff: (node: SimRaftNode, forMs: number) => void
+  readonly isolate: (node: SimRaftNode, forMs: number) => void
   readonly after: (delayMs: number, work: () => void) => void
   readonly restart: (node: SimRaftNode, downMsMax: number) => void
   readonly count: (name: string) => void
@@ -34,13 +34,13 @@ export class RaftCorruption {
    * batches, and the leader is isolated. The affected voter must not help to elect one of the lagging voters.
    */
   loseSynced(): void {
-    const { members, random, voters, cutOff, after } = this.#deps
+    const { members, random, voters, isolate, after } = this.#deps
     const leader = members.leader()
     const others = voters().filter((node) => node !== leader)
     const victim = others[random.below(others.length)]
     if (leader === undefined || victim === undefined) return
     const lagging = others.filter((node) => node !== victim).slice(0, others.length / 2)
-    for (const node of lagging) cutOff(node, 1000)
+    for (const node of lagging) isolate(node, 1000)
     after(1000, () => {
       if (!victim.isUp() || !this.#deps.operator.canSpareOne()) return
       this.#deps.count('disks broken')
@@ -48,7 +48,7 @@ export class RaftCorruption {
       this.#deps.restart(victim, 20)
       victim.disk().loseSynced(random)
       this.#deps.operator.noteCorruption(victim)
-      cutOff(leader, 4000)
+      isolate(leader, 4000)
     })
   }
 

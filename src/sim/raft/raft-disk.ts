@@ -133,11 +133,11 @@ export class RaftDisk {
     if (this.#savingElection !== undefined && random.chance(0.5)) this.endSave()
     this.#savingElection = undefined
     const kept = random.below(this.#writes.length + 1)
-    const cut = this.#writes[kept]
+    const torn = this.#writes[kept]
     for (const write of this.#writes.slice(0, kept)) this.#apply(write)
-    if (cut?.type === 'append') {
-      const whole = random.below(cut.batches.length + 1)
-      this.#durable = written(this.#durable, { ...cut, batches: cut.batches.slice(0, whole) })
+    if (torn?.type === 'append') {
+      const whole = random.below(torn.batches.length + 1)
+      this.#durable = written(this.#durable, { ...torn, batches: torn.batches.slice(0, whole) })
     }
     this.#writes = []
     this.#volatile = this.#durable

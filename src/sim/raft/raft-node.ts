@@ -220,12 +220,12 @@ export class SimRaftNode implements WatchedNode {
   }
 
   /** Writes a snapshot of the committed state, unless one already exists. */
-  takeSnapshot(mayCut: boolean): void {
+  takeSnapshot(mayTrim: boolean): void {
     const raft = this.#raft
     const snapshot = raft && this.#snapshots.take((endOffset) => raft.votersAt(endOffset))
     if (snapshot === undefined) return
     this.#afterKeeping(snapshot, () => {
-      this.step({ type: 'snapshot-taken', snapshot: snapshot.id, mayCut })
+      this.step({ type: 'snapshot-taken', snapshot: snapshot.id, mayTrim })
     })
   }
 

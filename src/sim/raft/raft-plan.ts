@@ -47,7 +47,7 @@ export interface RaftPlan {
    * Whether nodes delete the log prefix that a snapshot covers. False models a cluster that has nodes of an older
    * release.
    */
-  readonly cutsLogs: boolean
+  readonly deletesPrefixes: boolean
   /** Whether one voter may lose all of its snapshots. */
   readonly losesState: boolean
 }
@@ -90,7 +90,7 @@ export function drawPlan(random: Random): RaftPlan {
   return {
     ...plan,
     spareCount: changesVoters ? random.below(3) : 0,
-    cutsLogs: snapshots.chance(0.9),
+    deletesPrefixes: snapshots.chance(0.9),
     losesState: voterCount >= 3 && !plan.losesSynced && !losesDisks,
     perSecond: {
       ...plan.perSecond,

@@ -9,7 +9,7 @@ import { seededRandom, type Random } from '../../base/random.ts'
 import { type RaftSend } from '../../core/raft/ready.ts'
 import { type SeedResult } from '../seed-result.ts'
 import { RaftChecker } from './raft-checker.ts'
-import { RaftCuts } from './raft-cuts.ts'
+import { NetworkPartitions } from './raft-cuts.ts'
 import { RaftCorruption } from './raft-damage.ts'
 import { RaftMembers } from './raft-members.ts'
 import { type NodeWorld, type SimRaftNode, type SimResponse } from './raft-node.ts'
@@ -69,7 +69,7 @@ class RaftWorld {
   readonly #outstanding = new Set<string>()
   readonly #acknowledged: SimBatch[] = []
   readonly #counts = new Map<string, number>()
-  readonly #cuts = new RaftCuts()
+  readonly #partitions = new NetworkPartitions()
   readonly #endMs: number
   #plan: RaftPlan
   #nowMs = 0
@@ -97,7 +97,7 @@ class RaftWorld {
       checker: this.#checker,
       random: random.fork('operator'),
       replace: this.#replace.bind(this),
-      cut: this.#cut.bind(this),
+      cut: this.#partition.bind(this),
     })
     this.#corruption = new RaftCorruption({
       members: this.#members,
@@ -105,8 +105,8 @@ class RaftWorld {
       checker: this.#checker,
       random: this.#faults,
       voters: this.#voters.bind(this),
-      cutOff: (node, forMs) => {
-        this.#cutOff(node, this.#nowMs + forMs)
+      isolate: (node, forMs) => {
+        this.#isolate(node, this.#nowMs + forMs)
       },
       after: (delayMs, work) => {
         this.#at(this.#nowMs + delayMs, { work })
@@ -245,7 +245,7 @@ class RaftWorld {
     if (deed === 'clients') this.#propose()
     else if (deed === 'crash') this.#crash()
     else if (deed === 'stall') this.#stall()
-    else if (deed === 'cut') this.#cut()
+    else if (deed === 'cut') this.#partition()
     else if (deed === 'halt') this.#halt()
     else if (deed === 'resign') this.#resign()
     else if (deed === 'change voters') this.#operator.changeVoters()
@@ -268,7 +268,7 @@ class RaftWorld {
       },
     })
     this.#at(this.#nowMs + requestTimeoutMs, loss(false))
-    if (to === undefined || this.#cuts.isCut(from, to, this.#nowMs)) return
+    if (to === undefined || this.#partitions.isCut(from, to, this.#nowMs)) return
     if (!to.isUp()) {
       const isRejected = this.#network.chance(0.8)
       this.#at(this.#nowMs + this.#delayMs(), loss(isRejected))
@@ -300,7 +300,10 @@ class RaftWorld {
       }
     }
     const to = incoming.from
-    if (this.#cuts.isCut(from, to, this.#nowMs) || to.incarnation() !== incoming.senderIncarnation)
+    if (
+      this.#partitions.isCut(from, to, this.#nowMs) ||
+      to.incarnation() !== incoming.senderIncarnation
+    )
       return
     const name = `${to.key.nodeId}/${incoming.senderIncarnation}/${incoming.requestId}`
     for (let copies = this.#copies(); copies > 0; copies--) {
@@ -344,7 +347,7 @@ class RaftWorld {
     const node = this.#someone()
     if (node?.isUp() !== true || node.stalledUntilMs() > this.#nowMs) return
     this.#count('snapshots')
-    node.takeSnapshot(this.#plan.cutsLogs)
+    node.takeSnapshot(this.#plan.deletesPrefixes)
   }
 
   /** No records are proposed near the end of the run, so that all nodes can commit the existing ones. */
@@ -429,15 +432,15 @@ class RaftWorld {
   }
 
   /** Partitions one node from some of the others for a while, in one direction or both. */
-  #cut(): void {
+  #partition(): void {
     this.#count('cuts')
     const one = this.#faults.chance(0.5) ? this.#members.leader() : this.#someone()
     const untilMs = this.#nowMs + this.#faults.next() * 4000
     const isOneWay = this.#faults.chance(0.4)
     for (const other of this.#members.all()) {
       if (one === undefined || other === one || this.#faults.chance(0.3)) continue
-      this.#cuts.cut(one, other, untilMs)
-      if (!isOneWay) this.#cuts.cut(other, one, untilMs)
+      this.#partitions.cut(one, other, untilMs)
+      if (!isOneWay) this.#partitions.cut(other, one, untilMs)
     }
   }
 
@@ -455,7 +458,7 @@ class RaftWorld {
   /** Ends all faults, and restarts nodes that are down or halted. */
   #heal(): void {
     this.#plan = healed(this.#plan)
-    this.#cuts.clear()
+    this.#partitions.clear()
     for (const node of this.#members.all()) {
       if (node.isUp()) {
         if (node.raft()?.isHalted() !== true) continue
@@ -473,7 +476,7 @@ class RaftWorld {
     const left = leader ?? present(voters[this.#faults.below(voters.length)], 'a voter')
     const untilMs = this.#nowMs + majorityMs
     const canGoOn = this.#operator.canSpareOne()
-    this.#cutOff(left, untilMs)
+    this.#isolate(left, untilMs)
     this.#runUntil(untilMs - majorityMs / 2)
     const before = this.#acknowledged.length
     this.#runUntil(untilMs)
@@ -490,8 +493,8 @@ class RaftWorld {
     return this.#members.voters(this.#checker.voters() ?? this.#members.firstVoters)
   }
 
-  #cutOff(node: SimRaftNode, untilMs: number): void {
-    this.#cuts.cutOff(node, this.#members.all(), untilMs)
+  #isolate(node: SimRaftNode, untilMs: number): void {
+    this.#partitions.isolate(node, this.#members.all(), untilMs)
   }
 
   #judgeEnd(acknowledgedBefore: number): void {

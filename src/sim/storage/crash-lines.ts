@@ -226,12 +226,15 @@ function linesOfDeadBytes(
         entry.run.epoch === leaderEpoch(bytes, at),
     )
     // Bytes that a truncation left behind are also unreferenced.
-    const wasCut = counting.some(
+    const wasTruncated = counting.some(
       ({ entry }) =>
         entry.logId === logId && (entry.kind === 'truncate' || entry.kind === 'restart'),
     )
     if (isHeld) lines.push('after the run write, before its table batch')
-    else if (!wasCut && (logId === sharedOwner.logId ? isEnd(base) : base === ends.get(logId)))
+    else if (
+      !wasTruncated &&
+      (logId === sharedOwner.logId ? isEnd(base) : base === ends.get(logId))
+    )
       lines.push('direct bytes durable, journal row torn')
   }
   return lines

@@ -108,7 +108,7 @@ export class LogModel {
   }
 
   /** Starts a truncation. Returns the new end offset: the base offset of the batch that contains `offset`. */
-  cut(offset: number): number {
+  truncate(offset: number): number {
     const { start, batches, below } = this.#current()
     const kept = batches.filter(({ next }) => next <= offset)
     const timeline = { start, batches: kept, acked: 0, below }

@@ -98,9 +98,9 @@ class StorageRun {
   async #open(random: Random): Promise<LogDirectory | undefined> {
     this.#world.machine.disk.faults.clear()
     if (!random.chance(0.2)) return this.#opening()
-    const cutAtMs = random.next() * 15
+    const crashAtMs = random.next() * 15
     const opened = this.#opening()
-    const directory = await Promise.race([opened, this.#after(cutAtMs)])
+    const directory = await Promise.race([opened, this.#after(crashAtMs)])
     if (directory !== undefined) return directory
     this.#count('crashes while opening')
     this.#end(random.chance(0.5) ? 'kill' : 'power')

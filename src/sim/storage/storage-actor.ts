@@ -30,7 +30,7 @@ export type ActorModel = Pick<
   | 'begin'
   | 'append'
   | 'acknowledge'
-  | 'cut'
+  | 'truncate'
   | 'restart'
   | 'confirmChange'
   | 'keepOnlyNewest'
@@ -66,7 +66,7 @@ export class StorageActor {
   readonly #beside: Random
   #epoch = 0
   #tag = 0
-  #wasCut = false
+  #wasTruncated = false
   isStopped = false
 
   constructor(deps: ActorDeps) {
@@ -193,7 +193,7 @@ export class StorageActor {
    * Reads concurrently with `change`. The read must return the old batches or be rejected, and must not report
    * corruption.
    */
-  async #readDuring(log: PartitionLog, cut: () => Promise<void>): Promise<void> {
+  async #readDuring(log: PartitionLog, change: () => Promise<void>): Promise<void> {
     const { model, violated, pass } = this.#deps
     const from = offset(model.offsetAt(this.#beside.next()))
     const held = model.bytesFrom(from)
@@ -205,7 +205,7 @@ export class StorageActor {
         violated(`log ${model.index}: wrong bytes from ${from} during a truncation`)
     }
     const reading = this.#beside.chance(0.4) ? read().catch(assertNotCorrupt) : undefined
-    await cut()
+    await change()
     await reading
   }
 
@@ -236,10 +236,10 @@ export class StorageActor {
     const drawn = model.offsetAt(random.chance(0.3) ? random.next() : 1 - random.next() * 0.2)
     const wanted = offset(Math.max(drawn, model.compacted?.compactedTo ?? 0))
     if (wanted >= log.endOffset()) return
-    this.#wasCut = true
+    this.#wasTruncated = true
     let end = 0
     await this.#readDuring(log, async () => {
-      end = model.cut(wanted)
+      end = model.truncate(wanted)
       await log.truncateTo(wanted)
     })
     if (log.endOffset() !== end) violated(`truncated to ${log.endOffset()}, not ${end}`)
@@ -253,7 +253,7 @@ export class StorageActor {
     const { model, random, violated, count } = this.#deps
     const isAll = random.chance(0.2)
     const at = offset(isAll ? log.endOffset() : model.offsetAt(random.next()))
-    this.#wasCut = true
+    this.#wasTruncated = true
     // After this, the deleted batches can no longer be read.
     const isSaved = this.#beside.chance(0.5) && this.#saveProducers(log)
     model.moveStart(at)
@@ -274,7 +274,8 @@ export class StorageActor {
     const before = log.segments()
     const compacted = model.compacted.compact(log, clock).catch((cause: unknown) => {
       // A truncation or an advance of the log start may delete segments while compaction is reading them.
-      if (!this.#wasCut || !(cause instanceof StorageFault) || cause.code !== 'closed') throw cause
+      if (!this.#wasTruncated || !(cause instanceof StorageFault) || cause.code !== 'closed')
+        throw cause
       count('compactions aborted')
     })
     const work = [compacted]
@@ -288,7 +289,7 @@ export class StorageActor {
   async #restart(log: PartitionLog): Promise<void> {
     const { model, random, count } = this.#deps
     const at = offset(log.endOffset() + random.below(100))
-    this.#wasCut = true
+    this.#wasTruncated = true
     await this.#readDuring(log, async () => {
       model.restart(at)
       await log.restartAt(at)

@@ -80,8 +80,11 @@ export class Copier {
 
   async #copyBatches(signal: AbortSignal): Promise<void> {
     const texts = this.#client.client.topic(this.#place.ledger.name, { value: serde.string })
-    const cut = { recordCountMax: 1 + this.#random.below(20), waitMsMax: this.#random.below(500) }
-    for await (const batch of this.#consumer.batches(texts, { ...cut, signal }))
+    const batching = {
+      recordCountMax: 1 + this.#random.below(20),
+      waitMsMax: this.#random.below(500),
+    }
+    for await (const batch of this.#consumer.batches(texts, { ...batching, signal }))
       await this.#client.producer.transaction(async (tx) => {
         tx.commitOffsets(this.#consumer)
         for (const record of batch) await this.#copy(record, tx)

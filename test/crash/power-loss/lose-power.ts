@@ -57,7 +57,7 @@ export function losePower(loss: PowerLoss): Lost {
   if (!existsSync(path.join(loss.notes, 'undo'))) return { writes: 0, names: 0, tailBytes: 0 }
   const notes = readNotes(path.join(loss.notes, 'undo'))
   const inodes = presentInodes(loss)
-  const tailBytes = cutStdio(notes, loss, inodes)
+  const tailBytes = truncateStdioFiles(notes, loss, inodes)
   const writes = loseBytes(notes, loss, inodes)
   const names = loseNames(notes, loss)
   rmSync(path.join(loss.notes, 'undo'))
@@ -97,7 +97,7 @@ function isCovered(
   )
 }
 
-function cutStdio(
+function truncateStdioFiles(
   { stdio, syncs, names }: Notes,
   { random, bytes }: PowerLoss,
   inodes: ReadonlyMap<number, string>,

@@ -108,13 +108,13 @@ export class ProducersScript {
   #lead(id: string): readonly string[] {
     this.#leader = id
     const { log } = this.#replica(id)
-    const cut: string[] = []
+    const output: string[] = []
     for (const [otherId, other] of this.#replicas) {
       if (other.log.length <= log.length) continue
       other.log = log
-      cut.push(this.#restart(otherId))
+      output.push(this.#restart(otherId))
     }
-    return cut
+    return output
   }
 
   #save(replica: Replica): void {

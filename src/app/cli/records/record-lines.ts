@@ -9,7 +9,7 @@ import { concatBytes, utf8 } from '../../../base/bytes.ts'
 import { encodingOf, mayBecomeMark } from '../../../base/encoding.ts'
 import { CommandError } from '../../operations/failure.ts'
 
-export interface LineCut {
+export interface SplitOptions {
   /** Keeps a carriage return before the line feed as part of the line. */
   readonly keepCr: boolean
   /** The bytes of a longer line are skipped and not kept in memory. */
@@ -95,7 +95,7 @@ export async function* plainText(
  */
 export async function* splitLines(
   chunks: AsyncIterable<Uint8Array>,
-  { keepCr, bytesMax }: LineCut,
+  { keepCr, bytesMax }: SplitOptions,
 ): AsyncGenerator<Uint8Array | undefined> {
   let pieces: Uint8Array[] = []
   let heldBytes = 0

@@ -33,7 +33,7 @@ export interface HandOutRoom {
 }
 
 /** Smaller batches are never sliced. */
-const cutFromBytes = 4096
+const sliceBytesMin = 4096
 
 export class HandOut {
   readonly acquired: AcquiredRange[] = []
@@ -77,7 +77,7 @@ export class HandOut {
     if (lowest === undefined || highest === undefined) return
     for (const range of taken) this.#note(range)
     const isPart = (highest - lowest + 1) * 2 <= last - first + 1
-    const sent = isPart ? cutTo(batch, lowest, highest) : batch
+    const sent = isPart ? sliceBatch(batch, lowest, highest) : batch
     this.records.push(sent)
     room.leftBytes -= sent.length
     room.hasBatch = true
@@ -98,8 +98,8 @@ export function hasRoom({ leftCount, leftBytes }: HandOutRoom): boolean {
 }
 
 /** Returns a batch with only the records from `first` to `last`, in the form that compaction would leave. */
-function cutTo(batch: Uint8Array, first: number, last: number): Uint8Array {
-  if (batch.length < cutFromBytes || compression(batch, 0) !== 'none') return batch
+function sliceBatch(batch: Uint8Array, first: number, last: number): Uint8Array {
+  if (batch.length < sliceBytesMin || compression(batch, 0) !== 'none') return batch
   // Send a corrupt batch unchanged, because a new CRC would hide the corruption from the consumer.
   if (verifyBatch(batch, 0) !== undefined) return batch
   const cursor = new RecordCursor().open(batch, 0)
@@ -114,15 +114,15 @@ function cutTo(batch: Uint8Array, first: number, last: number): Uint8Array {
     if (cause instanceof MalformedBytesError) return batch
     throw cause
   }
-  const cut = new Uint8Array(batchHeaderBytes + to - from)
-  cut.set(batch.subarray(from, to), batchHeaderBytes)
-  writeThinnedHeader(cut, batch, {
-    batchBytes: cut.length,
+  const sliced = new Uint8Array(batchHeaderBytes + to - from)
+  sliced.set(batch.subarray(from, to), batchHeaderBytes)
+  writeThinnedHeader(sliced, batch, {
+    batchBytes: sliced.length,
     recordCount: count,
     baseTimestampMs: baseTimestampMs(batch, 0),
     maxTimestampMs: maxTimestampMs(batch, 0),
     compression: 'none',
     hasDeleteHorizon: deleteHorizonMs(batch, 0) !== undefined,
   })
-  return cut
+  return sliced
 }

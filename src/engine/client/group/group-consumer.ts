@@ -6,7 +6,7 @@ import { type Offset } from '../../../base/id.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type ConsumedRecord, type RecordBatch } from '../consumed-record.ts'
 import { type BatchOptions, startSpecOf, type StartFrom, type TopicPartition } from '../consumer.ts'
-import { isCutOff, SluiceError } from '../errors.ts'
+import { isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { FailureHandler } from '../handler/failure-handler.ts'
 import { type FailureOptions } from '../handler/options.ts'
 import { consumerPolicy } from '../handler/retry-policy.ts'
@@ -212,7 +212,7 @@ export class GroupConsumer {
       await requirePermissions(this.#cluster, used, signal)
       if (used.deadLetter !== undefined) await this.#requireTopic(used.deadLetter, signal)
     } catch (cause) {
-      if (!this.isClosed || !isCutOff(cause)) throw cause
+      if (!this.isClosed || !isCancelledOrClosed(cause)) throw cause
     }
   }
 
@@ -242,7 +242,7 @@ export class GroupConsumer {
   ): Promise<void> {
     const { recordCountMax = Infinity, signal, transaction: producer } = options
     const { ports, waits } = this.#cluster
-    const cut = { recordCountMax: Math.min(firstRecordCountMax, recordCountMax) }
+    const limits = { recordCountMax: Math.min(firstRecordCountMax, recordCountMax) }
     this.#session.marksWork = true // from the first transaction on
     const marked: TransactionalHandler<K, V> = this.#marked(handler)
     const parts = {
@@ -250,8 +250,8 @@ export class GroupConsumer {
       waits,
       consumer: this,
       handler: marked,
-      cut,
-      batches: this.batches(topics, Object.assign(cut, signal && { signal })),
+      limits,
+      batches: this.batches(topics, Object.assign(limits, signal && { signal })),
       failures: this.#failureHandler(options),
       partitionOf: (batch: RecordBatch<K, V>) => this.#session.held(batch),
       reading: this.#session.reading,
@@ -398,7 +398,7 @@ export class GroupConsumer {
     } catch (cause) {
       this.#isIterating = false
       // `close` ends the loop without an error, even before the first record.
-      if (!this.isClosed || !isCutOff(cause)) await this.#fail(cause, handles)
+      if (!this.isClosed || !isCancelledOrClosed(cause)) await this.#fail(cause, handles)
     }
   }
 

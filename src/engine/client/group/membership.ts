@@ -97,9 +97,9 @@ export class Membership {
    */
   #sureUntilMs = Infinity
   /** True if the last heartbeat failed. The coordinator ends a session early when its connection breaks. */
-  #isCutOff = false
-  readonly #cutOff = (): void => {
-    this.#isCutOff = true
+  #isDisconnected = false
+  readonly #markDisconnected = (): void => {
+    this.#isDisconnected = true
   }
   #reportCount = 0
   /** Epoch of the last coordinator that requested a repeated heartbeat. */
@@ -130,7 +130,7 @@ export class Membership {
 
   /** False if the member may have been removed: its session may have expired, or its connection has failed. */
   isSure(): boolean {
-    if (this.#epoch === joiningEpoch || this.#isCutOff) return false
+    if (this.#epoch === joiningEpoch || this.#isDisconnected) return false
     return this.#ports.clock.nowMs() < this.#sureUntilMs
   }
 
@@ -246,7 +246,12 @@ export class Membership {
     const atMs = sentAtMs + heartbeatPatienceMs
     try {
       // A plain retry would get a response without the changes that the lost response carried.
-      const until = { atMs, signal: waiting.signal, endsWhenUnsure: true, tryFailed: this.#cutOff }
+      const until = {
+        atMs,
+        signal: waiting.signal,
+        endsWhenUnsure: true,
+        tryFailed: this.#markDisconnected,
+      }
       const outcome = await talk.report(report, what, until)
       if (!outcome.ok) return this.#onRejection(outcome)
       if (outcome.value.repeatFor !== undefined) {
@@ -255,7 +260,7 @@ export class Membership {
       }
       const { memberEpoch, heartbeatIntervalMs, sessionTimeoutMs = Infinity, take } = outcome.value
       this.#sureUntilMs = sentAtMs + sessionTimeoutMs
-      this.#isCutOff = false
+      this.#isDisconnected = false
       this.#rejectedCount = 0
       this.#rejectedSinceMs = undefined
       this.#acknowledgedHeartbeat = number

@@ -34,7 +34,7 @@ export interface TransactionalRunDeps<K, V> {
   readonly consumer: OffsetSource
   readonly batches: AsyncIterable<RecordBatch<K, V>>
   /** The size limit for `batches`. A change applies from the next batch on. */
-  readonly cut: { recordCountMax: number }
+  readonly limits: { recordCountMax: number }
   readonly handler: TransactionalHandler<K, V>
   readonly failures: FailureHandler<K, V>
   /** The partition from which a batch was just read. Undefined if it was lost at that moment. */
@@ -284,7 +284,7 @@ export class TransactionalRun<K, V> {
     const { recordCountMax = Infinity } = this.#options
     const tookMs = Math.max(1, this.#deps.ports.clock.nowMs() - startedAtMs)
     const fitting = Math.ceil((count * transactionMs) / tookMs)
-    this.#deps.cut.recordCountMax = Math.min(recordCountMax, Math.max(1, fitting))
+    this.#deps.limits.recordCountMax = Math.min(recordCountMax, Math.max(1, fitting))
   }
 }
 

@@ -234,7 +234,7 @@ export class DirectoryIncarnation {
   #fail(failure: StorageFault): void {
     for (const commit of this.#commits.values()) commit.fail(failure)
     for (const state of this.#states) {
-      if (state.durable < state.end) state.cutTo(state.durable)
+      if (state.durable < state.end) state.truncateTo(state.durable)
       state.changed.notify()
     }
   }

@@ -26,7 +26,7 @@ import { type Extent, isShared } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type Checkpointer } from '../upkeep/settler.ts'
 import { type IntervalFlush } from './interval-flush.ts'
-import { type CutEntry, tableBytes, type JournalEntry } from './journal-group.ts'
+import { type TruncationEntry, tableBytes, type JournalEntry } from './journal-group.ts'
 import { type CommittedGroup, type GroupPlace, type JournalRing } from './journal-ring.ts'
 
 /** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
@@ -36,7 +36,7 @@ const checkpointAllFraction = 0.6
 interface WaitingWrite {
   readonly log: LogState
   readonly entry: TailEntry | undefined
-  readonly cut: CutEntry | undefined
+  readonly commitTruncation: TruncationEntry | undefined
   readonly resolve: (group: CommittedGroup) => void
   readonly reject: (cause: Error) => void
 }
@@ -87,14 +87,17 @@ export class GroupCommit {
       const acknowledge = (): void => {
         resolve(log.durable)
       }
-      this.#submit({ log, entry, cut: undefined, resolve: acknowledge, reject })
+      this.#submit({ log, entry, commitTruncation: undefined, resolve: acknowledge, reject })
     })
   }
 
   /** Commits a truncation, restart, drop or start offset change. Resolves when its journal entry is durable. */
-  async cut(log: LogState, cut: CutEntry): Promise<CommittedGroup> {
+  async commitTruncation(
+    log: LogState,
+    commitTruncation: TruncationEntry,
+  ): Promise<CommittedGroup> {
     return new Promise<CommittedGroup>((resolve, reject) => {
-      this.#submit({ log, entry: undefined, cut, resolve, reject })
+      this.#submit({ log, entry: undefined, commitTruncation, resolve, reject })
     })
   }
 
@@ -154,8 +157,8 @@ export class GroupCommit {
       }
     const bodies: Uint8Array[] = []
     let bodiesBytes = 0
-    for (const { log, entry, cut } of journaled) {
-      if (cut !== undefined) entries.push({ ...cut, logId: log.logId })
+    for (const { log, entry, commitTruncation } of journaled) {
+      if (commitTruncation !== undefined) entries.push({ ...commitTruncation, logId: log.logId })
       if (entry === undefined) continue
       entries.push({ kind: 'held', logId: log.logId, run: entry.run, position: bodiesBytes })
       bodies.push(entry.bytes)
@@ -204,7 +207,8 @@ export class GroupCommit {
       }
       // Only the appends before the first truncation entry can be written directly. Later writes wait.
       const appends = appendsOf(items)
-      const mustWait = isHeldBack && items[0]?.cut === undefined && log.phase === 'open'
+      const mustWait =
+        isHeldBack && items[0]?.commitTruncation === undefined && log.phase === 'open'
       const straight = mustWait ? undefined : this.#goStraight(log, appends, budget)
       let takenCount = appends.length
       if (straight !== undefined) direct.push(straight)
@@ -363,10 +367,10 @@ export class GroupCommit {
     const atMs = clock.nowMs()
     let heldBytes = 0
     for (const item of journaled) {
-      const { log, entry, cut } = item
+      const { log, entry, commitTruncation } = item
       this.ring.hold(life)
-      if (cut?.kind === 'start') {
-        this.#moveStart(log, cut.offset, done)
+      if (commitTruncation?.kind === 'start') {
+        this.#moveStart(log, commitTruncation.offset, done)
         continue
       }
       const bytes = entry?.bytes.length ?? 0

@@ -59,13 +59,13 @@ export type JournalEntry =
       readonly fileId: number
       readonly segmentId: number
     }
-  | (CutEntry & { readonly logId: number })
+  | (TruncationEntry & { readonly logId: number })
 
 /**
  * An entry that removes records from a log. `start` is queued among the appends, while the other kinds need exclusive
  * access to the log.
  */
-export type CutEntry =
+export type TruncationEntry =
   | { readonly kind: 'truncate' | 'restart'; readonly offset: Offset }
   | { readonly kind: 'start'; readonly offset: Offset }
   | { readonly kind: 'drop' }

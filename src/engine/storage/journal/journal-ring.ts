@@ -133,8 +133,8 @@ export class JournalRing {
     const spare = freeFiles
       .filter((file) => this.#isWhole(file))
       .sort((a, b) => b.capacity - a.capacity)
-    const cut = freeFiles.filter((file) => !this.#isWhole(file))
-    for (const file of [...cut, ...spare.splice(freeCountMax)]) await this.#discard(file)
+    const undersized = freeFiles.filter((file) => !this.#isWhole(file))
+    for (const file of [...undersized, ...spare.splice(freeCountMax)]) await this.#discard(file)
     for (const file of spare) await this.#addFree(file)
     // Start small, because opening the directory waits for this file. Larger files follow on demand.
     if (this.#free.length === 0) await this.#prepare(this.#deps.settings.journalFirstBytes)

@@ -18,7 +18,7 @@ import { extentBytesMax } from './placement.ts'
 import { ReadsAhead } from './reads-ahead.ts'
 import { RecentExtents } from './recent-extents.ts'
 import { RecentReads } from './recent-reads.ts'
-import { cutRun, greater, isRun, lesser } from './run.ts'
+import { sliceRun, greater, isRun, lesser } from './run.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 
 /** Enough for several 1 MiB responses, even if the extents are small. */
@@ -76,7 +76,7 @@ export class LogReader {
     while (bytes < query.bytesMax && query.provesBodies !== true) {
       const recent = this.#recent.find(log, nextOffset)
       const bound = { upTo: diskEndOf(log, query), bytesMax: query.bytesMax - bytes }
-      const more = recent && cutRun(recent.bytes, nextOffset, { ...bound, atLeastOne: false })
+      const more = recent && sliceRun(recent.bytes, nextOffset, { ...bound, atLeastOne: false })
       if (more === undefined || more.slice.length === 0) break
       hold(more.slice)
       slices.push(more.slice)
@@ -98,7 +98,7 @@ export class LogReader {
       if (log.isCorruptAt(query.from)) throw corruptionFault(log, query.from)
       const { from, provesBodies = false } = query
       const recent = provesBodies ? undefined : this.#recent.find(log, from)
-      const again = recent && cut(recent.bytes, query, end)
+      const again = recent && sliceRead(recent.bytes, query, end)
       // A compacted extent may end with an offset gap after its last batch. The next batch is then in another extent.
       if (again !== undefined && again.slices.length > 0) return again
       // For a sequential reader, read a full 1 MiB however small its requests are. The next ones then hit the cache.
@@ -108,10 +108,10 @@ export class LogReader {
       const [bytes, ...following] = await this.#bytesOfAll(log, stretches, { layout, provesBodies })
       // Retention advanced the start past `from` during the read. The bytes are still valid, so return them.
       const isStale = from < log.start
-      if (isStale && bytes !== undefined) return cut(bytes, query, end)
+      if (isStale && bytes !== undefined) return sliceRead(bytes, query, end)
       if (layout !== log.layout || isStale) continue
       if (bytes !== undefined) {
-        const read = cut(bytes, query, end)
+        const read = sliceRead(bytes, query, end)
         for (const [index, stretch] of [bytes, ...following].entries())
           this.#keep(log, stretches[index], { bytes: stretch, limit })
         return read
@@ -325,8 +325,8 @@ function lengthOf(extents: readonly Extent[]): number {
   return extents.reduce((sum, { length }) => sum + length, 0)
 }
 
-function cut(bytes: Uint8Array, { from, bytesMax }: LogQuery, upTo: Offset): LogRead {
-  const found = cutRun(bytes, from, { upTo, bytesMax, atLeastOne: true })
+function sliceRead(bytes: Uint8Array, { from, bytesMax }: LogQuery, upTo: Offset): LogRead {
+  const found = sliceRun(bytes, from, { upTo, bytesMax, atLeastOne: true })
   if (found === undefined) return nothingAt(from)
   hold(found.slice)
   return { slices: [found.slice], nextOffset: found.next, bytes: found.slice.length }

@@ -330,9 +330,9 @@ class OwnState {
   takeHeld(withinMs = Infinity): readonly HeldEntry[] {
     const all = this.#held
     const firstAtMs = all[0]?.atMs ?? Infinity
-    const cut = all.findLast(({ entry }) => entry?.isGone !== false)
+    const lastTruncation = all.findLast(({ entry }) => entry?.isGone !== false)
     const late = all.findIndex(
-      ({ atMs = 0, group }) => atMs - firstAtMs > withinMs && group > (cut?.group ?? -1),
+      ({ atMs = 0, group }) => atMs - firstAtMs > withinMs && group > (lastTruncation?.group ?? -1),
     )
     const held = late < 0 ? all : all.slice(0, late)
     this.#held = late < 0 ? [] : all.slice(late)
@@ -437,11 +437,11 @@ class OwnState {
   }
 
   /** Truncates the in-memory state at `end`, which must be a batch boundary. The caller truncates the table. */
-  cutTo(end: Offset): void {
+  truncateTo(end: Offset): void {
     this.layout += 1
-    this.tail.cutTo(end)
+    this.tail.truncateTo(end)
     this.epochs.truncateTo(end)
-    this.producers.cutTo(end)
+    this.producers.truncateTo(end)
     this.end = end
     this.durable = lesser(this.durable, end)
     this.tableEnd = lesser(this.tableEnd, end)
@@ -451,7 +451,7 @@ class OwnState {
 
   /** Empties the in-memory state and restarts the log at `at`. */
   restartAt(at: Offset): void {
-    this.cutTo(offset(0))
+    this.truncateTo(offset(0))
     this.start = at
     this.end = at
     this.durable = at

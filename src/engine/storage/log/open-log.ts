@@ -11,7 +11,7 @@ import { offset as offsetOf, type Offset } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { Gate } from '../../runtime/gate.ts'
 import { type GroupCommit } from '../journal/group-commit.ts'
-import { type CutEntry } from '../journal/journal-group.ts'
+import { type TruncationEntry } from '../journal/journal-group.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type FlushMode, type LogPolicy } from '../log-policy.ts'
 import { isBehind } from '../log-query.ts'
@@ -20,7 +20,7 @@ import { type Mover } from '../upkeep/mover.ts'
 import { type Checkpointer } from '../upkeep/settler.ts'
 import { type LogReader } from './log-reader.ts'
 import { type LogState, nameOf } from './log-state.ts'
-import { cutRun, runOf, type RunSummary } from './run.ts'
+import { sliceRun, runOf, type RunSummary } from './run.ts'
 import { type TailEntry } from './tail.ts'
 
 export interface OpenLogDeps extends TableDeps {
@@ -58,7 +58,7 @@ export class OpenLog {
     const { state } = this
     try {
       this.deps.guard.assertAppendable()
-      if (state.phase === 'dropped') throw this.#isCut()
+      if (state.phase === 'dropped') throw this.#truncatedFault()
       const entry = state.append(bytes, mayHaveGaps)
       if (state.phase === 'open') return this.#commit.append(state, entry)
       return new Promise((resolve, reject) => {
@@ -84,7 +84,7 @@ export class OpenLog {
   /** Drops the log. The drop is durable when this resolves, and the rows and files are removed later. */
   async drop(): Promise<void> {
     await this.#alone(async () => {
-      const { number } = await this.#commit.cut(this.state, { kind: 'drop' })
+      const { number } = await this.#commit.commitTruncation(this.state, { kind: 'drop' })
       this.#dropTable(number)
       // In this mode the journal entry is not synced yet, so make the drop durable through the table.
       if (this.state.row.flush === 'interval') await this.deps.table.flush()
@@ -105,7 +105,8 @@ export class OpenLog {
     const isEmptied = offset >= state.end && state.segments().length > 0
     if (isEmptied || state.producers.isAwaitedAt(offset))
       await this.#alone(async () => this.#checkpointAndStartAt(offset))
-    else if (offset > state.start) await this.#commit.cut(state, { kind: 'start', offset })
+    else if (offset > state.start)
+      await this.#commit.commitTruncation(state, { kind: 'start', offset })
     else if (state.table.droppableCount(false) > 0) this.#dropBelowStart()
   }
 
@@ -133,16 +134,19 @@ export class OpenLog {
   /**
    * Replays a truncation, restart or drop during recovery. It has the original effect, but writes no new journal entry.
    */
-  async replay(cut: Exclude<CutEntry, { readonly kind: 'start' }>, group: number): Promise<void> {
+  async replay(
+    truncation: Exclude<TruncationEntry, { readonly kind: 'start' }>,
+    group: number,
+  ): Promise<void> {
     const { state } = this
     await this.deps.table.flush()
-    if (cut.kind === 'drop') this.#dropTable(group)
-    else if (cut.kind === 'restart') this.replayRestart(cut.offset, group)
+    if (truncation.kind === 'drop') this.#dropTable(group)
+    else if (truncation.kind === 'restart') this.replayRestart(truncation.offset, group)
     else {
-      const isWhole = cut.offset >= state.end
-      const shortened = isWhole ? undefined : (await this.#boundaryOf(cut.offset)).shortened
-      state.cutTo(cut.offset)
-      this.#truncateTable(cut.offset, shortened, group)
+      const isWhole = truncation.offset >= state.end
+      const shortened = isWhole ? undefined : (await this.#boundaryOf(truncation.offset)).shortened
+      state.truncateTo(truncation.offset)
+      this.#truncateTable(truncation.offset, shortened, group)
     }
   }
 
@@ -180,7 +184,7 @@ export class OpenLog {
   /** Commits deferred appends in order, and rejects those that were truncated. */
   #submit(deferred: readonly Deferred[]): void {
     for (const { entry, resolve, reject } of deferred)
-      if (entry.isGone) reject(this.#isCut())
+      if (entry.isGone) reject(this.#truncatedFault())
       else resolve(this.#commit.append(this.state, entry))
   }
 
@@ -188,7 +192,7 @@ export class OpenLog {
    * Returns the error for a truncated append. A failed directory truncates everything that is not durable, and its
    * fault takes precedence, because it shows the caller whether the disk was merely full.
    */
-  #isCut(): StorageFault {
+  #truncatedFault(): StorageFault {
     const message = `${nameOf(this.state)} was truncated before the append`
     return this.deps.guard.failure() ?? new StorageFault('closed', message)
   }
@@ -216,8 +220,11 @@ export class OpenLog {
       return
     }
     await this.#lowerMark(boundary)
-    state.cutTo(boundary)
-    const { number } = await this.#commit.cut(state, { kind: 'truncate', offset: boundary })
+    state.truncateTo(boundary)
+    const { number } = await this.#commit.commitTruncation(state, {
+      kind: 'truncate',
+      offset: boundary,
+    })
     this.#truncateTable(boundary, shortened, number)
   }
 
@@ -253,7 +260,7 @@ export class OpenLog {
       throw new StorageFault('corrupt', `no row for offset ${offset} of ${nameOf(state)}`)
     const bytes = extent ? await reader.bytesOfExtent(state, extent, false) : entry?.bytes
     const bound = { upTo: offset, bytesMax: Infinity, atLeastOne: true }
-    const before = bytes && cutRun(bytes, first, bound)
+    const before = bytes && sliceRun(bytes, first, bound)
     if (before === undefined) return { boundary: first, shortened: undefined }
     return { boundary: before.next, shortened: extent && runOf([before.slice], first) }
   }
@@ -282,7 +289,7 @@ export class OpenLog {
     // The mark is kept as evidence.
     if (offset >= state.start) await this.#lowerMark(state.start)
     state.restartAt(offset)
-    const { number } = await this.#commit.cut(state, { kind: 'restart', offset })
+    const { number } = await this.#commit.commitTruncation(state, { kind: 'restart', offset })
     this.#restartTable(offset, number)
   }
 
@@ -320,7 +327,7 @@ export class OpenLog {
     await this.#untilQuiet()
     if (offset > state.end) return
     if (offset >= state.table.end) state.writer.abandon()
-    await this.#commit.cut(state, { kind: 'start', offset })
+    await this.#commit.commitTruncation(state, { kind: 'start', offset })
   }
 
   /** Drops the table's rows below the current start offset. */

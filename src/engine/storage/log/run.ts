@@ -116,7 +116,7 @@ export function indexOfBatch(bytes: Uint8Array, offset: Offset): number {
 }
 
 /** The limits at which `sliceRun` stops. */
-export interface CutBound {
+export interface SliceLimit {
   /** Batches that end after this offset are excluded. */
   readonly upTo: Offset
   readonly bytesMax: number
@@ -125,7 +125,7 @@ export interface CutBound {
 }
 
 /** Complete batches from a run, and the offset that follows them. */
-export interface CutBatches {
+export interface BatchSlice {
   readonly slice: Uint8Array
   readonly next: Offset
 }
@@ -133,7 +133,11 @@ export interface CutBatches {
 /**
  * Returns the batches within the limits, starting with the one that contains `from`, or undefined if there are none.
  */
-export function cutRun(bytes: Uint8Array, from: Offset, bound: CutBound): CutBatches | undefined {
+export function sliceRun(
+  bytes: Uint8Array,
+  from: Offset,
+  bound: SliceLimit,
+): BatchSlice | undefined {
   const start = indexOfBatch(bytes, from)
   let end = start
   let next: Offset | undefined

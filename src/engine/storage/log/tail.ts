@@ -11,11 +11,11 @@ import { present } from '../../../base/assert.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import {
-  cutRun,
+  sliceRun,
   indexOfBatch,
   runOf,
-  type CutBatches,
-  type CutBound,
+  type BatchSlice,
+  type SliceLimit,
   type RunSummary,
 } from './run.ts'
 
@@ -133,12 +133,12 @@ export class LogTail {
       const entry = this.#entries[index]
       if (entry === undefined) break
       const bound = { upTo, bytesMax: query.bytesMax - bytes, atLeastOne: bytes === 0 }
-      const cut = cutOf(entry, next, bound)
-      if (cut === undefined) break
+      const part = sliceEntry(entry, next, bound)
+      if (part === undefined) break
       if (entry.chunk !== undefined) entry.chunk.isShared = true
-      bytes += cut.slice.length
-      joinOrPush(slices, cut.slice)
-      next = cut.next
+      bytes += part.slice.length
+      joinOrPush(slices, part.slice)
+      next = part.next
       if (next < entry.run.next) break
     }
     return { slices, nextOffset: next, bytes }
@@ -157,7 +157,7 @@ export class LogTail {
   }
 
   /** Drops everything at or after `end`, which must be a batch boundary. */
-  cutTo(end: Offset): void {
+  truncateTo(end: Offset): void {
     let last = this.#entries.length - 1
     for (; last >= this.#headAt; last--) {
       const entry = this.#entries[last]
@@ -274,10 +274,10 @@ export class TailCache {
 }
 
 /** Returns the part of an entry that is within the limits. If the entire entry fits, its batches are not parsed. */
-function cutOf(entry: TailEntry, from: Offset, bound: CutBound): CutBatches | undefined {
+function sliceEntry(entry: TailEntry, from: Offset, bound: SliceLimit): BatchSlice | undefined {
   const { bytes, run } = entry
   const isWhole = from <= run.first && run.next <= bound.upTo && bytes.length <= bound.bytesMax
-  return isWhole ? { slice: bytes, next: run.next } : cutRun(bytes, from, bound)
+  return isWhole ? { slice: bytes, next: run.next } : sliceRun(bytes, from, bound)
 }
 
 /** Appends a slice, merging it with the previous one if they are adjacent in the same buffer. */

@@ -102,10 +102,10 @@ export async function readTable(
   const doomed = (await allRows(store, rangeOfKind('doomed'))).filter(isDoomedRow)
   const { files: sharedFiles, isCounted } = await readShared(store, isHoled)
   const live = rows.filter((row) => row.droppedBy === undefined)
-  const cutOff = new SharedTally()
+  const discarded = new SharedTally()
   const read = await mapBounded(logsAtOnce, live, async (row) =>
     readLog(store, row, {
-      cutOff,
+      discarded,
       tail: tails.get(row.logId)?.[0],
       hasTail: tails.has(row.logId),
       segments: segments.get(row.logId) ?? [],
@@ -128,7 +128,7 @@ export async function readTable(
       ...(numbers.isHoled ? numberRows.map(remove) : []),
       ...lost.map((logId) => remove({ key: idKey('tail', logId) })),
       ...read.flatMap(({ repairs }) => repairs),
-      ...forget(cutOff, sharedFiles),
+      ...forget(discarded, sharedFiles),
       ...(isCounted ? Array.from(sharedFiles, ([fileId, use]) => put(sharedRow(fileId, use))) : []),
     ],
   }
@@ -214,7 +214,7 @@ interface LogRows {
   readonly segments: readonly (SegmentRow | undefined)[]
   readonly quarantine: readonly KeyValueEntry[]
   /** Collects the discarded extents that are in shared files. */
-  readonly cutOff: SharedTally
+  readonly discarded: SharedTally
 }
 
 interface ReadLog {
@@ -313,7 +313,12 @@ async function addRest(
 async function readCorrupt(
   store: KeyValueStore,
   row: LogRow,
-  { tail, quarantine, quarantined, cutOff }: LogRows & { readonly quarantined: readonly Extent[] },
+  {
+    tail,
+    quarantine,
+    quarantined,
+    discarded,
+  }: LogRows & { readonly quarantined: readonly Extent[] },
 ): Promise<ReadLog> {
   const { logId } = row
   const entries = await allRows(store, rangeOfLog('extent', logId))
@@ -346,7 +351,7 @@ async function readCorrupt(
     if (value.length === 0) repairs.push({ type: 'delete', key })
   for (const entry of bad) {
     const extent = decodeExtent(entry)
-    if (extent !== undefined) cutOff.remove(extent)
+    if (extent !== undefined) discarded.remove(extent)
     const key = extentKey('quarantine', logId, lastOffsetOf(entry.key))
     repairs.push({ type: 'delete', key: entry.key }, { type: 'put', key, value: entry.value })
   }

@@ -199,7 +199,7 @@ async function replayExtents(
   const isBefore = ({ entry }: HeldEntry): boolean => entry !== undefined && entry.run.first < first
   const absorbed = held.filter((each) => !isBefore(each))
   deps.checkpointer.forget(absorbed)
-  state.cutTo(first)
+  state.truncateTo(first)
   for (const each of held) if (isBefore(each)) state.hold(each)
   const { segmentId } = head
   state.writer.goOnIn(segmentId, true)

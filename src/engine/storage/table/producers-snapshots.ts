@@ -59,9 +59,9 @@ export class ProducersSnapshots {
     const isReached = ({ endOffset }: ProducersSnapshot): boolean => endOffset <= log.end
     const newest = this.#waiting.findLast((each) => isReached(each) && isOf(log, each))
     this.#waiting = this.#waiting.filter((each) => !isReached(each))
-    const cutOff = this.#gone.map((each) => this.#remove(each))
+    const truncatedRows = this.#gone.map((each) => this.#remove(each))
     this.#gone = []
-    if (newest === undefined) return cutOff
+    if (newest === undefined) return truncatedRows
     const earlier = this.#kept.filter(
       (kept) => isOf(log, kept) && kept.endOffset < newest.endOffset,
     )
@@ -75,7 +75,7 @@ export class ProducersSnapshots {
     )
     this.#kept = kept
     const removed = gone.map((each) => this.#remove(each))
-    return [...cutOff, ...removed, put(producersRow(this.#logId, newest))]
+    return [...truncatedRows, ...removed, put(producersRow(this.#logId, newest))]
   }
 
   /** True if the records below `start` are covered only by a snapshot that is not yet in the table. */
@@ -85,7 +85,7 @@ export class ProducersSnapshots {
   }
 
   /** Drops the snapshots beyond the truncation offset `end`. */
-  cutTo(end: Offset): void {
+  truncateTo(end: Offset): void {
     const isLeft = ({ endOffset }: ProducersSnapshot): boolean => endOffset <= end
     this.#gone = [...this.#gone, ...this.#kept.filter((each) => !isLeft(each))]
     this.#kept = this.#kept.filter(isLeft)

@@ -22,10 +22,10 @@ afterAll(() => {
 type Chunks = readonly (string | Uint8Array)[]
 
 async function linesOf(...chunks: Chunks): Promise<readonly string[]> {
-  return cut(chunks, { keepCr: false, bytesMax: 100 })
+  return split(chunks, { keepCr: false, bytesMax: 100 })
 }
 
-async function cut(
+async function split(
   chunks: Chunks,
   how: Parameters<typeof splitLines>[1],
 ): Promise<readonly string[]> {
@@ -42,14 +42,14 @@ test('a line ends at a line feed, with or without a carriage return before it, a
   const odd = Buffer.from('a\rb\u2028c\u2029d\u0085e').toString('latin1')
   const input = ['a\rb\u2028c\u2029d\u0085e\r', '\nnext\n\r\n\r']
   expect(await linesOf(...input)).toEqual([odd, 'next', '', '\r'])
-  const kept = await cut(input, { keepCr: true, bytesMax: 100 })
+  const kept = await split(input, { keepCr: true, bytesMax: 100 })
   expect(kept).toEqual([`${odd}\r`, 'next', '\r', '\r'])
 })
 
 test('an oversized line is reported without being buffered, and the next line is read', async () => {
   const how = { keepCr: false, bytesMax: 4 }
-  expect(await cut(['abcd\nab', 'cd', 'ef\nx'], how)).toEqual(['abcd', 'too long', 'x'])
-  expect(await cut(['abcde'], how)).toEqual(['too long'])
+  expect(await split(['abcd\nab', 'cd', 'ef\nx'], how)).toEqual(['abcd', 'too long', 'x'])
+  expect(await split(['abcde'], how)).toEqual(['too long'])
 })
 
 test('a byte-order mark is stripped, wherever the chunk boundaries fall', async () => {

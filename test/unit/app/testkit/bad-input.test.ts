@@ -54,10 +54,10 @@ test('a network partition requires at least two disjoint groups', async () => {
   const way = 'partition requires disjoint groups of brokers, such as partition([1], [2, 3])'
   const bad: unknown = 2 // plain JavaScript can pass anything
   for (const groups of [[[1], [1, 2]], [[1]], [], [[1], bad as number[]]]) {
-    const cut = (): void => {
+    const partition = (): void => {
       cluster.partition(...groups)
     }
-    expect(await errorOf(cut)).toBe(`INVALID_ARGUMENT: ${way}`)
+    expect(await errorOf(partition)).toBe(`INVALID_ARGUMENT: ${way}`)
   }
 })
 

@@ -258,7 +258,8 @@ test('a run that is too large for the broker is split, preserving order and toke
   for (let index = 0; index < 4; index++) put(target, 0, new Uint8Array([index]))
   const whole = drained(target)
   target.finishFrame(whole)
-  for (const run of whole.runs) expect(target.cut(run, { isTooLarge: true, nowMs: 0 })).toBe(true)
+  for (const run of whole.runs)
+    expect(target.splitRejected(run, { isTooLarge: true, nowMs: 0 })).toBe(true)
   const values: number[] = []
   for (let piece = 0; piece < 2; piece++) {
     const frame = drained(target)
@@ -284,7 +285,7 @@ test('the batch size shrinks after an oversized batch, and grows back each secon
     if (run === undefined) throw new Error('no run')
     const [batch] = run.batches
     if (nowMs > 0) target.complete(run, 'taken')
-    else target.cut(run, { isTooLarge: true, nowMs })
+    else target.splitRejected(run, { isTooLarge: true, nowMs })
     return batch?.writer.recordCount ?? 0
   }
   expect(fill(0)).toBe(10)

@@ -3,7 +3,11 @@ import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { type SnapshotId } from '../../../../src/core/api/quorum.ts'
 import { planStart, type LogStart } from '../../../../src/core/raft/raft-start.ts'
-import { isCutDue, isSnapshotDue, msToSnapshot } from '../../../../src/core/raft/snapshot-policy.ts'
+import {
+  isTrimDue,
+  isSnapshotDue,
+  msToSnapshot,
+} from '../../../../src/core/raft/snapshot-policy.ts'
 import { logBeginning, Snapshots } from '../../../../src/core/raft/snapshots.ts'
 import { EpochHistory } from '../../../../src/core/record/epoch-history.ts'
 
@@ -11,7 +15,7 @@ function id(last: number, end: number): SnapshotId {
   return { epoch: epoch(last), endOffset: offset(end) }
 }
 
-const free = { mayCut: true, neededFrom: Infinity }
+const free = { mayTrim: true, neededFrom: Infinity }
 
 test('the log is trimmed at the older of two snapshots', () => {
   const snapshots = new Snapshots(logBeginning, [])
@@ -29,7 +33,7 @@ test('the log is trimmed at the older of two snapshots', () => {
 
 test('a snapshot that a follower is downloading is kept, along with the log after it', () => {
   const snapshots = new Snapshots(id(1, 10), [id(1, 10), id(1, 20)])
-  for (const end of [30, 40, 50]) snapshots.add(id(1, end), { mayCut: true, neededFrom: 20 })
+  for (const end of [30, 40, 50]) snapshots.add(id(1, end), { mayTrim: true, neededFrom: 20 })
   expect([snapshots.start(), snapshots.has(id(1, 20))]).toEqual([id(1, 20), true])
   snapshots.add(id(1, 60), free)
   expect([snapshots.start(), snapshots.has(id(1, 20))]).toEqual([id(1, 50), false])
@@ -99,5 +103,5 @@ test('the log is trimmed when it is too large or too old', () => {
     { bytes: 5001, oldestMs: 0 },
     { bytes: 0, oldestMs: 701 },
   ]
-  expect(logs.map((log) => isCutDue(log, limits))).toEqual([false, true, true])
+  expect(logs.map((log) => isTrimDue(log, limits))).toEqual([false, true, true])
 })

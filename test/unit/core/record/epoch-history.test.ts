@@ -28,9 +28,9 @@ test('a lookup before the first epoch returns undefined', () => {
 })
 
 test('truncation removes later epochs, and advancing the start keeps the epoch that covers it', () => {
-  const cut = history()
-  cut.truncateTo(offset(25))
-  expect(cut.lastEpoch()).toBe(3)
+  const truncated = history()
+  truncated.truncateTo(offset(25))
+  expect(truncated.lastEpoch()).toBe(3)
   const trimmed = history()
   trimmed.truncateStart(offset(12), offset(40))
   expect(trimmed.entries()).toEqual([

@@ -39,18 +39,23 @@ test.each(packing)('%s: a decompression bomb is rejected with too-large', async 
 test.each(packing)('%s: truncated or corrupt input never causes a crash', async (codec) => {
   const packed = await compressor.compress(codec, new Uint8Array(Buffer.from('abcdef'.repeat(500))))
   await fc.assert(
-    fc.asyncProperty(fc.nat(), fc.nat({ max: 255 }), fc.boolean(), async (at, byte, isCut) => {
-      const broken = isCut ? packed.slice(0, at % packed.length) : new Uint8Array(packed)
-      if (!isCut) broken[at % packed.length] = byte
-      const outcome = await compressor
-        .decompress(codec, broken, 10_000)
-        .catch((cause: unknown) => cause)
-      if (outcome instanceof Error)
-        expect(outcome).toMatchObject({
-          code: expect.stringMatching(/^(corrupt|too-large)$/) as unknown,
-        })
-      else expect(outcome).toBeInstanceOf(Uint8Array)
-    }),
+    fc.asyncProperty(
+      fc.nat(),
+      fc.nat({ max: 255 }),
+      fc.boolean(),
+      async (at, byte, isTruncated) => {
+        const broken = isTruncated ? packed.slice(0, at % packed.length) : new Uint8Array(packed)
+        if (!isTruncated) broken[at % packed.length] = byte
+        const outcome = await compressor
+          .decompress(codec, broken, 10_000)
+          .catch((cause: unknown) => cause)
+        if (outcome instanceof Error)
+          expect(outcome).toMatchObject({
+            code: expect.stringMatching(/^(corrupt|too-large)$/) as unknown,
+          })
+        else expect(outcome).toBeInstanceOf(Uint8Array)
+      },
+    ),
     { numRuns: 200 },
   )
 })

@@ -130,8 +130,8 @@ test('records sent as several slices arrive concatenated', () => {
       fc.array(fc.uint8Array({ maxLength: 50 })),
       arbitraries.fetch.response,
       (slices, { partitions }) => {
-        const cut = partitions.map((fetched) => ({ ...fetched, records: slices }))
-        const read = readResponse(bytesOf(responseMessage({ partitions: cut })))
+        const sliced = partitions.map((fetched) => ({ ...fetched, records: slices }))
+        const read = readResponse(bytesOf(responseMessage({ partitions: sliced })))
         for (const { records } of read.partitions) {
           expect(concatBytes(records)).toEqual(concatBytes(slices))
         }
@@ -156,10 +156,10 @@ test.each(apiNames)('a corrupt %s request either decodes or throws a decoding er
   const request: fc.Arbitrary<Apis[ApiName]['request']> = arbitraries[api].request
   const corrupted = fc
     .tuple(request, fc.nat(), fc.nat(255), fc.boolean())
-    .map(([value, at, byte, isCut]) => {
+    .map(([value, at, byte, isTruncated]) => {
       const bytes = bytesOf(requestMessage(value))
       if (bytes.length === 0) return bytes
-      if (isCut) return bytes.subarray(0, at % bytes.length)
+      if (isTruncated) return bytes.subarray(0, at % bytes.length)
       bytes[at % bytes.length] = byte
       return bytes
     })

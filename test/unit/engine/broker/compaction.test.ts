@@ -303,12 +303,12 @@ for (const how of [
         stage.cluster.stop(stage.node(1), 'kill')
         stage.cluster.start(stage.node(2))
         while ((await stage.describe('t')).leader !== 2) await stage.sleep(10)
-        const cut = isMoved ? 1 : 3
-        if (!stage.isRunning(stage.node(cut))) stage.cluster.start(stage.node(cut))
+        const truncatedId = isMoved ? 1 : 3
+        if (!stage.isRunning(stage.node(truncatedId))) stage.cluster.start(stage.node(truncatedId))
         while ((await stage.describe('t')).isr.length < 2) await stage.sleep(10)
         const values = valuesByKey(await readFrom(stage, 2))
         expect(values.size).toBe(10 + keptCount)
-        const keys = [...valuesByKey(await readFrom(stage, cut)).keys()].sort()
+        const keys = [...valuesByKey(await readFrom(stage, truncatedId)).keys()].sort()
         expect(keys).toEqual([...values.keys()].sort())
       },
       settings,

@@ -13,7 +13,7 @@ const settings = {
  * Creates a topic with one committed record on the three non-controller brokers, and partitions its leader from the
  * followers.
  */
-async function cutOffLeader(stage: BrokerStage) {
+async function isolateLeader(stage: BrokerStage) {
   const described = await stage.request(1, 'describe-quorum', {})
   const controller = described.ok ? described.value.leaderId : undefined
   const replicas = [1, 2, 3, 4].filter((id) => id !== controller)
@@ -32,7 +32,7 @@ async function cutOffLeader(stage: BrokerStage) {
 // Container seed 26122605.6.
 test('an isolated leader transfers leadership, and the other replicas accept writes', async () => {
   const work = async (stage: BrokerStage): Promise<void> => {
-    const { id, leader, followers } = await cutOffLeader(stage)
+    const { id, leader, followers } = await isolateLeader(stage)
     const lost = await stage.produce(leader, id, { timeoutMs: 3 * lagMsMax })
     expect(lost.error).toBeDefined()
     await stage.sleep(2 * lagMsMax)
@@ -48,7 +48,7 @@ test.each([0, 1] as const)(
   'an isolated leader stays while only it has a record with acks=%i',
   async (acks) => {
     const work = async (stage: BrokerStage): Promise<void> => {
-      const { id, leader } = await cutOffLeader(stage)
+      const { id, leader } = await isolateLeader(stage)
       await stage.produce(leader, id, { acks })
       await stage.sleep(5 * lagMsMax)
       expect(await stage.describe('t')).toMatchObject({ leader, isr: [leader] })
@@ -65,7 +65,7 @@ test('an isolated leader stays below metadata.version 4, where a controller may 
     const updates = [{ name: 'metadata.version', level: 3, mayLower: true }]
     const lowered = await stage.request(1, 'update-features', { updates, validateOnly: false })
     expect(lowered.ok).toBe(true)
-    const { id, leader } = await cutOffLeader(stage)
+    const { id, leader } = await isolateLeader(stage)
     await stage.produce(leader, id, { timeoutMs: 3 * lagMsMax })
     await stage.sleep(2 * lagMsMax)
     expect(await stage.describe('t')).toMatchObject({ leader, leaderEpoch: 0, isr: [leader] })
@@ -75,7 +75,7 @@ test('an isolated leader stays below metadata.version 4, where a controller may 
 
 test('a leader rejects acks=1 produces once it has requested a transfer', async () => {
   const work = async (stage: BrokerStage): Promise<void> => {
-    const { id, leader } = await cutOffLeader(stage)
+    const { id, leader } = await isolateLeader(stage)
     await stage.produce(leader, id, { timeoutMs: 500 })
     const leading = present(stage.replica(leader, 't')?.state.leader(), 'a leader')
     while (!leading.isHandingOver()) await stage.sleep(0.1)

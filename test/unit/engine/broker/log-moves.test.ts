@@ -185,7 +185,7 @@ test.each([
   ['has not recorded the move', true],
 ])(
   'a log that moved to a directory that fails to open is not replaced by an empty one, if the controller %s',
-  async (_, isCutOff) => {
+  async (_, isPartitioned) => {
     await onBrokers(
       3,
       async (stage) => {
@@ -202,7 +202,7 @@ test.each([
             .some((line) => line.node === node.host && line.event === 'snapshot-taken')
         for (let count = 0; !hasSnapshot(); count++) await stage.topic(`other-${count}`, [1])
         const to = otherThan(homeOf(stage, id, 't'))
-        if (isCutOff)
+        if (isPartitioned)
           for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
         expect(await move(stage, id, 't', to)).toBe('accepted')
         await stage.until(() => homeOf(stage, id, 't') === to)

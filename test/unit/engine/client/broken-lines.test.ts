@@ -18,20 +18,20 @@ function onWeakLine(cluster: TestCluster) {
   const parts = cluster.parts()
   const { transport, ...ports } = parts.clientPorts()
   const open = new Set<() => Promise<void>>()
-  let isCut = false
+  let isDisconnected = false
   const connect: Transport['connect'] = (to) => {
     let channel: Channel | undefined
-    const cut = async (): Promise<void> => {
+    const disconnect = async (): Promise<void> => {
       const closing = channel
       channel = undefined
       await closing?.close()
     }
-    open.add(cut)
+    open.add(disconnect)
     return {
       peer: () => channel?.peer(),
       close: async () => channel?.close(),
       request: async (api, request, how) => {
-        if (isCut) throw new TransportFault('disconnected', 'the network is down')
+        if (isDisconnected) throw new TransportFault('disconnected', 'the network is down')
         channel ??= transport.connect(to)
         return channel.request(api, request, how)
       },
@@ -39,14 +39,14 @@ function onWeakLine(cluster: TestCluster) {
   }
   const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
   const client = new Client({ bootstrap }, { ...ports, transport: { ...transport, connect } })
-  const cut = async (): Promise<void> => {
-    isCut = true
+  const disconnect = async (): Promise<void> => {
+    isDisconnected = true
     await Promise.all(Array.from(open, async (each) => each()))
   }
   const mend = (): void => {
-    isCut = false
+    isDisconnected = false
   }
-  return { client, cut, mend }
+  return { client, disconnect, mend }
 }
 
 /** Runs `work` with two members that share four partitions, and the events of the member with the flaky network. */
@@ -79,7 +79,7 @@ async function withTwo(
 test('the partitions of a killed member are reassigned within two seconds', async () => {
   await withTwo(async ({ cluster, line, other }) => {
     const startMs = cluster.nowMs()
-    await line.cut()
+    await line.disconnect()
     await cluster.waitUntil(() => other.assignment().length === 4)
     expect(cluster.nowMs() - startMs).toBeLessThan(2000)
   })
@@ -89,7 +89,7 @@ test.each([0, 100, 300, 500])(
   'a member whose connections break for %i ms keeps its partitions',
   async (ms) => {
     await withTwo(async ({ cluster, line, other, events }) => {
-      await line.cut()
+      await line.disconnect()
       await cluster.advance(ms)
       line.mend()
       await cluster.advance(10_000)

@@ -155,7 +155,7 @@ interface Reader {
   readonly group: string
   readonly all: readonly HandedOver[]
   /** Blocks all further requests of the consumer. */
-  readonly cutOff: () => void
+  readonly disconnect: () => void
 }
 
 const stayIdle = async ({ cluster }: Reader): Promise<void> => cluster.advance(2 * commitIntervalMs)
@@ -186,7 +186,7 @@ const endings: Readonly<
   kill: {
     end: async (reader) => {
       await reader.cluster.advance(reader.all.length % 2 === 0 ? 0 : commitIntervalMs)
-      reader.cutOff()
+      reader.disconnect()
       await stayIdle(reader)
     },
   },
@@ -203,17 +203,17 @@ test.each(Object.entries(endings))(
     let groupCount = 0
     const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
       const group = `g${groupCount++}`
-      let isCut = false
+      let isDisconnected = false
       await using own = clientBehind(cluster, async (_, forward) => {
-        if (isCut) await cluster.waitUntil(() => !isCut)
+        if (isDisconnected) await cluster.waitUntil(() => !isDisconnected)
         return forward()
       })
       const options = { group, from: 'earliest', rebalanceTimeoutMs: 0, commitIntervalMs } as const
       const consumer = own.consumer(options)
       const { all, done, safe } = await work(consumer, log, [first, ...steps], exit)
-      await end({ cluster, consumer, group, all, cutOff: () => (isCut = true) })
+      await end({ cluster, consumer, group, all, disconnect: () => (isDisconnected = true) })
       const { partitions } = await client.admin.groups.describe(group)
-      isCut = false
+      isDisconnected = false
       const committed = partitions.find(({ topic }) => topic === 't')?.committed ?? 0
       const firstOf = (isOpen: (offset: number) => boolean): number => log.find(isOpen) ?? Infinity
       const next = firstOf((offset) => offset >= committed)

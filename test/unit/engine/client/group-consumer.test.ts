@@ -48,9 +48,9 @@ test('two members share a topic, and when one leaves the other resumes where it 
 test('a member that crashes loses its partitions, and only its uncommitted records are redelivered', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
-  const line = { isCut: false }
+  const line = { isDisconnected: false }
   const doomed = clientBehind(cluster, async (_api, forward) => {
-    if (line.isCut) throw new TransportFault('disconnected', 'the network is down')
+    if (line.isDisconnected) throw new TransportFault('disconnected', 'the network is down')
     return forward()
   })
   await client.admin.createTopic('shared', { partitions: 4 })
@@ -63,21 +63,21 @@ test('a member that crashes loses its partitions, and only its uncommitted recor
   const second = client.consumer({ group: 'g', from: 'earliest' })
   const others = readAll(second, 'shared', seen[1])
   await cluster.waitUntil(() => second.assignment().length === 2)
-  line.isCut = true
+  line.isDisconnected = true
   await cluster.waitUntil(() => second.assignment().length === 4)
   await fill(client, 'shared', ['after'])
   await cluster.waitUntil(() => seen[1].includes('after'))
   expect(seen[1]).toEqual(['after'])
-  line.isCut = false
+  line.isDisconnected = false
   await Promise.all([doomed.close(), client.close(), reading, others])
 })
 
 test("a silent member keeps its partitions for its group's session timeout, not for the broker's 6 s", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
-  const line = { isCut: false }
+  const line = { isDisconnected: false }
   const doomed = clientBehind(cluster, async (_api, forward) => {
-    if (line.isCut) throw new TransportFault('disconnected', 'the network is down')
+    if (line.isDisconnected) throw new TransportFault('disconnected', 'the network is down')
     return forward()
   })
   await client.admin.createTopic('shared', { partitions: 4 })
@@ -87,12 +87,12 @@ test("a silent member keeps its partitions for its group's session timeout, not 
   const second = client.consumer({ group: 'g' })
   const reading = [readAll(first, 'shared', []), readAll(second, 'shared', [])]
   await cluster.waitUntil(() => first.assignment().length === 2 && second.assignment().length === 2)
-  line.isCut = true
+  line.isDisconnected = true
   await cluster.advance(30_000)
   expect(second.assignment()).toHaveLength(2)
   await cluster.advance(35_000)
   expect(second.assignment()).toHaveLength(4)
-  line.isCut = false
+  line.isDisconnected = false
   await Promise.all([doomed.close(), client.close(), ...reading])
 })
 

@@ -205,10 +205,10 @@ test.each(Object.entries(stops))(
     await using client = cluster.client()
     const consumer = client.consumer({ group: 'g', from: 'earliest' })
     const signal = new AbortController()
-    const cut = { recordCountMax: 2 * recordCount, waitMsMax: 2000, signal: signal.signal }
+    const batchOptions = { recordCountMax: 2 * recordCount, waitMsMax: 2000, signal: signal.signal }
     let count = 0
     const read = async (): Promise<void> => {
-      for await (const _ of consumer.batches('t', cut)) count += 1
+      for await (const _ of consumer.batches('t', batchOptions)) count += 1
     }
     const ended = read().catch(() => undefined)
     await cluster.waitUntil(() =>

@@ -49,8 +49,8 @@ const snapshotsAllTheTime = {
   'metadata.max.retention.bytes': '0',
 }
 
-for (const isCut of [false, true])
-  test(`one of three controllers recovers the quorum from its own log, and brokers with newer metadata follow it, ${isCut ? 'with' : 'without'} snapshots`, async () => {
+for (const hasSnapshots of [false, true])
+  test(`one of three controllers recovers the quorum from its own log, and brokers with newer metadata follow it, ${hasSnapshots ? 'with' : 'without'} snapshots`, async () => {
     await onCluster(
       2,
       async (stage) => {
@@ -81,12 +81,12 @@ for (const isCut of [false, true])
         await again.admin.createTopic('new', { partitions: 1, replicationFactor: 2 })
         await again.producer().send('new', { value: 'also kept' })
         expect(await valuesOf(stage, 'new')).toEqual(['also kept'])
-        if (!isCut) {
+        if (!hasSnapshots) {
           const [explanation] = await again.admin.explain({ type: 'controller', name: '' })
           expect(explanation?.why).toContain('most voters were lost')
         }
         await again.close()
       },
-      { isSplit: true, settings: isCut ? snapshotsAllTheTime : {} },
+      { isSplit: true, settings: hasSnapshots ? snapshotsAllTheTime : {} },
     )
   })

@@ -78,7 +78,7 @@ test('when a compacted log is refetched, its future log keeps no record that the
   await moveWith(
     'compact',
     async (hosted) => {
-      await hosted.cut(async (log) => log.restartAt(offset(0)))
+      await hosted.truncate(async (log) => log.restartAt(offset(0)))
       await hosted.follow(left.slice())
     },
     async (_, log) => {

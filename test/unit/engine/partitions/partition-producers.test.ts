@@ -101,11 +101,11 @@ test('a failed read has registered its corrupt range, whenever a truncation race
       await world.pass(500)
       const lasting = { afterCount: 0, isLasting: true, pathPrefix: `${world.path}/segments` }
       world.machine.disk.faults.inject({ on: 'read', code: 'io', ...lasting })
-      const cut = world.pass(afterMs).then(async () => log.truncateTo(offset(4)))
+      const truncation = world.pass(afterMs).then(async () => log.truncateTo(offset(4)))
       const reading = (async () => log.read({ from: offset(3), bytesMax: 1 }))()
       await expect(reading).rejects.toMatchObject({ code: 'corrupt' })
       expect(log.corruptFrom(), `truncated after ${afterMs} ms`).toBe(3)
-      await cut
+      await truncation
     })
 })
 

@@ -28,7 +28,7 @@ async function commit(stage: QuorumStage, ...texts: readonly string[]): Promise<
 }
 
 /** Takes two snapshots on the leader, with records before, between and after them. Its log then starts at the first. */
-async function cutLeader(stage: QuorumStage): Promise<{
+async function trimLeaderLog(stage: QuorumStage): Promise<{
   readonly leader: StagedNode
   readonly taken: readonly [SnapshotId, SnapshotId]
 }> {
@@ -59,7 +59,7 @@ test('a node behind the leader’s log start offset downloads the newest snapsho
     )
     stage.stop(observer)
     stage.stop(voter, 'power-loss')
-    const { leader, taken } = await cutLeader(stage)
+    const { leader, taken } = await trimLeaderLog(stage)
     for (const node of [observer, voter]) {
       await stage.start(node)
       await stage.until(() => node.quorum?.highWatermark() === leader.log?.endOffset())
@@ -75,7 +75,7 @@ test('a node behind the leader’s log start offset downloads the newest snapsho
 test('a node starts from the newest snapshot, or from the previous one if that is corrupt', async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
-    const { leader, taken } = await cutLeader(stage)
+    const { leader, taken } = await trimLeaderLog(stage)
     stage.stop(leader)
     await stage.start(leader)
     expect(stateOf(leader)).toEqual([taken[0].endOffset, taken[1].endOffset])
@@ -92,7 +92,7 @@ test('a node starts from the newest snapshot, or from the previous one if that i
 test('a sole voter whose snapshots are all corrupt fails to start and says why', async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
-    const { leader, taken } = await cutLeader(stage)
+    const { leader, taken } = await trimLeaderLog(stage)
     for (const id of taken) await stage.corruptSnapshot(leader, id)
     stage.stop(leader)
     await expect(stage.start(leader)).rejects.toThrow('the metadata log has no intact snapshot')
@@ -102,7 +102,7 @@ test('a sole voter whose snapshots are all corrupt fails to start and says why',
 test('a voter whose snapshots are all corrupt fetches its state from the leader', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
-    const { leader, taken } = await cutLeader(stage)
+    const { leader, taken } = await trimLeaderLog(stage)
     for (const id of taken) await stage.corruptSnapshot(leader, id)
     stage.stop(leader)
     const next = await stage.elected()
@@ -117,7 +117,7 @@ test('a voter whose snapshots are all corrupt fetches its state from the leader'
 test('the requested snapshot is installed even if a late response completed another one', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
-    const { leader, taken } = await cutLeader(stage)
+    const { leader, taken } = await trimLeaderLog(stage)
     const follower = present(
       stage.nodes.find((node) => node !== leader),
       'a follower',

@@ -89,8 +89,8 @@ test('appends during a flush mode change stay ordered before a later truncation'
     for (let count = 0; count < 5; count++) await appendTo(log, 'a')
     const changed = log.configure(plainPolicy('interval', 65_536))
     const appended = [appendTo(log, 'b'), appendTo(log, 'c')]
-    const cut = log.truncateTo(offset(6))
-    expect(await within(world, Promise.all([changed, ...appended, cut]))).toBe('resolved')
+    const truncation = log.truncateTo(offset(6))
+    expect(await within(world, Promise.all([changed, ...appended, truncation]))).toBe('resolved')
     expect(log.endOffset()).toBe(6)
     await appendTo(log, 'd', { epoch: 2 })
     await directory.close()
@@ -136,12 +136,12 @@ test('an append too large for the journal does not block a second truncation', a
       )
       for (const log of logs)
         for (let count = 0; count < 6; count++) await appendTo(log, 'a', { bytes: 200 })
-      const cuts = logs.map(async (log) => {
+      const truncations = logs.map(async (log) => {
         await log.truncateTo(offset(4))
         const large = appendTo(log, 'large', { bytes: 30 * 1024, epoch: 2 })
         await Promise.all([large, log.truncateTo(offset(3))])
       })
-      expect(await within(world, Promise.all(cuts))).toBe('resolved')
+      expect(await within(world, Promise.all(truncations))).toBe('resolved')
       for (const log of logs) expect(log.endOffset()).toBe(3)
       expect(await within(world, directory.close())).toBe('resolved')
     },

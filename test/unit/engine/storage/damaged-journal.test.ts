@@ -62,10 +62,10 @@ test('records appended after a corrupt journal was truncated survive the next op
     await append(first, 3, 1)
     corrupt(machine, 'value 5 of 1')
 
-    const cut = await open()
-    expect(cut.report.uncleanLogs).toMatchObject([{ reason: 'corrupt', endOffset: 5 }])
-    await cut.reportIsTaken()
-    const refetched = cut.find(name.topicId, name.partition)
+    const recovered = await open()
+    expect(recovered.report.uncleanLogs).toMatchObject([{ reason: 'corrupt', endOffset: 5 }])
+    await recovered.reportIsTaken()
+    const refetched = recovered.find(name.topicId, name.partition)
     if (refetched !== undefined) await append(refetched, 8, 2)
 
     const again = await open()
@@ -86,7 +86,7 @@ test('externally truncated journal files are not reused, and appends continue', 
     world.kill()
     for (const path of world.machine.disk.filePaths()) {
       const entry = world.machine.disk.find(path)
-      if (path.endsWith('.journal') && entry?.type === 'file') entry.inode.cut(4096)
+      if (path.endsWith('.journal') && entry?.type === 'file') entry.inode.truncate(4096)
     }
     const directory = await world.open()
     await directory.reportIsTaken()

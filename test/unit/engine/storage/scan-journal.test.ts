@@ -88,10 +88,10 @@ test('groups are found after corruption, after empty space, and with tables of a
 
 test('a group whose table or bodies extend past the end of the file is ignored', async () => {
   const from = mib - 8192
-  const cutBody = journal(mib, [{ at: from, number: 1, entryCount: 1, bodiesBytes: 8192 }])
-  expect(await scanGroups(fileOf(cutBody), 0, seed)).toEqual([])
-  const cutTable = journal(mib, [{ at: from, number: 1, entryCount: 200, bodiesBytes: 0 }])
-  expect(await scanGroups(fileOf(cutTable), 0, seed)).toEqual([])
+  const truncatedBody = journal(mib, [{ at: from, number: 1, entryCount: 1, bodiesBytes: 8192 }])
+  expect(await scanGroups(fileOf(truncatedBody), 0, seed)).toEqual([])
+  const truncatedTable = journal(mib, [{ at: from, number: 1, entryCount: 200, bodiesBytes: 0 }])
+  expect(await scanGroups(fileOf(truncatedTable), 0, seed)).toEqual([])
 })
 
 test('the header scan skips bodies, and the bodies of small groups are read together', async () => {

@@ -364,10 +364,10 @@ test('a fenced process commits nothing that its wall-clock punctuations wrote', 
     ticks.to(counts)
     return builder.build()
   }
-  let isCutOff = false
+  let isPartitioned = false
   const changed = new Notifier()
   const line = clientBehind(cluster, async (api, send) => {
-    if (api === 'streams-group-heartbeat') await changed.until(() => !isCutOff)
+    if (api === 'streams-group-heartbeat') await changed.until(() => !isPartitioned)
     return send()
   })
   const newest = follow(client)
@@ -376,14 +376,14 @@ test('a fenced process commits nothing that its wall-clock punctuations wrote', 
   await app.start()
   await cluster.advance(3000)
   expect(newest.has('old')).toBe(true)
-  isCutOff = true
+  isPartitioned = true
   const other = new StreamsApp(client, ticking('new'), options)
   await other.start()
   await cluster.waitUntil(() => newest.has('new'))
   newest.clear()
   await cluster.advance(3000)
   expect([...newest.keys()]).toEqual(['new'])
-  isCutOff = false
+  isPartitioned = false
   changed.notify()
   for (const each of [app, other, line]) await each.close()
 })

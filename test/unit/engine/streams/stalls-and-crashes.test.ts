@@ -45,22 +45,22 @@ test.each(['a punctuator', 'the start of a processor'])(
       written.to(counts)
       return builder.build()
     }
-    let isCutOff = false
+    let isPartitioned = false
     const changed = new Notifier()
     const zombie = clientBehind(cluster, async (api, ask) => {
-      if (api === 'streams-group-heartbeat') await changed.until(() => !isCutOff)
+      if (api === 'streams-group-heartbeat') await changed.until(() => !isPartitioned)
       return api === 'list-offsets' ? reject('LEADER_NOT_AVAILABLE', 'no leader') : ask()
     })
     const newest = follow(client)
     const options = { ...app, guarantee: 'exactly-once', commitIntervalMs: 10_000 } as const
     const old = new StreamsApp(zombie, writing('old'), options)
     await old.start()
-    isCutOff = true
+    isPartitioned = true
     await using other = new StreamsApp(client, writing('new'), options)
     await other.start()
     await cluster.advance(35_000)
     expect([...newest.keys()]).toEqual(['new'])
-    isCutOff = false
+    isPartitioned = false
     changed.notify()
     await old.close()
   },

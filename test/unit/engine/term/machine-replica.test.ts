@@ -21,7 +21,7 @@ class HandReplica implements ReplicaLog {
   readonly counts: number[] = []
   committed = 0
   led: LedLog | undefined
-  #lowestCut = Infinity
+  #lowestTruncation = Infinity
   #look = (): void => undefined
 
   readonly isDropped = (): boolean => false
@@ -37,8 +37,8 @@ class HandReplica implements ReplicaLog {
   }
 
   readonly goesOnFrom = (end: Offset): boolean => {
-    const lowest = this.#lowestCut
-    this.#lowestCut = Infinity
+    const lowest = this.#lowestTruncation
+    this.#lowestTruncation = Infinity
     return end <= lowest && end <= this.counts.length
   }
 
@@ -55,9 +55,9 @@ class HandReplica implements ReplicaLog {
       ),
     )
 
-  cutTo(end: number): void {
+  truncateTo(end: number): void {
     this.counts.length = end
-    this.#lowestCut = end
+    this.#lowestTruncation = end
   }
 
   /** Makes this node the leader from the current log end. */
@@ -112,7 +112,7 @@ test('a new leader is loading until its whole log is committed, then serves the 
     expect(await countNow()).toBe(3)
     // Another leader truncates the log and writes different records in their place.
     log.led = undefined
-    log.cutTo(1)
+    log.truncateTo(1)
     log.counts.push(7, 8)
     expect(await countNow()).toBe('NOT_COORDINATOR')
     log.lead()

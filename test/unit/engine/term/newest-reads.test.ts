@@ -56,14 +56,14 @@ async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
           : shard
         return outcome.ok ? outcome.value.count : outcome.code
       }
-      const cut: Play['cut'] = (id, others, how = 'cut') => {
+      const setLinks: Play['cut'] = (id, others, how = 'cut') => {
         for (const other of others) {
           stage.cluster.network.links[how](stage.node(id).host, stage.node(other).host)
           stage.cluster.network.links[how](stage.node(other).host, stage.node(id).host)
         }
       }
       expect(await request(first, 'add')).toBe(1)
-      await work({ stage, ids, controller, ask: request, cut })
+      await work({ stage, ids, controller, ask: request, cut: setLinks })
     },
     settings,
   )
@@ -79,31 +79,33 @@ test('a read takes one round trip to the followers, without waiting out their lo
 })
 
 test('a leader that was replaced without its knowledge serves no read, even within its session', async () => {
-  await onCounter(async ({ stage, ids: [old, next, third], controller, ask: request, cut }) => {
-    cut(old, [controller])
-    const replicas = [next, third].map((id) => stage.node(id).planned.id) as never
-    await stage.request(controller, 'alter-reassignments', {
-      partitions: [{ topic: 'counters', partition, replicas }],
-    })
-    expect(await request(next, 'add')).toBe(2)
-    expect(await request(old, 'read')).toMatch(/COORDINATOR/)
-  })
+  await onCounter(
+    async ({ stage, ids: [old, next, third], controller, ask: request, cut: setLinks }) => {
+      setLinks(old, [controller])
+      const replicas = [next, third].map((id) => stage.node(id).planned.id) as never
+      await stage.request(controller, 'alter-reassignments', {
+        partitions: [{ topic: 'counters', partition, replicas }],
+      })
+      expect(await request(next, 'add')).toBe(2)
+      expect(await request(old, 'read')).toMatch(/COORDINATOR/)
+    },
+  )
 })
 
 test('a follower that stops confirming leaves the ISR despite having every record, and rejoins later', async () => {
-  await onCounter(async ({ stage, ids: [leader, follower], ask: request, cut }) => {
+  await onCounter(async ({ stage, ids: [leader, follower], ask: request, cut: setLinks }) => {
     const isrCount = () => stage.replica(leader, 'counters')?.state.registration()?.isr.length
-    cut(follower, [leader])
+    setLinks(follower, [leader])
     expect(await request(leader, 'read')).toBe(1)
     expect(isrCount()).toBe(2)
-    cut(follower, [leader], 'heal')
+    setLinks(follower, [leader], 'heal')
     await stage.until(() => isrCount() === 3)
   })
 })
 
 test('a leader alone in the ISR serves no read after a pause longer than its session', async () => {
-  await onCounter(async ({ stage, ids: [old, ...others], ask: request, cut }) => {
-    cut(old, others)
+  await onCounter(async ({ stage, ids: [old, ...others], ask: request, cut: setLinks }) => {
+    setLinks(old, others)
     expect(await request(old, 'read')).toBe(1)
     const process = present(stage.node(old).machine.process(), 'its process')
     process.pause()

@@ -67,11 +67,11 @@ test('a coordinator serves nothing from restored records until they are committe
       const controller = described.ok ? described.value.leaderId : undefined
       const [old = 0, next = 0, third = 0] = [1, 2, 3, 4].filter((id) => id !== controller)
       const counter = await counterOn(stage, [old, next, third])
-      const cut = (id: number, how: 'cut' | 'heal'): void => {
+      const setLinks = (id: number, how: 'cut' | 'heal'): void => {
         stage.cluster.network.links[how](stage.node(id).host, stage.node(third).host)
         stage.cluster.network.links[how](stage.node(third).host, stage.node(id).host)
       }
-      cut(old, 'cut')
+      setLinks(old, 'cut')
       const filled = [old, next].map(counter.fillDuringAppend)
       await Promise.all([...filled, counter.ask(old, 'add')])
       await stage.until(() => counter.seatOf(next).ok)
@@ -79,7 +79,7 @@ test('a coordinator serves nothing from restored records until they are committe
       const { state, log } = counter.replica(next)
       const leader = state.leader()
       const endBefore = log.endOffset()
-      cut(next, 'cut')
+      setLinks(next, 'cut')
       await counter.makeRoom(next)
       expect(state.leader()).toBe(leader)
       expect(log.endOffset()).toBeGreaterThan(endBefore)
@@ -87,7 +87,7 @@ test('a coordinator serves nothing from restored records until they are committe
       await stage.sleep(100)
       expect(state.highWatermark()).toBe(endBefore)
       expect(await counter.ask(next, 'read')).toBe('COORDINATOR_LOAD_IN_PROGRESS')
-      cut(next, 'heal')
+      setLinks(next, 'heal')
       await stage.sleep(3000)
       expect(await counter.ask(next, 'read')).toBe(2)
     },

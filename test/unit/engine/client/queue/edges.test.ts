@@ -56,24 +56,26 @@ test('a worker that started at the end misses nothing when its topic is recreate
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   await fill(client, ['old'])
-  let isCutOff = false
+  let isDisconnected = false
   await using worker = clientBehind(
     cluster,
     async (api, forward) =>
-      isCutOff && api === 'share-fetch' ? reject('BROKER_NOT_AVAILABLE', 'cut off') : forward(),
+      isDisconnected && api === 'share-fetch'
+        ? reject('BROKER_NOT_AVAILABLE', 'cut off')
+        : forward(),
     quietly,
   )
   const seen: string[] = []
   const queue = worker.queue(jobs, { ...group, from: 'latest' })
   const running = queue.run(({ value }) => seen.push(value))
   await cluster.advance(2000)
-  isCutOff = true
+  isDisconnected = true
   await client.admin.deleteTopic('jobs')
   await client.admin.createTopic('jobs', { partitions: 2 })
   await using sender = cluster.client()
   await sender.producer().send(jobs, { value: 'new', partition: 1 })
   await cluster.advance(3000)
-  isCutOff = false
+  isDisconnected = false
   await cluster.advance(5000)
   await queue.close()
   await running

@@ -339,19 +339,21 @@ test('a handler keeps its lock during shutdown, and one that is aborted uses no 
 test('a worker that was silent past its lock is notified, and a record that it still finishes counts as done', async () => {
   await using cluster = await startCluster(1)
   const warnings: string[] = []
-  let isCutOff = false
+  let isDisconnected = false
   await using client = clientBehind(
     cluster,
     async (api, forward) =>
-      isCutOff && api === 'share-fetch' ? reject('BROKER_NOT_AVAILABLE', 'cut off') : forward(),
+      isDisconnected && api === 'share-fetch'
+        ? reject('BROKER_NOT_AVAILABLE', 'cut off')
+        : forward(),
     { logger: warningsTo((...line) => warnings.push(JSON.stringify(line))) },
   )
   await fill(client, ['one'])
   const queue = client.queue(jobs, { ...group, lockMs: 1000 })
   await queue.run(async (_, { signal }) => {
-    isCutOff = true
+    isDisconnected = true
     await cluster.advance(1500)
-    isCutOff = false
+    isDisconnected = false
     await once(signal, 'abort')
     await queue.close()
   })
