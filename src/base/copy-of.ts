@@ -93,7 +93,7 @@ function copied(value: object, depth: number, seen: Map<object, object> | undefi
     }
     return copy
   }
-  if (!isPlain(value)) return copyOfClass(value, depth, seen)
+  if (!isPlain(value)) return copyInstance(value, depth, seen)
   const fields = value as Readonly<Record<string, unknown>>
   const copy = { ...fields }
   seen?.set(value, copy)
@@ -111,7 +111,7 @@ function isPlain(value: object): boolean {
   return Object.getPrototypeOf(prototype) === null
 }
 
-function copyOfClass(value: object, depth: number, seen: Map<object, object> | undefined): object {
+function copyInstance(value: object, depth: number, seen: Map<object, object> | undefined): object {
   const part = (item: unknown): unknown =>
     typeof item === 'object' && item !== null ? copied(item, depth + 1, seen) : item
   const prototype: unknown = Object.getPrototypeOf(value)

@@ -1,7 +1,7 @@
 /** Tests the checkers of the chaos clients: each invalid history violates the expected invariant and no other. */
 import { expect, test } from 'vitest'
 import { judgeAccounts, type Outcome } from './clients/accounts.ts'
-import { judgeCopies } from './clients/guests.ts'
+import { checkCopies } from './clients/guests.ts'
 import { judgeGroup, type MemberEvent } from './clients/judge-group.ts'
 import { judgeQueue } from './clients/queue-workers.ts'
 import { judgeCounts, wordsOf } from './clients/word-count.ts'
@@ -38,9 +38,9 @@ test('a transfer is atomic, appears once, and is visible only if it was committe
 })
 
 test('each record is copied exactly once', () => {
-  expect(judgeCopies(['0@1', '0@0'], ['0@0', '0@1'])).toEqual([])
-  expect(rulesOf(judgeCopies(['0@0', '0@0', '0@1'], ['0@0', '0@1']))).toEqual(['T4'])
-  expect(rulesOf(judgeCopies(['0@0'], ['0@0', '0@1']))).toEqual(['T4'])
+  expect(checkCopies(['0@1', '0@0'], ['0@0', '0@1'])).toEqual([])
+  expect(rulesOf(checkCopies(['0@0', '0@0', '0@1'], ['0@0', '0@1']))).toEqual(['T4'])
+  expect(rulesOf(checkCopies(['0@0'], ['0@0', '0@1']))).toEqual(['T4'])
 })
 
 test("a word's count increases by one up to its number of occurrences", () => {

@@ -191,8 +191,8 @@ test('no task ever has two owners, and a stable group runs all tasks with standb
     const running = tasks.filter(({ role }) => role === 'active')
     expect(running.length, `seed ${seed}`).toBe(2 * counts.a + counts.b)
     const processCount = new Set([...members.values()].map(({ processId }) => processId)).size
-    const copies = tasks.filter(({ role }) => role === 'standby')
-    expect(copies.length, `seed ${seed}`).toBe(processCount > 1 ? counts.a + counts.b : 0)
+    const standbys = tasks.filter(({ role }) => role === 'standby')
+    expect(standbys.length, `seed ${seed}`).toBe(processCount > 1 ? counts.a + counts.b : 0)
     expect(tasks.filter(({ role }) => role === 'warmup')).toEqual([])
   }
 })

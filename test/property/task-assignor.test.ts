@@ -44,20 +44,20 @@ function namesOf(sources: readonly TaskSource[]): readonly string[] {
 function checkPlaces(input: TaskAssignorInput, assignment: Assignment): void {
   const { sources, members, standbyCount } = input
   const active = membersOf(members, assignment, 'active')
-  const copies = membersOf(members, assignment, 'standby')
+  const standbys = membersOf(members, assignment, 'standby')
   const warming = membersOf(members, assignment, 'warmup')
   expect([...active.keys()].sort()).toEqual([...namesOf(sources)].sort())
   const processCount = new Set(members.map(({ processId }) => processId)).size
   for (const name of namesOf(sources)) {
     if (active.get(name)?.length !== 1) expect.fail(`${name} has no owner, or several`)
-    const all = [active, copies, warming].flatMap((role) => role.get(name) ?? [])
+    const all = [active, standbys, warming].flatMap((role) => role.get(name) ?? [])
     const places = new Set(all.map(({ processId }) => processId))
     if (places.size !== all.length) expect.fail(`${name} is twice in one process`)
     const isStateful = sources.find(({ id }) => name.startsWith(`${id}_`))?.isStateful === true
     const freeCount = processCount - 1 - (warming.get(name)?.length ?? 0)
     const wantedCount = isStateful ? Math.min(standbyCount, freeCount) : 0
-    const copyCount = copies.get(name)?.length ?? 0
-    if (copyCount !== wantedCount) expect.fail(`${name} has ${copyCount} standbys`)
+    const actualCount = standbys.get(name)?.length ?? 0
+    if (actualCount !== wantedCount) expect.fail(`${name} has ${actualCount} standbys`)
   }
 }
 

@@ -35,7 +35,7 @@ export interface TargetFacts {
   readonly freeBytes: number
   readonly topics: readonly string[]
   /** The source cluster ID of each mirror topic. */
-  readonly copies: ReadonlyMap<string, string>
+  readonly mirrorTopics: ReadonlyMap<string, string>
   readonly users: readonly string[]
 }
 
@@ -127,7 +127,8 @@ function checkTopics(
     ...surveyed.problems.map((problem) => bad('settings', problem)),
     ...where(
       'names',
-      (_, name) => target.topics.includes(name) && target.copies.get(name) !== surveyed.sourceId,
+      (_, name) =>
+        target.topics.includes(name) && target.mirrorTopics.get(name) !== surveyed.sourceId,
       'the topic already exists in this cluster. Delete it here, or exclude it with --except.',
     ),
     ...where(

@@ -72,7 +72,7 @@ export async function gatherTarget(admin: Admin): Promise<TargetFacts> {
     brokerCount: live.length,
     freeBytes: rooms.reduce((sum, bytes) => sum + Math.max(0, bytes), 0),
     topics: topics.map(({ name }) => name),
-    copies: new Map(
+    mirrorTopics: new Map(
       mirrors.flatMap(({ sourceId, topics: all }) =>
         all.map(({ name }) => [name, sourceId] as const),
       ),

@@ -27,7 +27,7 @@ import { storagePorts } from '../server/storage-ports.ts'
 /** The subdirectory that holds the segment table. */
 export const tableFolder = 'table'
 
-const copyTriesMax = 20
+const copyAttemptsMax = 20
 
 export interface CopyOptions {
   readonly kind: 'data' | 'metadata'
@@ -82,7 +82,7 @@ async function copyDirectory(
       const lost = required.find((name) => !existsSync(join(from, name)))
       if (lost !== undefined)
         throw withAdvice(from, new StorageFault('not-found', `there is no ${lost}`, { cause }))
-      if (tries >= copyTriesMax)
+      if (tries >= copyAttemptsMax)
         throw new Error(`${from} changes too fast to be copied: try again, or stop the node`)
       await Promise.all(
         (await readdir(to)).map(async (name) => rm(join(to, name), { recursive: true })),
@@ -131,7 +131,7 @@ export async function copyTable(from: string, to: string): Promise<void> {
     )
     const after = await readdir(from)
     if (isWhole && before.join('/') === after.join('/')) return
-    if (tries >= copyTriesMax)
+    if (tries >= copyAttemptsMax)
       throw new Error(
         `The table in ${from} changes too fast to be copied: try again, or stop the node.`,
       )

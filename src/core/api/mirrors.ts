@@ -93,7 +93,7 @@ export type MirrorSettings = Value<typeof mirrorSettings>
 export const mirrorPhase = storedWord(['running', 'ending', 'stopped'])
 
 /** A mirror topic is read-only until it is `promoted`. */
-export const copyPhase = storedWord(['copying', 'promoting', 'promoted'])
+export const mirrorTopicPhase = storedWord(['copying', 'promoting', 'promoted'])
 
 export const copiedConfigs = list(shape({ key: text, value: text }))
 
@@ -112,7 +112,7 @@ const halt = shape({
 export type Halt = Value<typeof halt>
 
 /** The mirroring state of a partition, which its leaders store in the metadata log. */
-export const partitionCopy = shape({
+export const mirrorPartitionState = shape({
   /** Increases with each update, so that a delayed update cannot overwrite a newer one. */
   version: count,
   /** The source's log start offset when mirroring began. */
@@ -130,7 +130,7 @@ export const partitionCopy = shape({
   /** For a compacted topic: the partition has everything that the source had at this time. */
   currentAtMs: optional(whole),
 })
-export type PartitionCopy = Value<typeof partitionCopy>
+export type MirrorPartitionState = Value<typeof mirrorPartitionState>
 
 export const startMirror = {
   /** Starts mirroring a source, or changes the settings of its existing mirror. */
@@ -160,7 +160,7 @@ export const alterMirror = {
 export type AlterMirrorRequest = Value<typeof alterMirror.request>
 export type AlterMirrorResponse = Value<typeof alterMirror.response>
 
-const copyStatus = shape({
+const mirrorPartitionStatus = shape({
   partition,
   state: word(['behind', 'caught-up', 'waiting', 'stopped', 'promoting', 'promoted']),
   /** End offset of the mirrored and committed records. Absent if no leader has reported it. */
@@ -172,7 +172,7 @@ const copyStatus = shape({
   /** Why the partition is waiting or stopped. */
   message: optional(text),
 })
-export type CopyStatus = Value<typeof copyStatus>
+export type MirrorPartitionStatus = Value<typeof mirrorPartitionStatus>
 
 /** One way in which this cluster differs from the source after a promotion. The kind `unchecked` names what could not be compared. */
 const difference = shape({
@@ -211,11 +211,11 @@ export type PromotionReport = Value<typeof promotionReport>
 
 const topicStatus = shape({
   name: text,
-  phase: copyPhase,
+  phase: mirrorTopicPhase,
   isCompacted: flag,
   /** The topic was promoted without a final sync of committed offsets. */
   areGroupsBehind: flag,
-  partitions: list(copyStatus),
+  partitions: list(mirrorPartitionStatus),
   /** Absent until the promotion, and after a promotion that did not compare the topic with the source. */
   report: optional(promotionReport),
 })
@@ -263,7 +263,7 @@ export const describeMirrors = {
 export type DescribeMirrorsResponse = Value<typeof describeMirrors.response>
 
 /** A leader's report on one mirror partition. */
-const copyReport = shape({
+const mirrorPartitionReport = shape({
   topicId,
   partition,
   leaderEpoch: epoch,
@@ -277,7 +277,7 @@ const copyReport = shape({
   /** The transactions in the request's `aborted` list, by index, for which this partition has a commit marker. */
   commits: list(shape({ index: count, isCertain: flag })),
 })
-export type CopyReport = Value<typeof copyReport>
+export type MirrorPartitionReport = Value<typeof mirrorPartitionReport>
 
 /** An offset that a group has committed in this cluster for a mirror topic. */
 const localOffset = shape({
@@ -307,7 +307,7 @@ export const reportMirror = {
   }),
   /** Older brokers ignore `fencesOffsets` and omit `coordinator`. */
   response: shape({
-    copies: list(copyReport),
+    copies: list(mirrorPartitionReport),
     problems: list(text),
     coordinator: optional(shape({ shards: list(offsetShard) })),
   }),
@@ -347,7 +347,7 @@ export const noteCopies = {
    * once all its partitions are sealed.
    */
   request: shape({
-    partitions: list(shape({ topicId, partition, leaderEpoch: epoch, copy: partitionCopy })),
+    partitions: list(shape({ topicId, partition, leaderEpoch: epoch, copy: mirrorPartitionState })),
     /** `sourceEnds` is indexed by partition, and is empty if the source did not report its end offsets. */
     promoted: list(
       shape({

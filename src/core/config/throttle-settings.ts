@@ -29,4 +29,4 @@ export const throttleSettings = {
 } as const
 
 /** The side of replication that a throttle applies to. */
-export type CopyEnd = 'leader' | 'follower'
+export type ThrottleSide = 'leader' | 'follower'

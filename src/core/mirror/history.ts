@@ -10,7 +10,7 @@
  * leader epoch that stored it, and applies only to batches appended in that epoch or later.
  */
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
-import { type Halt, type PartitionCopy } from '../api/mirrors.ts'
+import { type Halt, type MirrorPartitionState } from '../api/mirrors.ts'
 import { type CopiedStretch } from '../record/copied-batches.ts'
 
 /** Older ranges are dropped. They would only locate a divergence more precisely. */
@@ -20,18 +20,21 @@ const stretchCountMax = 128
  * The end of a mirror partition's log. `leaderEpoch` is the epoch of its last batch, or the current leader's if
  * retention has deleted all batches.
  */
-export interface CopyEnd {
+export interface MirrorLogEnd {
   readonly endOffset: Offset
   readonly leaderEpoch: Epoch
 }
 
 /** The offset to fetch next. */
-export function nextOffsetOf({ beginsAt = offset(0) }: PartitionCopy, endOffset: Offset): Offset {
+export function nextOffsetOf(
+  { beginsAt = offset(0) }: MirrorPartitionState,
+  endOffset: Offset,
+): Offset {
   return endOffset > beginsAt ? endOffset : beginsAt
 }
 
 /** Returns the source's leader epoch of the last mirrored record, or undefined if there is no record. */
-export function lastSourceEpoch(copy: PartitionCopy, end: CopyEnd): number | undefined {
+export function lastSourceEpoch(copy: MirrorPartitionState, end: MirrorLogEnd): number | undefined {
   const found = sourceEpochAt(copy.stretches, end.endOffset - 1, end.leaderEpoch)
   return found === -1 ? undefined : found
 }
@@ -41,10 +44,10 @@ export function lastSourceEpoch(copy: PartitionCopy, end: CopyEnd): number | und
  * already covers them.
  */
 export function withStretches(
-  copy: PartitionCopy,
+  copy: MirrorPartitionState,
   fetched: readonly CopiedStretch[],
   leaderEpoch: Epoch,
-): PartitionCopy {
+): MirrorPartitionState {
   let { stretches } = copy
   for (const { epoch: sourceEpoch, startOffset, endOffset } of fetched) {
     const first = sourceEpochAt(stretches, startOffset, leaderEpoch)
@@ -68,8 +71,8 @@ export interface SourceHistory {
  * follow.
  */
 export function judgeHistory(
-  copy: PartitionCopy,
-  end: CopyEnd,
+  copy: MirrorPartitionState,
+  end: MirrorLogEnd,
   source: SourceHistory,
 ): Halt | undefined {
   const next = nextOffsetOf(copy, end.endOffset)
@@ -86,7 +89,7 @@ export function judgeHistory(
 }
 
 function sourceEpochAt(
-  stretches: PartitionCopy['stretches'],
+  stretches: MirrorPartitionState['stretches'],
   at: number,
   appendedIn: Epoch,
 ): number | undefined {
@@ -98,8 +101,8 @@ function sourceEpochAt(
  * One fetch response may contain more ranges than the limit. All of them are kept, as well as the range before them.
  */
 function trimmed(
-  stretches: PartitionCopy['stretches'],
+  stretches: MirrorPartitionState['stretches'],
   fetched: readonly CopiedStretch[],
-): PartitionCopy['stretches'] {
+): MirrorPartitionState['stretches'] {
   return stretches.slice(-(stretchCountMax + fetched.length))
 }

@@ -9,7 +9,7 @@
  */
 import { Ages, type Moment } from '../../base/ages.ts'
 import { type Offset } from '../../base/id.ts'
-import { type Halt, type PartitionCopy } from '../api/mirrors.ts'
+import { type Halt, type MirrorPartitionState } from '../api/mirrors.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
 import { firstGap } from '../record/copied-batches.ts'
 
@@ -30,7 +30,7 @@ interface SourceEnd {
  * The progress of a mirror partition under one leader. Progress under earlier leaders is known only from the stored
  * metadata.
  */
-export class CopyProgress {
+export class MirrorProgress {
   readonly #noteAge = new Ages()
   #currentAt: Moment | undefined
   #goal: SourceEnd | undefined
@@ -60,7 +60,7 @@ export class CopyProgress {
    * can be missing from them.
    */
   judge(
-    noted: PartitionCopy,
+    noted: MirrorPartitionState,
     config: TopicConfig,
     fetched: { readonly batches: Uint8Array; readonly endOffset: Offset; readonly now: Moment },
   ): Halt | undefined {
@@ -77,7 +77,7 @@ export class CopyProgress {
    * Returns the metadata that tells later leaders of a compacted topic when it was last caught up. Returns `stored`
    * itself if it needs no update.
    */
-  planNote(noted: PartitionCopy, config: TopicConfig, now: Moment): PartitionCopy {
+  planNote(noted: MirrorPartitionState, config: TopicConfig, now: Moment): MirrorPartitionState {
     const currentAtMs = Math.floor(now.wallMs - this.#behindMs(noted, now))
     const staleMs = Math.max(staleMsMin, staleShare * config['delete.retention.ms'])
     // After the clock is set back, the stored time is in the future and would let a later leader miss tombstones.
@@ -89,7 +89,7 @@ export class CopyProgress {
    * Uses the larger elapsed time of the two clocks: the wall clock may be set back, and the monotonic clock stops while
    * the host is suspended.
    */
-  #behindMs({ currentAtMs }: PartitionCopy, now: Moment): number {
+  #behindMs({ currentAtMs }: MirrorPartitionState, now: Moment): number {
     const at = this.#currentAt
     if (at !== undefined) return Math.max(now.nowMs - at.nowMs, now.wallMs - at.wallMs)
     return currentAtMs === undefined ? 0 : this.#noteAge.at(now)('note', currentAtMs)

@@ -1,6 +1,6 @@
 /** Collects everything that differs from the source after a promotion into the one list that the SDK returns and the CLI prints. */
 import {
-  type CopyStatus,
+  type MirrorPartitionStatus,
   type MirrorDifference,
   type MirroredTopicStatus,
   type MirrorStatus,
@@ -62,7 +62,13 @@ function topicDifferences(status: MirroredTopicStatus): readonly MirrorDifferenc
 
 function partitionDifferences(
   { name: topic, isCompacted }: MirroredTopicStatus,
-  { partition, endOffset, sourceEndOffset, openTransactionCount: count, message: halt }: CopyStatus,
+  {
+    partition,
+    endOffset,
+    sourceEndOffset,
+    openTransactionCount: count,
+    message: halt,
+  }: MirrorPartitionStatus,
 ): MirrorDifference[] {
   const differences: MirrorDifference[] = []
   const add = (kind: MirrorDifference['kind'], text: string): void => {

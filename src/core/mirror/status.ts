@@ -3,8 +3,8 @@
  */
 import { offset, partitionIndex, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import {
-  type CopyReport,
-  type CopyStatus,
+  type MirrorPartitionReport,
+  type MirrorPartitionStatus,
   type UnfinishedTransaction,
   type MirroredTopicStatus,
   type MirrorStatus,
@@ -13,7 +13,7 @@ import {
 import { type ConfigViewer, topicConfig } from '../config/effective-config.ts'
 import { isCompacted } from '../config/topic-settings.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
-import { copyAt, topicsOfMirror } from '../metadata/image/mirrors.ts'
+import { mirrorStateAt, topicsOfMirror } from '../metadata/image/mirrors.ts'
 import { missingTopicsOf, promotionReportOf } from '../metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../metadata/records/mirror.ts'
 
@@ -28,7 +28,7 @@ export interface StatusFacts {
   readonly viewer: ConfigViewer
   readonly mirror: MirrorRecord
   /** Reports from current leaders only, keyed by `partitionKey`. */
-  readonly reports: ReadonlyMap<string, CopyReport>
+  readonly reports: ReadonlyMap<string, MirrorPartitionReport>
   /**
    * The source topics that are mirrored or match the mirror's patterns, by name. Undefined if the source did not
    * respond or was not queried.
@@ -37,12 +37,12 @@ export interface StatusFacts {
   readonly problems: readonly string[]
 }
 
-interface CopyPlace {
+interface TopicIdPartition {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
 
-export function placeKey({ topicId, partition }: CopyPlace): string {
+export function placeKey({ topicId, partition }: TopicIdPartition): string {
   return `${topicId}/${partition}`
 }
 
@@ -82,7 +82,7 @@ export function mirrorStatus(facts: StatusFacts): MirrorStatus {
 export function abortedOf(
   image: MetadataImage,
   sourceId: string,
-): readonly (CopyPlace & { readonly cut: UnfinishedTransaction })[] {
+): readonly (TopicIdPartition & { readonly cut: UnfinishedTransaction })[] {
   return topicsOfMirror(image.mirrors, sourceId).flatMap(({ topicId }) =>
     [...(image.mirrors.copies.get(topicId)?.entries() ?? [])].flatMap(([partition, { cut }]) =>
       (cut?.aborted ?? []).map((aborted) => ({ cut: aborted, topicId, partition })),
@@ -92,7 +92,7 @@ export function abortedOf(
 
 function tornOf({ image, mirror, reports }: StatusFacts): readonly TornTransaction[] {
   const aborted = abortedOf(image, mirror.sourceId)
-  const nameOf = ({ topicId, partition }: CopyPlace): string =>
+  const nameOf = ({ topicId, partition }: TopicIdPartition): string =>
     `${image.topics.get(topicId)?.name ?? topicId}-${partition}`
   return [...reports.values()].flatMap((report) =>
     report.commits.flatMap(({ index, isCertain }) => {
@@ -115,17 +115,17 @@ function topicStatus(facts: StatusFacts, mirrored: MirroredTopicRecord): Mirrore
     isCompacted: isCompacted(topicConfig(facts.image, facts.viewer, name)),
     areGroupsBehind: mirrored.areGroupsBehind,
     partitions: partitions.map((_, index) =>
-      copyStatus(facts, mirrored, { name, partition: partitionIndex(index) }),
+      partitionStatus(facts, mirrored, { name, partition: partitionIndex(index) }),
     ),
   }
 }
 
-function copyStatus(
+function partitionStatus(
   { image, mirror, reports, source }: StatusFacts,
   { topicId, phase, sourceEnds, sourceTopicId }: MirroredTopicRecord,
   { name, partition }: { readonly name: string; readonly partition: PartitionIndex },
-): CopyStatus {
-  const { halt, cut } = copyAt(image.mirrors, { topicId, partition })
+): MirrorPartitionStatus {
+  const { halt, cut } = mirrorStateAt(image.mirrors, { topicId, partition })
   const report = reports.get(placeKey({ topicId, partition }))
   const ofSource = source?.get(name)
   const there = ofSource?.id === sourceTopicId ? ofSource?.partitions[partition] : undefined
@@ -137,7 +137,11 @@ function copyStatus(
     ...(sourceEnd !== undefined && { sourceEndOffset: offset(sourceEnd) }),
     openTransactionCount: cut?.aborted.length ?? report?.openTransactionCount ?? 0,
   }
-  const waiting = (message: string): CopyStatus => ({ ...known, state: 'waiting', message })
+  const waiting = (message: string): MirrorPartitionStatus => ({
+    ...known,
+    state: 'waiting',
+    message,
+  })
   if (phase !== 'copying') {
     const problem = report === undefined ? noLeader : report.problem
     const message = phase === 'promoted' ? halt?.message : problem

@@ -4,7 +4,7 @@
  * epoch is proof. Older producers keep their epoch, which leaves only timestamps, and those depend partly on the
  * producer's clock.
  */
-import { type CopyReport, type UnfinishedTransaction } from '../api/mirrors.ts'
+import { type MirrorPartitionReport, type UnfinishedTransaction } from '../api/mirrors.ts'
 import { forEachBatch, maxTimestampMs, producerEpoch, producerId } from '../record/batch-header.ts'
 import { markerKind } from '../record/transaction-marker.ts'
 
@@ -30,7 +30,7 @@ export class CommitSearch {
     })
   }
 
-  found(): CopyReport['commits'] {
+  found(): MirrorPartitionReport['commits'] {
     return Array.from(this.#found, ([index, isCertain]) => ({ index, isCertain }))
   }
 }

@@ -46,6 +46,6 @@ export function mayWait(leader: Leader, followerId: NodeId, fetchOffset: Offset)
 }
 
 /** Creates the byte budget for one side of a broker's throttled replication. */
-export function copyBudget(): Budget {
+export function replicationBudget(): Budget {
   return new Budget({ spareMs: 100, waitMsMax: 600_000 })
 }

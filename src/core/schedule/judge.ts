@@ -67,8 +67,9 @@ export class Judge {
     if (topic === undefined)
       return reject('INVALID_RECORD', `there is no topic ${name}: create it first`)
     // A mirror topic that is being promoted will accept records shortly, and the delivery waits for that.
-    const copy = rejectMirrorWrite(this.image, topic.id)
-    if (copy?.code === 'POLICY_VIOLATION') return reject('INVALID_RECORD', copy.message)
+    const mirrorRejection = rejectMirrorWrite(this.image, topic.id)
+    if (mirrorRejection?.code === 'POLICY_VIOLATION')
+      return reject('INVALID_RECORD', mirrorRejection.message)
     return { ok: true, value: topic }
   }
 

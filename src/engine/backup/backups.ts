@@ -5,7 +5,7 @@
  */
 import { isUuid, offset, type Offset } from '../../base/id.ts'
 import { ProducerState } from '../../core/replica/producer-state.ts'
-import { decodeCopy, type RegistryCopy } from '../../core/schema/registry/copy.ts'
+import { decodeRegistrySnapshot, type RegistrySnapshot } from '../../core/schema/registry/copy.ts'
 import {
   decodeDeletion,
   decodeInventory,
@@ -236,9 +236,9 @@ export class Backups {
     return names.map((name) => name.replace(/\.jsonl$/, '')).filter(isUuid)
   }
 
-  async registry({ clusterId, topicId }: TopicPlace): Promise<RegistryCopy> {
+  async registry({ clusterId, topicId }: TopicPlace): Promise<RegistrySnapshot> {
     const key = `${schemasPrefix(clusterId)}${topicId}.jsonl`
-    return this.#persistently(async () => this.#bucket.read(key, decodeCopy))
+    return this.#persistently(async () => this.#bucket.read(key, decodeRegistrySnapshot))
   }
 
   async *#pieces(stored: StoredPartition, objects: readonly StoredObject[]): AsyncGenerator<Piece> {

@@ -7,7 +7,7 @@ import { offset } from '../../base/id.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
 import {
   planRestore,
-  type RegistryCopy,
+  type RegistrySnapshot,
   type RestorePlan,
 } from '../../core/schema/registry/copy.ts'
 import { registryCodec, type RegistryRecord } from '../../core/schema/registry/records.ts'
@@ -60,7 +60,7 @@ async function restoreCopy(
     copy,
     life: incarnation,
     hasTopic,
-  }: { readonly copy: RegistryCopy; readonly life: string; readonly hasTopic: boolean },
+  }: { readonly copy: RegistrySnapshot; readonly life: string; readonly hasTopic: boolean },
 ): Promise<RestoredSchemas | undefined> {
   const { schemas } = client.admin
   // The takeover creates `_schemas` with the replication factor that the registry needs.

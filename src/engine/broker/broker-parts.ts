@@ -34,7 +34,7 @@ import { MissingStore } from '../tiered/missing-store.ts'
 import { type Tiers } from '../tiered/tiers.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
 import { ControllerLink } from './controller-link.ts'
-import { CopyThrottle } from './copy-throttle.ts'
+import { ReplicationQuotaManager } from './copy-throttle.ts'
 import { IsrChanges } from './isr-changes.ts'
 import { enlist } from './enlist.ts'
 import { PeerLinks } from './peer-links.ts'
@@ -97,7 +97,7 @@ interface Ground {
   readonly partitions: Partitions
   readonly purgatory: Purgatory
   readonly announcer: Announcer
-  readonly throttle: CopyThrottle
+  readonly throttle: ReplicationQuotaManager
   readonly peerLinks: PeerLinks
   /** Sends requests to partition leaders over `peerConnections`. */
   readonly leaderCalls: LeaderCalls
@@ -200,7 +200,7 @@ function makeGround(options: OpenBroker): Ground {
     peers,
     viewer,
     time: new SteadyTime(clock),
-    throttle: new CopyThrottle({
+    throttle: new ReplicationQuotaManager({
       clock,
       viewer,
       localId: identity.nodeId,

@@ -10,9 +10,9 @@ import {
   type ConfigLayers,
   type ConfigViewer,
 } from '../../core/config/effective-config.ts'
-import { type CopyEnd } from '../../core/config/throttle-settings.ts'
+import { type ThrottleSide } from '../../core/config/throttle-settings.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
-import { copyBudget, isThrottled, mayWait } from '../../core/replica/copy-throttle.ts'
+import { replicationBudget, isThrottled, mayWait } from '../../core/replica/copy-throttle.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Clock } from '../ports/clock.ts'
 
@@ -24,9 +24,9 @@ interface ReplicationQuotaManagerDeps {
   readonly layers: () => ConfigLayers
 }
 
-export class CopyThrottle {
+export class ReplicationQuotaManager {
   readonly #deps: ReplicationQuotaManagerDeps
-  readonly #budgets = { leader: copyBudget(), follower: copyBudget() }
+  readonly #budgets = { leader: replicationBudget(), follower: replicationBudget() }
   /** The configuration from which the current rates were read. */
   #configs: ConfigLayers['configs'] | undefined
 
@@ -68,7 +68,7 @@ export class CopyThrottle {
 
   /** Charges bytes that were sent (`leader`) or received (`follower`) to the quota, if the replica is throttled. */
   count(
-    end: CopyEnd,
+    end: ThrottleSide,
     hosted: HostedPartition,
     copied: { readonly followerId: NodeId; readonly bytes: number },
   ): void {
@@ -77,7 +77,7 @@ export class CopyThrottle {
     budget.spend(copied.bytes, this.#deps.clock.nowMs())
   }
 
-  #concerns(end: CopyEnd, hosted: HostedPartition, followerId: NodeId): boolean {
+  #concerns(end: ThrottleSide, hosted: HostedPartition, followerId: NodeId): boolean {
     const registration = hosted.state.registration()
     if (registration === undefined) return false
     return isThrottled({
@@ -89,7 +89,7 @@ export class CopyThrottle {
     })
   }
 
-  #budget(end: CopyEnd): Budget {
+  #budget(end: ThrottleSide): Budget {
     const { layers, viewer } = this.#deps
     const now = layers()
     if (now.configs !== this.#configs) {

@@ -31,7 +31,7 @@ import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type Purgatory } from '../partitions/purgatory.ts'
 import { type StorageFailures } from '../partitions/storage-failures.ts'
-import { type CopyThrottle } from './copy-throttle.ts'
+import { type ReplicationQuotaManager } from './copy-throttle.ts'
 import { type IsrChanges } from './isr-changes.ts'
 
 export interface ReplicaFetchSessionsDeps {
@@ -42,7 +42,7 @@ export interface ReplicaFetchSessionsDeps {
   readonly partitions: Partitions
   readonly isr: IsrChanges
   readonly storage: StorageFailures
-  readonly throttle: CopyThrottle
+  readonly throttle: ReplicationQuotaManager
 }
 
 interface Parked {

@@ -28,7 +28,7 @@ import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type ProducerUpkeep } from '../partitions/producer-upkeep.ts'
 import { type Purgatory } from '../partitions/purgatory.ts'
 import { type StorageFailures } from '../partitions/storage-failures.ts'
-import { type CopyThrottle } from './copy-throttle.ts'
+import { type ReplicationQuotaManager } from './copy-throttle.ts'
 import { type Peers } from './peers.ts'
 import { type Standing } from './standing.ts'
 
@@ -47,7 +47,7 @@ export interface ReplicaFetcherDeps {
   readonly upkeep: ProducerUpkeep
   readonly purgatory: Purgatory
   readonly announcer: Announcer
-  readonly throttle: CopyThrottle
+  readonly throttle: ReplicationQuotaManager
 }
 
 /** Identifies one of the fetchers for a leader. */

@@ -252,12 +252,12 @@ function narrowed(mirror: MirrorStatus, pattern: string | undefined): MirrorStat
 function readiness(): (mirror: MirrorStatus) => string | undefined {
   let endsBefore = ''
   return ({ topics, missing, phase, from }) => {
-    const copies = placesOf(topics.filter((topic) => topic.phase === 'copying'))
-    const ends = copies.map(({ sourceEndOffset }) => sourceEndOffset).join()
+    const mirrored = placesOf(topics.filter((topic) => topic.phase === 'copying'))
+    const ends = mirrored.map(({ sourceEndOffset }) => sourceEndOffset).join()
     const isStill = ends === endsBefore
     endsBefore = ends
-    const stopped = copies.find(({ state }) => state === 'stopped')
-    if (stopped !== undefined || (phase === 'stopped' && copies.length > 0)) {
+    const stopped = mirrored.find(({ state }) => state === 'stopped')
+    if (stopped !== undefined || (phase === 'stopped' && mirrored.length > 0)) {
       const what = stopped
         ? `${stopped.name} has stopped: ${stopped.message ?? ''}`
         : `The mirror of ${from} is stopped`
@@ -266,7 +266,7 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
         `${what}. To promote it in its current state, use --now.`,
       )
     }
-    const waiting = copies.find(({ state }) => state === 'waiting')
+    const waiting = mirrored.find(({ state }) => state === 'waiting')
     if (waiting !== undefined) return `${waiting.name} is waiting: ${waiting.message ?? ''}.`
     // Only a running mirror creates topics, and it adds no partitions once a promotion has begun. The result lists any
     // others.
@@ -275,9 +275,9 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
     const awaited = phase === 'running' ? missing.filter((name) => !isSealed(name)) : []
     if (awaited.length > 0)
       return `topics or partitions of ${someOf(awaited)} are still missing. If this persists, see: sluice mirror status`
-    const behind = copies.filter(({ state }) => state === 'behind').map(({ name }) => name)
+    const behind = mirrored.filter(({ state }) => state === 'behind').map(({ name }) => name)
     if (behind.length > 0) return `not all records of ${someOf(behind)} are mirrored yet.`
-    const open = copies.filter((one) => one.openTransactionCount > 0).map(({ name }) => name)
+    const open = mirrored.filter((one) => one.openTransactionCount > 0).map(({ name }) => name)
     if (open.length > 0) return `transactions are open in ${someOf(open)}.`
     return isStill ? undefined : 'the source may still be receiving writes.'
   }

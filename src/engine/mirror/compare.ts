@@ -6,26 +6,26 @@ import { offset } from '../../base/id.ts'
 import { judgeHistory, lastSourceEpoch } from '../../core/mirror/history.ts'
 import { errorName } from '../../core/wire/as-client.ts'
 import { offsetForLeaderEpochApi } from '../../core/wire/schemas/log.ts'
-import { haltNote, type LedCopy, type Note, storeNotes } from './led-copy.ts'
+import { haltNote, type MirrorPartition, type Note, storeNotes } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 import { byTopic, listEnds, nameOf, type SourcePartition } from './source-cluster.ts'
 import { type SourceLink } from './source-link.ts'
 
 /** A mirror partition, with its location at the source as known when the request was built. */
-export interface PlacedCopy extends SourcePartition {
-  readonly led: LedCopy
+export interface LocatedPartition extends SourcePartition {
+  readonly led: MirrorPartition
 }
 
 /**
  * Afterwards each partition is validated for this connection (`compared`), stopped, or backing off. Returns false if
  * the source's metadata appears to be stale. Rejects with `TransportFault`.
  */
-export async function compareCopies(
+export async function compareHistories(
   deps: MirrorDeps,
   over: { readonly link: SourceLink; readonly connection: string },
-  copies: readonly PlacedCopy[],
+  mirrored: readonly LocatedPartition[],
 ): Promise<boolean> {
-  const requested = copies.map((copy) => {
+  const requested = mirrored.map((copy) => {
     const end = copy.led.end()
     // An empty log has no epoch to query, so use the current epoch, which ends at the source's log end.
     return { ...copy, end, epoch: lastSourceEpoch(copy.led.noted(), end) ?? copy.leaderEpoch }

@@ -4,21 +4,27 @@
  */
 import { type MirrorsImage } from '../../core/metadata/image/mirrors.ts'
 import { type Metric } from '../ports/telemetry.ts'
-import { type LedCopy } from './led-copy.ts'
+import { type MirrorPartition } from './led-copy.ts'
 
 /** Returns no metrics unless at least one partition is in the `copying` phase. */
-export function copyMetrics(all: readonly LedCopy[], { sources }: MirrorsImage): readonly Metric[] {
-  const copies = all.filter((led) => led.topic()?.phase === 'copying')
-  if (copies.length === 0) return []
-  const gauge = (name: Metric['name'], of: (led: LedCopy) => number | undefined): Metric => ({
+export function mirrorMetrics(
+  all: readonly MirrorPartition[],
+  { sources }: MirrorsImage,
+): readonly Metric[] {
+  const mirroring = all.filter((led) => led.topic()?.phase === 'copying')
+  if (mirroring.length === 0) return []
+  const gauge = (
+    name: Metric['name'],
+    of: (led: MirrorPartition) => number | undefined,
+  ): Metric => ({
     name,
-    samples: copies.flatMap((led) => {
+    samples: mirroring.flatMap((led) => {
       const value = of(led)
       const labels = { topic: led.hosted.topicName, partition: String(led.hosted.partition) }
       return value === undefined ? [] : [{ labels, value }]
     }),
   })
-  const isWaiting = (led: LedCopy): boolean =>
+  const isWaiting = (led: MirrorPartition): boolean =>
     led.problem() !== undefined || sources.get(led.topic()?.sourceId ?? '')?.phase === 'stopped'
   return [
     gauge('sluice_mirror_behind_offsets', ({ progress, hosted }) => {

@@ -22,8 +22,8 @@ import { fetchApi } from '../../core/wire/schemas/log.ts'
 import { StorageFault, TransportFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { compareCopies, type PlacedCopy, sourceErrorMessage } from './compare.ts'
-import { haltNote, type LedCopy, type Note, progressTime, storeNotes } from './led-copy.ts'
+import { compareHistories, type LocatedPartition, sourceErrorMessage } from './compare.ts'
+import { haltNote, type MirrorPartition, type Note, progressTime, storeNotes } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 import { byTopic, nameOf } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
@@ -39,7 +39,7 @@ export interface FetcherDeps extends MirrorDeps {
 
 type Fetched = Read<typeof fetchApi.response>['responses'][number]['partitions'][number]
 
-interface RequestedPartition extends PlacedCopy {
+interface RequestedPartition extends LocatedPartition {
   /** The log end offset that the partition must have for the response to be appended. */
   readonly endOffset: Offset
   readonly requestedAt: Moment
@@ -75,7 +75,7 @@ export class Fetcher {
   readonly #deps: FetcherDeps
   readonly #link: SourceLink
   readonly #changed = new Notifier()
-  #copies: readonly LedCopy[] = []
+  #partitions: readonly MirrorPartition[] = []
   #waitingBytes = 0
   #roundCount = 0
 
@@ -85,8 +85,8 @@ export class Fetcher {
   }
 
   /** Sets the partitions whose source leader is this fetcher's broker. */
-  assign(copies: readonly LedCopy[]): void {
-    this.#copies = copies
+  assign(mirrored: readonly MirrorPartition[]): void {
+    this.#partitions = mirrored
     this.#changed.notify()
   }
 
@@ -99,34 +99,34 @@ export class Fetcher {
       const waitMs = budget.waitMs(clock.nowMs())
       if (waitMs > 0) await sleep(clock, Math.min(waitMs, waitMsMax), signal)
       else if (!due.some(hasRoom) || this.#waitingBytes >= waitingBytesMax) {
-        const timeout = this.#copies.length > 0 && { timeout: { clock, ms: waitMsMax / 2 } }
+        const timeout = this.#partitions.length > 0 && { timeout: { clock, ms: waitMsMax / 2 } }
         await this.#changed.wait({ signal, ...timeout })
       } else await this.#tryRound(due, signal)
     }
   }
 
-  #due(): readonly PlacedCopy[] {
-    return this.#copies.flatMap((led) => {
+  #due(): readonly LocatedPartition[] {
+    return this.#partitions.flatMap((led) => {
       const isDue = led.isCopying() && !led.isResting() && led.hindrance() === undefined
       return isDue && led.place !== undefined ? [{ ...led.place, led }] : []
     })
   }
 
-  async #tryRound(due: readonly PlacedCopy[], signal: AbortSignal): Promise<void> {
+  async #tryRound(due: readonly LocatedPartition[], signal: AbortSignal): Promise<void> {
     const fault = await orFault(this.#round(due, signal))
     if (!(fault instanceof TransportFault) || signal.aborted) return
-    for (const { led } of due) if (this.#copies.includes(led)) led.rest(fault.message)
+    for (const { led } of due) if (this.#partitions.includes(led)) led.rest(fault.message)
     this.#deps.doubt()
   }
 
-  async #round(due: readonly PlacedCopy[], signal: AbortSignal): Promise<void> {
+  async #round(due: readonly LocatedPartition[], signal: AbortSignal): Promise<void> {
     const link = this.#link
     await link.open()
     const connection = this.#connection()
-    const isCompared = ({ led: { compared }, leaderEpoch }: PlacedCopy): boolean =>
+    const isCompared = ({ led: { compared }, leaderEpoch }: LocatedPartition): boolean =>
       compared?.connection === this.#connection() && compared.sourceEpoch === leaderEpoch
     const unsure = due.filter((copy) => !isCompared(copy))
-    if (unsure.length > 0 && !(await compareCopies(this.#deps, { link, connection }, unsure)))
+    if (unsure.length > 0 && !(await compareHistories(this.#deps, { link, connection }, unsure)))
       this.#deps.doubt()
     const ready = due.filter((copy) => isCompared(copy) && hasRoom(copy) && copy.led.isCopying())
     if (ready.length === 0) return
@@ -181,7 +181,7 @@ export class Fetcher {
     const due = new Set(this.#due().map(({ led }) => led))
     if (due.size !== requested.length || !requested.every(({ led }) => due.has(led)))
       return undefined
-    const fetchedOf = (copy: PlacedCopy): Fetched | undefined => partitions.get(nameOf(copy))
+    const fetchedOf = (copy: LocatedPartition): Fetched | undefined => partitions.get(nameOf(copy))
     const following = this.#inTurn(requested, 1, (copy) =>
       claimedEnd(fetchedOf(copy)?.records ?? nothing, copy.endOffset),
     )
@@ -195,14 +195,14 @@ export class Fetcher {
    * Orders the partitions of one fetch. The source fills its response in request order, so the partitions take turns
    * being first.
    */
-  #inTurn<C extends PlacedCopy>(
-    copies: readonly C[],
+  #inTurn<C extends LocatedPartition>(
+    mirrored: readonly C[],
     turnCount: number,
     endOf: (copy: C) => Offset,
   ): RequestedPartition[] {
     const requestedAt = progressTime(this.#deps)
-    const first = turnCount % copies.length
-    const turned = [...copies.slice(first), ...copies.slice(0, first)]
+    const first = turnCount % mirrored.length
+    const turned = [...mirrored.slice(first), ...mirrored.slice(0, first)]
     return turned.map((copy) => ({ ...copy, endOffset: endOf(copy), requestedAt }))
   }
 
@@ -213,10 +213,10 @@ export class Fetcher {
   async #fetch(requested: readonly RequestedPartition[], maxWaitMs: number): Promise<FetchResult> {
     const { budget, bytesPerSecond, ports } = this.#deps
     const maxBytes = Math.ceil(Math.min(responseBytesMax, bytesPerSecond() / 4))
-    const topics = byTopic(requested).map(([topic, copies]) => ({
+    const topics = byTopic(requested).map(([topic, mirrored]) => ({
       topic,
-      topicId: copies[0]?.topicId ?? noTopicId,
-      partitions: copies.map(({ partition, leaderEpoch, led, endOffset }) => ({
+      topicId: mirrored[0]?.topicId ?? noTopicId,
+      partitions: mirrored.map(({ partition, leaderEpoch, led, endOffset }) => ({
         partition,
         currentLeaderEpoch: leaderEpoch,
         fetchOffset: nextOffsetOf(led.noted(), endOffset),
@@ -323,7 +323,7 @@ export class Fetcher {
       led.hosted.log.endOffset() === requested.endOffset,
       'batches are appended where they were requested',
     )
-    const landed = appender.appendCopy(led.hosted, led.leader, batches)
+    const landed = appender.appendImported(led.hosted, led.leader, batches)
     announcer.moved(led.hosted)
     led.commitsFirst = landed.baseOffset
     this.#waitingBytes += bytes
@@ -340,7 +340,7 @@ export class Fetcher {
    * Deletes the records that the source has deleted. Nothing else would delete them from a topic that its consumers
    * purge.
    */
-  #followStart({ hosted }: LedCopy, sourceStart: number): void {
+  #followStart({ hosted }: MirrorPartition, sourceStart: number): void {
     const { background, announcer } = this.#deps
     const start = Math.min(sourceStart, hosted.state.highWatermark())
     // With tiered storage, the local start offset may advance only over uploaded records.
@@ -358,6 +358,6 @@ export class Fetcher {
   }
 }
 
-function hasRoom({ led }: PlacedCopy): boolean {
+function hasRoom({ led }: LocatedPartition): boolean {
   return led.hosted.state.highWatermark() >= led.commitsFirst
 }

@@ -9,7 +9,7 @@ import { assert } from '../../base/assert.ts'
 import { partitionIndex } from '../../base/id.ts'
 import { type ErrorCode, isRetriable, type ItemError } from '../../core/api/error-code.ts'
 import { type LocalOffset, type MirrorDifference } from '../../core/api/mirrors.ts'
-import { copyAt, topicsOfMirror } from '../../core/metadata/image/mirrors.ts'
+import { mirrorStateAt, topicsOfMirror } from '../../core/metadata/image/mirrors.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
 import { offsetDifference, type OffsetPair, planCommit } from '../../core/mirror/group-offsets.ts'
 import { type Matches, someOf } from '../../core/mirror/names.ts'
@@ -168,7 +168,7 @@ export class GroupSyncRound {
       const topicId = this.#followed.get(topic)?.topicId
       if (topicId === undefined || index < 0) return []
       const partition = partitionIndex(index)
-      const { halt, cut } = copyAt(mirrors, { topicId, partition })
+      const { halt, cut } = mirrorStateAt(mirrors, { topicId, partition })
       const endOffset =
         cut?.endOffset ?? reports.get(placeKey({ topicId, partition }))?.highWatermark
       if (halt?.reason === 'diverged' || endOffset === undefined) return []

@@ -4,11 +4,11 @@
  */
 import { type Moment } from '../../base/ages.ts'
 import { type Epoch, type Offset, offset } from '../../base/id.ts'
-import { type Halt, type PartitionCopy } from '../../core/api/mirrors.ts'
-import { copyAt } from '../../core/metadata/image/mirrors.ts'
+import { type Halt, type MirrorPartitionState } from '../../core/api/mirrors.ts'
+import { mirrorStateAt } from '../../core/metadata/image/mirrors.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
-import { type CopyEnd, nextOffsetOf } from '../../core/mirror/history.ts'
-import { CopyProgress } from '../../core/mirror/progress.ts'
+import { type MirrorLogEnd, nextOffsetOf } from '../../core/mirror/history.ts'
+import { MirrorProgress } from '../../core/mirror/progress.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
@@ -24,11 +24,11 @@ const jumpMsMax = 61 * 60_000
  * An instance lives for one leader epoch. Everything that the next leader needs is in the partition's log and in the
  * metadata log.
  */
-export class LedCopy {
+export class MirrorPartition {
   readonly hosted: HostedPartition
   readonly leader: Leader
   readonly leaderEpoch: Epoch
-  readonly progress = new CopyProgress()
+  readonly progress = new MirrorProgress()
   /** The partition's location at the source, or undefined while it is unknown. */
   place: SourcePartition | undefined
   /** The source leader epoch and the connection for which the two histories were found to match. */
@@ -52,12 +52,12 @@ export class LedCopy {
     this.leaderEpoch = leader.registration().leaderEpoch
   }
 
-  noted(): PartitionCopy {
-    return copyAt(this.#deps.metadata.current().mirrors, this.hosted)
+  noted(): MirrorPartitionState {
+    return mirrorStateAt(this.#deps.metadata.current().mirrors, this.hosted)
   }
 
   /** Returns `stored()`, or an update of it with a newer caught-up time. */
-  planNote(): PartitionCopy {
+  planNote(): MirrorPartitionState {
     return this.progress.planNote(this.noted(), this.hosted.config(), progressTime(this.#deps))
   }
 
@@ -74,7 +74,7 @@ export class LedCopy {
     return this.isLed() && this.topic()?.phase === 'copying' && this.noted().halt === undefined
   }
 
-  end(): CopyEnd {
+  end(): MirrorLogEnd {
     const { log } = this.hosted
     return { endOffset: log.endOffset(), leaderEpoch: log.lastEpoch() ?? this.leaderEpoch }
   }
@@ -133,12 +133,12 @@ export function progressTime({ time, ports }: MirrorDeps): Moment {
 
 /** A change to the stored metadata of a mirror partition. */
 export interface Note {
-  readonly led: LedCopy
+  readonly led: MirrorPartition
   /** Derived from `mirror.stored()`, and still carries that version. */
-  readonly copy: PartitionCopy
+  readonly copy: MirrorPartitionState
 }
 
-export function haltNote(led: LedCopy, halt: Halt): Note {
+export function haltNote(led: MirrorPartition, halt: Halt): Note {
   return { led, copy: { ...led.noted(), halt } }
 }
 

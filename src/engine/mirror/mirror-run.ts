@@ -13,7 +13,7 @@ import { TransportFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Fetcher, type FetcherDeps } from './fetcher.ts'
-import { haltNote, LedCopy, type Note, storeNotes } from './led-copy.ts'
+import { haltNote, MirrorPartition, type Note, storeNotes } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 import { sealSome } from './seal.ts'
 import { SourceCluster, type SourceLayout } from './source-cluster.ts'
@@ -36,7 +36,7 @@ export class MirrorRun {
   readonly #abort = new AbortController()
   /** Notified after each `reconcile`, and when a fetcher requests a metadata refresh. */
   readonly #changed = new Notifier()
-  #copies = new Map<string, LedCopy>()
+  #partitions = new Map<string, MirrorPartition>()
   #isInDoubt = false
   #bytesPerSecond = Infinity
 
@@ -81,8 +81,8 @@ export class MirrorRun {
   }
 
   /** The mirror partitions that this broker leads, including promoted ones. */
-  copies(): readonly LedCopy[] {
-    return [...this.#copies.values()].filter((led) => led.isLed())
+  partitions(): readonly MirrorPartition[] {
+    return [...this.#partitions.values()].filter((led) => led.isLed())
   }
 
   /** Must be called whenever partition leadership may have changed. */
@@ -90,15 +90,15 @@ export class MirrorRun {
     const { metadata, partitions, budget } = this.#deps
     const { mirrors, topics } = metadata.current()
     const { sourceId, settings } = this.#mirror
-    const before = this.#copies
-    this.#copies = new Map()
+    const before = this.#partitions
+    this.#partitions = new Map()
     for (const hosted of partitions.all()) {
       const leader = hosted.state.leader()
       if (leader === undefined || mirrors.topics.get(hosted.topicId)?.sourceId !== sourceId)
         continue
       const known = before.get(hosted.key)
-      const led = known?.leader === leader ? known : new LedCopy(this.#deps, hosted, leader)
-      this.#copies.set(hosted.key, led)
+      const led = known?.leader === leader ? known : new MirrorPartition(this.#deps, hosted, leader)
+      this.#partitions.set(hosted.key, led)
     }
     this.#changed.notify()
     if (settings.bytesPerSecondMax === undefined) return
@@ -113,11 +113,11 @@ export class MirrorRun {
   async #follow(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps.ports
     const isDue = (): boolean =>
-      this.#isInDoubt || this.copies().some((led) => led.place === undefined && led.isCopying())
+      this.#isInDoubt || this.partitions().some((led) => led.place === undefined && led.isCopying())
     while (!signal.aborted) {
       if (this.#isInDoubt) this.#source.doubt()
       this.#isInDoubt = false
-      const copying = this.copies().filter((led) => led.isCopying())
+      const copying = this.partitions().filter((led) => led.isCopying())
       const isPlaced = await this.#place(copying, signal)
       if (copying.length > 0) await sleep(clock, isPlaced ? layoutMsMin : 5 * layoutMsMin, signal)
       await this.#changed.until(isDue, { signal, timeout: { clock, ms: layoutMsMax } })
@@ -125,18 +125,18 @@ export class MirrorRun {
   }
 
   /** Assigns each partition to a fetcher. Returns false if any is left without one. */
-  async #place(copies: readonly LedCopy[], signal: AbortSignal): Promise<boolean> {
-    const names = [...new Set(copies.map(({ hosted }) => hosted.topicName))]
+  async #place(partitions: readonly MirrorPartition[], signal: AbortSignal): Promise<boolean> {
+    const names = [...new Set(partitions.map(({ hosted }) => hosted.topicName))]
     const layout = names.length === 0 ? undefined : await orFault(this.#source.layout(names))
     if (signal.aborted) return false
     if (layout instanceof TransportFault) {
-      for (const led of copies) if (led.compared === undefined) led.rest(layout.message)
+      for (const led of partitions) if (led.compared === undefined) led.rest(layout.message)
       return false
     }
     const notes: Note[] = []
-    const assigned = new Map<Fetcher, LedCopy[]>()
-    for (const led of copies) {
-      const address = layout && placeCopy(led, layout, notes)
+    const assigned = new Map<Fetcher, MirrorPartition[]>()
+    for (const led of partitions) {
+      const address = layout && locatePartition(led, layout, notes)
       if (address === undefined) continue
       const copy = led.planNote()
       // The fetcher stores the first update, which already includes the caught-up time.
@@ -146,7 +146,7 @@ export class MirrorRun {
     }
     for (const fetcher of this.#fetchers.values()) fetcher.assign(assigned.get(fetcher) ?? [])
     await storeNotes(this.#deps, notes)
-    const isPlaced = copies.every(({ place }) => place !== undefined)
+    const isPlaced = partitions.every(({ place }) => place !== undefined)
     this.#isInDoubt ||= !isPlaced
     return isPlaced
   }
@@ -161,8 +161,8 @@ export class MirrorRun {
   }
 
   async #seal(signal: AbortSignal): Promise<void> {
-    const due = (): readonly LedCopy[] =>
-      this.copies().filter((led) => led.topic()?.phase === 'promoting' && !led.noted().isSealed)
+    const due = (): readonly MirrorPartition[] =>
+      this.partitions().filter((led) => led.topic()?.phase === 'promoting' && !led.noted().isSealed)
     while (await this.#changed.until(() => due().length > 0, { signal })) {
       if (signal.aborted) return
       await sealSome(this.#deps, due())
@@ -175,7 +175,11 @@ export class MirrorRun {
  * Sets a partition's location at the source and returns its source leader's address. If that fails, the partition backs
  * off, or an update that stops it is added to `updates`.
  */
-function placeCopy(led: LedCopy, layout: SourceLayout, notes: Note[]): Address | undefined {
+function locatePartition(
+  led: MirrorPartition,
+  layout: SourceLayout,
+  notes: Note[],
+): Address | undefined {
   const { topicName, partition } = led.hosted
   const { id, error, partitions = [] } = layout.topics.get(topicName) ?? {}
   const place = partitions[partition]

@@ -4,7 +4,7 @@
  */
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import {
-  type CopyReport,
+  type MirrorPartitionReport,
   type DescribeMirrorsResponse,
   type MirrorSettings,
   type MirrorStatus,
@@ -28,8 +28,8 @@ import { rejectMisplacedReference } from '../../core/mirror/secret-references.ts
 import { abortedOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Metric } from '../ports/telemetry.ts'
-import { copyMetrics } from './copy-metrics.ts'
-import { type LedCopy } from './led-copy.ts'
+import { mirrorMetrics } from './copy-metrics.ts'
+import { type MirrorPartition } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 import { MirrorRun } from './mirror-run.ts'
 import { gatherReports } from './reports.ts'
@@ -130,9 +130,9 @@ export class Mirrors {
     const run = this.#runs.get(sourceId)
     const until = { clock, deadlineAtMs: clock.nowMs() + this.#shareOf(context.deadlineAtMs) }
     const shards = fencesOffsets && (await this.#deps.fenceOffsets(sourceId, until.deadlineAtMs))
-    const copies: CopyReport[] = []
+    const copies: MirrorPartitionReport[] = []
     const unread: string[] = []
-    for (const led of run?.copies() ?? []) {
+    for (const led of run?.partitions() ?? []) {
       const commits = aborted.length === 0 ? [] : await findCommits(led, aborted, until)
       if (commits === undefined) unread.push(nameOf(led.where()))
       copies.push(reportOf(led, commits ?? []))
@@ -143,8 +143,8 @@ export class Mirrors {
   }
 
   metrics(): readonly Metric[] {
-    const copies = [...this.#runs.values()].flatMap((run) => run.copies())
-    return copyMetrics(copies, this.#deps.metadata.current().mirrors)
+    const copies = [...this.#runs.values()].flatMap((run) => run.partitions())
+    return mirrorMetrics(copies, this.#deps.metadata.current().mirrors)
   }
 
   #look(): void {
@@ -259,7 +259,10 @@ export class Mirrors {
   }
 }
 
-function reportOf(led: LedCopy, commits: CopyReport['commits']): CopyReport {
+function reportOf(
+  led: MirrorPartition,
+  commits: MirrorPartitionReport['commits'],
+): MirrorPartitionReport {
   const { hosted, leaderEpoch, compared } = led
   const problem = led.problem()
   return {

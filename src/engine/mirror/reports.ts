@@ -1,7 +1,7 @@
 /** Collects every live broker's report on the mirror partitions that it leads. */
 import { type NodeId } from '../../base/id.ts'
 import {
-  type CopyReport,
+  type MirrorPartitionReport,
   type OffsetShard,
   type ReportMirrorRequest,
 } from '../../core/api/mirrors.ts'
@@ -11,7 +11,7 @@ import { type MirrorDeps } from './mirror-parts.ts'
 
 export interface Reports {
   /** Keyed by `partitionKey`. Includes only reports whose leader epoch matches this broker's metadata image. */
-  readonly reports: ReadonlyMap<string, CopyReport>
+  readonly reports: ReadonlyMap<string, MirrorPartitionReport>
   readonly problems: readonly string[]
   /**
    * For each broker that responded, the offsets requested with `fencesOffsets`. The value is undefined for a broker of

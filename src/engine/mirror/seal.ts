@@ -4,7 +4,7 @@
  * partition as sealed once those are committed. A new leader resumes from the last stored step.
  */
 import { offset, type Offset } from '../../base/id.ts'
-import { type CopyReport, type UnfinishedTransaction } from '../../core/api/mirrors.ts'
+import { type MirrorPartitionReport, type UnfinishedTransaction } from '../../core/api/mirrors.ts'
 import { CommitSearch } from '../../core/mirror/torn.ts'
 import { baseOffset, maxTimestampMs } from '../../core/record/batch-header.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -12,7 +12,7 @@ import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type LedCopy, type Note, storeNotes } from './led-copy.ts'
+import { type MirrorPartition, type Note, storeNotes } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 
 const readBytesMax = 1024 * 1024
@@ -20,9 +20,12 @@ const readBytesMax = 1024 * 1024
 const downloadPauseMs = 10
 
 /** Performs the next sealing step for each partition that is ready for one. */
-export async function sealSome(deps: MirrorDeps, copies: readonly LedCopy[]): Promise<void> {
+export async function sealSome(
+  deps: MirrorDeps,
+  partitions: readonly MirrorPartition[],
+): Promise<void> {
   const notes: Note[] = []
-  for (const led of copies) {
+  for (const led of partitions) {
     if (!led.isLed() || led.isResting() || led.hindrance() !== undefined) continue
     led.goOn()
     const { hosted } = led
@@ -50,10 +53,10 @@ export async function sealSome(deps: MirrorDeps, copies: readonly LedCopy[]): Pr
  * not all records could be read in time.
  */
 export async function findCommits(
-  led: LedCopy,
+  led: MirrorPartition,
   aborted: readonly UnfinishedTransaction[],
   until: { readonly clock: Clock; readonly deadlineAtMs: number },
-): Promise<CopyReport['commits'] | undefined> {
+): Promise<MirrorPartitionReport['commits'] | undefined> {
   const { hosted } = led
   const search = new CommitSearch(aborted)
   const upTo = led.noted().cut?.endOffset ?? hosted.state.highWatermark()

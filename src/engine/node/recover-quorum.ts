@@ -41,7 +41,7 @@ import { planListeners, rolesOf } from './listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
 
 /** Describes the surviving controller's metadata log. */
-export interface LastCopy extends DataLoss {
+export interface SurvivingLog extends DataLoss {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
   /** The latest voter set in the log. */
@@ -60,7 +60,7 @@ export interface RecoverQuorum {
   /** The nodes whose log directories are lost. Defaults to the other voters. */
   readonly lostBrokers?: readonly number[]
   /** Decides whether to recover from this log. Nothing has been changed when it is called. */
-  readonly decide: (copy: LastCopy) => Promise<boolean>
+  readonly decide: (survivor: SurvivingLog) => Promise<boolean>
 }
 
 /** Makes this node the only voter. Returns false if the caller does not confirm. Throws `StartFailure`. */

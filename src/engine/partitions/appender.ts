@@ -107,7 +107,7 @@ export class Appender {
    * Like `append`, for batches that passed `validateImported`. They keep their offsets, including gaps, and everything
    * that their CRC covers. Only the leader epoch is replaced.
    */
-  appendCopy(hosted: HostedPartition, leader: Leader, batches: Uint8Array): Landed {
+  appendImported(hosted: HostedPartition, leader: Leader, batches: Uint8Array): Landed {
     const { clock, background } = this.#deps
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()

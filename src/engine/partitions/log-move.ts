@@ -43,12 +43,12 @@ export async function moveLog(move: LogMove): Promise<boolean> {
 async function bringOver(move: LogMove): Promise<boolean> {
   const { directories, hosted, to } = move
   if (!move.isWanted()) return false
-  const copy = await directories.receive(hosted.log, to)
+  const future = await directories.receive(hosted.log, to)
   for (;;) {
     if (!move.isWanted()) return false
-    await align(hosted, copy)
-    if (!(await copySome(move, copy)).isNear) continue
-    const isDone = await hosted.hold(async () => handOver(move, copy)).finally(move.released)
+    await align(hosted, future)
+    if (!(await copyChunk(move, future)).isNear) continue
+    const isDone = await hosted.hold(async () => handOver(move, future)).finally(move.released)
     if (isDone === true) return true
   }
 }
@@ -57,20 +57,20 @@ async function bringOver(move: LogMove): Promise<boolean> {
  * Copies the remaining records and promotes the future log, while the partition is paused. Returns false if too much
  * remains.
  */
-async function handOver(move: LogMove, copy: PartitionLog): Promise<boolean> {
+async function handOver(move: LogMove, future: PartitionLog): Promise<boolean> {
   const { directories, hosted, to } = move
   const { log } = hosted
-  await align(hosted, copy)
-  for (let bytes = 0; copy.endOffset() < log.endOffset();) {
+  await align(hosted, future)
+  for (let bytes = 0; future.endOffset() < log.endOffset();) {
     if (bytes > handOverBytesMax || !move.isWanted()) return false
-    bytes += (await copySome({ ...move, bytesPerSecondMax: () => -1 }, copy)).bytes
+    bytes += (await copyChunk({ ...move, bytesPerSecondMax: () => -1 }, future)).bytes
   }
   assert(
-    copy.endOffset() === log.endOffset(),
+    future.endOffset() === log.endOffset(),
     'the future log and the current log end at different offsets',
   )
   const producers = log.producersSnapshot()
-  if (producers !== undefined) copy.saveProducers(producers)
+  if (producers !== undefined) future.saveProducers(producers)
   await directories.handOver(log, to)
   return true
 }
@@ -79,51 +79,52 @@ async function handOver(move: LogMove, copy: PartitionLog): Promise<boolean> {
  * Truncates or resets the future log until it is a prefix of the current log, which may have been truncated or had its
  * start offset advanced.
  */
-async function align(hosted: HostedPartition, copy: PartitionLog): Promise<void> {
+async function align(hosted: HostedPartition, future: PartitionLog): Promise<void> {
   const { log } = hosted
-  const { directoryId } = copy.home()
+  const { directoryId } = future.home()
   if (hosted.copyInStep !== directoryId) {
     // Epochs do not reveal compaction: the future log may hold a value whose tombstone the current log has removed.
     const isCleaned = isCompacted(hosted.config()) || log.supersededBy() > log.startOffset()
-    if (isCleaned && copy.endOffset() > copy.startOffset()) await copy.restartAt(log.startOffset())
+    if (isCleaned && future.endOffset() > future.startOffset())
+      await future.restartAt(log.startOffset())
     hosted.copyInStep = directoryId
   }
   for (;;) {
-    const last = copy.epochs().lastEpoch()
+    const last = future.epochs().lastEpoch()
     const agreed = last === undefined ? undefined : log.epochs().endOffsetFor(last, log.endOffset())
     const start = log.startOffset()
-    if (copy.startOffset() < start && start <= copy.endOffset()) await copy.startAt(start)
-    const begins = copy.startOffset() === start
+    if (future.startOffset() < start && start <= future.endOffset()) await future.startAt(start)
+    const begins = future.startOffset() === start
     if (agreed === undefined || !begins) {
-      if (!begins || copy.endOffset() > copy.startOffset()) await copy.restartAt(start)
+      if (!begins || future.endOffset() > future.startOffset()) await future.restartAt(start)
       return
     }
-    if (agreed.epoch === last && copy.endOffset() <= agreed.endOffset) return
-    await copy.truncateTo(planTruncation(copy, agreed))
+    if (agreed.epoch === last && future.endOffset() <= agreed.endOffset) return
+    await future.truncateTo(planTruncation(future, agreed))
   }
 }
 
 /** Copies the next durable batches. */
-async function copySome(
+async function copyChunk(
   { hosted, bytesPerSecondMax, admit }: LogMove,
-  copy: PartitionLog,
+  future: PartitionLog,
 ): Promise<{ readonly bytes: number; readonly isNear: boolean }> {
   const { log } = hosted
   const most = bytesPerSecondMax()
   const bytesMax = most < 0 ? readBytesMax : Math.min(readBytesMax, most)
-  const [from, upTo] = [copy.endOffset(), log.durableOffset()]
+  const [from, upTo] = [future.endOffset(), log.durableOffset()]
   const epochMax = log.lastEpoch()
   if (from >= upTo || epochMax === undefined) return { bytes: 0, isNear: true }
   // Verify in the read, because only corruption that a read detects is quarantined and then refetched from the leader.
   const { slices, bytes, nextOffset } = await log.read({ from, upTo, bytesMax, provesBodies: true })
-  const startOffset = copy.startOffset()
-  const lastEpoch = copy.lastEpoch()
+  const startOffset = future.startOffset()
+  const lastEpoch = future.lastEpoch()
   const planned = planFollowerAppends(slices, { startOffset, endOffset: from, epochMax, lastEpoch })
   if (!planned.ok) throw new StorageFault('corrupt', `a batch of ${hosted.key}: ${planned.message}`)
-  if (planned.restartsAt !== undefined) await copy.restartAt(planned.restartsAt)
-  copy.noteSuperseded(log.supersededBy())
-  await Promise.all(planned.runs.map(async (run) => copy.appendFetched(run)))
-  if (planned.restartsAt !== undefined) await copy.startAt(startOffset)
+  if (planned.restartsAt !== undefined) await future.restartAt(planned.restartsAt)
+  future.noteSuperseded(log.supersededBy())
+  await Promise.all(planned.runs.map(async (run) => future.appendFetched(run)))
+  if (planned.restartsAt !== undefined) await future.startAt(startOffset)
   if (most > 0) await admit((bytes / most) * 1000)
   return { bytes, isNear: nextOffset >= upTo }
 }

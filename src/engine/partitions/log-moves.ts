@@ -80,8 +80,9 @@ export class LogMoves {
     const { clock, directories, telemetry, find, placed, moved, bytesPerSecondMax } = this.#deps
     const hosted = find(key)
     const to = directories.withId(id)
-    const hasCopy = (): boolean => directories.arriving().some((copy) => partitionKey(copy) === key)
-    if (hosted === undefined && (this.#met.delete(key) || !hasCopy()))
+    const hasFutureLog = (): boolean =>
+      directories.arriving().some((copy) => partitionKey(copy) === key)
+    if (hosted === undefined && (this.#met.delete(key) || !hasFutureLog()))
       return this.#wanted.delete(key)
     if (hosted === undefined || to === undefined) return false
     this.#met.add(key)

@@ -17,7 +17,7 @@ import { type RequestContext } from '../../core/api/request-context.ts'
 import { type RegistryApi, schemasTopic } from '../../core/api/schemas.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { schemasTopicOf, takeoverOf } from '../../core/metadata/schemas-topic.ts'
-import { type LedCopy, recordsOf } from '../../core/schema/registry/copy.ts'
+import { type LeaderSnapshot, recordsOf } from '../../core/schema/registry/copy.ts'
 import { findingsOf } from '../../core/schema/registry/reads.ts'
 import { registryCodec, type RegistryRecord } from '../../core/schema/registry/records.ts'
 import { Registry } from '../../core/schema/registry/registry.ts'
@@ -116,18 +116,21 @@ export class SchemaRegistry {
    * Returns a snapshot for a backup. Undefined if this broker is not the leader, no schema was ever registered, or the
    * revision equals `known`.
    */
-  async changedSince(known: string | undefined, timeoutMs: number): Promise<LedCopy | undefined> {
+  async changedSince(
+    known: string | undefined,
+    timeoutMs: number,
+  ): Promise<LeaderSnapshot | undefined> {
     const { metadata, ports } = this.#deps
     const topicId = schemasTopicOf(metadata.current())?.id
     const [shard] = this.#isOn() ? this.#machines().seats() : []
     if (shard === undefined || topicId === undefined) return undefined
-    const copyOf = (registry: Registry): LedCopy | undefined => {
+    const snapshotOf = (registry: Registry): LeaderSnapshot | undefined => {
       const revision = [topicId, shard.epoch, registry.replayedCount()].join('/')
       if (revision === known || registry.lastId().id === 0) return undefined
       return { topicId, revision, leaderEpoch: shard.epoch, records: recordsOf(registry) }
     }
     const deadlineAtMs = ports.clock.nowMs() + timeoutMs
-    const outcome = await shard.execute((registry) => decided([], copyOf(registry)), {
+    const outcome = await shard.execute((registry) => decided([], snapshotOf(registry)), {
       deadlineAtMs,
     })
     return outcome.ok ? outcome.value : undefined

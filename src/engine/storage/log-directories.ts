@@ -125,7 +125,7 @@ export class LogDirectories {
     )
     const opened = tries.flatMap((one) => (one instanceof LogDirectory ? [one] : []))
     const unopened = tries.flatMap((one) => (one instanceof LogDirectory ? [] : [one]))
-    const fatal = unopened.find(({ fault }) => mistakes.has(fault.code)) ?? copyAmong(opened)
+    const fatal = unopened.find(({ fault }) => mistakes.has(fault.code)) ?? findDuplicateId(opened)
     const full = unopened.find(({ state }) => state === 'full')
     const failure = fatal ?? (opened.length === 0 ? (full ?? unopened[0]) : undefined)
     if (failure !== undefined) {
@@ -306,7 +306,7 @@ export class LogDirectories {
   }
 }
 
-interface CopyHere {
+interface LocatedLog {
   readonly directory: LogDirectory
   readonly log: OpenLog
 }
@@ -316,7 +316,7 @@ interface CopyHere {
  * not prevent the other directories from opening: the next start finds the unfinished move again.
  */
 async function resolveMoves(opened: readonly LogDirectory[], areAllOpen: boolean): Promise<void> {
-  const byName = new Map<string, CopyHere[]>()
+  const byName = new Map<string, LocatedLog[]>()
   for (const directory of opened)
     for (const log of directory.copies()) {
       const name = nameOf(log.state)
@@ -325,7 +325,7 @@ async function resolveMoves(opened: readonly LogDirectory[], areAllOpen: boolean
   for (const copies of byName.values()) await resolveMove(copies, areAllOpen)
 }
 
-async function resolveMove(copies: readonly CopyHere[], areAllOpen: boolean): Promise<void> {
+async function resolveMove(copies: readonly LocatedLog[], areAllOpen: boolean): Promise<void> {
   const served = copies.filter(({ log }) => log.state.row.role !== 'future').toSorted(byNumber)
   const [first, ...others] = served
   if (first === undefined) return
@@ -357,22 +357,22 @@ async function resolveMove(copies: readonly CopyHere[], areAllOpen: boolean): Pr
 }
 
 /** True if `other` may be newer than `first` even though its copy number is not higher. */
-function isRival(other: CopyHere, first: CopyHere): boolean {
+function isRival(other: LocatedLog, first: LocatedLog): boolean {
   const { row, end } = other.log.state
   if (row.role !== 'current' || end === 0) return false
   return row.copy === first.log.state.row.copy || byRecords(other, first) < 0
 }
 
 /** Sorts by descending copy number, then by the newest last record. */
-function byNumber(left: CopyHere, right: CopyHere): number {
+function byNumber(left: LocatedLog, right: LocatedLog): number {
   const difference = right.log.state.row.copy - left.log.state.row.copy
   return difference === 0 ? byRecords(left, right) : difference
 }
 
 /** Sorts the log with the newest last record first, comparing leader epoch and then end offset. */
 function byRecords(
-  { log: { state: left } }: CopyHere,
-  { log: { state: right } }: CopyHere,
+  { log: { state: left } }: LocatedLog,
+  { log: { state: right } }: LocatedLog,
 ): number {
   const epochOf = ({ epochs }: typeof left): number => epochs.lastEpoch() ?? -1
   const difference = epochOf(right) - epochOf(left)
@@ -406,7 +406,7 @@ async function openOne(
  * Detects two directories with the same ID, which means that one was copied from the other. The directory assignment of
  * a partition would then be ambiguous.
  */
-function copyAmong(opened: readonly LogDirectory[]): UnopenedDirectory | undefined {
+function findDuplicateId(opened: readonly LogDirectory[]): UnopenedDirectory | undefined {
   const known = new Map<DirectoryId, LogDirectory>()
   for (const directory of opened) {
     const other = known.get(directory.directoryId)

@@ -20,7 +20,7 @@ import { ChangelogProgress } from './changelog-progress.ts'
 import { LeftOut } from './left-out.ts'
 import { type Changelog, changelogHeaders, loggedRows } from './logged-rows.ts'
 import { bytesRecordOf, PartitionInput } from './partition-input.ts'
-import { changelogEnds, type ChangelogEnds, type StoreCopy } from './store-copy.ts'
+import { changelogEnds, type ChangelogEnds, type StoreRestorer } from './store-copy.ts'
 import { type TaskHost, type TaskMetrics } from './task-host.ts'
 import { type FailedRecord } from './streams-options.ts'
 import { type PlannedTask, type TaskTopic } from './planned-tasks.ts'
@@ -119,13 +119,13 @@ export class RunningTask {
 
   /** Finishes restoring the stores, then creates the task. */
   static async begin(
-    copy: StoreCopy,
+    restorer: StoreRestorer,
     changelogs: ReadonlyMap<StoreSpec, CheckedChangelog>,
     host: TaskHost,
     signal: AbortSignal,
   ): Promise<RunningTask> {
-    const progress = new ChangelogProgress(copy.planned, changelogs, host)
-    return new RunningTask(copy.planned, host, await copy.finish(signal), progress)
+    const progress = new ChangelogProgress(restorer.planned, changelogs, host)
+    return new RunningTask(restorer.planned, host, await restorer.finish(signal), progress)
   }
 
   #changelogOf(store: StoreSpec): Changelog {

@@ -4,7 +4,7 @@
  */
 import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
-import { type StoreCopy, type StoreProgress } from './store-copy.ts'
+import { type StoreRestorer, type StoreProgress } from './store-copy.ts'
 
 /**
  * Phases: `reading` follows the changelogs, `ending` has been asked to stop, and `over` has stopped, so that the caller
@@ -13,19 +13,19 @@ import { type StoreCopy, type StoreProgress } from './store-copy.ts'
 interface Standby {
   phase: 'reading' | 'ending' | 'over'
   readonly abort: AbortController
-  copy: StoreCopy | undefined
+  copy: StoreRestorer | undefined
 }
 
 /** Tasks are identified by their index in the plan. */
 export class Standbys {
   readonly #lifecycle: Lifecycle
-  readonly #open: (task: number, signal: AbortSignal) => Promise<StoreCopy>
+  readonly #open: (task: number, signal: AbortSignal) => Promise<StoreRestorer>
   readonly #kept = new Map<number, Standby>()
   readonly #changed = new Notifier()
 
   constructor(
     lifecycle: Lifecycle,
-    open: (task: number, signal: AbortSignal) => Promise<StoreCopy>,
+    open: (task: number, signal: AbortSignal) => Promise<StoreRestorer>,
   ) {
     this.#lifecycle = lifecycle
     this.#open = open
@@ -33,7 +33,9 @@ export class Standbys {
 
   /** Returns the restoration progress of each standby task. It is undefined until the end offsets are known. */
   progress(): ReadonlyMap<number, StoreProgress | undefined> {
-    return new Map(Array.from(this.#kept, ([task, { copy }]) => [task, copy?.progress]))
+    return new Map(
+      Array.from(this.#kept, ([task, { copy: restorer }]) => [task, restorer?.progress]),
+    )
   }
 
   /** Starts standbys for `tasks` and stops all others, except those that are about to become active. */
@@ -51,16 +53,16 @@ export class Standbys {
   }
 
   /** Stops a standby and returns its restorer, which the caller must finish or close. Undefined if there is none. */
-  async take(task: number): Promise<StoreCopy | undefined> {
+  async take(task: number): Promise<StoreRestorer | undefined> {
     const standby = this.#kept.get(task)
     if (standby === undefined) return undefined
     if (standby.phase !== 'reading') {
       await this.#changed.until(() => this.#kept.get(task) !== standby) // its files are closed by then
       return undefined
     }
-    const copy = await this.#end(standby)
+    const restorer = await this.#end(standby)
     this.#forget(task)
-    return copy
+    return restorer
   }
 
   /** Closes all standbys. */
@@ -75,12 +77,12 @@ export class Standbys {
     this.#lifecycle.spawn('standby', async () => {
       try {
         do {
-          const copy = await this.#open(task, abort.signal)
-          standby.copy = copy
-          await copy.follow(abort.signal)
-          if (!copy.isOutdated) return
+          const restorer = await this.#open(task, abort.signal)
+          standby.copy = restorer
+          await restorer.follow(abort.signal)
+          if (!restorer.isOutdated) return
           standby.copy = undefined
-          await copy.close()
+          await restorer.close()
         } while (!abort.signal.aborted)
       } catch (cause) {
         if (abort.signal.aborted) return
@@ -94,7 +96,7 @@ export class Standbys {
     })
   }
 
-  async #end(standby: Standby): Promise<StoreCopy | undefined> {
+  async #end(standby: Standby): Promise<StoreRestorer | undefined> {
     standby.phase = 'ending'
     standby.abort.abort()
     await this.#changed.until(() => standby.phase === 'over')

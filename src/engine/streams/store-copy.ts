@@ -30,7 +30,7 @@ export interface StoreProgress {
 }
 
 /** The stores of one task, and their positions in their changelogs. */
-export class StoreCopy {
+export class StoreRestorer {
   readonly planned: PlannedTask
   readonly #host: TaskHost
   readonly #state: TaskState
@@ -65,14 +65,18 @@ export class StoreCopy {
   }
 
   /** Opens the task's local state and starts fetching each changelog from its checkpoint. */
-  static async open(planned: PlannedTask, host: TaskHost, signal: AbortSignal): Promise<StoreCopy> {
+  static async open(
+    planned: PlannedTask,
+    host: TaskHost,
+    signal: AbortSignal,
+  ): Promise<StoreRestorer> {
     const ends = await changelogEnds(planned, host, signal)
     const state = await openState(planned, host, ends)
     try {
       for (const store of planned.changelogs.keys()) {
         checkHeld(store, state.held(store), host.applicationId)
       }
-      return new StoreCopy(planned, host, state)
+      return new StoreRestorer(planned, host, state)
     } catch (cause) {
       await state.close()
       throw cause
@@ -100,7 +104,7 @@ export class StoreCopy {
   async finish(signal: AbortSignal): Promise<TaskState> {
     if (await this.#catchUp(signal)) return this.#state
     await this.close()
-    return (await StoreCopy.open(this.planned, this.#host, signal)).finish(signal)
+    return (await StoreRestorer.open(this.planned, this.#host, signal)).finish(signal)
   }
 
   /** Catches up and prepares the stores for their task. Returns false if the restorer is outdated. */

@@ -60,10 +60,10 @@ export class StorePositions {
   }
 
   /** Returns the offsets for a heartbeat, including the progress of the standby tasks. */
-  report(copies: ReadonlyMap<number, StoreProgress | undefined>): ReportedOffsets {
+  report(standbys: ReadonlyMap<number, StoreProgress | undefined>): ReportedOffsets {
     const offsets = new Map(this.#offsets)
     const ends = new Map<number, number>()
-    for (const [task, progress] of copies) {
+    for (const [task, progress] of standbys) {
       if (progress === undefined) continue
       offsets.set(task, progress.offset)
       ends.set(task, progress.end)

@@ -56,7 +56,7 @@ export class StreamsTalk implements MemberTalk {
   readonly #options: ProcessOptions
   readonly #places: ReadonlyMap<string, number>
   /** Standby tasks are reported as released as soon as they are revoked, because no other member waits for them. */
-  #copies: Omit<TaskSets, 'active'> = { standby: [], warmup: [] }
+  #standbys: Omit<TaskSets, 'active'> = { standby: [], warmup: [] }
   #reportedOffsets = ''
   #hasShare = false
 
@@ -100,12 +100,12 @@ export class StreamsTalk implements MemberTalk {
   }
 
   lost(why: Rejection): void {
-    this.#copies = { standby: [], warmup: [] }
+    this.#standbys = { standby: [], warmup: [] }
     this.#holder.lost(why)
   }
 
   #take({ active, standby, warmup }: TaskSets, recoveryLagMax: number): void {
-    this.#copies = { standby, warmup }
+    this.#standbys = { standby, warmup }
     this.#hasShare = true
     const share = {
       active: this.#placesOf(active),
@@ -135,7 +135,7 @@ export class StreamsTalk implements MemberTalk {
       subtopologyId,
       partitions,
     }))
-    return { active: lists, ...this.#copies }
+    return { active: lists, ...this.#standbys }
   }
 }
 

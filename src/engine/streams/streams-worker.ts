@@ -27,7 +27,7 @@ import { PlainWriter } from './plain-writer.ts'
 import { RunningTask } from './running-task.ts'
 import { Standbys } from './standbys.ts'
 import { type StateFolder, stateFolderOf } from './state-folder.ts'
-import { StoreCopy } from './store-copy.ts'
+import { StoreRestorer } from './store-copy.ts'
 import { serveQuery, type StoreHolder } from './store-rows.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
 import { StorePositions } from './store-positions.ts'
@@ -152,7 +152,7 @@ export class StreamsWorker {
     this.#reading = new Reading(cluster, consumerDefaults, { isOver })
     const isolation = isExact ? 'committed' : 'uncommitted'
     this.#restoring = new Reading(cluster, { ...patient, isolation }, { isOver })
-    this.#standbys = new Standbys(this.#lifecycle, this.#openCopy.bind(this))
+    this.#standbys = new Standbys(this.#lifecycle, this.#openRestorer.bind(this))
     this.#mailReading = new Reading(cluster, patient, { isOver })
     this.#mailProducer = client.producer({ lingerMs: 0 })
     this.#mail = new TaskMail({
@@ -351,18 +351,18 @@ export class StreamsWorker {
       return !isHere && (tasks[index]?.changelogs.size ?? 0) > 0
     })
     this.#standbys.keep(new Set(copied), new Set([...(wanted ?? []), ...this.#starting.keys()]))
-    this.#announceCopies()
+    this.#reportWarmups()
     this.#mail.listen(this.#tasks.keys())
   }
 
   /** Sends a heartbeat as soon as a warm-up task has caught up, so that the coordinator can make it active. */
-  #announceCopies(): void {
+  #reportWarmups(): void {
     const { warming, recoveryLagMax } = this.#group
     for (const task of this.#announced) if (!warming.has(task)) this.#announced.delete(task)
     if (warming.size === this.#announced.size) return
-    const copies = this.#standbys.progress()
+    const progress = this.#standbys.progress()
     const ready = [...warming].filter((task) => {
-      const at = copies.get(task)
+      const at = progress.get(task)
       return !this.#announced.has(task) && at !== undefined && at.end - at.offset <= recoveryLagMax
     })
     for (const task of ready) this.#announced.add(task)
@@ -391,8 +391,9 @@ export class StreamsWorker {
         const committed = await this.#group.committed(planned, signal)
         // Check before opening the stores, because opening deletes local rows that are ahead of their changelog.
         const changelogs = await checkChangelogs(planned, committed, this.#host(), signal)
-        const copy = (await this.#standbys.take(index)) ?? (await this.#openCopy(index, signal))
-        const task = await RunningTask.begin(copy, changelogs, this.#host(), signal)
+        const restorer =
+          (await this.#standbys.take(index)) ?? (await this.#openRestorer(index, signal))
+        const task = await RunningTask.begin(restorer, changelogs, this.#host(), signal)
         if (signal.aborted) {
           await task.close()
           return
@@ -468,9 +469,9 @@ export class StreamsWorker {
     })
   }
 
-  async #openCopy(task: number, signal: AbortSignal): Promise<StoreCopy> {
+  async #openRestorer(task: number, signal: AbortSignal): Promise<StoreRestorer> {
     const planned = this.#deps.plan.tasks[task]
-    return StoreCopy.open(present(planned, `task ${task}`), this.#host(), signal)
+    return StoreRestorer.open(present(planned, `task ${task}`), this.#host(), signal)
   }
 
   #reportMove({ taken, given, why }: TaskMove): void {

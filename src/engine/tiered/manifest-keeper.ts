@@ -41,7 +41,7 @@ export class ManifestKeeper {
   readonly #stored: StoredPartition
   readonly #changes = new Gate({ widthMax: 1, queueCountMax: Infinity })
   /** `leader` is the leader that read or wrote the manifest. It is absent if the replica read it as a follower. */
-  #copy: { readonly manifest: Manifest; readonly leader?: Leader } | undefined
+  #cached: { readonly manifest: Manifest; readonly leader?: Leader } | undefined
   /** The last successful write, provided that no other write was attempted since. */
   #written: (StoredManifest & { readonly leader: Leader }) | undefined
   /** The replica's state when its topic enabled tiered storage. Kept until the replica has seen a manifest. */
@@ -77,23 +77,23 @@ export class ManifestKeeper {
   /**
    * Returns the latest manifest that this replica has seen, unless it is from an earlier generation. It may be stale.
    */
-  copy(): Manifest | undefined {
-    const manifest = this.#copy?.manifest
+  cached(): Manifest | undefined {
+    const manifest = this.#cached?.manifest
     return (manifest?.generation ?? Infinity) < this.#generation ? undefined : manifest
   }
 
   /** Returns the manifest if this replica leads and has seen the manifest since it became leader. */
   current(): Manifest | undefined {
     const leader = this.#hosted.state.leader()
-    if (leader === undefined || this.#copy?.leader !== leader) return undefined
-    return this.#inGeneration(this.#copy.manifest)
+    if (leader === undefined || this.#cached?.leader !== leader) return undefined
+    return this.#inGeneration(this.#cached.manifest)
   }
 
   /** Reads the manifest without taking ownership. Returns undefined if there is none. */
   async look(): Promise<Manifest | undefined> {
     return this.#changes.run(async () => {
       const manifest = (await this.#deps.errands.run(async () => this.#stored.load()))?.manifest
-      if (manifest !== undefined && this.current() === undefined) this.#copy = { manifest }
+      if (manifest !== undefined && this.current() === undefined) this.#cached = { manifest }
       if (manifest !== undefined) this.#enabledAt = undefined
       return manifest
     })
@@ -193,7 +193,7 @@ export class ManifestKeeper {
       'after a takeover, the manifest reaches the local start offset',
     )
     // Readers need not wait for the write, because a full or read-only store can still serve their records.
-    this.#copy = { manifest, leader }
+    this.#cached = { manifest, leader }
     await this.#deps.checked()
     const aside =
       claim.isLoss && found !== undefined ? [await this.#setAside(leader, found.manifest)] : []
@@ -224,7 +224,7 @@ export class ManifestKeeper {
       return
     }
     const hasObjects = names.some((name) => writerEpoch(name) !== undefined)
-    if (isExpected && !hasObjects && (this.copy()?.objects.length ?? 0) === 0) return
+    if (isExpected && !hasObjects && (this.cached()?.objects.length ?? 0) === 0) return
     const lack =
       found === undefined
         ? `${prefix}${manifestName}, which lists the remote data of ${topicName}-${partition}: start the brokers with the store that has it, or restore it`
@@ -265,7 +265,7 @@ export class ManifestKeeper {
     })
     this.#written = { ...written, leader }
     this.#enabledAt = undefined
-    this.#copy = { manifest: written.manifest, leader }
+    this.#cached = { manifest: written.manifest, leader }
     return written
   }
 }

@@ -103,7 +103,7 @@ export class PartitionTier implements OldRecords {
   firstOffset(): Offset {
     const current = this.#keeper.current()
     if (current !== undefined) return current.start
-    return lesser(this.#keeper.copy()?.start ?? offset(0), this.#hosted.log.startOffset())
+    return lesser(this.#keeper.cached()?.start ?? offset(0), this.#hosted.log.startOffset())
   }
 
   /** While the store is unavailable, the manifest that this replica cached as a follower is used. */
@@ -111,8 +111,8 @@ export class PartitionTier implements OldRecords {
     if (this.#keeper.current() !== undefined || this.#hosted.log.startOffset() === 0)
       return undefined
     this.turnIfDue()
-    const hasCopy = this.#problem !== undefined && this.#keeper.copy() !== undefined
-    return hasCopy ? undefined : this.#whyUnknown()
+    const hasCachedManifest = this.#problem !== undefined && this.#keeper.cached() !== undefined
+    return hasCachedManifest ? undefined : this.#whyUnknown()
   }
 
   read(query: OldQuery): OldRead {

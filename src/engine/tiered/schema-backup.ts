@@ -4,7 +4,11 @@
  *
  * Invariant: the write is conditional, and a leader never overwrites the document of a later leader.
  */
-import { decodeCopy, encodeCopy, type LedCopy } from '../../core/schema/registry/copy.ts'
+import {
+  decodeRegistrySnapshot,
+  encodeRegistrySnapshot,
+  type LeaderSnapshot,
+} from '../../core/schema/registry/copy.ts'
 import { schemasPrefix } from '../../core/tiered/keys.ts'
 import { type TierDeps } from './tier-parts.ts'
 
@@ -12,7 +16,7 @@ import { type TierDeps } from './tier-parts.ts'
  * Resolves to undefined if this broker does not lead the registry, the registry never had a schema, or its revision is
  * still `known`.
  */
-export type ChangedSchemas = (known: string | undefined) => Promise<LedCopy | undefined>
+export type ChangedSchemas = (known: string | undefined) => Promise<LeaderSnapshot | undefined>
 
 export class SchemaBackup {
   readonly #deps: TierDeps
@@ -32,9 +36,12 @@ export class SchemaBackup {
     if (led === undefined) return
     await checked()
     const key = `${schemasPrefix(clusterId)}${led.topicId}.jsonl`
-    const found = await bucket.get(key, (bytes) => decodeCopy(bytes).leaderEpoch)
+    const found = await bucket.get(key, (bytes) => decodeRegistrySnapshot(bytes).leaderEpoch)
     const isDeposed = found !== undefined && found.value > led.leaderEpoch
-    if (isDeposed || (await bucket.swap(key, encodeCopy(led), found?.version)) !== undefined)
+    if (
+      isDeposed ||
+      (await bucket.swap(key, encodeRegistrySnapshot(led), found?.version)) !== undefined
+    )
       this.#revision = led.revision
   }
 }

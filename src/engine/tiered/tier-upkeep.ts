@@ -103,9 +103,9 @@ export class TierUpkeep {
   async follow(): Promise<void> {
     const { keeper, partition } = this.#deps
     const localStart = partition.log.startOffset()
-    const copy = keeper.copy()
+    const cached = keeper.cached()
     // A log that has all its records needs nothing from the store.
-    const isBehind = localStart > (copy === undefined ? 0 : endOf(copy))
+    const isBehind = localStart > (cached === undefined ? 0 : endOf(cached))
     const truncationCount = partition.producers.generation()
     // A manifest cached before a truncation may list objects, and so producers, of a history that an unclean election
     // has discarded.
@@ -116,7 +116,7 @@ export class TierUpkeep {
       this.#refreshedTruncationCount = truncationCount
     }
     this.#lookedAt = localStart
-    const manifest = keeper.copy()
+    const manifest = keeper.cached()
     if (
       manifest !== undefined &&
       partition.producers.generation() === this.#refreshedTruncationCount

@@ -38,7 +38,7 @@ export function replicasOf(
  * Checks M1. `endOffset` is where the mirror partition ends. With `isComplete`, it must have all of the source's
  * records.
  */
-export async function judgeCopy(
+export async function checkMirrorLog(
   { log, topicName, partition }: HostedPartition,
   source: SourceLog,
   { endOffset, isWhole }: { readonly endOffset: number; readonly isWhole: boolean },

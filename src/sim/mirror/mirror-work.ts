@@ -21,7 +21,7 @@ import { type Violation } from '../checker/history.ts'
 import { type Guests } from '../cluster/guests.ts'
 import { type WorkloadPlace } from '../cluster/start-workload.ts'
 import { type SimProcess } from '../sim-process.ts'
-import { hasFoundRot, judgeCopy, judgeProducers, replicasOf } from './copy-rules.ts'
+import { hasFoundRot, checkMirrorLog, judgeProducers, replicasOf } from './copy-rules.ts'
 import { SimKafka, simKafkaAddress } from './sim-kafka.ts'
 import { type SourcePlan, SourceWork } from './source-work.ts'
 
@@ -178,7 +178,7 @@ export class MirrorWork implements Guests {
         this.#broken('M3', `orders-${partition} is ${state} ${message}`)
       for (const hosted of replicasOf(this.#place.cluster, work.name, partition))
         this.#violations.push(
-          ...(await judgeCopy(hosted, log, {
+          ...(await checkMirrorLog(hosted, log, {
             endOffset: isStopped ? hosted.log.endOffset() : endOffset,
             isWhole: !isStopped,
           })),
@@ -213,7 +213,7 @@ export class MirrorWork implements Guests {
       for (const hosted of replicasOf(this.#place.cluster, name, partition))
         this.#violations.push(
           ...judgeProducers(hosted),
-          ...(await judgeCopy(hosted, log, { endOffset, isWhole })),
+          ...(await checkMirrorLog(hosted, log, { endOffset, isWhole })),
         )
       if (!areGroupsBehind) await this.#judgeGroups(name, { partition, endOffset })
       const sent = await this.#insist('a record', async () =>

@@ -4,7 +4,7 @@ import { nodeId } from '../../base/id.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { formatNode } from '../../engine/node/format-node.ts'
-import { type LastCopy, recoverQuorum } from '../../engine/node/recover-quorum.ts'
+import { type SurvivingLog, recoverQuorum } from '../../engine/node/recover-quorum.ts'
 import { type ClusterNode, type SimCluster } from '../sim-cluster.ts'
 
 const timeoutMs = 3000
@@ -15,9 +15,12 @@ const timeoutMs = 3000
 export async function recoverOnBest(
   survivors: readonly ClusterNode[],
   lostBrokers: readonly number[] | undefined,
-): Promise<LastCopy> {
-  const run = async ({ machine, settings }: ClusterNode, isWanted: boolean): Promise<LastCopy> => {
-    let found: LastCopy | undefined
+): Promise<SurvivingLog> {
+  const run = async (
+    { machine, settings }: ClusterNode,
+    isWanted: boolean,
+  ): Promise<SurvivingLog> => {
+    let found: SurvivingLog | undefined
     await recoverQuorum({
       ports: machine.start().ports,
       settings,
@@ -30,7 +33,7 @@ export async function recoverOnBest(
     machine.kill()
     return present(found, 'a copy of the metadata')
   }
-  const copies: { readonly node: ClusterNode; readonly copy: LastCopy }[] = []
+  const copies: { readonly node: ClusterNode; readonly copy: SurvivingLog }[] = []
   for (const node of survivors) copies.push({ node, copy: await run(node, false) })
   copies.sort((a, b) =>
     a.copy.epoch === b.copy.epoch

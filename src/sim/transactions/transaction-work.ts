@@ -46,7 +46,7 @@ type WorkerFactory = (who: Incarnation) => SimWorker
 const lookAgainMs = 50
 const endings = ['leave', 'kill', 'kill', 'stall', 'zombie'] as const
 /** Separates a copied value from the name of the transaction that copied it. */
-const copyMark = ' by '
+const copySeparator = ' by '
 
 export class TransactionWork implements Guests {
   readonly topics: readonly WorkTopic[]
@@ -84,7 +84,7 @@ export class TransactionWork implements Guests {
       this.#rules.observe({ type: 'got', partition, records })
       for (const { value } of records) {
         this.#seen.add(value)
-        const at = value.indexOf(copyMark)
+        const at = value.indexOf(copySeparator)
         if (at > 0) this.#copied.add(value.slice(0, at))
       }
     })
@@ -212,7 +212,9 @@ export class TransactionWork implements Guests {
   }
 
   #isCopied(): boolean {
-    return [...this.#seen].every((value) => value.includes(copyMark) || this.#copied.has(value))
+    return [...this.#seen].every(
+      (value) => value.includes(copySeparator) || this.#copied.has(value),
+    )
   }
 
   #isLedgerRead(): boolean {

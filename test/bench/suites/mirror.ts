@@ -20,7 +20,7 @@ export const mirror: Suite = async ({ isQuick }) => {
     const recordCount = Math.floor((isQuick ? 2e8 : 2e9) / recordBytes)
     await there.admin.createTopic(topic, { partitions: 6 })
     await fill(there, topic, { recordBytes }, recordCount)
-    const copy = async (): Promise<number> => {
+    const runMirror = async (): Promise<number> => {
       const startedAtMs = performance.now()
       await here.admin.mirrors.start({ from: source.bootstrap, topics: topic })
       while ((await countIn(here, topic)) < recordCount) await pause(lookMs)
@@ -37,7 +37,10 @@ export const mirror: Suite = async ({ isQuick }) => {
     }
     const name = `mirror vs consumer, ${recordBytes} B`
     rows.push(
-      await byTurns({ name, unit: 'MB/s', goal: 1, ours: copy, theirs: consume }, isQuick ? 1 : 3),
+      await byTurns(
+        { name, unit: 'MB/s', goal: 1, ours: runMirror, theirs: consume },
+        isQuick ? 1 : 3,
+      ),
     )
     await there.admin.deleteTopic(topic)
   }

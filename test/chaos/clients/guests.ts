@@ -119,7 +119,7 @@ export class Guests {
     return [
       ...(await this.audit(until)),
       ...judgeGroup(this.#readers.events),
-      ...judgeCopies(copied, places),
+      ...checkCopies(copied, places),
       ...(await this.#wordCount.finish(until)),
       ...((await this.#queue?.finish(ends, until)) ?? []),
     ]
@@ -166,7 +166,7 @@ export class Guests {
 }
 
 /** Checks `T4`: each source record, identified by `partition@offset`, was copied exactly once. */
-export function judgeCopies(
+export function checkCopies(
   copied: readonly string[],
   places: readonly string[],
 ): readonly Violation[] {

@@ -19,7 +19,7 @@ import {
   promotionReportRecord,
   staleReportRecords,
 } from '../../metadata/image/mirror-reports.ts'
-import { copyAt, topicsOfMirror } from '../../metadata/image/mirrors.ts'
+import { mirrorStateAt, topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { decided } from '../../term/machine.ts'
@@ -64,7 +64,7 @@ export function decideNoteCopies(
     ({ topicId, partition, leaderEpoch, copy }) =>
       (mirrors.topics.get(topicId)?.phase ?? 'promoted') !== 'promoted' &&
       topics.get(topicId)?.partitions.at(partition)?.leaderEpoch === leaderEpoch &&
-      copyAt(mirrors, { topicId, partition }).version + 1 === copy.version,
+      mirrorStateAt(mirrors, { topicId, partition }).version + 1 === copy.version,
   )
   draft.add(
     fresh.map(({ topicId, partition, copy }) => ({
@@ -103,7 +103,7 @@ export function decideNoteCopies(
 export function isSealed(image: MetadataImage, { topicId, phase }: MirroredTopicRecord): boolean {
   const { partitions = [] } = image.topics.get(topicId) ?? {}
   const isDone = (_: unknown, index: number): boolean =>
-    copyAt(image.mirrors, { topicId, partition: partitionIndex(index) }).isSealed
+    mirrorStateAt(image.mirrors, { topicId, partition: partitionIndex(index) }).isSealed
   return phase === 'promoting' && partitions.every(isDone)
 }
 

@@ -47,7 +47,7 @@ interface AssignedMember {
   /** The member's number of tasks, counting only the kinds (stateful, then stateless) distributed so far. */
   count: number
   quota: number
-  copyCount: number
+  standbyLoad: number
 }
 
 /** Assigns every task to exactly one active member, provided that the group has members. */
@@ -79,8 +79,8 @@ export function assignTasks(input: TaskAssignorInput): Assignment {
       if (isStateful(task)) processes.set(task, new Set([runner.processId, member.processId]))
     }
   }
-  for (const [task, copies] of copiesOf(processes, holders, input)) {
-    for (const { member } of copies) give('standby', member, task)
+  for (const [task, standbys] of assignStandbys(processes, holders, input)) {
+    for (const { member } of standbys) give('standby', member, task)
   }
   return shares.assignment()
 }
@@ -107,7 +107,7 @@ function holdersOf(members: readonly TaskMember[], tasks: readonly PlacedTask[])
   const sorted = [...members].sort((one, other) => (one.id < other.id ? -1 : 1))
   const holders = new Map(
     sorted.map((member): [TaskMember, AssignedMember] => {
-      return [member, { member, tasks: [], count: 0, quota: 0, copyCount: 0 }]
+      return [member, { member, tasks: [], count: 0, quota: 0, standbyLoad: 0 }]
     }),
   )
   for (const task of tasks) {
@@ -265,50 +265,54 @@ function runnerOf(
  * Chooses the standby members of each task, outside the processes listed in `processes`. An existing standby stays
  * unless moving it improves the balance. A new one goes to the member with the least lag.
  */
-function copiesOf(
+function assignStandbys(
   processes: ReadonlyMap<PlacedTask, Set<string>>,
   holders: readonly AssignedMember[],
   { standbyCount, lagOf }: TaskAssignorInput,
 ): ReadonlyMap<PlacedTask, ReadonlySet<AssignedMember>> {
-  const copies = new Map([...processes.keys()].map((task) => [task, new Set<AssignedMember>()]))
+  const standbys = new Map([...processes.keys()].map((task) => [task, new Set<AssignedMember>()]))
   const quota = Math.ceil((processes.size * standbyCount) / holders.length)
   const add = (task: PlacedTask, holder: AssignedMember): void => {
-    holder.copyCount += 1
+    holder.standbyLoad += 1
     processes.get(task)?.add(holder.member.processId)
-    copies.get(task)?.add(holder)
+    standbys.get(task)?.add(holder)
   }
   const isAway = (task: PlacedTask, { member }: AssignedMember): boolean =>
     processes.get(task)?.has(member.processId) === false
   const nearest = (task: PlacedTask, countMax: number): AssignedMember | undefined =>
     least(
-      holders.filter((holder) => holder.copyCount <= countMax && isAway(task, holder)),
-      ({ member, copyCount }) => [copyCount < quota ? 0 : 1, lagOf(member.id, task), copyCount],
+      holders.filter((holder) => holder.standbyLoad <= countMax && isAway(task, holder)),
+      ({ member, standbyLoad }) => [
+        standbyLoad < quota ? 0 : 1,
+        lagOf(member.id, task),
+        standbyLoad,
+      ],
     )
-  for (const [task, own] of copies) {
+  for (const [task, own] of standbys) {
     const topic = topicOf('standby', task.subtopologyId)
     for (const holder of holders) {
-      const hasCopy = holder.member.target.get(topic)?.includes(task.partition) === true
-      if (hasCopy && own.size < standbyCount && isAway(task, holder)) add(task, holder)
+      const hasStandby = holder.member.target.get(topic)?.includes(task.partition) === true
+      if (hasStandby && own.size < standbyCount && isAway(task, holder)) add(task, holder)
     }
   }
-  for (const [task, own] of copies) {
+  for (const [task, own] of standbys) {
     while (own.size < standbyCount) {
       const holder = nearest(task, Infinity)
       if (holder === undefined) break
       add(task, holder)
     }
   }
-  for (const [task, own] of copies) {
-    for (const holder of [...own].filter(({ copyCount }) => copyCount > quota)) {
+  for (const [task, own] of standbys) {
+    for (const holder of [...own].filter(({ standbyLoad }) => standbyLoad > quota)) {
       const other = nearest(task, quota - 1)
       if (other === undefined) continue
       own.delete(holder)
-      holder.copyCount -= 1
+      holder.standbyLoad -= 1
       processes.get(task)?.delete(holder.member.processId)
       add(task, other)
     }
   }
-  return copies
+  return standbys
 }
 
 /** Returns the item with the lexicographically smallest key. Ties go to the earlier item. */

@@ -4,7 +4,7 @@
 import { present } from '../../../base/assert.ts'
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { PersistentMap } from '../../../base/persistent-map.ts'
-import { type PartitionCopy } from '../../api/mirrors.ts'
+import { type MirrorPartitionState } from '../../api/mirrors.ts'
 import {
   type AnyMirrorRecord,
   type MirroredTopicRecord,
@@ -16,7 +16,7 @@ export interface MirrorsImage {
   readonly sources: PersistentMap<string, MirrorRecord>
   /** A topic stays here after its promotion, until it is deleted. */
   readonly topics: PersistentMap<TopicId, MirroredTopicRecord>
-  readonly copies: PersistentMap<TopicId, PersistentMap<PartitionIndex, PartitionCopy>>
+  readonly copies: PersistentMap<TopicId, PersistentMap<PartitionIndex, MirrorPartitionState>>
 }
 
 export const noMirrors: MirrorsImage = {
@@ -25,14 +25,14 @@ export const noMirrors: MirrorsImage = {
   copies: PersistentMap.empty(),
 }
 
-const noCopy: PartitionCopy = { version: 0, stretches: [], isSealed: false }
+const initialState: MirrorPartitionState = { version: 0, stretches: [], isSealed: false }
 
 /** The mirroring state that a partition's leader last reported. */
-export function copyAt(
+export function mirrorStateAt(
   { copies }: MirrorsImage,
   place: { readonly topicId: TopicId; readonly partition: PartitionIndex },
-): PartitionCopy {
-  return copies.get(place.topicId)?.get(place.partition) ?? noCopy
+): MirrorPartitionState {
+  return copies.get(place.topicId)?.get(place.partition) ?? initialState
 }
 
 export function topicsOfMirror(

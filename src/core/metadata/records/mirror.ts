@@ -4,10 +4,10 @@
  */
 import {
   copiedConfigs,
-  copyPhase,
+  mirrorTopicPhase,
   mirrorPhase,
   mirrorSettings,
-  partitionCopy,
+  mirrorPartitionState,
 } from '../../api/mirrors.ts'
 import {
   flag,
@@ -47,7 +47,7 @@ const mirroredTopic = record('mirrored-topic', 1122, {
   sourceTopicId: optional(text),
   /** The configs as last seen at the source. A local override stays until the source changes that config. */
   configs: copiedConfigs,
-  phase: copyPhase,
+  phase: mirrorTopicPhase,
   /** The promotion does not wait for the source. */
   isNow: flag,
   /** The source's end offset of each partition at promotion. Empty if the source did not report them. */
@@ -60,7 +60,7 @@ export type MirroredTopicRecord = Value<typeof mirroredTopic>
 const mirroredPartition = record('mirrored-partition', 1123, {
   topicId,
   partition,
-  copy: partitionCopy,
+  copy: mirrorPartitionState,
 })
 
 export const mirrorRecordTypes = [mirror, removeMirror, mirroredTopic, mirroredPartition] as const

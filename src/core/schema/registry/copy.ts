@@ -11,14 +11,14 @@ import { registryCodec, type RegistryRecord, type StoredVersion } from './record
 import { checksumOf } from './registration.ts'
 import { Registry } from './registry.ts'
 
-export interface RegistryCopy {
+export interface RegistrySnapshot {
   /** The leader epoch of `_schemas` when the snapshot was taken. */
   readonly leaderEpoch: number
   readonly records: readonly RegistryRecord[]
 }
 
 /** A snapshot of the committed state, taken on the leader of `_schemas`. */
-export interface LedCopy extends RegistryCopy {
+export interface LeaderSnapshot extends RegistrySnapshot {
   /** The topic ID of `_schemas`. */
   readonly topicId: string
   /** Changes with every write and with every new leader. */
@@ -62,7 +62,7 @@ export function recordsOf(registry: Registry): readonly RegistryRecord[] {
 }
 
 /** Encodes a snapshot as JSON lines, because all schemas together can exceed the maximum length of a string. */
-export function encodeCopy({ leaderEpoch, records }: RegistryCopy): Uint8Array {
+export function encodeRegistrySnapshot({ leaderEpoch, records }: RegistrySnapshot): Uint8Array {
   const lines = records.map((record) => {
     const { key, value } = registryCodec.encode(record)
     return { key: key && textOf(key), value: value && textOf(value) }
@@ -72,7 +72,7 @@ export function encodeCopy({ leaderEpoch, records }: RegistryCopy): Uint8Array {
 }
 
 /** Throws `MalformedBytesError`, also for a truncated snapshot. */
-export function decodeCopy(bytes: Uint8Array): RegistryCopy {
+export function decodeRegistrySnapshot(bytes: Uint8Array): RegistrySnapshot {
   const [head, ...lines] = linesOf(bytes)
   const { format: found, leaderEpoch, recordCount } = head ?? {}
   if (typeof found === 'number' && found !== format)
@@ -92,9 +92,9 @@ export function decodeCopy(bytes: Uint8Array): RegistryCopy {
  * Plans the records of a snapshot that are missing from `target`. `life` must be an incarnation that no cluster has, so
  * that the next ID skips those assigned after the snapshot was taken (`safeLastId`).
  */
-export function planRestore(here: Registry, copy: RegistryCopy, life: string): RestorePlan {
+export function planRestore(here: Registry, snapshot: RegistrySnapshot, life: string): RestorePlan {
   const there = new Registry()
-  for (const record of copy.records) there.replay(record, offset(0))
+  for (const record of snapshot.records) there.replay(record, offset(0))
   const lacking = there.allVersions().filter((one) => !isKnown(here, one))
   const reused = there.retiredIds().filter(([id, checksum]) => meansOther(here, id, checksum))
   const conflicts = [
@@ -115,7 +115,7 @@ export function planRestore(here: Registry, copy: RegistryCopy, life: string): R
   if (lacking.length === 0 && id === here.lastId().id)
     return { records: [], versionCount: 0, conflicts }
   const first = { type: 'last-id', value: { id, life } } as const
-  const records = [first, ...copy.records.filter(isLacking)]
+  const records = [first, ...snapshot.records.filter(isLacking)]
   return { records, versionCount: lacking.length, conflicts }
 }
 

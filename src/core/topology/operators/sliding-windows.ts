@@ -74,7 +74,7 @@ export function aggregateSliding<K, V, A>(
       const timeMs = Math.max(from?.otherMs ?? 0, record.timestampMs)
       write(record, startMs, { value, old, timeMs, isNew })
     }
-    const copyAfter = (record: RecordWithKey<K, V>, from: TimeEntry<A>): void => {
+    const createRightWindow = (record: RecordWithKey<K, V>, from: TimeEntry<A>): void => {
       const value = copyWith(shape.value, from.value)
       const row = { value, old: undefined, timeMs: from.otherMs, isNew: true }
       write(record, record.timestampMs + 1, row)
@@ -94,11 +94,11 @@ export function aggregateSliding<K, V, A>(
       const present = { ...record, key }
       const near = store.range(key, Math.max(0, timestampMs - 2 * sizeMs), timestampMs + 1)
       if (timestampMs < sizeMs) {
-        addEarly(present, near, update, copyAfter)
+        addEarly(present, near, update, createRightWindow)
         return
       }
       if (isFinal) sendFinal(closedMs - sizeMs - 1, headers)
-      addSliding(present, { near, sizeMs }, update, copyAfter)
+      addSliding(present, { near, sizeMs }, update, createRightWindow)
     }
   }
 }
@@ -108,7 +108,7 @@ function addSliding<K, V, A>(
   record: RecordWithKey<K, V>,
   windows: { readonly near: readonly TimeEntry<A>[]; readonly sizeMs: number },
   update: Update<K, V, A>,
-  copyAfter: (record: RecordWithKey<K, V>, from: TimeEntry<A>) => void,
+  createRightWindow: (record: RecordWithKey<K, V>, from: TimeEntry<A>) => void,
 ): void {
   const { near, sizeMs } = windows
   const { timestampMs } = record
@@ -145,7 +145,7 @@ function addSliding<K, V, A>(
     update(record, ownMs, isNear ? before : undefined)
   }
   if (after !== undefined && after.otherMs > timestampMs && !has(timestampMs + 1)) {
-    copyAfter(record, after)
+    createRightWindow(record, after)
   }
 }
 
@@ -154,7 +154,7 @@ function addEarly<K, V, A>(
   record: RecordWithKey<K, V>,
   near: readonly TimeEntry<A>[],
   update: Update<K, V, A>,
-  copyAfter: (record: RecordWithKey<K, V>, from: TimeEntry<A>) => void,
+  createRightWindow: (record: RecordWithKey<K, V>, from: TimeEntry<A>) => void,
 ): void {
   const { timestampMs } = record
   const first = near[0]?.timeMs === 0 ? near[0] : undefined
@@ -167,7 +167,7 @@ function addEarly<K, V, A>(
   if (after === undefined && first !== undefined && first.otherMs > timestampMs) after = first
   const has = (startMs: number): boolean => near.some(({ timeMs }) => timeMs === startMs)
   if (after !== undefined && after.otherMs > timestampMs && !has(timestampMs + 1)) {
-    copyAfter(record, after)
+    createRightWindow(record, after)
   }
   if (first !== undefined && first.otherMs < timestampMs && !has(first.otherMs + 1)) {
     update(record, first.otherMs + 1, undefined)

@@ -35,14 +35,14 @@ async function describe(
 ): Promise<DescribedLogDir> {
   const { directoryId, path } = directory
   const logs: DescribedLog[] = []
-  for (const copy of directory.copies()) {
-    const { topicId, partition, row, end } = copy.state
+  for (const replica of directory.copies()) {
+    const { topicId, partition, row, end } = replica.state
     const topic = deps.metadata.current().topics.get(topicId)?.name
     if (topic === undefined || wanted?.has(topic) === false || directory.hasLeft(row)) continue
     const isFuture = row.role === 'future'
     const hosted = deps.partitions.find({ topicId, partition })
     const due = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
-    const bytes = copy.state.segments().reduce((sum, segment) => sum + segment.bytes, 0)
+    const bytes = replica.state.segments().reduce((sum, segment) => sum + segment.bytes, 0)
     const offsetLag = Math.max(0, (due ?? end) - end)
     logs.push({ topic, partition, bytes, endOffset: end, offsetLag, isFuture })
   }

@@ -43,7 +43,7 @@ export async function restoreRecords(
   const checked = checkCopied(concatBytes(request.records), log.endOffset())
   if (!checked.ok) return reject('INVALID_RECORD', `${name}: ${checked.message}`)
   let landed = { leaderEpoch: leader.registration().leaderEpoch, endOffset: log.endOffset() }
-  if (checked.batches.length > 0) landed = appender.appendCopy(hosted, leader, checked.batches)
+  if (checked.batches.length > 0) landed = appender.appendImported(hosted, leader, checked.batches)
   const copiedEnd = landed.endOffset
   // Append nothing more if the log rejected the batches.
   if (request.finalStart !== undefined && log.endOffset() === copiedEnd)

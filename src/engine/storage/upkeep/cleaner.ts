@@ -40,7 +40,7 @@ import { batchesOf, runOf } from '../log/run.ts'
 import { type Extent } from '../table/extent.ts'
 import { type TableSegment } from '../table/rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'
-import { type Copies, type Mover } from './mover.ts'
+import { type ExtentCopier, type Mover } from './mover.ts'
 
 const extentsPerScan = 256
 
@@ -141,20 +141,20 @@ class Cleaning {
     const present = new Set(this.#log.table.segments)
     if (!segments.every((each) => present.has(each)))
       throw this.#isOver('was truncated during compaction')
-    const copies = mover.copy(this.#log)
+    const copier = mover.beginCopy(this.#log)
     try {
       const group = { base: first.base, next: last.next, upTo, segmentId }
-      const { from, bytes, hasChanged } = await this.#copy(group, copies)
+      const { from, bytes, hasChanged } = await this.#copy(group, copier)
       this.#assertGoesOn()
       const joined = { segments, segmentId, supersededBy: upTo }
       const isTaken =
         hasChanged || segments.length > 1
-          ? await copies.replace(from, { joined, cleanedTo })
-          : await mover.copy(this.#log).replace([], { cleanedTo })
+          ? await copier.replace(from, { joined, cleanedTo })
+          : await mover.beginCopy(this.#log).replace([], { cleanedTo })
       if (!isTaken) throw this.#isOver('was truncated during compaction')
       return bytes
     } finally {
-      await copies.giveUp()
+      await copier.giveUp()
     }
   }
 
@@ -164,7 +164,7 @@ class Cleaning {
    */
   async #copy(
     group: Neighbours,
-    copies: Copies,
+    copier: ExtentCopier,
   ): Promise<{
     readonly from: readonly Extent[]
     readonly bytes: number
@@ -194,7 +194,7 @@ class Cleaning {
     const close = async (): Promise<void> => {
       if (batches.length === 0) return
       const run = runOf(batches, covered)
-      await copies.add(run, batches, group.segmentId)
+      await copier.add(run, batches, group.segmentId)
       await throttle.take(run.length, signal)
       covered = run.next
       bytes += run.length

@@ -71,7 +71,7 @@ export class Evacuation {
     const { table, guard, mover } = this.#deps
     for (let at = log.start; at < log.tableEnd && log.phase !== 'dropped';) {
       if (signal.aborted || !guard.isWritable()) return
-      const copies = mover.copy(log)
+      const copier = mover.beginCopy(log)
       const extents = await table.extentsAt(log.logId, at, extentsPerScan)
       const last = extents.at(-1)
       if (last === undefined) return // The row is corrupt. The next reader will quarantine the range.
@@ -82,12 +82,12 @@ export class Evacuation {
         const bytes = await this.#bytesOf(log, extent)
         if (bytes === undefined) unreadable.set(fileId, (unreadable.get(fileId) ?? 0) + length)
         else {
-          await copies.add(extent, [bytes], segmentId)
+          await copier.add(extent, [bytes], segmentId)
           copied.push(extent)
           await this.#throttle.take(length, signal)
         }
       }
-      if (copied.length > 0) await copies.replace(copied)
+      if (copied.length > 0) await copier.replace(copied)
       at = last.next
       await this.#turns.pause()
     }

@@ -50,13 +50,13 @@ export class Mover {
   }
 
   /** Starts a copy. Call this before reading the rows to be replaced, because it captures the table version. */
-  copy(log: LogState): Copies {
-    return new Copies(this.#deps, log)
+  beginCopy(log: LogState): ExtentCopier {
+    return new ExtentCopier(this.#deps, log)
   }
 }
 
 /** Collects the copied runs of one log until `replace` or `discard` is called. */
-export class Copies {
+export class ExtentCopier {
   readonly #deps: ExtentRewriterDeps
   readonly #log: LogState
   readonly #version: number

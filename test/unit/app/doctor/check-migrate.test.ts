@@ -43,7 +43,7 @@ const target: TargetFacts = {
   brokerCount: 3,
   freeBytes: 4e9,
   topics: [],
-  copies: new Map(),
+  mirrorTopics: new Map(),
   users: ['ann'],
 }
 const entry = {
@@ -62,7 +62,7 @@ function configs(values: Readonly<Record<string, string>>): Partial<SourceFacts>
 
 const cases: readonly (readonly [string, Partial<SourceFacts>, Partial<TargetFacts>])[] = [
   ['', {}, {}],
-  ['', {}, { topics: ['orders'], copies: new Map([['orders', 'kafka']]) }],
+  ['', {}, { topics: ['orders'], mirrorTopics: new Map([['orders', 'kafka']]) }],
   ['names', {}, { topics: ['orders'] }],
   ['source', { unreached: ['kafka-2:9092 has no address'] }, {}],
   ['level', {}, { level: 3 }],

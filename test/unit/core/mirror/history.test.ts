@@ -1,21 +1,26 @@
 /** Tests how a mirror stores the source's leader epochs and detects divergence from the source. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
-import { type PartitionCopy } from '../../../../src/core/api/mirrors.ts'
+import { type MirrorPartitionState } from '../../../../src/core/api/mirrors.ts'
 import {
   judgeHistory,
   lastSourceEpoch,
   withStretches,
 } from '../../../../src/core/mirror/history.ts'
 
-const begun: PartitionCopy = { version: 1, beginsAt: offset(0), stretches: [], isSealed: false }
+const begun: MirrorPartitionState = {
+  version: 1,
+  beginsAt: offset(0),
+  stretches: [],
+  isSealed: false,
+}
 
 /** Records ranges that a leader is about to append. Each is a source epoch, a start offset and an end offset. */
 function noted(
-  copy: PartitionCopy,
+  copy: MirrorPartitionState,
   leaderEpoch: number,
   ...stretches: readonly (readonly [number, number, number])[]
-): PartitionCopy {
+): MirrorPartitionState {
   const fetched = stretches.map(([at, start, end]) => ({
     epoch: at,
     startOffset: offset(start),

@@ -1,11 +1,15 @@
 /** Tests replication quotas: the byte budget, and which replicas it applies to. */
 import { expect, test } from 'vitest'
 import { nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
-import { copyBudget, isThrottled, mayWait } from '../../../../src/core/replica/copy-throttle.ts'
+import {
+  replicationBudget,
+  isThrottled,
+  mayWait,
+} from '../../../../src/core/replica/copy-throttle.ts'
 import { registered, Stage } from './stage.ts'
 
 test('bytes beyond the budget cause a proportional delay', () => {
-  const budget = copyBudget()
+  const budget = replicationBudget()
   budget.limit(1_000_000)
   expect(budget.waitMs(10_000)).toBe(0)
   budget.spend(500_000, 10_000)
@@ -15,7 +19,7 @@ test('bytes beyond the budget cause a proportional delay', () => {
 })
 
 test('idle time earns a burst of at most 100 ms', () => {
-  const budget = copyBudget()
+  const budget = replicationBudget()
   budget.limit(1000)
   budget.spend(100, 1_000_000)
   expect(budget.waitMs(1_000_000)).toBe(0)
@@ -24,7 +28,7 @@ test('idle time earns a burst of at most 100 ms', () => {
 })
 
 test('the delay is capped at ten minutes', () => {
-  const budget = copyBudget()
+  const budget = replicationBudget()
   budget.limit(1)
   budget.spend(1_000_000, 0)
   expect(budget.waitMs(0)).toBe(600_000)
@@ -32,7 +36,7 @@ test('the delay is capped at ten minutes', () => {
 })
 
 test('changing or removing the rate takes effect immediately', () => {
-  const budget = copyBudget()
+  const budget = replicationBudget()
   budget.limit(1)
   budget.spend(1_000_000, 10_000)
   budget.limit(1000)

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
-import { decodeCopy } from '../../../../src/core/schema/registry/copy.ts'
+import { decodeRegistrySnapshot } from '../../../../src/core/schema/registry/copy.ts'
 import { Backups } from '../../../../src/engine/backup/backups.ts'
 import { restoreSchemas } from '../../../../src/engine/backup/restore-schemas.ts'
 import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
@@ -19,7 +19,7 @@ function uploaded(stage: TieredStage): Uint8Array {
 /**
  * Backs up a registry with IDs 1 and 2 in subject `a`, 3 soft-deleted, 4 permanently deleted, and 5 with a reference.
  */
-async function makeCopy(): Promise<Uint8Array> {
+async function createBackup(): Promise<Uint8Array> {
   let copy: Uint8Array = new Uint8Array()
   await onTiers(1, async (stage) => {
     const { schemas } = stage.admin
@@ -40,7 +40,7 @@ async function makeCopy(): Promise<Uint8Array> {
   return copy
 }
 
-const copy = await makeCopy()
+const copy = await createBackup()
 
 async function restore(stage: TieredStage, bytes = copy): ReturnType<typeof restoreSchemas> {
   stage.store.objects.set(key, bytes)
@@ -137,7 +137,8 @@ test('the schema backup stays current through store faults and a failover, and n
     async (stage) => {
       const { schemas } = stage.admin
       const versionCount = (): number =>
-        decodeCopy(uploaded(stage)).records.filter(({ type }) => type === 'version').length
+        decodeRegistrySnapshot(uploaded(stage)).records.filter(({ type }) => type === 'version')
+          .length
       await schemas.takeOver()
       stage.store.faults = () => 'refused'
       await schemas.register('a', recordOf('one'))

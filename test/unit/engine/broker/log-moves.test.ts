@@ -46,7 +46,7 @@ async function readAll(stage: BrokerStage, id: number, topic: string): Promise<n
 }
 
 /** Counts a topic's logs in both directories, served or not. Extra topics provide access to the directories. */
-async function countCopies(stage: BrokerStage, id: number, topic: Topic): Promise<number> {
+async function countLogs(stage: BrokerStage, id: number, topic: Topic): Promise<number> {
   const homes = new Set<LogDirectory>()
   for (let count = 0; homes.size < 2; count++) {
     await stage.topic(`beside-${count}`, [id])
@@ -164,7 +164,7 @@ async function crashAt(write: number): Promise<boolean> {
       await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
       expect(await readAll(stage, 1, 't')).toBe(end)
       await stage.sleep(2000)
-      expect(await countCopies(stage, 1, id)).toBe(1)
+      expect(await countLogs(stage, 1, id)).toBe(1)
       expect(await stage.produce(1, id)).toMatchObject({ baseOffset: end })
       expect(await readAll(stage, 1, 't')).toBe(end + 1)
     },
@@ -358,7 +358,7 @@ test('the source log of a move is deleted after a restart, even if the move is r
       expect([await move(stage, 3, 't', to), own()?.isFenced]).toEqual(['accepted', true])
       cluster.network.links.healAll()
       await stage.sleep(3000)
-      expect(await countCopies(stage, 3, topic)).toBe(1)
+      expect(await countLogs(stage, 3, topic)).toBe(1)
     },
     settings,
   )
@@ -404,7 +404,7 @@ test('a future log is deleted at the next start if its topic was deleted while i
       stage.cluster.stop(node, 'kill')
       stage.cluster.start(node)
       await stage.sleep(90_000) // `file.delete.delay.ms` is one minute.
-      expect(await countCopies(stage, 1, id)).toBe(0)
+      expect(await countLogs(stage, 1, id)).toBe(0)
     },
     slow,
   )

@@ -1,12 +1,12 @@
 /** The fixture for mirror tests: simulated brokers next to a simulated Kafka cluster that the test controls. */
 import { present } from '../../../../src/base/assert.ts'
 import { textOf } from '../../../../src/base/bytes.ts'
-import { type CopyStatus } from '../../../../src/core/api/mirrors.ts'
+import { type MirrorPartitionStatus } from '../../../../src/core/api/mirrors.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { type NewMirror } from '../../../../src/engine/client/mirror-admin.ts'
 import { type Ports } from '../../../../src/engine/ports/ports.ts'
-import { judgeCopy, replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
+import { checkMirrorLog, replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
 import { SimKafka, simKafkaAddress } from '../../../../src/sim/mirror/sim-kafka.ts'
 import { type SourceLog } from '../../../../src/sim/mirror/source-log.ts'
 import { type BrokerStage, onBrokers } from '../broker/stage.ts'
@@ -71,7 +71,10 @@ export class MirrorStage {
   }
 
   /** Waits until the first partition of a topic reaches `state`. */
-  async reaches(state: CopyStatus['state'], topic = 'orders'): Promise<CopyStatus> {
+  async reaches(
+    state: MirrorPartitionStatus['state'],
+    topic = 'orders',
+  ): Promise<MirrorPartitionStatus> {
     return this.eventually(async () => {
       const { topics } = await this.mirrors.describe()
       const found = topics.find(({ name }) => name === topic)?.partitions[0]
@@ -97,7 +100,9 @@ export class MirrorStage {
     const replicas = replicasOf(this.brokers.cluster, topic, partition)
     const whole = { endOffset: log.endOffset, isWhole: true }
     const ends = replicas.filter((hosted) => hosted.log.endOffset() < log.endOffset)
-    const judged = await Promise.all(replicas.map(async (hosted) => judgeCopy(hosted, log, whole)))
+    const judged = await Promise.all(
+      replicas.map(async (hosted) => checkMirrorLog(hosted, log, whole)),
+    )
     return [...judged.flat(), ...ends.map(({ log: own }) => `ends at ${own.endOffset()}`)]
   }
 

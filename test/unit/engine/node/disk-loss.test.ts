@@ -72,9 +72,9 @@ class Outage {
   async recover(lostBrokers?: readonly number[]) {
     await this.stage.sleep(500)
     for (const node of this.stage.cluster.nodes) this.stage.cluster.stop(node, 'kill')
-    const copy = await recoverOnBest([this.node(4)], lostBrokers)
+    const survivor = await recoverOnBest([this.node(4)], lostBrokers)
     await this.start(4)
-    return copy
+    return survivor
   }
 
   async leader() {

@@ -1,7 +1,7 @@
 /** Tests quorum recovery from a single surviving controller. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { recoverQuorum, type LastCopy } from '../../../../src/engine/node/recover-quorum.ts'
+import { recoverQuorum, type SurvivingLog } from '../../../../src/engine/node/recover-quorum.ts'
 import { type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { onCluster, type Stage } from '../client/cluster.ts'
 
@@ -9,13 +9,13 @@ import { onCluster, type Stage } from '../client/cluster.ts'
 async function recover(
   { machine, settings }: ClusterNode,
   isWanted = true,
-): Promise<LastCopy | undefined> {
-  let found: LastCopy | undefined
+): Promise<SurvivingLog | undefined> {
+  let found: SurvivingLog | undefined
   await recoverQuorum({
     ports: machine.start().ports,
     settings,
-    decide: async (copy) => {
-      found = copy
+    decide: async (survivingLog) => {
+      found = survivingLog
       return Promise.resolve(isWanted)
     },
   })
@@ -69,8 +69,8 @@ for (const hasSnapshots of [false, true])
           stage.cluster.stop(node, 'power-loss')
 
         expect(await recover(left, false)).toMatchObject({ nodeId: left.planned.id })
-        const copy = await recover(left)
-        expect(copy?.voters).toEqual(controllers.map(({ planned }) => planned.id))
+        const survivingLog = await recover(left)
+        expect(survivingLog?.voters).toEqual(controllers.map(({ planned }) => planned.id))
         for (const node of [left, ...brokers]) stage.cluster.start(node)
 
         expect(await valuesOf(stage, 'known')).toEqual(['kept'])

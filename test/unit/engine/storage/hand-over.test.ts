@@ -42,8 +42,8 @@ test('a promotion of a future log succeeds after one failure, and later appends 
       const [from, to] = directories.all()
       const log = await makeLog(present(from, 'a'), 0)
       await appendTo(log, 'before')
-      const copy = await directories.receive(log, present(to, 'b'))
-      await copy.append(makeBatch({ base: 0, tag: 'before' }))
+      const futureLog = await directories.receive(log, present(to, 'b'))
+      await futureLog.append(makeBatch({ base: 0, tag: 'before' }))
       const fault = { on: 'write', code: 'no-space', afterCount, pathPrefix: '/b' } as const
       world.machine.disk.faults.inject(fault)
       const failed = await directories
@@ -85,8 +85,8 @@ async function startsWithout(
     const [from, to] = directories.all()
     const log = await makeLog(present(from, 'a'), 0)
     await appendTo(log, 'moved')
-    const copy = await directories.receive(log, present(to, 'b'))
-    await copy.append(makeBatch({ base: 0, tag: 'moved' }))
+    const futureLog = await directories.receive(log, present(to, 'b'))
+    await futureLog.append(makeBatch({ base: 0, tag: 'moved' }))
     if (isHandedOver) await directories.handOver(log, present(to, 'b'))
     else await from?.setRole(present(from.copies()[0], 'the log'), 'leaving')
     world.kill()
@@ -160,8 +160,8 @@ test('appends survive after both disks were full during a promotion', async () =
     const [from, to] = directories.all()
     const log = await makeLog(present(from, 'a'), 0)
     await appendTo(log, 'before')
-    const copy = await directories.receive(log, present(to, 'b'))
-    await copy.append(makeBatch({ base: 0, tag: 'before' }))
+    const futureLog = await directories.receive(log, present(to, 'b'))
+    await futureLog.append(makeBatch({ base: 0, tag: 'before' }))
     const fault = { on: 'write', code: 'no-space' } as const
     // The future log becomes current on disk although the call fails. The write that would give the source log a higher
     // copy number then fails too.

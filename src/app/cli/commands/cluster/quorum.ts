@@ -8,7 +8,7 @@ import {
   type QuorumReplica,
   type ReplicaKey,
 } from '../../../../core/api/quorum.ts'
-import { type LastCopy } from '../../../../engine/node/recover-quorum.ts'
+import { type SurvivingLog } from '../../../../engine/node/recover-quorum.ts'
 import { readConfig } from '../../../config/read-config.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { confirm } from '../../confirm.ts'
@@ -113,18 +113,18 @@ async function recover(options: RecoverOptions, command: Command): Promise<void>
     import('../../../server/storage-ports.ts'),
   ])
   const { settings } = await readConfig({ file: options.config, set: options.set ?? [] })
-  let found: LastCopy | undefined
+  let found: SurvivingLog | undefined
   const isRecovered = await recoverQuorum({
     ports: storagePorts(),
     settings,
     ...(options.lostBrokers !== undefined && { lostBrokers: brokerIdsOf(options.lostBrokers) }),
-    decide: async (copy) => {
-      found = copy
-      shell.note(describeCopy(copy))
-      shell.note(describeLoss(copy))
+    decide: async (survivor) => {
+      found = survivor
+      shell.note(describeSurvivor(survivor))
+      shell.note(describeLoss(survivor))
       return (
         options.yes ??
-        (await confirm(`Continue with node ${copy.nodeId} as the only voter?`)) ??
+        (await confirm(`Continue with node ${survivor.nodeId} as the only voter?`)) ??
         false
       )
     },
@@ -136,7 +136,7 @@ async function recover(options: RecoverOptions, command: Command): Promise<void>
   shell.printResult({ ...found, isRecovered }, next)
 }
 
-function describeCopy({ nodeId, voters, endOffset, epoch, writtenAtMs }: LastCopy): string {
+function describeSurvivor({ nodeId, voters, endOffset, epoch, writtenAtMs }: SurvivingLog): string {
   const since = writtenAtMs === undefined ? '' : `, written ${new Date(writtenAtMs).toISOString()}`
   return `Node ${nodeId} has the cluster's metadata up to offset ${endOffset}, epoch ${epoch}${since}. The voters were ${voters.join(', ')}.
 Later metadata changes are lost: topics, settings, users, ACLs and ISR changes. Records that were
@@ -149,10 +149,10 @@ function brokerIdsOf(text: string): readonly number[] {
   return text.split(',').map((id) => wholeNumber(id.trim(), { what: '--lost-brokers' }))
 }
 
-function describeLoss({ lostBrokers, lostPartitions, incompletePartitions }: LastCopy): string {
+function describeLoss({ lostBrokers, lostPartitions, incompletePartitions }: SurvivingLog): string {
   const listOf = (items: readonly (string | number)[]): string =>
     items.length === 0 ? 'none' : items.join(', ')
-  const namesOf = (partitions: LastCopy['lostPartitions']): string =>
+  const namesOf = (partitions: SurvivingLog['lostPartitions']): string =>
     listOf(partitions.map(({ topic, partition }) => `${topic}-${partition}`))
   return `Brokers whose disks are treated as lost: ${listOf(lostBrokers)}. If that is wrong, specify them with --lost-brokers.
 Lost partitions (no replica is left): ${namesOf(lostPartitions)}

@@ -257,15 +257,15 @@ async function status(_: object, command: Command): Promise<void> {
       head: ['PARTITION', 'FROM', 'TO', 'COPIED'],
       rows: moves.map((one) => [
         ...[`${one.topic}-${one.partition}`, one.from.join(','), one.to.join(',')],
-        one.copies.map(copyText).join(', '),
+        one.copies.map(replicaText).join(', '),
       ]),
     })
 }
 
-function copyText(copy: MoveUnderWay['copies'][number]): string {
-  const { broker, isInSync, share, bytesPerSecondMax: rate } = copy
+function replicaText(replica: MoveUnderWay['copies'][number]): string {
+  const { broker, isInSync, share, bytesPerSecondMax: rate } = replica
   if (isInSync) return `${broker}: in sync`
-  if (copy.isDown) return `${broker}: down`
+  if (replica.isDown) return `${broker}: down`
   const limit = rate === null ? '' : ` (at most ${rateText(rate)})`
   return `${broker}: ${share === null ? '?' : Math.floor(share * 100)} %${limit}`
 }

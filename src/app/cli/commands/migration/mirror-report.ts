@@ -1,6 +1,6 @@
 /** Formats the status of mirrors and the result of a promotion as tables and notes. */
 import {
-  type CopyStatus,
+  type MirrorPartitionStatus,
   type MirrorDifference,
   type MirrorStatus,
 } from '../../../../core/api/mirrors.ts'
@@ -10,7 +10,7 @@ import { rateText } from '../cluster/reassign-throttle.ts'
 import { type Table } from '../../shell.ts'
 
 /** A topic is shown with the first of these states that any of its partitions has. */
-const worstFirst: readonly CopyStatus['state'][] = [
+const worstFirst: readonly MirrorPartitionStatus['state'][] = [
   'stopped',
   'waiting',
   'behind',
@@ -107,8 +107,8 @@ function usersRemark(users: readonly string[]): readonly string[] {
 /**
  * The STATE, END, LAG and OPEN (transactions) cells. A cell is `?` if a leader or the source did not report the value.
  */
-function cellsOf(partitions: readonly CopyStatus[]): readonly string[] {
-  const sum = (of: (one: CopyStatus) => number): string => {
+function cellsOf(partitions: readonly MirrorPartitionStatus[]): readonly string[] {
+  const sum = (of: (one: MirrorPartitionStatus) => number): string => {
     const total = partitions.reduce((all, one) => all + of(one), 0)
     return Number.isNaN(total) ? '?' : String(total)
   }
