@@ -5,13 +5,13 @@
 import { extensionsLevel } from '../../core/metadata/features.ts'
 import { someOf } from '../../core/mirror/names.ts'
 import { type SourcePartition } from '../../engine/mirror/source-cluster.ts'
-import { type Survey } from '../../engine/mirror/survey.ts'
+import { type SourceScan } from '../../engine/mirror/survey.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
 export interface SourceFacts {
-  readonly surveyed: Survey
+  readonly surveyed: SourceScan
   readonly partitions: readonly SourcePartition[]
   readonly brokerCount: number
   /** The errors of the source brokers that did not respond. */

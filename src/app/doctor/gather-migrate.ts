@@ -16,7 +16,7 @@ import {
   listGroups,
   describeQuotas,
   describeAcls,
-  survey,
+  scanSource,
 } from '../../engine/mirror/survey.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type SourceFacts, type TargetFacts } from './check-migrate.ts'
@@ -84,7 +84,7 @@ export async function gatherTarget(admin: Admin): Promise<TargetFacts> {
 async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> {
   const layout = await source.layout()
   const names = [...layout.topics.keys()].filter(chosen.topics)
-  const surveyed = await survey(layout, chosen, true)
+  const surveyed = await scanSource(layout, chosen, true)
   const responses = await Promise.all(
     [...layout.brokers].map(async ([id, address]) =>
       orFault(inspectBroker(source.link(address), id, layout)),

@@ -12,7 +12,7 @@ import { httpProtection } from '../server/http-protection.ts'
 import { type SystemNode } from '../server/system-node.ts'
 import { familyOf } from './families.ts'
 import { NodeReach, Reach } from './reach.ts'
-import { Surveyor } from './survey/surveyor.ts'
+import { StatusPoller } from './survey/surveyor.ts'
 
 export interface Web {
   readonly handle: (request: IncomingMessage, response: ServerResponse) => Promise<void>
@@ -28,7 +28,7 @@ export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptio
   const protection = httpProtection(started)
   const logins = new WebAuthenticator({ clock, logins: protection.logins, takeKey })
   const shared = new NodeReach(started, { logins, rules: protection.rules, secretInHeap })
-  if (shared.listen.topics !== undefined) shared.part(Surveyor)
+  if (shared.listen.topics !== undefined) shared.part(StatusPoller)
   const server = new WebServer({
     rules: protection.rules,
     logins,

@@ -316,20 +316,20 @@ export type ReportMirrorRequest = Value<typeof reportMirror.request>
 export type ReportMirrorResponse = Value<typeof reportMirror.response>
 
 /** A topic found by a scan of the source. Kafka before 2.8 has no topic IDs. */
-const surveyedTopic = shape({
+const scannedTopic = shape({
   name: text,
   sourceTopicId: optional(text),
   partitionCount: count,
   configs: copiedConfigs,
 })
-export type SurveyedTopic = Value<typeof surveyedTopic>
+export type ScannedTopic = Value<typeof scannedTopic>
 
 export const syncMirror = {
   /** A broker reports a scan of the source to the controller. With `settings`, the request starts the mirror. */
   request: shape({
     sourceId: text,
     settings: optional(mirrorSettings),
-    topics: list(surveyedTopic),
+    topics: list(scannedTopic),
     /** Topics that match the mirror's pattern but whose settings are unreadable or unsafe. */
     skipped: some(shape({ name: text, reason: text })),
     /** Absent if the source did not return its ACLs. */

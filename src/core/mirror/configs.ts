@@ -1,5 +1,5 @@
 /** Decides which configs of a source topic are applied to its mirror topic, and explains each one that is not. */
-import { type SurveyedTopic } from '../api/mirrors.ts'
+import { type ScannedTopic } from '../api/mirrors.ts'
 import { isTopicSettingKey } from '../config/topic-settings.ts'
 import { checkConfig, settingOf } from '../controller/config/check.ts'
 
@@ -11,7 +11,7 @@ export interface SourceConfig {
 }
 
 export interface PlannedConfigs {
-  readonly configs: SurveyedTopic['configs']
+  readonly configs: ScannedTopic['configs']
   /** The configs that do not get the source's value in this cluster. */
   readonly leftOut: readonly { readonly key: string; readonly message: string }[]
   /** The keys of the topic's throttle and tiered storage overrides, which are never copied. */

@@ -4,7 +4,7 @@
  */
 
 /** Minimum interval between background polls. */
-export const surveyPauseMsMin = 60_000
+export const pollIntervalMsMin = 60_000
 
 /** Budget of partitions and groups that all brokers together poll per minute while no console is in use. */
 const lookCountMax = 3000
@@ -13,7 +13,7 @@ const watchedMs = 3_600_000
 /** During that time, it may shorten its interval to this multiple of a poll's duration. */
 const restShare = 50
 
-export interface SurveyFacts {
+export interface PollInfo {
   readonly brokerCount: number
   /** Number of partitions and groups in the cluster. */
   readonly itemCount: number
@@ -27,9 +27,9 @@ export interface SurveyFacts {
  * Returns the interval between polls. For example, three brokers with 10,000 partitions and no console user poll every
  * ten minutes.
  */
-export function surveyPauseMs(facts: SurveyFacts): number {
+export function pollIntervalMs(facts: PollInfo): number {
   const { brokerCount, itemCount, tookMs, unwatchedMs } = facts
-  const sharedMs = (surveyPauseMsMin * brokerCount * itemCount) / lookCountMax
+  const sharedMs = (pollIntervalMsMin * brokerCount * itemCount) / lookCountMax
   const pauseMs = unwatchedMs < watchedMs ? Math.min(sharedMs, tookMs * restShare) : sharedMs
-  return Math.max(surveyPauseMsMin, pauseMs)
+  return Math.max(pollIntervalMsMin, pauseMs)
 }

@@ -11,12 +11,12 @@ import { limitedReport } from '../../core/metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
 import { placeKey, type SourceEnds } from '../../core/mirror/status.ts'
 import { type GroupsSynced } from './group-sync.ts'
-import { type Survey } from './survey.ts'
+import { type SourceScan } from './survey.ts'
 
 export interface FinalFacts {
   readonly image: MetadataImage
   /** Undefined if the scan of the source did not complete. */
-  readonly survey: Survey | undefined
+  readonly survey: SourceScan | undefined
   readonly groups: GroupsSynced
   readonly starts: ReadonlyMap<string, SourceEnds>
   readonly ends: ReadonlyMap<string, SourceEnds>

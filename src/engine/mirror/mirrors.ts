@@ -36,7 +36,7 @@ import { gatherReports } from './reports.ts'
 import { findCommits } from './seal.ts'
 import { nameOf, SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
-import { listGroups, describeQuotas, type Survey, survey, syncRequestOf } from './survey.ts'
+import { listGroups, describeQuotas, type SourceScan, scanSource, syncRequestOf } from './survey.ts'
 
 /** How long a describe request waits for the source and for other brokers. */
 const lookMsMax = 4000
@@ -86,13 +86,12 @@ export class Mirrors {
       parseChoice(settings)
     if (!chosen.ok) return chosen
     const source = new SourceCluster(ports, settings)
-    const surveyed = await this.#withClient(source, this.#shareOf(deadlineAtMs), async () =>
-      this.#survey(source, settings, chosen),
+    const scan = await this.#withClient(source, this.#shareOf(deadlineAtMs), async () =>
+      this.#scan(source, settings, chosen),
     )
-    if (surveyed instanceof TransportFault)
-      return reject('INVALID_CONFIG', unreachedSentence(surveyed))
-    if ('ok' in surveyed) return surveyed
-    const [{ problems }, request] = [surveyed, syncRequestOf(surveyed)]
+    if (scan instanceof TransportFault) return reject('INVALID_CONFIG', unreachedSentence(scan))
+    if ('ok' in scan) return scan
+    const [{ problems }, request] = [scan, syncRequestOf(scan)]
     const outcome = await callController('sync-mirror', { ...request, settings }, deadlineAtMs)
     if (!outcome.ok) return outcome
     const { sourceId } = request
@@ -164,11 +163,11 @@ export class Mirrors {
     }
   }
 
-  async #survey(
+  async #scan(
     source: SourceCluster,
     settings: MirrorSettings,
     chosen: Chosen,
-  ): Promise<Survey | Rejection> {
+  ): Promise<SourceScan | Rejection> {
     const layout = await source.layout()
     if (layout.clusterId === this.#deps.identity.clusterId)
       return reject(
@@ -193,14 +192,14 @@ export class Mirrors {
       )
     if (away.length === opened.length)
       return reject('INVALID_CONFIG', `${away[0] ?? ''} Check advertised.listeners at the source.`)
-    const surveyed = await survey(layout, chosen, settings.copiesAcls)
-    if (surveyed.topics.length === 0) return reject('INVALID_CONFIG', surveyed.problems.join(' '))
+    const scan = await scanSource(layout, chosen, settings.copiesAcls)
+    if (scan.topics.length === 0) return reject('INVALID_CONFIG', scan.problems.join(' '))
     const idle = [
       ...idlePatterns(settings, names),
       ...(await idleOfGroups(source, layout, settings)),
     ]
     const quotas = await describeQuotas(layout.link)
-    return { ...surveyed, problems: [...away, ...idle, ...surveyed.problems, ...quotas.problems] }
+    return { ...scan, problems: [...away, ...idle, ...scan.problems, ...quotas.problems] }
   }
 
   async #status(mirror: MirrorRecord, findsTorn: boolean, msMax: number): Promise<MirrorStatus> {

@@ -23,8 +23,8 @@ import {
   checkHiddenGroups,
   describeQuotas,
   type SourceQuotas,
-  type Survey,
-  survey,
+  type SourceScan,
+  scanSource,
   syncRequestOf,
 } from './survey.ts'
 
@@ -111,8 +111,8 @@ export class Steward {
       await this.#promote({ promoted }, signal)
       return
     }
-    const result = await orFault(this.#survey(layout, chosen, sealed.length > 0))
-    const surveyed = result instanceof TransportFault ? undefined : result
+    const result = await orFault(this.#scan(layout, chosen, sealed.length > 0))
+    const scan = result instanceof TransportFault ? undefined : result
     const problems =
       result instanceof TransportFault
         ? [unreachedSentence(result)]
@@ -123,25 +123,25 @@ export class Steward {
     const groups = await new GroupSyncRound(this.#deps, sourceId, round).run()
     // Report before the promotion is stored, so that its caller does not see the problems of an earlier scan.
     this.#reportProblems([...problems, ...groups.problems], signal)
-    if (sealed.length > 0) await this.#finish(sealed, { layout, names, surveyed, groups }, signal)
-    if (surveyed === undefined || sealed.length > 0) this.#source.doubt()
+    if (sealed.length > 0) await this.#finish(sealed, { layout, names, scan, groups }, signal)
+    if (scan === undefined || sealed.length > 0) this.#source.doubt()
   }
 
-  async #survey(layout: SourceLayout, chosen: Chosen, isFinal: boolean): Promise<Survey> {
+  async #scan(layout: SourceLayout, chosen: Chosen, isFinal: boolean): Promise<SourceScan> {
     const { metadata } = this.#deps
     const { sourceId, settings } = this.#mirror
     // An existing mirror topic stays selected even if a changed pattern no longer matches it.
     const topics = (name: string): boolean =>
       chosen.topics(name) || mirroredNamed(metadata.current(), name)?.sourceId === sourceId
-    const surveyed = await survey(layout, { ...chosen, topics }, settings.copiesAcls)
+    const scan = await scanSource(layout, { ...chosen, topics }, settings.copiesAcls)
     // Stop after the first denial. The permission to describe quotas is optional, and each denial would add an entry to
     // the source's audit log.
     if (this.#quotas?.isReadable !== false) this.#quotas = await describeQuotas(layout.link)
     const checksGroups = isFinal && !settings.copiesAcls && settings.groups !== ''
     const hidden = checksGroups ? await checkHiddenGroups(layout.link) : []
-    const { problems, leftOut } = surveyed
+    const { problems, leftOut } = scan
     return {
-      ...surveyed,
+      ...scan,
       problems: [...problems, ...this.#quotas.problems],
       leftOut: {
         differences: [...leftOut.differences, ...hidden],
@@ -153,9 +153,9 @@ export class Steward {
   /**
    * Sends the scan to the controller if it would change anything. Returns a message for each item that is not copied.
    */
-  async #syncTopics(surveyed: Survey): Promise<readonly string[]> {
+  async #syncTopics(scan: SourceScan): Promise<readonly string[]> {
     const { metadata, viewer, ports, callController } = this.#deps
-    const [{ problems }, request] = [surveyed, syncRequestOf(surveyed)]
+    const [{ problems }, request] = [scan, syncRequestOf(scan)]
     const image = metadata.current()
     const facts = { newTopicId: () => topicId(ports.entropy.uuid()) }
     const tried = decideSyncMirror({ image, viewer }, request, facts)
@@ -168,15 +168,15 @@ export class Steward {
   /** Promotes the sealed topics that are ready. */
   async #finish(
     sealed: readonly MirroredTopicRecord[],
-    { layout, names, surveyed, groups }: FinalRound,
+    { layout, names, scan, groups }: FinalRound,
     signal: AbortSignal,
   ): Promise<void> {
     const isSealedName = (name: string): boolean => names.has(name)
     const starts = await this.#source.ends(layout, isSealedName, timeoutMs, 'earliest')
     const ends = await this.#source.ends(layout, isSealedName, timeoutMs)
-    const facts = { image: this.#deps.metadata.current(), survey: surveyed, groups, starts, ends }
+    const facts = { image: this.#deps.metadata.current(), survey: scan, groups, starts, ends }
     const promoted = sealed.flatMap((topic) => finishPromotion(topic, facts) ?? [])
-    await this.#promote({ promoted, ...(surveyed && { survey: syncRequestOf(surveyed) }) }, signal)
+    await this.#promote({ promoted, ...(scan && { survey: syncRequestOf(scan) }) }, signal)
   }
 
   async #promote(
@@ -200,6 +200,6 @@ interface FinalRound {
   readonly layout: SourceLayout
   /** The names of the sealed topics. */
   readonly names: ReadonlySet<string>
-  readonly surveyed: Survey | undefined
+  readonly scan: SourceScan | undefined
   readonly groups: GroupsSynced
 }

@@ -5,7 +5,7 @@
 import {
   type MirrorDifference,
   type PromotionReport,
-  type SurveyedTopic,
+  type ScannedTopic,
   type SyncMirrorRequest,
 } from '../../core/api/mirrors.ts'
 import { planConfigs } from '../../core/mirror/configs.ts'
@@ -26,7 +26,7 @@ import { type SourceLayout } from './source-cluster.ts'
 import { type SourceLink } from './source-link.ts'
 
 /** The request for the controller, together with what could not be included in it. */
-export interface Survey extends Omit<SyncMirrorRequest, 'settings'> {
+export interface SourceScan extends Omit<SyncMirrorRequest, 'settings'> {
   /** A message for each item that is not copied. */
   readonly problems: readonly string[]
   /** The items that are not copied, in the form of a promotion report. */
@@ -42,14 +42,14 @@ const any = 1
 const permissionHint = ' The mirror needs the DescribeConfigs permission on it.'
 
 /** Rejects with `TransportFault`. */
-export async function survey(
+export async function scanSource(
   layout: SourceLayout,
   chosen: Chosen,
   copiesAcls: boolean,
-): Promise<Survey> {
+): Promise<SourceScan> {
   const names = [...layout.topics.keys()].filter(chosen.topics).toSorted()
-  const ofTopics = await surveyTopics(layout, names)
-  const ofAcls = copiesAcls ? await surveyAcls(layout.link, names, chosen.groups) : undefined
+  const ofTopics = await scanTopics(layout, names)
+  const ofAcls = copiesAcls ? await scanAcls(layout.link, names, chosen.groups) : undefined
   const { problems: aclProblems = [], differences: aclDifferences = [] } = ofAcls ?? {}
   return {
     sourceId: layout.clusterId,
@@ -61,20 +61,20 @@ export async function survey(
 }
 
 /** Returns the part of a scan that is sent to the controller. */
-export function syncRequestOf(surveyed: Survey): SyncMirrorRequest {
-  const { problems: _, leftOut: __, ...request } = surveyed
+export function syncRequestOf(scanned: SourceScan): SyncMirrorRequest {
+  const { problems: _, leftOut: __, ...request } = scanned
   return request
 }
 
-interface Surveyed<K extends keyof SyncMirrorRequest> extends PromotionReport {
+interface PartialScan<K extends keyof SyncMirrorRequest> extends PromotionReport {
   readonly request: Pick<SyncMirrorRequest, K>
 }
 
-async function surveyAcls(
+async function scanAcls(
   link: SourceLink,
   topics: readonly string[],
   groups: Matches,
-): Promise<Surveyed<'rights' | 'logins'>> {
+): Promise<PartialScan<'rights' | 'logins'>> {
   const acls = await describeAcls(link)
   const users = await listUsers(link)
   const problems = [acls, users].filter((one) => typeof one === 'string')
@@ -113,11 +113,11 @@ export async function checkHiddenGroups(link: SourceLink): Promise<readonly Mirr
  * A topic whose configs are unknown is not created, because this cluster's retention could delete records that the
  * source keeps.
  */
-async function surveyTopics(
+async function scanTopics(
   { topics, link }: SourceLayout,
   names: readonly string[],
-): Promise<Surveyed<'topics' | 'skipped'>> {
-  const surveyed: SurveyedTopic[] = []
+): Promise<PartialScan<'topics' | 'skipped'>> {
+  const scanned: ScannedTopic[] = []
   const skipped: { readonly name: string; readonly reason: string }[] = []
   const differences: MirrorDifference[] = []
   const sourceOnly: { readonly topic: string; readonly key: string }[] = []
@@ -142,7 +142,7 @@ async function surveyTopics(
       skipped.push({ name, reason: planned.leftOut.map(({ message }) => message).join(' ') })
     else if (partitions.length === 0)
       skipped.push({ name, reason: `The source lists no partitions of ${name}.` })
-    else surveyed.push(id === undefined ? topic : { ...topic, sourceTopicId: id })
+    else scanned.push(id === undefined ? topic : { ...topic, sourceTopicId: id })
   }
   const problems = differences.map(({ message }) => message)
   const sentenceOf = (all: typeof sourceOnly): string =>
@@ -151,7 +151,7 @@ async function surveyTopics(
   for (const one of sourceOnly)
     differences.push({ kind: 'config', ...one, message: sentenceOf([one]) })
   return {
-    request: { topics: surveyed, ...(skipped.length > 0 && { skipped }) },
+    request: { topics: scanned, ...(skipped.length > 0 && { skipped }) },
     problems,
     differences,
   }

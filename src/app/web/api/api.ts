@@ -13,7 +13,7 @@ import {
 } from '../../../edge/http/routes.ts'
 import { type Reach } from '../reach.ts'
 import { followRecords } from '../records/following.ts'
-import { Surveyor } from '../survey/surveyor.ts'
+import { StatusPoller } from '../survey/surveyor.ts'
 import { accessHandlers } from './access.ts'
 import { clusterHandlers } from './cluster.ts'
 import { groupHandlers } from './groups.ts'
@@ -90,7 +90,7 @@ async function handle(
   if (query['dryRun'] === true) return { json: { isDone: false, ...plan } }
   const done = await run()
   // Producing records is frequent, and does not warrant a new status poll.
-  if (done?.records === undefined) reach.shared.part(Surveyor).changed()
+  if (done?.records === undefined) reach.shared.part(StatusPoller).changed()
   return { json: { isDone: true, ...plan, ...done } }
 }
 

@@ -16,8 +16,8 @@ import { gatherCluster } from '../../doctor/gather-cluster.ts'
 import { topicOf, valueOf } from '../known-topics.ts'
 import { brokerMsMax } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
-import { requirePermission, SeenSurvey } from '../survey/seen-survey.ts'
-import { seriesName, subjectOfSeries, Surveyor } from '../survey/surveyor.ts'
+import { requirePermission, VisibleStatus } from '../survey/seen-survey.ts'
+import { seriesName, subjectOfSeries, StatusPoller } from '../survey/surveyor.ts'
 import { replicaStatusOf } from '../../operations/node-status.ts'
 import { wholeNumber } from '../../operations/integers.ts'
 import { type Handlers } from './handlers.ts'
@@ -51,7 +51,7 @@ export const clusterHandlers = {
       showsRecords: settings['http.records.enable'],
       allowsChanges: settings['http.changes.enable'],
       hasController: quorum.leaderId !== undefined,
-      unheardBrokers: roles.includes('broker') ? shared.part(Surveyor).unheardBrokers() : [],
+      unheardBrokers: roles.includes('broker') ? shared.part(StatusPoller).unheardBrokers() : [],
       brokerHosts: [...new Set(hosts)],
     })
   },
@@ -74,7 +74,7 @@ export const clusterHandlers = {
     }
   },
 
-  'GET /brokers': async ({ reach }) => (await SeenSurvey.of(reach)).brokers(),
+  'GET /brokers': async ({ reach }) => (await VisibleStatus.of(reach)).brokers(),
 
   'GET /history': async ({ reach, input: requested }) => {
     const { topic, group, range = 'day' } = requested
@@ -82,17 +82,17 @@ export const clusterHandlers = {
     else if (topic !== undefined) await topicOf(reach, topic)
     else await requirePermission(reach, 'describe', 'cluster')
     const { clock } = reach.shared.started.ports
-    const surveyor = reach.shared.part(Surveyor)
+    const poller = reach.shared.part(StatusPoller)
     const nowMs = clock.nowMs()
     const totals = topic === undefined && group === undefined ? visibleTotals(reach) : undefined
     const names =
       group === undefined
         ? (totals?.rate ?? [seriesName('rate', requested)])
-        : surveyor
+        : poller
             .topicsOf(group)
             .filter((name) => reach.maySee('topic', name))
             .map((name) => seriesName('lag', { group, topic: name }))
-    const { history } = surveyor
+    const { history } = poller
     const { startMs, stepMs, points } = history.read(names, range, nowMs)
     const lagOfAll = totals === undefined ? [] : history.read(totals.lag, range, nowMs).points
     return {
@@ -167,7 +167,7 @@ export const clusterHandlers = {
  * group, including those that did not fit in the history, so only a caller who may see everything gets them.
  */
 function visibleTotals(reach: Reach): Readonly<Record<'rate' | 'lag', readonly string[]>> {
-  const { history } = reach.shared.part(Surveyor)
+  const { history } = reach.shared.part(StatusPoller)
   const all = history.names().flatMap((name) => {
     const { what, topic, group } = subjectOfSeries(name)
     return topic === undefined ? [] : { name, what, topic, group }
@@ -196,7 +196,7 @@ async function eventsOf(reach: Reach, subject: ExplainRequest): Promise<readonly
 async function timelineOf(
   reach: Reach,
 ): Promise<{ readonly events: readonly EventView[]; readonly leftOut: readonly string[] }> {
-  const { cluster, groups } = await SeenSurvey.of(reach)
+  const { cluster, groups } = await VisibleStatus.of(reach)
   const leftOut = new Set<string>()
   const few = (
     type: 'topic' | 'group',

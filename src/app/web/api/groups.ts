@@ -8,14 +8,14 @@ import { type GroupDetail, type ResetOffset } from '../../../engine/client/group
 import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { hangingMs } from '../../doctor/gather-cluster.ts'
 import { type Reach } from '../reach.ts'
-import { requirePermission, SeenSurvey } from '../survey/seen-survey.ts'
-import { Surveyor } from '../survey/surveyor.ts'
+import { requirePermission, VisibleStatus } from '../survey/seen-survey.ts'
+import { StatusPoller } from '../survey/surveyor.ts'
 import { resetTargetOf } from '../../operations/positions.ts'
 import { doing, type Handlers } from './handlers.ts'
 
 export const groupHandlers = {
   'GET /groups': async ({ reach }) => {
-    const seen = await SeenSurvey.of(reach)
+    const seen = await VisibleStatus.of(reach)
     return seen.groups.map((group) => seen.groupRow(group))
   },
 
@@ -63,7 +63,7 @@ export const groupHandlers = {
   },
 
   'GET /streams': async ({ reach }) => {
-    const seen = await SeenSurvey.of(reach)
+    const seen = await VisibleStatus.of(reach)
     return seen.groups
       .filter(({ described }) => described.type === 'streams')
       .map((group) => seen.group(group))
@@ -134,7 +134,7 @@ function asShown(planned: readonly ResetOffset[], snapshot: string): readonly Re
 async function groupOf(reach: Reach, name: string): Promise<GroupView> {
   await requirePermission(reach, 'describe', 'group', [name])
   const find = async (): Promise<GroupView | undefined> => {
-    const seen = await SeenSurvey.of(reach)
+    const seen = await VisibleStatus.of(reach)
     const group = seen.groups.find(({ described }) => described.groupId === name)
     return group && seen.group(group)
   }
@@ -143,7 +143,7 @@ async function groupOf(reach: Reach, name: string): Promise<GroupView> {
   // The group may be newer than the last poll. Checking with its coordinator first is cheaper than polling for an
   // unknown name.
   await reach.client().admin.explain({ type: 'group', name })
-  reach.shared.part(Surveyor).changed()
+  reach.shared.part(StatusPoller).changed()
   const found = await find()
   if (found !== undefined) return found
   throw new SluiceError('GROUP_ID_NOT_FOUND', `There is no group ${name}.`)

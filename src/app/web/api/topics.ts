@@ -12,7 +12,7 @@ import { recordOfJson } from '../../operations/json-record.ts'
 import { topicOf, valueOf } from '../known-topics.ts'
 import { type Reach } from '../reach.ts'
 import { readRecords } from '../records/reading.ts'
-import { requirePermission, SeenSurvey } from '../survey/seen-survey.ts'
+import { requirePermission, VisibleStatus } from '../survey/seen-survey.ts'
 import { doing, type Handlers } from './handlers.ts'
 
 type NewRecords = Takes<'POST /topics/{topic}/records'>['records']
@@ -23,7 +23,7 @@ const recordsPerTurn = 2000
 
 export const topicHandlers = {
   'GET /topics': async ({ reach, input: requested }) => {
-    const seen = await SeenSurvey.of(reach)
+    const seen = await VisibleStatus.of(reach)
     return seen.cluster.topics
       .map((topic) => seen.topicRow(topic))
       .filter(({ isInternal }) => requested.internal === true || !isInternal)
@@ -54,13 +54,13 @@ export const topicHandlers = {
 
   'GET /topics/{topic}': async ({ reach, name }) => {
     const topic = await topicOf(reach, name)
-    return (await SeenSurvey.of(reach)).topic(topic)
+    return (await VisibleStatus.of(reach)).topic(topic)
   },
 
   'DELETE /topics/{topic}': async ({ reach, name }) => {
     const topic = await topicOf(reach, name)
     await requirePermission(reach, 'delete', 'topic', [name])
-    const { recordCount, readers } = (await SeenSurvey.of(reach)).topicRow(topic)
+    const { recordCount, readers } = (await VisibleStatus.of(reach)).topicRow(topic)
     const records = recordCount === null ? 'records' : counted(recordCount, 'record')
     const read =
       readers.length === 0 ? '' : ` It is consumed by ${counted(readers.length, 'group')}.`

@@ -14,7 +14,7 @@ import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { type SeenTopic } from '../known-topics.ts'
 import { brokerMsMax } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
-import { type GroupPlace, type Survey } from './surveyed.ts'
+import { type GroupPlace, type ClusterStatus } from './surveyed.ts'
 
 /** The largest lag that is checked. A few markers and aborted records may follow each other. */
 const lagMax = 16
@@ -27,11 +27,11 @@ const fetchCountMax = 200
  */
 export async function markersAtEnds(
   reach: Reach,
-  of: Pick<Survey, 'groups' | 'atMs'> & {
+  of: Pick<ClusterStatus, 'groups' | 'atMs'> & {
     readonly topics: readonly SeenTopic[]
-    readonly before: Survey['markers'] | undefined
+    readonly before: ClusterStatus['markers'] | undefined
   },
-): Promise<Survey['markers']> {
+): Promise<ClusterStatus['markers']> {
   const markers = new Map<string, boolean>()
   const open = new Map<string, GroupPlace>()
   for (const { described, places } of of.groups.values())
@@ -64,9 +64,9 @@ export async function markersAtEnds(
 
 /** Moves the next offset of such groups past the markers. Their reported lag is unchanged. */
 export function skipTrailingMarkers(
-  groups: Survey['groups'],
-  markers: Survey['markers'],
-): Survey['groups'] {
+  groups: ClusterStatus['groups'],
+  markers: ClusterStatus['markers'],
+): ClusterStatus['groups'] {
   const skipped = (place: GroupPlace): GroupPlace =>
     markers.get(keyOf(place)) === true
       ? { ...place, offset: place.offset + (place.lag ?? 0), hasOnlyMarkers: true }

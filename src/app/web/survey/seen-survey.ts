@@ -23,8 +23,8 @@ import { tasksOf } from '../../../engine/client/group/group-admin.ts'
 import { clusterOf, type SeenTopic, valueOf } from '../known-topics.ts'
 import { type Reach } from '../reach.ts'
 import { brokerStateOf } from '../../operations/node-status.ts'
-import { type GroupPlace, type Survey, type SurveyedGroup } from './surveyed.ts'
-import { seriesName, Surveyor } from './surveyor.ts'
+import { type GroupPlace, type ClusterStatus, type PolledGroup } from './surveyed.ts'
+import { seriesName, StatusPoller } from './surveyor.ts'
 
 /** Throws `SluiceError` unless the caller may perform the operation on every named resource. A denial is audited. */
 export async function requirePermission(
@@ -41,11 +41,11 @@ export async function requirePermission(
 
 type Cluster = Awaited<ReturnType<typeof clusterOf>>
 
-export class SeenSurvey {
+export class VisibleStatus {
   readonly cluster: Cluster
   /** The groups that the caller may describe, sorted by name. */
-  readonly groups: readonly SurveyedGroup[]
-  readonly #survey: Survey
+  readonly groups: readonly PolledGroup[]
+  readonly #status: ClusterStatus
   readonly #seesDisks: boolean
   readonly #history: DayHistory
   readonly #names: ReadonlyMap<TopicId, string>
@@ -53,30 +53,30 @@ export class SeenSurvey {
 
   private constructor(
     cluster: Cluster,
-    survey: Survey,
-    groups: readonly SurveyedGroup[],
+    status: ClusterStatus,
+    groups: readonly PolledGroup[],
     { seesDisks, history }: { readonly seesDisks: boolean; readonly history: DayHistory },
   ) {
     this.#history = history
     this.cluster = cluster
     this.groups = groups
-    this.#survey = survey
+    this.#status = status
     this.#seesDisks = seesDisks
     this.#names = new Map(cluster.topics.map(({ id, name }) => [id, name]))
   }
 
-  static async of(reach: Reach): Promise<SeenSurvey> {
+  static async of(reach: Reach): Promise<VisibleStatus> {
     reach.requireBroker()
-    const surveyor = reach.shared.part(Surveyor)
-    const survey = await surveyor.recent()
+    const poller = reach.shared.part(StatusPoller)
+    const status = await poller.recent()
     const cluster = await clusterOf(reach)
-    const groups = [...survey.groups.keys()]
+    const groups = [...status.groups.keys()]
       .filter((name) => reach.maySee('group', name))
       .toSorted()
-      .flatMap((name) => survey.groups.get(name) ?? [])
-    return new SeenSurvey(cluster, survey, groups, {
+      .flatMap((name) => status.groups.get(name) ?? [])
+    return new VisibleStatus(cluster, status, groups, {
       seesDisks: reach.maySee('cluster', clusterName),
-      history: surveyor.history,
+      history: poller.history,
     })
   }
 
@@ -86,7 +86,7 @@ export class SeenSurvey {
     return brokers.map((broker) => {
       const { id, epoch, rack = null, endpoints } = broker
       const directories =
-        this.#seesDisks && !broker.isFenced ? this.#survey.directories.get(id) : undefined
+        this.#seesDisks && !broker.isFenced ? this.#status.directories.get(id) : undefined
       return {
         id,
         state: brokerStateOf(broker),
@@ -113,17 +113,17 @@ export class SeenSurvey {
     return {
       ...this.#topicFacts(topic),
       partitions: partitions.length,
-      trend: this.#history.trend([seriesName('rate', { topic: topic.name })], this.#survey.atMs),
+      trend: this.#history.trend([seriesName('rate', { topic: topic.name })], this.#status.atMs),
       leaderlessCount: partitions.filter(({ leader }) => leader === undefined).length,
       outOfSyncCount: partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
     }
   }
 
   topic(topic: SeenTopic): TopicView {
-    const surveyed = this.#survey.topics.get(topic.id)?.partitions
+    const polled = this.#status.topics.get(topic.id)?.partitions
     const partitions = topic.partitions.map((described) => {
       const { partition, leader = null, leaderEpoch, replicas, isr, elr } = described
-      const { start = null, end = null, stable = null, bytes = null } = surveyed?.[partition] ?? {}
+      const { start = null, end = null, stable = null, bytes = null } = polled?.[partition] ?? {}
       return {
         partition,
         leader,
@@ -142,11 +142,11 @@ export class SeenSurvey {
     return { ...this.#topicFacts(topic), partitions }
   }
 
-  groupRow(group: SurveyedGroup): GroupRow {
+  groupRow(group: PolledGroup): GroupRow {
     const { groupId, protocolType, members } = group.described
     const topics = new Set(group.places.flatMap(({ topicId }) => this.#names.get(topicId) ?? []))
     const names = [...topics].map((topic) => seriesName('lag', { group: groupId, topic }))
-    const trend = this.#history.trend(names, this.#survey.atMs)
+    const trend = this.#history.trend(names, this.#status.atMs)
     return {
       ...this.#groupFacts(group),
       protocolType,
@@ -156,7 +156,7 @@ export class SeenSurvey {
     }
   }
 
-  group(group: SurveyedGroup): GroupView {
+  group(group: PolledGroup): GroupView {
     const { assignor: protocol, members, topology } = group.described
     const partitions = this.#progressOf(group).map(
       ({ topic, partition, place, end = null, stillMs }) => {
@@ -200,7 +200,7 @@ export class SeenSurvey {
   }
 
   #topicFacts({ id, name, partitions }: SeenTopic): Omit<TopicView, 'partitions'> {
-    const surveyed = this.#survey.topics.get(id)
+    const polled = this.#status.topics.get(id)
     const sumOf = (values: readonly (number | undefined)[] = [undefined]): number | null =>
       values.includes(undefined) ? null : values.reduce<number>((sum, value = 0) => sum + value, 0)
     return {
@@ -209,10 +209,10 @@ export class SeenSurvey {
       isInternal: isInternalTopic(name),
       replicationFactor: partitions[0]?.replicas.length ?? 0,
       recordCount: sumOf(
-        surveyed?.partitions.map(({ start = 0, end }) => (end === undefined ? end : end - start)),
+        polled?.partitions.map(({ start = 0, end }) => (end === undefined ? end : end - start)),
       ),
-      bytes: this.#seesDisks ? sumOf(surveyed?.partitions.map(({ bytes }) => bytes)) : null,
-      rate: surveyed?.rate ?? null,
+      bytes: this.#seesDisks ? sumOf(polled?.partitions.map(({ bytes }) => bytes)) : null,
+      rate: polled?.rate ?? null,
       readers: Array.from(this.#readersByTopic().get(id) ?? [], ([group, lag]) => ({ group, lag })),
     }
   }
@@ -232,7 +232,7 @@ export class SeenSurvey {
   }
 
   #groupFacts(
-    group: SurveyedGroup,
+    group: PolledGroup,
   ): Pick<GroupView, 'group' | 'type' | 'state' | 'lag' | 'standstill' | 'shared'> {
     const { groupId, type, state, members } = group.described
     const progress = this.#progressOf(group)
@@ -255,14 +255,14 @@ export class SeenSurvey {
   #progressOf({
     described,
     places,
-  }: SurveyedGroup): readonly (Progress & { readonly place: GroupPlace })[] {
+  }: PolledGroup): readonly (Progress & { readonly place: GroupPlace })[] {
     const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
     return places.flatMap((place) => {
       const { topicId, partition, offset, memberId = '', stillSinceMs } = place
       const topic = this.#names.get(topicId)
       const { end, stable: lastStableOffset } =
-        this.#survey.topics.get(topicId)?.partitions[partition] ?? {}
-      const stillMs = Math.round(this.#survey.atMs - stillSinceMs)
+        this.#status.topics.get(topicId)?.partitions[partition] ?? {}
+      const stillMs = Math.round(this.#status.atMs - stillSinceMs)
       const owner = clients.get(memberId)
       return topic === undefined
         ? []

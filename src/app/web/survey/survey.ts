@@ -16,10 +16,10 @@ import { type Reach } from '../reach.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'
 import {
   type GroupPlace,
-  type Survey,
-  type SurveyedGroup,
-  type SurveyedPartition,
-  type SurveyedTopic,
+  type ClusterStatus,
+  type PolledGroup,
+  type PolledPartition,
+  type PolledTopic,
 } from './surveyed.ts'
 import { markersAtEnds, skipTrailingMarkers } from './markers.ts'
 
@@ -44,17 +44,17 @@ interface FoundGroups {
 /** Maximum number of concurrent offset requests to one broker. */
 const atOnceMax = 32
 
-export async function takeSurvey(
+export async function pollStatus(
   reach: Reach,
   atMs: number,
-  before: Survey | undefined,
-): Promise<Survey> {
+  before: ClusterStatus | undefined,
+): Promise<ClusterStatus> {
   const cluster = await clusterOf(reach)
   const live = cluster.brokers.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
   // Fetch group offsets first. An offset committed after the end offsets were listed could lie beyond them.
   const found = await Promise.all(live.map(async (id) => groupsAt(reach, id)))
   const [topics, disks] = await Promise.all([
-    surveyTopics(reach, cluster.topics, { atMs, before }),
+    pollTopics(reach, cluster.topics, { atMs, before }),
     Promise.all(
       live.map(async (id) => {
         const outcome = await reach.requestBroker(
@@ -69,13 +69,13 @@ export async function takeSurvey(
   const byName = new Map(Array.from(topics.values(), (topic) => [topic.name, topic]))
   const sized = ({ logs, ...directory }: DescribedLogDir): typeof directory & { bytes: number } => {
     for (const { topic, partition, bytes } of logs) {
-      const surveyed = byName.get(topic)?.partitions[partition]
-      if (surveyed !== undefined) surveyed.bytes = Math.max(surveyed.bytes ?? 0, bytes)
+      const polled = byName.get(topic)?.partitions[partition]
+      if (polled !== undefined) polled.bytes = Math.max(polled.bytes ?? 0, bytes)
     }
     return { ...directory, bytes: logs.reduce((sum, { bytes }) => sum + bytes, 0) }
   }
   const directories = new Map(disks.flat().map(([id, own]) => [id, own.map(sized)]))
-  const groups = new Map<string, SurveyedGroup>()
+  const groups = new Map<string, PolledGroup>()
   const unheard = new Set(live.flatMap((id, index) => found[index]?.awaitedBrokers ?? id))
   const isAnySilent = found.includes(undefined)
   // Keep only the old groups whose coordinator may be missing. A broker can be down for days, and deleted groups of
@@ -111,11 +111,11 @@ function lacksCoordinator(group: string, offsets: SeenTopic | undefined): boolea
   return partitions[coordinatorPartition(group, partitions.length)]?.leader === undefined
 }
 
-async function surveyTopics(
+async function pollTopics(
   reach: Reach,
   topics: readonly SeenTopic[],
-  { atMs, before }: { readonly atMs: number; readonly before: Survey | undefined },
-): Promise<ReadonlyMap<TopicId, SurveyedTopic>> {
+  { atMs, before }: { readonly atMs: number; readonly before: ClusterStatus | undefined },
+): Promise<ReadonlyMap<TopicId, PolledTopic>> {
   const places = topics.flatMap(placesOf)
   // List the end offsets first. A lower last stable offset then means an open transaction, not records that arrived in
   // between.
@@ -127,8 +127,8 @@ async function surveyTopics(
   const known = (outcome: Outcome<number> | undefined): number | undefined =>
     outcome?.ok === true ? outcome.value : undefined
   let index = -1
-  const surveyed = topics.map(({ id, name, partitions: all }) => {
-    const partitions = all.map((): SurveyedPartition => {
+  const polled = topics.map(({ id, name, partitions: all }) => {
+    const partitions = all.map((): PolledPartition => {
       index += 1
       return {
         start: known(starts[index]),
@@ -146,7 +146,7 @@ async function surveyTopics(
     const rate = before && (written * 1000) / Math.max(1, atMs - before.atMs)
     return [id, { name, partitions, rate }] as const
   })
-  return new Map(surveyed)
+  return new Map(polled)
 }
 
 /** The groups that a broker coordinates, or undefined if a request fails. */
@@ -213,8 +213,8 @@ async function offsetsOf(
 
 function placesOfGroup(
   { described, offsets }: FoundGroup,
-  topics: Survey['topics'],
-  { atMs, before }: { readonly atMs: number; readonly before: SurveyedGroup | undefined },
+  topics: ClusterStatus['topics'],
+  { atMs, before }: { readonly atMs: number; readonly before: PolledGroup | undefined },
 ): readonly GroupPlace[] {
   const keyOf = (place: Pick<GroupPlace, 'topicId' | 'partition'>): string =>
     `${place.topicId}${place.partition}`
@@ -231,9 +231,9 @@ function placesOfGroup(
     [...owned, ...offsets].map((place) => [keyOf(place), place]),
   )
   return [...all].flatMap(([key, { topicId, partition, committed, shared, lag: undoneCount }]) => {
-    const surveyed = topics.get(topicId)?.partitions[partition]
-    if (surveyed === undefined) return []
-    const { start = 0, end } = surveyed
+    const polled = topics.get(topicId)?.partitions[partition]
+    if (polled === undefined) return []
+    const { start = 0, end } = polled
     const offset = Math.max(committed ?? 0, start)
     const lag =
       end === undefined

@@ -5,7 +5,7 @@ import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { type SharedProgress } from '../../../engine/client/group/group-admin.ts'
 
 /** Offsets are undefined if the leader did not respond. */
-export interface SurveyedPartition {
+export interface PolledPartition {
   readonly start: number | undefined
   readonly end: number | undefined
   readonly stable: number | undefined
@@ -13,9 +13,9 @@ export interface SurveyedPartition {
   bytes: number | undefined
 }
 
-export interface SurveyedTopic {
+export interface PolledTopic {
   readonly name: string
-  readonly partitions: readonly SurveyedPartition[]
+  readonly partitions: readonly PolledPartition[]
   /** Records per second since the previous poll. Undefined in the first poll. */
   readonly rate: number | undefined
 }
@@ -37,18 +37,18 @@ export interface GroupPlace {
   readonly shared?: SharedProgress | undefined
 }
 
-export interface SurveyedGroup {
+export interface PolledGroup {
   readonly described: DescribedGroup
   readonly places: readonly GroupPlace[]
   /** Set if the entry was carried over from an earlier poll, because its coordinator may be unavailable. */
   readonly isOld?: true
 }
 
-export interface Survey {
+export interface ClusterStatus {
   /** When the poll started, on the monotonic clock. */
   readonly atMs: number
-  readonly topics: ReadonlyMap<TopicId, SurveyedTopic>
-  readonly groups: ReadonlyMap<string, SurveyedGroup>
+  readonly topics: ReadonlyMap<TopicId, PolledTopic>
+  readonly groups: ReadonlyMap<string, PolledGroup>
   /** Brokers whose groups are missing or stale: they did not respond, or are down and cannot be failed over. */
   readonly unheardBrokers: readonly NodeId[]
   /** The cache of `findTrailingMarkers`: whether a group's lag in a partition contains no records. */

@@ -6,14 +6,14 @@
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { ownNode } from '../../../core/api/request-context.ts'
 import { DayHistory } from '../../../core/web/day-history.ts'
-import { surveyPauseMs, surveyPauseMsMin } from '../../../core/web/survey-pace.ts'
+import { pollIntervalMs, pollIntervalMsMin } from '../../../core/web/survey-pace.ts'
 import { type Clock } from '../../../engine/ports/clock.ts'
 import { backgroundOf } from '../../../engine/runtime/background.ts'
 import { Lifecycle } from '../../../engine/runtime/lifecycle.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
 import { type NodeReach, Reach } from '../reach.ts'
-import { takeSurvey } from './survey.ts'
-import { type Survey } from './surveyed.ts'
+import { pollStatus } from './survey.ts'
+import { type ClusterStatus } from './surveyed.ts'
 
 /**
  * A result is fresh for this long, or for five times the poll's duration, so that polling takes at most a fifth of the
@@ -24,7 +24,7 @@ const restShare = 5
 /** How long a caller waits for a new poll before it gets the previous result. */
 const patienceMs = 400
 /** A result older than this is never returned. */
-const staleMs = 2 * surveyPauseMsMin
+const staleMs = 2 * pollIntervalMsMin
 
 /**
  * The name of a history series. Plain `rate` and `lag` are cluster-wide. A group has one series per topic, so that a
@@ -48,15 +48,15 @@ export function subjectOfSeries(name: string): {
   return { what, topic, group: rest.length === 0 ? undefined : rest.join(' ') }
 }
 
-export class Surveyor {
+export class StatusPoller {
   readonly history = new DayHistory()
   readonly #shared: NodeReach
   readonly #clock: Clock
   readonly #lifecycle: Lifecycle
-  #last: Survey | undefined
+  #last: ClusterStatus | undefined
   #tookMs = 0
   #isDue = false
-  #running: Promise<Survey> | undefined
+  #running: Promise<ClusterStatus> | undefined
   /** The time of the last change through this node. Polls that started earlier do not reflect it. */
   #changedAtMs = -Infinity
   #requestedAtMs = -Infinity
@@ -67,11 +67,11 @@ export class Surveyor {
     this.#clock = clock
     this.#lifecycle = new Lifecycle(telemetry)
     this.#lifecycle.spawn('survey', async (signal) => {
-      const startedAtMs = clock.nowMs() - surveyPauseMsMin
+      const startedAtMs = clock.nowMs() - pollIntervalMsMin
       while (!signal.aborted) {
         const pausedMs = clock.nowMs() - (this.#last?.atMs ?? startedAtMs)
         if (pausedMs >= this.#pauseMs()) await this.#takeQuietly()
-        await sleep(backgroundOf(clock), surveyPauseMsMin, signal)
+        await sleep(backgroundOf(clock), pollIntervalMsMin, signal)
       }
     })
   }
@@ -80,13 +80,13 @@ export class Surveyor {
    * A status from the last few seconds, or an older one if polling is slow. Rejects with `SluiceError` if the node is
    * not ready.
    */
-  async recent(): Promise<Survey> {
+  async recent(): Promise<ClusterStatus> {
     const last = this.#last
     this.#requestedAtMs = this.#clock.nowMs()
     const oldestAtMs = Math.max(this.#changedAtMs, this.#requestedAtMs - staleMs)
     if (last === undefined || last.atMs < oldestAtMs) {
-      const survey = await this.#take()
-      return survey.atMs < this.#changedAtMs ? this.#take() : survey
+      const status = await this.#take()
+      return status.atMs < this.#changedAtMs ? this.#take() : status
     }
     if (this.#clock.nowMs() - last.atMs < Math.max(freshMsMin, this.#tookMs * restShare))
       return last
@@ -107,7 +107,7 @@ export class Surveyor {
   }
 
   /** The brokers whose groups are missing from the last poll. */
-  unheardBrokers(): Survey['unheardBrokers'] {
+  unheardBrokers(): ClusterStatus['unheardBrokers'] {
     return this.#last?.unheardBrokers ?? []
   }
 
@@ -124,7 +124,7 @@ export class Surveyor {
     const { brokers, topics } = this.#shared.started.node.internals().metadata.current()
     let itemCount = this.#last?.groups.size ?? 0
     for (const { partitions } of topics.values()) itemCount += partitions.length
-    return surveyPauseMs({
+    return pollIntervalMs({
       brokerCount: brokers.size,
       itemCount,
       tookMs: this.#tookMs,
@@ -149,14 +149,14 @@ export class Surveyor {
     })
   }
 
-  async #take(): Promise<Survey> {
+  async #take(): Promise<ClusterStatus> {
     this.#running ??= this.#takeOne().finally(() => {
       this.#running = undefined
     })
     return this.#running
   }
 
-  async #takeOne(): Promise<Survey> {
+  async #takeOne(): Promise<ClusterStatus> {
     const done = new AbortController()
     const caller = { principal: ownNode, clientId: 'console', peer: 'this node:0' }
     // A node that is stopping does not wait for unresponsive brokers.
@@ -164,11 +164,11 @@ export class Surveyor {
     const reach = new Reach(this.#shared, { caller, signal })
     const before = this.#last
     try {
-      const survey = await takeSurvey(reach, this.#clock.nowMs(), before)
-      this.#last = survey
-      this.#tookMs = this.#clock.nowMs() - survey.atMs
-      if (before !== undefined) this.history.add(before.atMs, survey.atMs, valuesOf(survey))
-      return survey
+      const status = await pollStatus(reach, this.#clock.nowMs(), before)
+      this.#last = status
+      this.#tookMs = this.#clock.nowMs() - status.atMs
+      if (before !== undefined) this.history.add(before.atMs, status.atMs, valuesOf(status))
+      return status
     } finally {
       done.abort()
     }
@@ -179,7 +179,7 @@ export class Surveyor {
  * The history values of a poll, in priority order: cluster, topics, groups. Later series are dropped if the history is
  * full.
  */
-function valuesOf({ topics, groups }: Survey): ReadonlyMap<string, number> {
+function valuesOf({ topics, groups }: ClusterStatus): ReadonlyMap<string, number> {
   // A series of zeros gets no slot in the history, so use a tiny value to reserve the cluster-wide ones.
   const values = new Map([
     ['rate', Number.MIN_VALUE],

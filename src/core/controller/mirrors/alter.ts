@@ -26,7 +26,7 @@ import { decided } from '../../term/machine.ts'
 import { deletedTopicRecords } from '../config/remote.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { rejectSchemasTopic } from '../topics/schema-rules.ts'
-import { applyFinalSurvey } from './final-survey.ts'
+import { applyFinalScan } from './final-survey.ts'
 import { mirroredNamed, rejectUnknownMirror } from './sync.ts'
 
 export function decideAlterMirror(
@@ -78,7 +78,7 @@ export function decideNoteCopies(
     const topic = mirrors.topics.get(result.topicId)
     return topic !== undefined && isSealed(view.image, topic) ? [{ ...result, topic }] : []
   })
-  const reports = applyFinalSurvey(draft, done, survey)
+  const reports = applyFinalScan(draft, done, survey)
   for (const { topicId, sourceEnds, areGroupsBehind } of done) {
     const topic = present(draft.view().image.mirrors.topics.get(topicId), `topic ${topicId}`)
     const report = reports.get(topicId)

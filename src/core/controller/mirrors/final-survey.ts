@@ -8,7 +8,7 @@ import { type TopicId } from '../../../base/id.ts'
 import {
   type MirrorDifference,
   type PromotionReport,
-  type SurveyedTopic,
+  type ScannedTopic,
   type SyncMirrorRequest,
 } from '../../api/mirrors.ts'
 import { topicResource } from '../../config/effective-config.ts'
@@ -27,7 +27,7 @@ interface SealedTopic {
 }
 
 /** Returns the complete report of each topic that came with one. */
-export function applyFinalSurvey(
+export function applyFinalScan(
   draft: Draft,
   sealed: readonly SealedTopic[],
   survey: SyncMirrorRequest | undefined,
@@ -41,10 +41,10 @@ export function applyFinalSurvey(
     if (report === undefined || topic.sourceId !== survey.sourceId) continue
     assert(topic.phase === 'promoting', 'only a topic that is being promoted gets a final scan')
     const { name } = present(draft.view().image.topics.get(topic.topicId), `topic ${topic.topicId}`)
-    const surveyed = survey.topics.find((one) => one.name === name && isSameTopic(topic, one))
-    const configProblems = surveyed === undefined ? [] : syncConfigs(draft, topic, surveyed)
+    const scanned = survey.topics.find((one) => one.name === name && isSameTopic(topic, one))
+    const configProblems = scanned === undefined ? [] : syncConfigs(draft, topic, scanned)
     const differences = [
-      ...(surveyed === undefined ? [] : configDifferences(draft.view().image, surveyed)),
+      ...(scanned === undefined ? [] : configDifferences(draft.view().image, scanned)),
       ...report.differences,
       ...aclDifferences(draft.view(), survey, name),
     ]
@@ -56,7 +56,7 @@ export function applyFinalSurvey(
 
 function configDifferences(
   image: MetadataImage,
-  { name: topic, configs }: SurveyedTopic,
+  { name: topic, configs }: ScannedTopic,
 ): readonly MirrorDifference[] {
   const local = image.configs.get(topicResource(topic)) ?? {}
   const source = new Map(configs.map(({ key, value }) => [key, value]))

@@ -2,7 +2,7 @@
 import { present } from '../../../base/assert.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import {
-  type SurveyedTopic,
+  type ScannedTopic,
   type SyncMirrorRequest,
   type SyncMirrorResponse,
 } from '../../api/mirrors.ts'
@@ -135,7 +135,7 @@ function takenSentence(names: readonly string[]): string {
 
 function create(
   draft: Draft,
-  { name, partitionCount, configs, sourceTopicId }: SurveyedTopic,
+  { name, partitionCount, configs, sourceTopicId }: ScannedTopic,
   facts: Pick<SoftFacts, 'newTopicId'> & { readonly sourceId: string },
 ): readonly string[] {
   const texts = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
@@ -171,11 +171,11 @@ function create(
 function update(
   draft: Draft,
   mirrored: MirroredTopicRecord,
-  surveyed: SurveyedTopic,
+  scanned: ScannedTopic,
 ): readonly string[] {
-  const { name, partitionCount } = surveyed
+  const { name, partitionCount } = scanned
   // A promotion applies its own, later scan, which a delayed request must not overwrite.
-  if (mirrored.phase !== 'copying' || !isSameTopic(mirrored, surveyed)) return []
+  if (mirrored.phase !== 'copying' || !isSameTopic(mirrored, scanned)) return []
   const topic = present(draft.view().image.topics.get(mirrored.topicId), `topic ${name}`)
   if (partitionCount > topic.partitions.length) {
     const grown =
@@ -183,13 +183,13 @@ function update(
       growTopic(draft, topic, { growth: { name, partitionCount }, addedCount: 0 })
     if (typeof grown !== 'number') return [`Cannot add partitions to ${name}: ${grown.message}`]
   }
-  return syncConfigs(draft, mirrored, surveyed)
+  return syncConfigs(draft, mirrored, scanned)
 }
 
 /** False when the source's topic was deleted and created again. */
 export function isSameTopic(
   mirrored: MirroredTopicRecord,
-  { sourceTopicId }: SurveyedTopic,
+  { sourceTopicId }: ScannedTopic,
 ): boolean {
   return (mirrored.sourceTopicId ?? sourceTopicId) === sourceTopicId
 }
@@ -198,7 +198,7 @@ export function isSameTopic(
 export function syncConfigs(
   draft: Draft,
   mirrored: MirroredTopicRecord,
-  { name, configs, sourceTopicId: knownId }: SurveyedTopic,
+  { name, configs, sourceTopicId: knownId }: ScannedTopic,
 ): readonly string[] {
   const before = new Map(mirrored.configs.map(({ key, value }) => [key, value]))
   const unset = [...before.keys()].filter((old) => !configs.some(({ key }) => key === old))
@@ -228,19 +228,19 @@ export function syncConfigs(
 function syncAcls(
   draft: Draft,
   mirror: MirrorRecord,
-  { acls, topics }: { readonly acls: readonly Acl[]; readonly topics: readonly SurveyedTopic[] },
+  { acls, topics }: { readonly acls: readonly Acl[]; readonly topics: readonly ScannedTopic[] },
 ): { readonly aclKeys?: readonly string[]; readonly problems: readonly string[] } {
   const { image, viewer } = draft.view()
   if (viewer.settings['authorizer.class.name'] === '') {
     const problem = `The source has ${acls.length} ACLs for the mirrored resources, but authorization is disabled here. They are copied once authorizer.class.name is set on every node.`
     return { problems: acls.length === 0 ? [] : [problem] }
   }
-  const surveyed = new Set(topics.map(({ name }) => name))
+  const scanned = new Set(topics.map(({ name }) => name))
   const followed: string[] = []
   const left: string[] = []
   for (const { topicId } of topicsOfMirror(image.mirrors, mirror.sourceId)) {
     const { name } = present(image.topics.get(topicId), `topic ${topicId}`)
-    if (surveyed.has(name)) followed.push(name)
+    if (scanned.has(name)) followed.push(name)
     else left.push(name)
   }
   const hasMovedIn = movedIn(image, mirror)

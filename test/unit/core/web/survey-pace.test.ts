@@ -1,19 +1,19 @@
 /** Tests the interval at which brokers poll the cluster's status for their history. */
 import { expect, test } from 'vitest'
-import { surveyPauseMs } from '../../../../src/core/web/survey-pace.ts'
+import { pollIntervalMs } from '../../../../src/core/web/survey-pace.ts'
 
 const minute = 60_000
 const unwatched = { tookMs: 100, unwatchedMs: Infinity }
 
 test('the total polling rate does not grow with the cluster', () => {
-  expect(surveyPauseMs({ ...unwatched, brokerCount: 3, itemCount: 100 })).toBe(minute)
-  expect(surveyPauseMs({ ...unwatched, brokerCount: 3, itemCount: 10_000 })).toBe(10 * minute)
-  expect(surveyPauseMs({ ...unwatched, brokerCount: 30, itemCount: 10_000 })).toBe(100 * minute)
+  expect(pollIntervalMs({ ...unwatched, brokerCount: 3, itemCount: 100 })).toBe(minute)
+  expect(pollIntervalMs({ ...unwatched, brokerCount: 3, itemCount: 10_000 })).toBe(10 * minute)
+  expect(pollIntervalMs({ ...unwatched, brokerCount: 30, itemCount: 10_000 })).toBe(100 * minute)
 })
 
 test('a broker polls more often for an hour after its console is used', () => {
   const large = { brokerCount: 30, itemCount: 10_000 }
-  expect(surveyPauseMs({ ...large, tookMs: 100, unwatchedMs: 59 * minute })).toBe(minute)
-  expect(surveyPauseMs({ ...large, tookMs: 6000, unwatchedMs: 0 })).toBe(5 * minute)
-  expect(surveyPauseMs({ ...large, tookMs: 100, unwatchedMs: 61 * minute })).toBe(100 * minute)
+  expect(pollIntervalMs({ ...large, tookMs: 100, unwatchedMs: 59 * minute })).toBe(minute)
+  expect(pollIntervalMs({ ...large, tookMs: 6000, unwatchedMs: 0 })).toBe(5 * minute)
+  expect(pollIntervalMs({ ...large, tookMs: 100, unwatchedMs: 61 * minute })).toBe(100 * minute)
 })
