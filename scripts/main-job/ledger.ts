@@ -104,11 +104,11 @@ export class Ledger {
   audit(read: readonly ReadRecord[]): Audit {
     const seen = new Set<number>()
     const lastFirst = new Map<number, number>()
-    const places = new Set<string>()
+    const locations = new Set<string>()
     let duplicateCount = 0
     let disorderCount = 0
     for (const { partition, offset, index } of read) {
-      places.add(`${partition}/${offset}/${index}`)
+      locations.add(`${partition}/${offset}/${index}`)
       if (seen.has(index)) {
         duplicateCount += 1
         continue
@@ -128,11 +128,11 @@ export class Ledger {
       lostCount: acked.filter((index) => !seen.has(index)).length,
       duplicateCount,
       disorderCount,
-      misplacedCount: acked.filter((index) => !places.has(this.#placeOf(index))).length,
+      misplacedCount: acked.filter((index) => !locations.has(this.#locationOf(index))).length,
     }
   }
 
-  #placeOf(index: number): string {
+  #locationOf(index: number): string {
     return `${this.#ackedPartition[index] ?? -1}/${this.#ackedOffset[index] ?? -1}/${index}`
   }
 

@@ -142,17 +142,17 @@ function insert<K extends Key, V>(
 function remove<K extends Key, V>(
   node: MapNode<K, V>,
   key: K,
-  place: { readonly hash: number; readonly shift: number },
+  position: { readonly hash: number; readonly shift: number },
 ): MapNode<K, V> | undefined {
   if (node.kind === 'leaf') {
     const pairs = node.pairs.filter(([candidate]) => candidate !== key)
     return pairs.length === 0 ? undefined : { ...node, pairs }
   }
-  const bit = bitFor(place.hash, place.shift)
+  const bit = bitFor(position.hash, position.shift)
   const at = indexFor(node.bitmap, bit)
   const child = node.children[at]
   if (child === undefined) return node
-  const shrunk = remove(child, key, { hash: place.hash, shift: place.shift + bitsPerLevel })
+  const shrunk = remove(child, key, { hash: position.hash, shift: position.shift + bitsPerLevel })
   const children = [...node.children]
   if (shrunk !== undefined) children[at] = shrunk
   else children.splice(at, 1)

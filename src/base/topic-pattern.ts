@@ -81,8 +81,8 @@ class Program {
   }
 
   matches(name: string): boolean {
-    const placeAt = (index: number) => ({ start: index === 0, end: index === name.length })
-    let current = this.#reach([this.#start], placeAt(0))
+    const anchorsAt = (index: number) => ({ start: index === 0, end: index === name.length })
+    let current = this.#reach([this.#start], anchorsAt(0))
     for (let index = 0; index < name.length && current.size > 0; index++) {
       const code = name.charCodeAt(index)
       const next: number[] = []
@@ -90,7 +90,7 @@ class Program {
         const state = this.#states[at]
         if (state?.test?.(code) === true) next.push(...state.next)
       }
-      current = this.#reach(next, placeAt(index + 1))
+      current = this.#reach(next, anchorsAt(index + 1))
     }
     return current.has(this.#end)
   }

@@ -18,7 +18,7 @@ import { Transactions } from './pages/transactions.tsx'
 import { Why } from './pages/why.tsx'
 import { Choice, Head, Note } from './parts/basics.tsx'
 import { Changes } from './parts/change.tsx'
-import { link, place } from './place.ts'
+import { link, route } from './place.ts'
 import { useQuery } from './use-answer.ts'
 
 /** The pages in menu order, keyed by the first segment of their route. Each receives the remaining segments. */
@@ -53,7 +53,7 @@ function Console(): VNode | null {
 
 function Frame({ known }: { readonly known: NodeView }): VNode {
   const names = known.roles.includes('broker') ? Object.keys(pages) : ['quorum']
-  const [current = names[0] ?? '', name, tab] = place.value.segments
+  const [current = names[0] ?? '', name, tab] = route.value.segments
   const page = names.includes(current) ? pages[current] : undefined
   const main = useRef<HTMLElement>(null)
   // Move the focus to the new page, so that screen readers and the keyboard continue there and not in the menu.

@@ -4,17 +4,17 @@
  */
 import { signal } from '@preact/signals'
 
-export interface Place {
+export interface Route {
   readonly segments: readonly string[]
   readonly query: Readonly<Record<string, string>>
 }
 
 type Query = Readonly<Record<string, string | number | undefined>>
 
-export const place = signal(read())
+export const route = signal(read())
 
 addEventListener('hashchange', () => {
-  place.value = read()
+  route.value = read()
 })
 
 /** Builds a link, as in `link(['topics', 'orders'], { partition: 3 })`. Empty values are omitted. */
@@ -27,8 +27,8 @@ export function link(segments: readonly string[], query: Query = {}): string {
 
 /** Updates the query of the current route without adding a browser history entry. */
 export function adjust(changes: Query): void {
-  history.replaceState(null, '', link(place.value.segments, { ...place.value.query, ...changes }))
-  place.value = read()
+  history.replaceState(null, '', link(route.value.segments, { ...route.value.query, ...changes }))
+  route.value = read()
 }
 
 /** A link to a topic's records that starts at this record and expands it. */
@@ -40,7 +40,7 @@ export function recordLink(at: {
   return link(['topics', at.topic], { start: 'offset', at: at.offset, partition: at.partition })
 }
 
-function read(): Place {
+function read(): Route {
   const [, path = '', query = ''] = /^#\/([^?]*)\??(.*)$/.exec(location.hash) ?? []
   try {
     const segments = path.split('/').filter((part) => part !== '')

@@ -129,11 +129,11 @@ class Campaign {
     const messages = kafkaApis.flatMap((api) =>
       versionsOf(api).map((version) => ({ api, version })),
     )
-    let place = this.#random.below(stride)
+    let index = this.#random.below(stride)
     for (const breakage of breakageNames)
       for (const message of messages) {
-        place += 1
-        if (place % stride !== 0) continue
+        index += 1
+        if (index % stride !== 0) continue
         this.frameCount += 1
         yield breakFrame({ ...message, number: this.frameCount }, breakage, materials)
       }

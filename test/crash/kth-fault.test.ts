@@ -130,10 +130,10 @@ const onRealFilesMs = isFull ? 600_000 : 30_000
 test.each(faultKinds)(
   'storage survives a %s fault at the k-th operation on real files and LevelDB',
   async (kind) => {
-    const places: number[] = []
-    for (let k = 1; k <= kMax; k += isFull ? 1 : Math.max(1, Math.floor(k / 2))) places.push(k)
+    const kValues: number[] = []
+    for (let k = 1; k <= kMax; k += isFull ? 1 : Math.max(1, Math.floor(k / 2))) kValues.push(k)
     // Runs are concurrent, because each spends most of its time waiting for the table to become idle.
-    const runs = await mapBounded(6, places, async (k) => ({
+    const runs = await mapBounded(6, kValues, async (k) => ({
       k,
       ...(await onRealFiles({ kind, k })),
     }))

@@ -165,7 +165,7 @@ test('produced records are consumed with their keys and headers, and match --ack
     value: expect.stringMatching(/^value \d+$/) as unknown,
     headers: { from: 'test' },
   })
-  const places = new Map(
+  const linesByOffset = new Map(
     records.map((record) => [
       `${String(record['partition'])} ${String(record['offset'])}`,
       `${String(record['key'])}:${String(record['value'])}`,
@@ -175,7 +175,7 @@ test('produced records are consumed with their keys and headers, and match --ack
   expect(audit).toHaveLength(500)
   for (const entry of audit) {
     const [partition = '', offset = '', number = ''] = entry.split(' ')
-    expect(places.get(`${partition} ${offset}`)).toBe(lines[Number(number) - 1])
+    expect(linesByOffset.get(`${partition} ${offset}`)).toBe(lines[Number(number) - 1])
   }
 })
 

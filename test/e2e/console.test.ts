@@ -365,9 +365,9 @@ test.runIf(hasBrowser)(
       'why',
       'access',
     ]
-    for (const place of [...others, ...topic]) {
-      await page.goto(`${base}#/${place}`)
-      await page.locator(`.menu [aria-current][href="#/${place.split('/')[0] ?? ''}"]`).waitFor()
+    for (const route of [...others, ...topic]) {
+      await page.goto(`${base}#/${route}`)
+      await page.locator(`.menu [aria-current][href="#/${route.split('/')[0] ?? ''}"]`).waitFor()
       await expect.poll(async () => page.locator('.loading').count(), { timeout: 60_000 }).toBe(0)
       const unnamed = (await page.locator('body').ariaSnapshot()).match(
         /- (button|link|textbox|searchbox|combobox|table|img)(:.*)?$/gm,
@@ -379,8 +379,8 @@ test.runIf(hasBrowser)(
         await page.locator('img').count(),
         await page.getByRole('alert').allInnerTexts(),
       ]
-      expect({ place, unnamed, overflow, imageCount, errors }).toEqual({
-        place,
+      expect({ place: route, unnamed, overflow, imageCount, errors }).toEqual({
+        place: route,
         unnamed: null,
         overflow: 0,
         imageCount: 0,

@@ -49,7 +49,7 @@ async function on(args: readonly string[], input = ''): Promise<Ended> {
 }
 
 /** Returns the extent that holds the records of each topic. Small logs share a segment file. */
-async function placesIn(directory: string): Promise<ReadonlyMap<string, Extent>> {
+async function extentsIn(directory: string): Promise<ReadonlyMap<string, Extent>> {
   const { owners, extents } = await readLogTables(directory)
   const names = await topicNamesIn(metadataBeside(directory))
   return new Map(
@@ -60,10 +60,10 @@ async function placesIn(directory: string): Promise<ReadonlyMap<string, Extent>>
 test('truncated or swapped records are reported as corrupt, and never served for another topic', async () => {
   await running.cluster.stop(1)
   const directory = join(nodeDirOf(running.dir, 1), 'data')
-  const places = await placesIn(directory)
-  const placeOf = (topic: string): Extent => present(places.get(topic), `the extent of ${topic}`)
-  const file = join(directory, 'segments', segmentFileName(placeOf('cut').fileId))
-  const [one, two] = [placeOf('one'), placeOf('two')]
+  const extents = await extentsIn(directory)
+  const extentOf = (topic: string): Extent => present(extents.get(topic), `the extent of ${topic}`)
+  const file = join(directory, 'segments', segmentFileName(extentOf('cut').fileId))
+  const [one, two] = [extentOf('one'), extentOf('two')]
   const handle = openSync(file, 'r+')
   const length = Math.min(one.length, two.length) // the lengths differ if batching did
   const bytes = [one, two].map(({ position }) => {
@@ -74,7 +74,7 @@ test('truncated or swapped records are reported as corrupt, and never served for
   for (const [index, { position }] of [two, one].entries())
     writeSync(handle, present(bytes[index], 'the bytes that were read'), 0, length, position)
   closeSync(handle)
-  truncateSync(file, placeOf('cut').position + 10_000)
+  truncateSync(file, extentOf('cut').position + 10_000)
   const found = (await sluice(['log', 'verify', directory])).stdout
   for (const topic of ['one', 'two'])
     expect(found).toMatch(new RegExp(`${topic}-0 offsets .* its batch headers do not match`))

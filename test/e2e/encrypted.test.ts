@@ -99,11 +99,11 @@ test('the CLI takes its certificates from options or the environment', async () 
 })
 
 test('the HTTP port identifies callers by certificate, and rejects all others', async () => {
-  const place = `${running.status.nodes[0]?.http ?? ''}/api/v1`
+  const base = `${running.status.nodes[0]?.http ?? ''}/api/v1`
   const request = async (path: string, cert?: string): Promise<unknown> =>
     new Promise((resolve, reject) => {
       const options = { ca: authority.text, cert, key: cert, agent: false }
-      get(`https://${place}${path}`, options, (response) => {
+      get(`https://${base}${path}`, options, (response) => {
         resolve(json(response))
       }).on('error', reject)
     })
@@ -114,7 +114,7 @@ test('the HTTP port identifies callers by certificate, and rejects all others', 
   })
   const ended = /ECONNRESET|EPIPE|hang up|alert/
   await expect(request('/node')).rejects.toThrow(ended)
-  expect(await (await fetch(`http://${place}/node`)).json()).toMatchObject({
+  expect(await (await fetch(`http://${base}/node`)).json()).toMatchObject({
     error: { code: 'CERTIFICATE_REQUIRED' },
   })
   using otherCa = new Authority('somebody else')

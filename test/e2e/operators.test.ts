@@ -56,8 +56,8 @@ test('a group is consumed, described, explained and deleted without disturbing a
   expect(first).toMatchObject({ status: 0, stdout: 'a\nb\n' })
   const lag = async (): Promise<unknown> =>
     JSON.parse((await on('group', 'lag', 'packing', '--json')).stdout)
-  const place = { topic: 'parcels', partition: 0, committed: 2 }
-  expect(await lag()).toEqual([{ ...place, end: 3, lag: 1, member: null }])
+  const position = { topic: 'parcels', partition: 0, committed: 2 }
+  expect(await lag()).toEqual([{ ...position, end: 3, lag: 1, member: null }])
 
   const member = client.consumer({ group: 'packing' })
   const reading = member.subscribe('parcels')
@@ -68,7 +68,7 @@ test('a group is consumed, described, explained and deleted without disturbing a
     state: 'Stable',
     protocol: 'uniform',
     members: [{ clientId: 'payer', assignment: [{ topic: 'parcels', partition: 0 }] }],
-    partitions: [{ ...place, lag: 1 }],
+    partitions: [{ ...position, lag: 1 }],
   })
   expect((await on('group', 'list')).stdout).toMatch(/^packing +consumer +Stable$/m)
   for (const change of [
@@ -81,7 +81,7 @@ test('a group is consumed, described, explained and deleted without disturbing a
     expect(rejected.stderr).toMatch(/[Ss]top them first/)
   }
   await member.close()
-  expect(await lag()).toEqual([{ ...place, end: 3, lag: 1, member: null }])
+  expect(await lag()).toEqual([{ ...position, end: 3, lag: 1, member: null }])
   const why = (await on('why', 'group', 'packing')).stdout
   expect(why).toMatch(/joined[^]*because it left/)
   expect(await on('group', 'delete', 'packing')).toMatchObject({ status: 0 })

@@ -26,7 +26,7 @@ async function on(args: readonly string[], input = ''): Promise<Ended> {
 }
 
 /** Returns the replicas of each partition. The first is the preferred leader. */
-async function placesOf(topic: string): Promise<readonly (readonly number[])[]> {
+async function replicasOf(topic: string): Promise<readonly (readonly number[])[]> {
   const { partitions } = await client.admin.describeTopic(topic)
   return partitions.map(({ replicas }) => replicas)
 }
@@ -49,7 +49,7 @@ test('a plan balances a topic over four brokers, and is applied while records ar
   const applied = await on(['reassign', 'apply', '-', '--wait'], planned.stdout)
   expect(applied).toMatchObject({ status: 0, stdout: '3 of 3 partitions have moved.\n' })
   await Promise.all(sent)
-  const leaders = async () => (await placesOf('orders')).map(([first]) => first).toSorted()
+  const leaders = async () => (await replicasOf('orders')).map(([first]) => first).toSorted()
   await expect.poll(leaders, soon).toEqual([1, 2, 3, 4])
   const read = await on(['consume', 'orders', '--from', 'beginning', '--until', 'end'])
   expect(read.stdout.trim().split('\n')).toHaveLength(100)
@@ -85,7 +85,7 @@ test('KafkaJS reassigns a partition', async () => {
   await admin.alterPartitionReassignments({ topics: moves, timeout: 60_000 })
   const topics = [{ topic: 'letters', partitions: [0] }]
   expect(await admin.listPartitionReassignments({ topics })).toHaveProperty('topics')
-  await expect.poll(async () => placesOf('letters'), soon).toEqual([[2, 3, 4]])
+  await expect.poll(async () => replicasOf('letters'), soon).toEqual([[2, 3, 4]])
   await admin.disconnect()
 }, 100_000)
 
@@ -106,7 +106,7 @@ test('a reassignment to a broker that is down is listed, and can be cancelled', 
   ])
   expect((await on(['reassign', 'cancel', 'parcels-0'])).status).toBe(0)
   expect((await on(['reassign', 'status'])).stdout).toBe('No reassignment is in progress.\n')
-  await expect.poll(async () => placesOf('parcels'), soon).toEqual([[1, 2, 3]])
+  await expect.poll(async () => replicasOf('parcels'), soon).toEqual([[1, 2, 3]])
   const again = await on(['reassign', 'cancel', 'parcels-0'])
   expect(again).toMatchObject({ status: 1 })
   expect(again.stdout).toMatch(/parcels-0 has no reassignment in progress to cancel/)
@@ -151,7 +151,7 @@ test('a drained broker gets no new replicas, and is unregistered after it stops'
   const drained = await on(['broker', 'drain', '4'])
   expect(drained.stdout).toBe('Broker 4 is drained: it has no replicas and gets no new ones.\n')
   await client.admin.createTopic('coins', { partitions: 4, replicationFactor: 3 })
-  await expect.poll(async () => (await placesOf('coins')).flat(), soon).not.toContain(4)
+  await expect.poll(async () => (await replicasOf('coins')).flat(), soon).not.toContain(4)
   expect((await on(['broker', 'list'])).stdout).toMatch(/^4 +draining .* 0 +0 /m)
   const tooMany = await on(['broker', 'drain', '3'])
   expect(tooMany).toMatchObject({ status: 1, stdout: '' })

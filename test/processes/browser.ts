@@ -2,13 +2,13 @@
 import { existsSync } from 'node:fs'
 import { type Browser, chromium } from 'playwright-core'
 
-const places = [
+const candidatePaths = [
   process.env['CHROMIUM'] ?? '/usr/bin/chromium',
   '/usr/bin/chromium-browser',
   '/usr/bin/google-chrome',
   '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome',
 ]
-const executablePath = places.find((path) => existsSync(path))
+const executablePath = candidatePaths.find((path) => existsSync(path))
 
 export const hasBrowser = executablePath !== undefined
 

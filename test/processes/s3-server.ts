@@ -150,13 +150,13 @@ async function makeBucket(endpoint: string): Promise<void> {
   await until('SeaweedFS creates a bucket', startMsMax, async () =>
     client.createBucket({ Bucket: bucket }).catch(() => undefined),
   )
-  const place = { Bucket: bucket, Key: 'ready' }
+  const probe = { Bucket: bucket, Key: 'ready' }
   // SeaweedFS accepts the first object at once, but the second only after it has allocated a volume.
   for (const which of ['first', 'second'])
     await until(`SeaweedFS accepts a ${which} object`, startMsMax, async () =>
-      client.putObject({ ...place, Body: 'x'.repeat(5000) }).catch(() => undefined),
+      client.putObject({ ...probe, Body: 'x'.repeat(5000) }).catch(() => undefined),
     )
-  await client.deleteObject(place)
+  await client.deleteObject(probe)
 }
 
 function pass(

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { expect } from 'vitest'
 import { sluice } from './command.ts'
 
-interface Place {
+interface ShellOptions {
   readonly bootstrap: string
   readonly cwd?: string
   readonly env?: Readonly<Record<string, string>>
@@ -17,7 +17,7 @@ const functions = `sluice() { printf '%s\\0' "$@" >&3; cat >&3; }; npx() { "$@";
 /** Runs a line that has at most one `sluice` command, at its end. Expects it to succeed, and returns its stdout. */
 export async function typed(
   line: string,
-  { bootstrap, cwd = process.cwd(), env = {} }: Place,
+  { bootstrap, cwd = process.cwd(), env = {} }: ShellOptions,
 ): Promise<string> {
   const shell = spawnSync('sh', ['-c', `${functions}; ${line}`], {
     cwd,

@@ -221,11 +221,11 @@ test('batches keep their offsets, and the end offsets of epochs, producers and t
       const ends = endsOf(all)
       let kept: readonly Uint8Array[] = all
       for (const nowMs of [500_000, 600_000]) kept = compact(kept, ends, { nowMs }).kept
-      const places = new Map(all.map((batch) => [baseOffset(batch, 0), batch]))
+      const byBaseOffset = new Map(all.map((batch) => [baseOffset(batch, 0), batch]))
       let last = -1
       for (const batch of kept) {
         expect(verifyBatch(batch, 0)).toBeUndefined()
-        const source = present(places.get(baseOffset(batch, 0)), 'the original batch')
+        const source = present(byBaseOffset.get(baseOffset(batch, 0)), 'the original batch')
         expect(baseOffset(batch, 0)).toBeGreaterThan(last)
         expect(nextOffset(batch, 0)).toBe(nextOffset(source, 0))
         expect(leaderEpoch(batch, 0)).toBe(leaderEpoch(source, 0))

@@ -190,12 +190,12 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
     fc.assert(
       fc.property(
         fc.tuple(versionsOf(api), arbitraryOf(schema.request), corruption),
-        ([version, request, [place, value, truncatedBytes]]) => {
+        ([version, request, [position, value, truncatedBytes]]) => {
           const codec = codecOf(schema, schema.request, version)
           const to = new WireWriter()
           codec.write(to, request as never)
           const bytes = concatBytes(to.finish())
-          if (bytes.length > 0) bytes[place % bytes.length] = value
+          if (bytes.length > 0) bytes[position % bytes.length] = value
           try {
             const read = codec.read(
               new WireReader(bytes.subarray(0, bytes.length - truncatedBytes)),

@@ -24,7 +24,10 @@ const uuid = fc.uint8Array({ minLength: 16, maxLength: 16 }).map(uuidFromBytes)
 const nodeIds = fc.array(fc.nat(0x7fffffff).map(nodeId), { maxLength: 5 })
 const directoryIds = fc.array(uuid.map(directoryId), { maxLength: 5 })
 const offsets = fc.maxSafeNat().map(offset)
-const place = { topicId: uuid.map(topicId), partition: fc.nat(0x7fffffff).map(partitionIndex) }
+const topicPartition = {
+  topicId: uuid.map(topicId),
+  partition: fc.nat(0x7fffffff).map(partitionIndex),
+}
 const level = fc.nat(0x7fff)
 
 // Omits undefined fields, as the decoder does.
@@ -55,7 +58,7 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
       uncleanLogs: fc.array(
         pruned(
           fc.record({
-            ...place,
+            ...topicPartition,
             reason: fc.constantFrom('interval' as const, 'corrupt' as const, 'damaged' as const),
             lastEpoch: optional(fc.nat(0x7fffffff).map(epoch)),
             endOffset: offsets,
@@ -82,13 +85,13 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
   fc.record({
     type: fc.constant('topic' as const),
     name: fc.string(),
-    topicId: place.topicId,
+    topicId: topicPartition.topicId,
   }),
-  fc.record({ type: fc.constant('remove-topic' as const), topicId: place.topicId }),
+  fc.record({ type: fc.constant('remove-topic' as const), topicId: topicPartition.topicId }),
   pruned(
     fc.record({
       type: fc.constant('partition' as const),
-      ...place,
+      ...topicPartition,
       replicas: nodeIds,
       directories: directoryIds,
       isr: nodeIds,
@@ -102,7 +105,7 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
   pruned(
     fc.record({
       type: fc.constant('partition-change' as const),
-      ...place,
+      ...topicPartition,
       replicas: optional(nodeIds),
       directories: optional(directoryIds),
       isr: optional(nodeIds),

@@ -83,8 +83,8 @@ test('truncation or a flipped bit is detected, except in the base offset and lea
       const index = at % batch.length
       const broken = batch.slice()
       broken[index] = (broken[index] ?? 0) ^ (1 << (bit & 7))
-      const isPlace = index < 8 || (index >= 12 && index < 16)
-      if (!isPlace) expect(verifyBatch(broken, 0)).toBeDefined()
+      const isOutsideCrc = index < 8 || (index >= 12 && index < 16)
+      if (!isOutsideCrc) expect(verifyBatch(broken, 0)).toBeDefined()
       expect(verifyBatch(batch.slice(0, index), 0)).toBeDefined()
     }),
   )

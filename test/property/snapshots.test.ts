@@ -68,8 +68,8 @@ test('a snapshot decodes to the original image, which encodes to the same bytes 
       clerk.bringUp(1, 2, 3)
       for (const perform of acts) perform(clerk)
       const before = clerk.image()
-      const place = { offset: before.offset, epoch: epoch(7) }
-      const { image } = applyRecords(before, others, place)
+      const position = { offset: before.offset, epoch: epoch(7) }
+      const { image } = applyRecords(before, others, position)
       const bytes = concatBytes([...encodeSnapshot({ image, voters })])
       const again = read(bytes, image)
       expect(imageText(again.image)).toBe(imageText(image))

@@ -41,7 +41,7 @@ function namesOf(sources: readonly TaskSource[]): readonly string[] {
  * Checks that each task has one active owner, appears at most once per process, and has as many standbys as the
  * processes allow.
  */
-function checkPlaces(input: TaskAssignorInput, assignment: Assignment): void {
+function checkPlacement(input: TaskAssignorInput, assignment: Assignment): void {
   const { sources, members, standbyCount } = input
   const active = membersOf(members, assignment, 'active')
   const standbys = membersOf(members, assignment, 'standby')
@@ -51,8 +51,8 @@ function checkPlaces(input: TaskAssignorInput, assignment: Assignment): void {
   for (const name of namesOf(sources)) {
     if (active.get(name)?.length !== 1) expect.fail(`${name} has no owner, or several`)
     const all = [active, standbys, warming].flatMap((role) => role.get(name) ?? [])
-    const places = new Set(all.map(({ processId }) => processId))
-    if (places.size !== all.length) expect.fail(`${name} is twice in one process`)
+    const processIds = new Set(all.map(({ processId }) => processId))
+    if (processIds.size !== all.length) expect.fail(`${name} is twice in one process`)
     const isStateful = sources.find(({ id }) => name.startsWith(`${id}_`))?.isStateful === true
     const freeCount = processCount - 1 - (warming.get(name)?.length ?? 0)
     const wantedCount = isStateful ? Math.min(standbyCount, freeCount) : 0
@@ -118,7 +118,7 @@ function checkRebalances(seed: number): void {
     for (const store of stores) if (random.below(5) === 0) lags.set(store, random.below(30))
     const input = { sources, members, standbyCount: random.below(3), lagOf, recoveryLagMax }
     const assignment = assignTasks(input)
-    checkPlaces(input, assignment)
+    checkPlacement(input, assignment)
     checkShares(input, assignment)
     members = withTargets(members, assignment)
     const again = assignTasks({ ...input, members })

@@ -106,8 +106,8 @@ const quorum: Check = ({ quorum: known }) => {
 }
 
 const leaders: Check = ({ metadata, directories, silent }) => {
-  const places = placesWhere(metadata, ({ leader }) => leader === undefined)
-  if (places.length === 0) return ok('leaders', 'Every partition has a leader.')
+  const names = partitionNamesWhere(metadata, ({ leader }) => leader === undefined)
+  if (names.length === 0) return ok('leaders', 'Every partition has a leader.')
   const partitions = metadata.topics.flatMap((topic) => topic.partitions)
   const advice = adviseLeaderless(
     partitions.filter(({ leader }) => leader === undefined),
@@ -118,14 +118,13 @@ const leaders: Check = ({ metadata, directories, silent }) => {
       ],
     },
   )
-  return bad('leaders', `No leader for ${named(places)}: reads and writes fail. ${advice}`)
+  return bad('leaders', `No leader for ${named(names)}: reads and writes fail. ${advice}`)
 }
 
 const replicas: Check = ({ metadata }) => {
-  const places = placesWhere(metadata, ({ isr, replicas: all }) => isr.length < all.length)
-  if (places.length === 0)
-    return neighbours(metadata) ?? ok('replicas', 'Every replica is in sync.')
-  const why = `Replicas of ${named(places)} are out of sync, and one more failure may stop writes`
+  const names = partitionNamesWhere(metadata, ({ isr, replicas: all }) => isr.length < all.length)
+  if (names.length === 0) return neighbours(metadata) ?? ok('replicas', 'Every replica is in sync.')
+  const why = `Replicas of ${named(names)} are out of sync, and one more failure may stop writes`
   const ids = brokersOutOfSync(metadata.topics.flatMap(({ partitions }) => partitions))
   return bad(
     'replicas',
@@ -136,12 +135,12 @@ const replicas: Check = ({ metadata }) => {
 /** Finds partitions with two replicas on one host. Replicas that a reassignment is removing do not count. */
 function neighbours(metadata: ClusterFacts['metadata']): Finding | undefined {
   const machines = new Map(metadata.brokers.map((broker) => [broker.id, machineOf(broker)]))
-  const places = placesWhere(metadata, ({ replicas: all, removingReplicas = [] }) => {
+  const names = partitionNamesWhere(metadata, ({ replicas: all, removingReplicas = [] }) => {
     const staying = all.filter((id) => !removingReplicas.includes(id))
     return new Set(staying.map((id) => machines.get(id) ?? id)).size < staying.length
   })
-  if (places.length === 0) return undefined
-  const why = `Two replicas of ${named(places)} are on the same host and would fail together`
+  if (names.length === 0) return undefined
+  const why = `Two replicas of ${named(names)} are on the same host and would fail together`
   return bad(
     'replicas',
     `${why}. With one host per replica available, separate them: sluice reassign apply`,
@@ -159,9 +158,9 @@ const disks: Check = ({ metadata, directories, silent }) => {
   const trouble = directories.filter(({ state }) => state !== 'online')
   const whose = metadata.brokers.some(({ isFenced }) => isFenced) ? ' of the running brokers' : ''
   if (trouble.length === 0) return ok('disks', `Every log directory${whose} is writable.`)
-  const places = trouble.map(({ broker, path, state }) => `${path} of broker ${broker} is ${state}`)
+  const names = trouble.map(({ broker, path, state }) => `${path} of broker ${broker} is ${state}`)
   const advice = 'free disk space, reduce retention, or repair the disk and restart its broker'
-  return bad('disks', `${places.join(', ')}: ${advice}. See: sluice logdirs list`)
+  return bad('disks', `${names.join(', ')}: ${advice}. See: sluice logdirs list`)
 }
 
 const transactions: Check = ({ hanging }) => {
@@ -176,7 +175,7 @@ const transactions: Check = ({ hanging }) => {
 type DescribedPartition = MetadataResponse['topics'][number]['partitions'][number]
 
 /** The names of the matching partitions, such as `orders-0`. */
-export function placesWhere(
+export function partitionNamesWhere(
   { topics }: Pick<MetadataResponse, 'topics'>,
   isWanted: (partition: DescribedPartition, topic: string) => boolean,
 ): readonly string[] {

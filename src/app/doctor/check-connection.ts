@@ -18,17 +18,17 @@ export async function checkConnection(
   bootstrap: Address,
   { timeoutMs, probe = probePort }: { readonly timeoutMs: number; readonly probe?: Prober },
 ): Promise<readonly Finding[]> {
-  const place = addressText(bootstrap)
+  const hostPort = addressText(bootstrap)
   const found = await probe(bootstrap, timeoutMs)
   if (found.type !== 'cluster') {
-    const message = `${place} ${troubles[found.type](found.text)}: ${bootstrapAdvice[found.type]}.`
+    const message = `${hostPort} ${troubles[found.type](found.text)}: ${bootstrapAdvice[found.type]}.`
     return [{ isOk: false, check: 'bootstrap', message }]
   }
   const { clusterId, brokers } = found
   const first = {
     isOk: true,
     check: 'bootstrap',
-    message: `${place} responds: cluster ${clusterId}.`,
+    message: `${hostPort} responds: cluster ${clusterId}.`,
   }
   if (brokers.length === 0) {
     const message = 'No broker is up: start one, or see why it is fenced: sluice broker list'
@@ -51,17 +51,17 @@ function checkBroker(
 ): Finding {
   const { bootstrap, clusterId, brokers, found } = of
   const { id } = broker
-  const place = addressText(broker)
+  const hostPort = addressText(broker)
   const check = `broker-${id}`
   const wrong = (why: string, advice: string): Finding => {
-    const message = `Broker ${id} advertises ${place}, which ${why}: ${advice}.`
+    const message = `Broker ${id} advertises ${hostPort}, which ${why}: ${advice}.`
     return { isOk: false, check, message }
   }
   const reachable = `set advertised.listeners of broker ${id} to an address that clients can reach`
   if (isLoopback(broker.host) && !isLoopback(bootstrap.host))
     return wrong('is a loopback address', reachable)
   if (isWildcard(broker.host)) return wrong('is a wildcard address', reachable)
-  const twin = brokers.find((other) => other.id !== id && addressText(other) === place)
+  const twin = brokers.find((other) => other.id !== id && addressText(other) === hostPort)
   if (twin !== undefined) {
     const advice = `give each broker a unique address or port in advertised.listeners`
     return wrong(`is also advertised by broker ${twin.id}`, advice)
@@ -70,7 +70,7 @@ function checkBroker(
     return wrong(troubles[found.type](found.text), brokerAdvice(found.type, reachable))
   if (found.clusterId !== clusterId)
     return wrong(`belongs to another cluster (${found.clusterId})`, reachable)
-  return { isOk: true, check, message: `Broker ${id} is reachable at ${place}.` }
+  return { isOk: true, check, message: `Broker ${id} is reachable at ${hostPort}.` }
 }
 
 /** Describes each failure as the rest of a sentence that starts with the address. */

@@ -6,7 +6,7 @@ import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { minInsyncReplicas, topicResource } from '../../core/config/effective-config.ts'
 import { brokersMeant, type OnMachine } from '../../core/metadata/machines.ts'
-import { brokersOutOfSync, named, placesWhere } from './check-cluster.ts'
+import { brokersOutOfSync, named, partitionNamesWhere } from './check-cluster.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 export interface StopFacts {
@@ -42,7 +42,7 @@ export function checkStop(id: number, given: StopFacts): readonly Finding[] {
 
 function checkPartitions(leftOf: LeftOf, facts: StopFacts): Finding {
   const isAlone: IsWanted = ({ isr }) => isr.length > 0 && leftOf(isr) === 0
-  const alone = placesWhere(facts, isAlone)
+  const alone = partitionNamesWhere(facts, isAlone)
   if (alone.length === 0) return ok('partitions', 'Every partition has another replica in sync.')
   const why = `${named(alone)} would go offline, because no other replica is in sync`
   const others = outOfSync(facts, isAlone)
@@ -58,7 +58,7 @@ function checkWrites(leftOf: LeftOf, facts: StopFacts): Finding {
     const left = leftOf(isr)
     return left > 0 && left < isr.length && left < least
   }
-  const short = placesWhere(facts, isShort)
+  const short = partitionNamesWhere(facts, isShort)
   if (short.length === 0) return ok('writes', 'Enough replicas stay in sync for acks=all.')
   const why = `${named(short)} would reject writes with acks=all (min.insync.replicas)`
   const others = outOfSync(facts, isShort)
@@ -67,7 +67,7 @@ function checkWrites(leftOf: LeftOf, facts: StopFacts): Finding {
   return bad('writes', `${why}: ${advice}.`)
 }
 
-type IsWanted = Parameters<typeof placesWhere>[1]
+type IsWanted = Parameters<typeof partitionNamesWhere>[1]
 
 /** The out-of-sync brokers of the matching partitions, formatted as `2, 3`. */
 function outOfSync({ topics }: StopFacts, isWanted: IsWanted): string {

@@ -105,7 +105,7 @@ async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<Sou
       response instanceof TransportFault ? response.message : [],
     ),
     bytes: brokers.every((broker) => broker.sizes !== undefined)
-      ? partitions.reduce((sum, place) => sum + (sizes.get(nameOf(place)) ?? 0), 0)
+      ? partitions.reduce((sum, partition) => sum + (sizes.get(nameOf(partition)) ?? 0), 0)
       : undefined,
     topicConfigs: new Map(
       described.map(({ resourceName, configs }) => [resourceName, valuesOf(configs)]),

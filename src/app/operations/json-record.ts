@@ -94,13 +94,13 @@ export function recordOfJson(line: Uint8Array, encoded: EncodedSides = {}): Reco
   if (!('value' in json)) throw invalid('the record has no value: use null for a tombstone')
   const { partition, timestampMs } = json
   const time = wholeNumber(timestampMs, 'timestampMs')
-  const place = wholeNumber(partition, 'partition')
+  const partitionIndex = wholeNumber(partition, 'partition')
   return {
     key: encoded.key ?? bytesOf(json['key'] ?? null, 'key'),
     value: encoded.value ?? bytesOf(json['value'], 'value'),
     headers: headersOf(json['headers'] ?? {}, json['headerOrder']),
     ...(time !== undefined && time >= 0 && { timestampMs: time }), // -1 means no timestamp
-    ...(place !== undefined && { partition: place }),
+    ...(partitionIndex !== undefined && { partition: partitionIndex }),
   }
 }
 

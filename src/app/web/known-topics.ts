@@ -36,7 +36,10 @@ export async function topicOf(reach: Reach, name: string): Promise<SeenTopic> {
   throw new SluiceError(code, message)
 }
 
-export function placesOf({ id: topicId, partitions }: SeenTopic): readonly LedPartition[] {
+export function partitionLeadersOf({
+  id: topicId,
+  partitions,
+}: SeenTopic): readonly LedPartition[] {
   return partitions.map(({ partition, leader }) => ({ topicId, partition, leader }))
 }
 

@@ -32,17 +32,17 @@ export const noLeader = reject(
 /** One outcome per partition, in input order. A timestamp after the last record resolves to the high watermark. */
 export async function offsetsAt(
   reach: Reach,
-  places: readonly LedPartition[],
+  targets: readonly LedPartition[],
   question: OffsetQuestion,
   isolation: Isolation = 'uncommitted',
 ): Promise<readonly Outcome<number>[]> {
-  const outcomes = places.map((): Outcome<number> => noLeader)
+  const outcomes = targets.map((): Outcome<number> => noLeader)
   const byLeader = new Map<NodeId, (readonly [number, LedPartition])[]>()
-  for (const [index, place] of places.entries()) {
-    if (place.leader === undefined) continue
-    const led = byLeader.get(place.leader) ?? []
-    byLeader.set(place.leader, led)
-    led.push([index, place])
+  for (const [index, target] of targets.entries()) {
+    if (target.leader === undefined) continue
+    const led = byLeader.get(target.leader) ?? []
+    byLeader.set(target.leader, led)
+    led.push([index, target])
   }
   const requests = Array.from(byLeader, async ([leader, led]) => {
     let outcome: Outcome<ListOffsetsResponse> | undefined

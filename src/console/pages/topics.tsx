@@ -5,12 +5,12 @@ import { Badge, Finder, Head, isFound, Loaded, Named, Toggle } from '../parts/ba
 import { ChangeButton, numberField, pairsIn } from '../parts/change.tsx'
 import { Sparkline } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
-import { link, place } from '../place.ts'
+import { link, route } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
 import { count, counted, rate, short, size, sum } from '../words.ts'
 
 export function Topics(): VNode {
-  const internal = place.value.query['internal'] === 'on'
+  const internal = route.value.query['internal'] === 'on'
   const result = useQuery('GET /topics', { asked: { internal } })
   const all = result.value
   const facts = all && [

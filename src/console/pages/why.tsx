@@ -4,7 +4,7 @@ import type { VNode } from 'preact'
 import type { Takes } from '../../core/web/endpoints.ts'
 import type { EventView } from '../../core/web/views.ts'
 import { Finder, Head, isFound, Loaded, Note, Sentence } from '../parts/basics.tsx'
-import { link, place } from '../place.ts'
+import { link, route } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
 import { clock, time, visible } from '../words.ts'
 
@@ -15,7 +15,7 @@ const trouble =
   /\b(fenced|dead|died|crash|silent|out of sync|no leader|nobody leads|removed|aborted|lost|unclean)/i
 
 export function Why(): VNode {
-  const { type, name = '' } = place.value.query
+  const { type, name = '' } = route.value.query
   const subject = (type === undefined ? {} : { type, name }) as Subject
   const facts =
     type === undefined

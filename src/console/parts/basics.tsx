@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
-import { adjust, link, place } from '../place.ts'
+import { adjust, link, route } from '../place.ts'
 import type { QueryResult } from '../use-answer.ts'
 import { clock, visible } from '../words.ts'
 
@@ -163,7 +163,7 @@ export function Choice<T extends string>(props: {
 
 /** An on/off button whose state is a query parameter of the route. */
 export function Toggle({ name, label }: { readonly name: string; readonly label: string }): VNode {
-  const isOn = place.value.query[name] === 'on'
+  const isOn = route.value.query[name] === 'on'
   return (
     <button
       type="button"
@@ -186,7 +186,7 @@ export function Finder({ label }: { readonly label: string }): VNode {
       class="finder"
       aria-label={label}
       placeholder={`${label}  ( / )`}
-      value={place.value.query['find'] ?? ''}
+      value={route.value.query['find'] ?? ''}
       onInput={({ currentTarget }) => {
         adjust({ find: currentTarget.value })
       }}
@@ -196,7 +196,7 @@ export function Finder({ label }: { readonly label: string }): VNode {
 
 /** Whether any of the names contains the filter text. */
 export function isFound(...names: readonly string[]): boolean {
-  const wanted = (place.value.query['find'] ?? '').trim().toLowerCase()
+  const wanted = (route.value.query['find'] ?? '').trim().toLowerCase()
   return names.some((name) => name.toLowerCase().includes(wanted))
 }
 

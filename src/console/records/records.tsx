@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { RecordView, TopicView } from '../../core/web/views.ts'
 import { Badge, Meter, Note, Sentence, Toggle } from '../parts/basics.tsx'
-import { adjust, place, type Place } from '../place.ts'
+import { adjust, route, type Route } from '../place.ts'
 import { count, counted, time } from '../words.ts'
 import { Glimpse, RecordDetail } from './record-detail.tsx'
 import { csvOf, lineOf, whyNotJson } from './record-text.ts'
@@ -17,7 +17,7 @@ const starts = {
 }
 
 export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
-  const { query } = place.value
+  const { query } = route.value
   const isLive = query['live'] === 'on'
   const input = searchInputOf(query)
   const records = useRecords(topic.name, input, isLive)
@@ -90,7 +90,7 @@ function searchInputOf({
   partition = '',
   where = '',
   uncommitted,
-}: Place['query']): SearchInput {
+}: Route['query']): SearchInput {
   const atMs = new Date(at).getTime()
   const from = start === 'offset' ? at : start === 'time' && !Number.isNaN(atMs) ? `@${atMs}` : ''
   return {
@@ -117,7 +117,7 @@ function emptyText(
 }
 
 function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode {
-  const { start = 'newest', at = '', partition = '', where = '', live } = place.value.query
+  const { start = 'newest', at = '', partition = '', where = '', live } = route.value.query
   const submit = (event: Event & { readonly currentTarget: HTMLFormElement }): void => {
     event.preventDefault()
     const given = new FormData(event.currentTarget)
@@ -194,7 +194,7 @@ function Progress({
 }): VNode {
   const { records, passedCount, leftCount, leftOutCount, isRunning, cursor } = reading
   const total = passedCount + leftCount
-  const isSearch = (place.value.query['where'] ?? '').trim() !== ''
+  const isSearch = (route.value.query['where'] ?? '').trim() !== ''
   const save = (extension: string, text: string): void => {
     const href = URL.createObjectURL(new Blob([text]))
     Object.assign(document.createElement('a'), { href, download: `${topic}.${extension}` }).click()

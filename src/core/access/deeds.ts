@@ -132,7 +132,7 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
   'share-fetch': everyday,
   'alter-share-offsets': (completed) => {
     const moved = done(completed.request.partitions, completed.response.partitions).map(
-      ({ startOffset: offset, ...place }) => ({ ...place, offset }),
+      ({ startOffset: offset, ...topicPartition }) => ({ ...topicPartition, offset }),
     )
     const isSet = moved.some(({ offset }) => offset !== undefined)
     return onOffsets(isSet ? 'read' : 'delete', moved, completed)

@@ -257,8 +257,8 @@ export class Accumulator<T> {
       this.#topics.set(name, topic)
     }
     while (topic.queues.length < leaders.length) {
-      const place = { topic: name, partition: partitionIndex(topic.queues.length) }
-      topic.queues.push(new PartitionQueue(place, this.#pool, this.#queueOptions()))
+      const topicPartition = { topic: name, partition: partitionIndex(topic.queues.length) }
+      topic.queues.push(new PartitionQueue(topicPartition, this.#pool, this.#queueOptions()))
     }
     topic.partitionCount = leaders.length
     for (const queue of topic.queues) this.#setLeader(queue, leaders[queue.partition])

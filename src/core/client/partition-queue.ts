@@ -93,7 +93,7 @@ export class PartitionQueue<T> {
   #mustStartAnew = false
 
   constructor(
-    place: { readonly topic: string; readonly partition: PartitionIndex },
+    topicPartition: { readonly topic: string; readonly partition: PartitionIndex },
     pool: ChunkPool,
     how: {
       readonly batchBytesMax: number
@@ -101,8 +101,8 @@ export class PartitionQueue<T> {
       readonly sequences: ProducerSequences | undefined
     },
   ) {
-    this.topic = place.topic
-    this.partition = place.partition
+    this.topic = topicPartition.topic
+    this.partition = topicPartition.partition
     this.#pool = pool
     this.#usualBatchBytesMax = how.batchBytesMax
     this.#batchBytesMax = how.batchBytesMax

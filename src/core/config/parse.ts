@@ -192,8 +192,8 @@ function listenerKeyOf(word: string, keys: ReadonlyMap<string, string>): string 
   const [, listener = before, way] =
     /^(.+)_(scram_sha_256|scram_sha_512|plain|gssapi|oauthbearer)$/.exec(before) ?? []
   const hasMechanism = way !== undefined && /^(sasl|connections)_/.test(end)
-  const place = hasMechanism ? `${listener}.${way.replaceAll('_', '-')}` : before
-  return `listener.name.${place}.${keys.get(end) ?? ''}`
+  const scope = hasMechanism ? `${listener}.${way.replaceAll('_', '-')}` : before
+  return `listener.name.${scope}.${keys.get(end) ?? ''}`
 }
 
 function variableOf(key: string): string {

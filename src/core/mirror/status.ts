@@ -42,7 +42,7 @@ interface TopicIdPartition {
   readonly partition: PartitionIndex
 }
 
-export function placeKey({ topicId, partition }: TopicIdPartition): string {
+export function partitionKey({ topicId, partition }: TopicIdPartition): string {
   return `${topicId}/${partition}`
 }
 
@@ -96,11 +96,11 @@ function tornOf({ image, mirror, reports }: StatusFacts): readonly TornTransacti
     `${image.topics.get(topicId)?.name ?? topicId}-${partition}`
   return [...reports.values()].flatMap((report) =>
     report.commits.flatMap(({ index, isCertain }) => {
-      const place = aborted[index]
-      if (place === undefined || placeKey(place) === placeKey(report)) return []
-      const { producerId, first: firstOffset } = place.cut
-      const places = { abortedIn: nameOf(place), committedIn: nameOf(report) }
-      return [{ producerId, firstOffset, isCertain, ...places }]
+      const transaction = aborted[index]
+      if (transaction === undefined || partitionKey(transaction) === partitionKey(report)) return []
+      const { producerId, first: firstOffset } = transaction.cut
+      const partitionNames = { abortedIn: nameOf(transaction), committedIn: nameOf(report) }
+      return [{ producerId, firstOffset, isCertain, ...partitionNames }]
     }),
   )
 }
@@ -126,7 +126,7 @@ function partitionStatus(
   { name, partition }: { readonly name: string; readonly partition: PartitionIndex },
 ): MirrorPartitionStatus {
   const { halt, cut } = mirrorStateAt(image.mirrors, { topicId, partition })
-  const report = reports.get(placeKey({ topicId, partition }))
+  const report = reports.get(partitionKey({ topicId, partition }))
   const ofSource = source?.get(name)
   const there = ofSource?.id === sourceTopicId ? ofSource?.partitions[partition] : undefined
   const sourceEnd = phase === 'promoted' ? sourceEnds[partition] : there?.endOffset

@@ -317,24 +317,24 @@ export class QuorumState {
   appendLeaderChange(grantingVoters: readonly ReplicaKey[]): Offset {
     const voters = this.voters().voters.map(({ nodeId, directoryId }) => ({ nodeId, directoryId }))
     this.#epochs.assign(this.epoch(), this.#logEnd)
-    const place = this.#append(offset(this.#logEnd + 1))
+    const position = this.#append(offset(this.#logEnd + 1))
     this.#log.push({
       type: 'append-leader-change',
-      ...place,
+      ...position,
       epoch: this.epoch(),
       leaderId: this.local.nodeId,
       voters,
       grantingVoters,
     })
-    return place.baseOffset
+    return position.baseOffset
   }
 
   /** Appends a voter set, which takes effect immediately. Returns the new log end offset. */
   appendVoters(set: VoterSet): Offset {
     this.#epochs.assign(this.epoch(), this.#logEnd)
-    const place = this.#append(offset(this.#logEnd + 1))
-    this.#voters.append([{ offset: place.baseOffset, voters: set }])
-    this.#log.push({ type: 'append-voters', ...place, epoch: this.epoch(), voters: set.voters })
+    const position = this.#append(offset(this.#logEnd + 1))
+    this.#voters.append([{ offset: position.baseOffset, voters: set }])
+    this.#log.push({ type: 'append-voters', ...position, epoch: this.epoch(), voters: set.voters })
     return this.#logEnd
   }
 
@@ -342,8 +342,8 @@ export class QuorumState {
   appendProposal(recordCount: number): void {
     assert(recordCount > 0, 'an empty proposal')
     this.#epochs.assign(this.epoch(), this.#logEnd)
-    const place = this.#append(offset(this.#logEnd + recordCount))
-    this.#log.push({ type: 'append-proposal', ...place, epoch: this.epoch(), recordCount })
+    const position = this.#append(offset(this.#logEnd + recordCount))
+    this.#log.push({ type: 'append-proposal', ...position, epoch: this.epoch(), recordCount })
   }
 
   /** Appends fetched records as a follower. */
@@ -357,8 +357,8 @@ export class QuorumState {
       this.#epochs.assign(entry.epoch, entry.startOffset)
     }
     this.#voters.append(run.voterSets)
-    const place = this.#append(run.endOffset)
-    this.#log.push({ type: 'append-fetched', ...place, endOffset: run.endOffset })
+    const position = this.#append(run.endOffset)
+    this.#log.push({ type: 'append-fetched', ...position, endOffset: run.endOffset })
   }
 
   /** Truncates the entries that the leader does not have, given the diverging epoch in its fetch response. */

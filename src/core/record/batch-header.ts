@@ -48,7 +48,7 @@ export function nextOffset(bytes: Uint8Array, at: number): Offset {
 /**
  * Sanity-checks the base offset and leader epoch. The CRC does not cover them, so it cannot detect their corruption.
  */
-export function hasPossiblePlace(bytes: Uint8Array, at: number): boolean {
+export function hasValidOffsetAndEpoch(bytes: Uint8Array, at: number): boolean {
   const base = int64At(bytes, at)
   const delta = int32At(bytes, at + 23)
   const isOffset = base >= 0 && delta >= 0 && Number.isSafeInteger(base + delta + 1)
@@ -129,10 +129,10 @@ export function baseSequence(bytes: Uint8Array, at: number): number {
 export function stampBatch(
   bytes: Uint8Array,
   at: number,
-  place: { readonly baseOffset: Offset; readonly leaderEpoch: Epoch },
+  stamp: { readonly baseOffset: Offset; readonly leaderEpoch: Epoch },
 ): void {
-  setInt64(bytes, at, place.baseOffset)
-  setInt32(bytes, at + 12, place.leaderEpoch)
+  setInt64(bytes, at, stamp.baseOffset)
+  setInt32(bytes, at + 12, stamp.leaderEpoch)
 }
 
 /**

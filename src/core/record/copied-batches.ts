@@ -10,7 +10,7 @@ import {
   baseOffset,
   baseSequence,
   batchBytes,
-  hasPossiblePlace,
+  hasValidOffsetAndEpoch,
   isControl,
   nextOffset,
   producerEpoch,
@@ -83,7 +83,7 @@ export function checkCopied(bytes: Uint8Array, endOffset: Offset): CopiedBatches
 export function claimedEnd(bytes: Uint8Array, endOffset: Offset): Offset {
   let end = endOffset
   for (let at = 0; ; at += batchBytes(bytes, at)) {
-    if (wholeBatchBytes(bytes, at) === undefined || !hasPossiblePlace(bytes, at)) return end
+    if (wholeBatchBytes(bytes, at) === undefined || !hasValidOffsetAndEpoch(bytes, at)) return end
     if (nextOffset(bytes, at) > end) end = nextOffset(bytes, at)
   }
 }

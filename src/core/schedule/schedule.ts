@@ -38,7 +38,7 @@ export type RowChange =
   | { readonly type: 'delete'; readonly key: Uint8Array }
 
 /** The sort position of an entry in its lane. */
-export interface LanePlace {
+export interface LanePosition {
   readonly dueMs: number
   readonly id: Offset
 }
@@ -51,7 +51,7 @@ export interface Lane extends Target {
   readonly key: Uint8Array
   count: number
   /** Scans start here to skip deleted rows, which LevelDB would otherwise step over one by one. */
-  first: LanePlace
+  first: LanePosition
 }
 
 /** The entry IDs of one batch of an open transaction, from `from` up to but excluding `to`. */
@@ -75,7 +75,7 @@ export class RowDraft {
   }
 }
 
-const start: LanePlace = { dueMs: 0, id: offset(0) }
+const start: LanePosition = { dueMs: 0, id: offset(0) }
 
 export class Schedule {
   readonly lanes = new Map<string, Lane>()
@@ -148,14 +148,14 @@ export class Schedule {
   }
 
   #enter(id: Offset, placing: Placing, draft: RowDraft): void {
-    const place = { dueMs: placing.dueMs, id }
-    const lane = this.#laneOf(placing, place)
-    if (lane.count === 0 || comparePlaces(place, lane.first) < 0) lane.first = place
+    const position = { dueMs: placing.dueMs, id }
+    const lane = this.#laneOf(placing, position)
+    if (lane.count === 0 || comparePositions(position, lane.first) < 0) lane.first = position
     lane.count += 1
     draft.lanes.add(lane)
     const value = smallBytes(4)
     setInt32(value, 0, placing.entryBytes)
-    draft.put(laneRowKey(lane, place), value)
+    draft.put(laneRowKey(lane, position), value)
   }
 
   #leave(id: Offset, placing: Placing, draft: RowDraft): void {
@@ -165,7 +165,7 @@ export class Schedule {
     draft.put(laneRowKey(lane, { dueMs: placing.dueMs, id }), undefined)
   }
 
-  #laneOf({ lane: bytes, topic }: Pick<Placing, 'lane' | 'topic'>, first: LanePlace): Lane {
+  #laneOf({ lane: bytes, topic }: Pick<Placing, 'lane' | 'topic'>, first: LanePosition): Lane {
     const name = nameOf(bytes)
     const known = this.lanes.get(name)
     if (known !== undefined) return known
@@ -197,12 +197,12 @@ export class Schedule {
 }
 
 /** Returns a negative number if `left` is delivered first. */
-export function comparePlaces(left: LanePlace, right: LanePlace): number {
+export function comparePositions(left: LanePosition, right: LanePosition): number {
   return left.dueMs === right.dueMs ? left.id - right.id : left.dueMs - right.dueMs
 }
 
 /** The key of an entry's row in its lane. */
-export function laneRowKey(lane: Pick<Lane, 'key'>, { dueMs, id }: LanePlace): Uint8Array {
+export function laneRowKey(lane: Pick<Lane, 'key'>, { dueMs, id }: LanePosition): Uint8Array {
   const key = smallBytes(17 + laneBytes)
   key.set(lane.key)
   setInt64(key, 1 + laneBytes, dueMs)
@@ -216,7 +216,7 @@ export function laneEnd(key: Uint8Array): Uint8Array {
 }
 
 /** An entry's row in its lane. */
-export interface LaneRow extends LanePlace {
+export interface LaneRow extends LanePosition {
   readonly entryBytes: number
 }
 

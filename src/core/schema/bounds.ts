@@ -57,7 +57,7 @@ export function stepsOfName(name: string): number {
 }
 
 /** Formats a position in a text, such as `line 3, column 7`. */
-export function placeIn(text: string, at: number): string {
+export function formatPosition(text: string, at: number): string {
   const lines = text.slice(0, at).split('\n')
   return `line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`
 }

@@ -2,7 +2,7 @@
  * A lossless JSON parser and printer. `JSON.parse` is unsuitable for schemas: it rounds 9223372036854775807, a common
  * default in Avro schemas, moves numeric keys to the front, and has no depth limit.
  */
-import { depthMax, type Effort, placeIn, quoted, SchemaError } from './bounds.ts'
+import { depthMax, type Effort, formatPosition, quoted, SchemaError } from './bounds.ts'
 
 /** A number that keeps its source text. */
 export class JsonNumber {
@@ -146,7 +146,7 @@ class JsonParser {
     const rest = this.#text.slice(this.#at, this.#at + 20)
     const found = rest === '' ? 'the end of the input' : quoted(rest)
     return new SchemaError(
-      `invalid JSON at ${placeIn(this.#text, this.#at)}: expected ${what}, but found ${found}`,
+      `invalid JSON at ${formatPosition(this.#text, this.#at)}: expected ${what}, but found ${found}`,
     )
   }
 }

@@ -14,7 +14,7 @@
 import { type Epoch, type Offset } from '../../base/id.ts'
 
 /** Identifies a topic in a bucket. */
-export interface TopicPlace {
+export interface TopicLocation {
   readonly clusterId: string
   readonly topicId: string
 }
@@ -24,7 +24,7 @@ export const beginAnewName = 'begin-anew'
 export const deletedName = 'deleted.json'
 export const groupsFolder = 'groups/'
 
-export function topicPrefix({ clusterId, topicId }: TopicPlace): string {
+export function topicPrefix({ clusterId, topicId }: TopicLocation): string {
   return `${clusterId}/${topicId}/`
 }
 
@@ -40,7 +40,7 @@ export function shareGroupsPrefix(clusterId: string): string {
   return `${clusterId}/share-groups/`
 }
 
-export function partitionPrefix(topic: TopicPlace, partition: number): string {
+export function partitionPrefix(topic: TopicLocation, partition: number): string {
   return `${topicPrefix(topic)}${partition}/`
 }
 

@@ -54,8 +54,8 @@ export function describeBlocks(
   const blocks: Block[] = []
   const epochs: EpochEntry[] = []
   for (const run of runs) {
-    const place = placeAfter(blocks, base)
-    let next = place.base
+    const start = nextBlockStart(blocks, base)
+    let next = start.base
     let greatestMs = -1
     forEachBatch(run, (at) => {
       if (epochs.at(-1)?.epoch !== leaderEpoch(run, at))
@@ -65,7 +65,7 @@ export function describeBlocks(
     })
     // A producer can set any timestamp, but the index only stores integers up to 2^53.
     const claimedMs = Math.min(greatestMs, Number.MAX_SAFE_INTEGER)
-    blocks.push({ ...place, next, bytes: run.length, maxTimestampMs: claimedMs, crc: crc32c(run) })
+    blocks.push({ ...start, next, bytes: run.length, maxTimestampMs: claimedMs, crc: crc32c(run) })
   }
   return { blocks, epochs }
 }
@@ -92,7 +92,7 @@ export function decodeIndex(bytes: Uint8Array, base: Offset): ObjectIndex {
   const blocks: Block[] = []
   for (let left = reader.count(24); left > 0; left--)
     blocks.push({
-      ...placeAfter(blocks, base),
+      ...nextBlockStart(blocks, base),
       next: offset(reader.int64()),
       bytes: reader.int32(),
       maxTimestampMs: reader.int64(),
@@ -118,7 +118,7 @@ export function checkedBlock(bytes: Uint8Array, block: Block): Uint8Array {
   throw new MalformedBytesError(`offsets ${block.base} to ${block.next - 1} have a wrong checksum`)
 }
 
-function placeAfter(blocks: readonly Block[], base: Offset): Pick<Block, 'base' | 'position'> {
+function nextBlockStart(blocks: readonly Block[], base: Offset): Pick<Block, 'base' | 'position'> {
   const last = blocks.at(-1)
   return last === undefined
     ? { base, position: 0 }

@@ -54,7 +54,7 @@ export class OutgoingFrames {
     const factories = channel.internalChannel?.filterStackFactory?.factories
     const factory = present(factories?.[0], 'grpc-js: the filter that frames messages')
     const createFilter = factory.createFilter.bind(factory)
-    factory.createFilter = () => this.#replace(createFilter())
+    factory.createFilter = () => this.#patchFilter(createFilter())
   }
 
   /** Returns a message's slab to the pool, if it has one. Call this only after the socket has taken all its bytes. */
@@ -65,7 +65,7 @@ export class OutgoingFrames {
     if (this.#free.length < freeCountMax) this.#free.push(slab)
   }
 
-  #replace(filter: FramingFilter): FramingFilter {
+  #patchFilter(filter: FramingFilter): FramingFilter {
     const sendOther = filter.sendMessage.bind(filter)
     filter.sendMessage = async (sent) => {
       const { message, ...rest } = await sent

@@ -72,8 +72,8 @@ interface Passage<Reach> {
 
 export class WebServer<Reach> {
   readonly #options: WebServerOptions<Reach>
-  readonly #checks = new Places(checkCountMax, 'logins')
-  readonly #requests = new Places(requestCountMax, 'requests')
+  readonly #checks = new ConcurrencyLimit(checkCountMax, 'logins')
+  readonly #requests = new ConcurrencyLimit(requestCountMax, 'requests')
   #streamCount = 0
 
   constructor(options: WebServerOptions<Reach>) {
@@ -199,7 +199,7 @@ export class WebServer<Reach> {
 }
 
 /** Limits the concurrent requests of one kind. Requests beyond `countMax` are rejected with 429. */
-class Places {
+class ConcurrencyLimit {
   readonly #countMax: number
   readonly #kind: string
   #count = 0

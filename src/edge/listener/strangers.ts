@@ -28,7 +28,7 @@ export class PendingConnections {
   /** Registers a new connection. `peer` is its address and port, and `end` closes it. */
   add(peer: string, end: () => void, msMax = authenticationTimeoutMs): void {
     this.remove(peer) // The port may be reused from a connection whose close has not been noticed yet.
-    const { address, port } = placeOf(peer)
+    const { address, port } = splitPeer(peer)
     const others = this.#byAddress.get(address) ?? new Map<string, PendingConnection>()
     this.#byAddress.set(address, others)
     others.set(port, { end, timer: this.#clock.after(msMax, end) })
@@ -37,13 +37,13 @@ export class PendingConnections {
   }
 
   has(peer: string): boolean {
-    const { address, port } = placeOf(peer)
+    const { address, port } = splitPeer(peer)
     return this.#byAddress.get(address)?.has(port) === true
   }
 
   /** Restarts the deadline of a client that makes calls which need no authentication. */
   renew(peer: string): void {
-    const { address, port } = placeOf(peer)
+    const { address, port } = splitPeer(peer)
     const connection = this.#byAddress.get(address)?.get(port)
     if (connection === undefined) return
     connection.timer.cancel()
@@ -52,7 +52,7 @@ export class PendingConnections {
 
   /** Stops tracking a connection that is no longer pending or has closed. */
   remove(peer: string): void {
-    const { address, port } = placeOf(peer)
+    const { address, port } = splitPeer(peer)
     const others = this.#byAddress.get(address)
     const connection = others?.get(port)
     if (others === undefined || connection === undefined) return
@@ -75,7 +75,7 @@ export class PendingConnections {
   }
 }
 
-function placeOf(peer: string): { readonly address: string; readonly port: string } {
+function splitPeer(peer: string): { readonly address: string; readonly port: string } {
   const at = peer.lastIndexOf(':')
   return { address: peer.slice(0, at), port: peer.slice(at + 1) }
 }

@@ -114,14 +114,14 @@ export class FolderStore implements ObjectStore {
       } finally {
         await file.close()
       }
-      await this.#place(draft, target)
+      await this.#moveIntoPlace(draft, target)
     } catch (cause) {
       await fs.rm(draft, { force: true })
       throw cause
     }
   }
 
-  async #place(draft: string, target: string): Promise<void> {
+  async #moveIntoPlace(draft: string, target: string): Promise<void> {
     const folder = path.dirname(target)
     // A concurrent `remove` may delete the empty directory before the rename.
     for (let triesLeft = 3; ; triesLeft--)

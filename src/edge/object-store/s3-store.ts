@@ -104,7 +104,7 @@ export class S3Store implements ObjectStore {
 
   async put(key: string, slices: readonly Uint8Array[], abortSignal: AbortSignal): Promise<void> {
     const input = {
-      ...this.#placeOf(key),
+      ...this.#locationOf(key),
       // With a stream body the SDK skips the SHA-256, which would block the event loop for 20 ms or more.
       Body: Readable.from(slices),
       ContentLength: slices.reduce((sum, { length }) => sum + length, 0),
@@ -121,7 +121,7 @@ export class S3Store implements ObjectStore {
     abortSignal: AbortSignal,
   ): Promise<string | undefined> {
     const condition = version === undefined ? { IfNoneMatch: '*' } : { IfMatch: version }
-    const input = { ...this.#placeOf(key), ...condition, Body: bytes }
+    const input = { ...this.#locationOf(key), ...condition, Body: bytes }
     return this.#try(`writing ${key}`, ['PreconditionFailed', 'NoSuchKey'], async () =>
       tagOf(await this.#client.putObject(input, { abortSignal })),
     )
@@ -129,12 +129,12 @@ export class S3Store implements ObjectStore {
 
   async remove(key: string, abortSignal: AbortSignal): Promise<void> {
     await this.#try(`removing ${key}`, ['NoSuchKey'], async () =>
-      this.#client.deleteObject(this.#placeOf(key), { abortSignal }),
+      this.#client.deleteObject(this.#locationOf(key), { abortSignal }),
     )
   }
 
   async list(prefix: string, abortSignal: AbortSignal): Promise<readonly string[]> {
-    const { Bucket, Key: Prefix } = this.#placeOf(prefix)
+    const { Bucket, Key: Prefix } = this.#locationOf(prefix)
     const keys: string[] = []
     let token: string | undefined
     do {
@@ -161,7 +161,7 @@ export class S3Store implements ObjectStore {
     const Range = range && `bytes=${range.position}-${range.position + range.length - 1}`
     return this.#try(`reading ${key}`, ['NoSuchKey'], async () => {
       const response = await this.#client.getObject(
-        { ...this.#placeOf(key), Range },
+        { ...this.#locationOf(key), Range },
         { abortSignal },
       )
       const length = range?.length ?? response.ContentLength
@@ -190,7 +190,7 @@ export class S3Store implements ObjectStore {
     )
   }
 
-  #placeOf(key: string): { readonly Bucket: string; readonly Key: string } {
+  #locationOf(key: string): { readonly Bucket: string; readonly Key: string } {
     return { Bucket: this.#address.bucket, Key: this.#address.prefix + key }
   }
 

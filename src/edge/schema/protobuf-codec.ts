@@ -72,8 +72,8 @@ export function textCodec<T>(
 
 function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
   const { create, toBinary, fromBinary } = protobufLibrary()
-  const place = messageIndexBytes(indexesOf(message))
-  const bodyAt = headBytes + place.length
+  const indexBytes = messageIndexBytes(indexesOf(message))
+  const bodyAt = headBytes + indexBytes.length
   return {
     type: 'PROTOBUF',
     file,
@@ -88,8 +88,8 @@ function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
       // Not allocated from a `RecordMemory`: in combination with this library's own arrays, that measured 15% slower.
       const record = new Uint8Array(bodyAt + body.length)
       setInt32(record, 1, id)
-      for (let index = 0; index < place.length; index++)
-        record[headBytes + index] = place[index] ?? 0
+      for (let index = 0; index < indexBytes.length; index++)
+        record[headBytes + index] = indexBytes[index] ?? 0
       record.set(body, bodyAt)
       return record
     },

@@ -45,7 +45,7 @@ export async function encrypt(socket: Socket, options: HandshakeOptions): Promis
       ...(!checksHost && { checkServerIdentity: () => undefined }),
     })
     const fail = (cause: Error): void => {
-      const sentence = sentenceOf(cause, { place: `${host}:${port}`, name })
+      const sentence = sentenceOf(cause, { address: `${host}:${port}`, name })
       if (sentence !== undefined) failed(sentence)
       reject(cause)
     }
@@ -66,33 +66,33 @@ export async function encrypt(socket: Socket, options: HandshakeOptions): Promis
 
 function sentenceOf(
   cause: Error,
-  { place, name }: { readonly place: string; readonly name: string },
+  { address, name }: { readonly address: string; readonly name: string },
 ): string | undefined {
   const code = 'code' in cause ? String(cause.code) : ''
   switch (code) {
     case 'CERT_HAS_EXPIRED':
-      return `The certificate of ${place} has expired.`
+      return `The certificate of ${address} has expired.`
     case 'CERT_NOT_YET_VALID':
-      return `The certificate of ${place} is not valid yet: check the clocks of both hosts.`
+      return `The certificate of ${address} is not valid yet: check the clocks of both hosts.`
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
-      return `The certificate of ${place} does not match the host name ${name}. It is valid for: ${cause.message.replace(/^.*altnames: /, '')}`
+      return `The certificate of ${address} does not match the host name ${name}. It is valid for: ${cause.message.replace(/^.*altnames: /, '')}`
     case 'ERR_SSL_WRONG_VERSION_NUMBER':
     case 'ERR_SSL_PACKET_LENGTH_TOO_LONG':
-      return `${place} does not speak TLS: its listener is not encrypted.`
+      return `${address} does not speak TLS: its listener is not encrypted.`
     case 'ECONNRESET':
       return cause.message.includes('before secure TLS connection')
-        ? `${place} ended the connection before the TLS handshake: its listener is probably not encrypted.`
+        ? `${address} ended the connection before the TLS handshake: its listener is probably not encrypted.`
         : undefined
   }
   if (/^ERR_SSL_.*ALERT_CERTIFICATE_REQUIRED$/.test(code))
-    return `${place} requires a client certificate (ssl.client.auth), and none is configured.`
+    return `${address} requires a client certificate (ssl.client.auth), and none is configured.`
   if (/^ERR_SSL_.*ALERT/.test(code))
-    return `${place} rejected the TLS handshake or the client certificate (${code}).`
+    return `${address} rejected the TLS handshake or the client certificate (${code}).`
   if (code === 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' || code === 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY')
-    return `The certificate of ${place} is signed by an untrusted CA, or its chain is incomplete: the file must contain the server certificate first, then each intermediate certificate (${code}).`
+    return `The certificate of ${address} is signed by an untrusted CA, or its chain is incomplete: the file must contain the server certificate first, then each intermediate certificate (${code}).`
   if (/CERT|ISSUER|SIGNATURE|CA$/.test(code))
-    return `The certificate of ${place} is signed by an untrusted CA (${code}).`
+    return `The certificate of ${address} is signed by an untrusted CA (${code}).`
   return code.startsWith('ERR_SSL')
-    ? `The TLS handshake with ${place} failed (${code}).`
+    ? `The TLS handshake with ${address} failed (${code}).`
     : undefined
 }

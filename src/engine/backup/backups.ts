@@ -23,7 +23,7 @@ import {
   partitionPrefix,
   schemasPrefix,
   shareGroupsPrefix,
-  type TopicPlace,
+  type TopicLocation,
   topicPrefix,
   writerEpoch,
 } from '../../core/tiered/keys.ts'
@@ -43,7 +43,7 @@ import { type Bucket } from '../tiered/bucket.ts'
 import { type StoredManifest, StoredPartition } from '../tiered/stored-partition.ts'
 
 /** The backup of one topic. */
-export interface TopicBackup extends TopicPlace {
+export interface TopicBackup extends TopicLocation {
   readonly facts: TopicFacts
   /** Keyed by partition. A partition whose leader never reached the store has no manifest. */
   readonly manifests: ReadonlyMap<number, Manifest>
@@ -83,7 +83,7 @@ export interface FoundBackups {
 }
 
 /** A topic that has no readable manifest. */
-export interface UnreadableTopic extends TopicPlace {
+export interface UnreadableTopic extends TopicLocation {
   /** Taken from the inventory. Absent if the inventory does not list the topic. */
   readonly name?: string
   readonly reason: string
@@ -105,18 +105,18 @@ export class Backups {
 
   /** Lists all topics of all clusters. A corrupt topic does not hide the others. */
   async list(): Promise<FoundBackups> {
-    const places: TopicPlace[] = []
+    const locations: TopicLocation[] = []
     for (const clusterId of await this.#idsBelow(''))
       for (const topicId of await this.#idsBelow(`${clusterId}/`))
-        places.push({ clusterId, topicId })
+        locations.push({ clusterId, topicId })
     const unreadable: UnreadableTopic[] = []
-    const found = await mapBounded(togetherMax, places, async (place) =>
-      this.#topic(place).catch(async (cause: unknown) => {
+    const found = await mapBounded(togetherMax, locations, async (location) =>
+      this.#topic(location).catch(async (cause: unknown) => {
         if (!(cause instanceof ObjectStoreFault)) throw cause
-        const known = (await this.inventory(place.clusterId))?.topics.find(
-          ({ id }) => id === place.topicId,
+        const known = (await this.inventory(location.clusterId))?.topics.find(
+          ({ id }) => id === location.topicId,
         )
-        unreadable.push({ ...place, ...(known && { name: known.name }), reason: cause.message })
+        unreadable.push({ ...location, ...(known && { name: known.name }), reason: cause.message })
       }),
     )
     const topics = found.flatMap((topic) => topic ?? [])
@@ -236,7 +236,7 @@ export class Backups {
     return names.map((name) => name.replace(/\.jsonl$/, '')).filter(isUuid)
   }
 
-  async registry({ clusterId, topicId }: TopicPlace): Promise<RegistrySnapshot> {
+  async registry({ clusterId, topicId }: TopicLocation): Promise<RegistrySnapshot> {
     const key = `${schemasPrefix(clusterId)}${topicId}.jsonl`
     return this.#persistently(async () => this.#bucket.read(key, decodeRegistrySnapshot))
   }
@@ -297,8 +297,8 @@ export class Backups {
    * Returns undefined if the topic has no remote data or its data is being deleted. Rejects if all its manifests are
    * corrupt or missing.
    */
-  async #topic(place: TopicPlace): Promise<TopicBackup | undefined> {
-    const prefix = topicPrefix(place)
+  async #topic(location: TopicLocation): Promise<TopicBackup | undefined> {
+    const prefix = topicPrefix(location)
     const names = await this.#persistently(async () => this.#bucket.list(prefix))
     const partitions = names
       .filter((name) => /^\d{1,9}\/$/.test(name))
@@ -306,7 +306,7 @@ export class Backups {
     const damaged: BackupLoss[] = []
     let goneCount = 0
     const loaded = await mapBounded(togetherMax, partitions, async (partition) => {
-      const stored = this.#partition(place, partition)
+      const stored = this.#partition(location, partition)
       const found = await this.#orCorruption(async () => this.#manifestOf(stored))
       if (found === undefined) return []
       if (typeof found === 'string') damaged.push({ partition, reason: found })
@@ -333,7 +333,7 @@ export class Backups {
     const copiedAtMs = [...manifests.values()].reduce((ms, one) => Math.max(ms, one.copiedAtMs), 0)
     const deletedAtMs = typeof deletion === 'string' ? copiedAtMs : deletion?.value
     return {
-      ...place,
+      ...location,
       facts,
       manifests,
       damaged,
@@ -359,8 +359,8 @@ export class Backups {
     return names.map((name) => name.slice(0, -1)).filter(isUuid)
   }
 
-  #partition(place: TopicPlace, partition: number): StoredPartition {
-    return new StoredPartition(this.#bucket, partitionPrefix(place, partition))
+  #partition(location: TopicLocation, partition: number): StoredPartition {
+    return new StoredPartition(this.#bucket, partitionPrefix(location, partition))
   }
 
   /** Returns the result of `work`, or an error message that names the corrupt object if it hits one. */

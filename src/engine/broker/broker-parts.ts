@@ -314,7 +314,8 @@ function makeFollowing(
         viewer,
         'replica.alter.log.dirs.io.max.bytes.per.second',
       ),
-    placed: async (hosted, signal) => replicas.placed(hosted, signal),
+    awaitDirectoryAssignment: async (hosted, signal) =>
+      replicas.awaitDirectoryAssignment(hosted, signal),
     moved: (hosted) => {
       links.refresh(hosted)
       directories.stateChanged.notify()

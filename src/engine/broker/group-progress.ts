@@ -96,9 +96,9 @@ export async function endsOf(
     byLeader.set(leader, ofLeader.set(partitionKey({ topicId, partition }), { topicId, partition }))
   }
   const ends = new Map<string, Offset>()
-  const requests = Array.from(byLeader, async ([leader, places]) => {
-    const partitions = Array.from(places.values(), (place) => ({
-      ...place,
+  const requests = Array.from(byLeader, async ([leader, ids]) => {
+    const partitions = Array.from(ids.values(), (id) => ({
+      ...id,
       question: { type },
     }))
     const call = { api: 'list-offsets', request: { partitions } } as const

@@ -158,17 +158,17 @@ export class Replicas {
    * Waits until an up-to-date image shows the log's actual directory. Returns false if the replica is removed or
    * `signal` aborts first.
    */
-  async placed(hosted: HostedPartition, signal: AbortSignal): Promise<boolean> {
-    const isPlaced = (): boolean =>
+  async awaitDirectoryAssignment(hosted: HostedPartition, signal: AbortSignal): Promise<boolean> {
+    const isAssigned = (): boolean =>
       this.#isPresent(this.#image) &&
       this.#directoryOf(this.#image, hosted) === hosted.log.home().directoryId
-    const isOver = await this.applied.until(() => hosted.isDropped() || isPlaced(), { signal })
+    const isOver = await this.applied.until(() => hosted.isDropped() || isAssigned(), { signal })
     return isOver && !hosted.isDropped()
   }
 
   /** True if this broker's replica is in the ISR or is no longer assigned to this broker. */
-  isVouchedFor(place: PartitionId): boolean {
-    const registration = this.#image.topics.get(place.topicId)?.partitions[place.partition]
+  isVouchedFor(id: PartitionId): boolean {
+    const registration = this.#image.topics.get(id.topicId)?.partitions[id.partition]
     const { nodeId } = this.#deps.identity
     if (registration?.replicas.includes(nodeId) !== true) return true
     return registration.isr.includes(nodeId)
@@ -178,9 +178,9 @@ export class Replicas {
   areVouchedFor(directoryId: DirectoryId): boolean {
     for (const { id: topicId, partitions } of this.#image.topics.values())
       for (const partition of partitions.keys()) {
-        const place = { topicId, partition: partitionIndex(partition) }
-        const isThere = this.#directoryOf(this.#image, place) === directoryId
-        if (isThere && !this.isVouchedFor(place)) return false
+        const id = { topicId, partition: partitionIndex(partition) }
+        const isThere = this.#directoryOf(this.#image, id) === directoryId
+        if (isThere && !this.isVouchedFor(id)) return false
       }
     return true
   }
@@ -245,7 +245,7 @@ export class Replicas {
   directoriesChanged(): void {
     for (const hosted of this.#partitions.all()) {
       this.#deps.links.refresh(hosted)
-      this.#notePlace(hosted)
+      this.#trackDirectory(hosted)
       if (hosted.isPolicyDue())
         this.#deps.background.spawn('configure-log', async () => hosted.applyPolicy())
       // A directory that reopens may bring records back: followers must fetch them, and coordinators wait for their commit.
@@ -295,7 +295,7 @@ export class Replicas {
     return config
   }
 
-  #notePlace(hosted: HostedPartition): void {
+  #trackDirectory(hosted: HostedPartition): void {
     if (this.#directoryOf(this.#image, hosted) === hosted.log.home().directoryId)
       this.#misplaced.delete(hosted)
     else this.#misplaced.add(hosted)
@@ -312,7 +312,7 @@ export class Replicas {
       this.#drop(hosted)
       return
     }
-    this.#notePlace(hosted)
+    this.#trackDirectory(hosted)
     hosted.isRestoring = image.configs.get(topicResource(topic.name))?.[restoreKey] !== undefined
     hosted.knowsPresent = this.#isPresent(image)
     if (hosted.configure(config))

@@ -51,7 +51,7 @@ import { type CallOptions } from './records.ts'
 import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
 import { ScheduledAdmin, ScheduledCalls } from './scheduled-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
-import { type NamedPlace, type NamedTopic, nameOf, placeOf } from './topic-handle.ts'
+import { type NamedPlace, type NamedTopic, nameOf, topicPartitionFrom } from './topic-handle.ts'
 import { awaitTopic, retryUnknownTopic } from './topic-lookup.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { deadlineOf, leftMs, type Deadline } from './waiting.ts'
@@ -280,7 +280,7 @@ export class Admin {
     move: NamedPlace & { readonly broker: number; readonly path: string },
     options: CallOptions = {},
   ): Promise<void> {
-    const moves = [{ ...placeOf(move), path: move.path }]
+    const moves = [{ ...topicPartitionFrom(move), path: move.path }]
     const value = await this.#request('alter-replica-log-dirs', { moves }, options, move.broker)
     throwItem(value.moves[0]?.error)
   }
@@ -419,7 +419,7 @@ export class Admin {
     partitions?: readonly NamedPlace[],
     options: CallOptions & ElectLeadersOptions = {},
   ): Promise<readonly ElectedPartition[]> {
-    const request = electionOf(partitions?.map(placeOf), options)
+    const request = electionOf(partitions?.map(topicPartitionFrom), options)
     return (await this.#request('elect-leaders', request, options)).partitions
   }
 

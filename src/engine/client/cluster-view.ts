@@ -226,8 +226,8 @@ export class ClusterView {
       // If the advertised address has never been reachable, the error points to `advertised.listeners`.
       if (!(cause instanceof TransportFault) || channel.peer() !== undefined) throw cause
       if (cause.code === 'cancelled' || cause.code === 'closed') throw cause
-      const place = `broker ${to} is advertised at ${keyOf(address)} and cannot be reached there`
-      const message = `${place} (advertised.listeners): ${cause.message}`
+      const problem = `broker ${to} is advertised at ${keyOf(address)} and cannot be reached there`
+      const message = `${problem} (advertised.listeners): ${cause.message}`
       throw new TransportFault(cause.code, message, { cause })
     }
   }
@@ -328,13 +328,13 @@ export class ClusterView {
     if (foreign !== undefined) throw this.#hearForeign(foreign)
     if (final !== undefined) throw final
     if (this.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
-    const places = addresses.map(keyOf).join(', ')
+    const addressList = addresses.map(keyOf).join(', ')
     const advice = isTlsFailure(cause)
       ? 'check the TLS options, such as --tls-ca FILE on the command line or tls: { ca } in the SDK'
       : 'check the address, or start a cluster: npx sluice cluster up'
     const why = new SluiceError(
       'BROKER_UNREACHABLE',
-      `no broker responded at ${places} (${(lastFailure ?? 'no address').replace(/\.$/, '')}): ${advice}`,
+      `no broker responded at ${addressList} (${(lastFailure ?? 'no address').replace(/\.$/, '')}): ${advice}`,
       { cause },
     )
     this.#unreachableSinceMs ??= startMs
@@ -348,8 +348,8 @@ export class ClusterView {
    * first response.
    */
   #noResponseError(): SluiceError {
-    const places = this.candidates().map(keyOf).join(', ')
-    return new SluiceError('BROKER_UNREACHABLE', `no response from ${places} yet`)
+    const addressList = this.candidates().map(keyOf).join(', ')
+    return new SluiceError('BROKER_UNREACHABLE', `no response from ${addressList} yet`)
   }
 
   /**

@@ -200,8 +200,8 @@ export class ConsumedRecord<K, V> {
       return deserialize(bytes)
     } catch (cause) {
       const why = cause instanceof Error ? cause.message : String(cause)
-      const place = `${this.topic}-${this.partition} at offset ${this.offset}`
-      throw new SluiceError('DESERIALIZATION_FAILED', `${place}: ${why}`, { cause })
+      const location = `${this.topic}-${this.partition} at offset ${this.offset}`
+      throw new SluiceError('DESERIALIZATION_FAILED', `${location}: ${why}`, { cause })
     }
   }
 }
@@ -384,8 +384,8 @@ export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
       return undefined
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      const place = `${this.#source.topic.name}-${this.#source.partition}`
-      const message = `${place}: cannot decode the records of a batch: ${cause.message}`
+      const location = `${this.#source.topic.name}-${this.#source.partition}`
+      const message = `${location}: cannot decode the records of a batch: ${cause.message}`
       throw new SluiceError('CORRUPT_MESSAGE', message, { cause })
     }
   }

@@ -24,7 +24,7 @@ import {
   type Handles,
   type TopicHandle,
   type NamedPlace,
-  placeOf,
+  topicPartitionFrom,
 } from './topic-handle.ts'
 import { awaitTopic } from './topic-lookup.ts'
 import { eitherOf, type EitherSignal } from './waiting.ts'
@@ -67,7 +67,7 @@ export interface SubscribeOptions {
    * Start position for all partitions, or a function that returns one per partition. Default: the consumer's current
    * position, or else its `from` option. Partitions added later are consumed from the beginning.
    */
-  readonly from?: StartFrom | ((place: TopicPartition) => StartFrom)
+  readonly from?: StartFrom | ((topicPartition: TopicPartition) => StartFrom)
   /** Ends the iteration with `CANCELLED`. */
   readonly signal?: AbortSignal
   /** `end`: stop at the end offsets as of the start of the iteration. Default: wait for new records. */
@@ -204,23 +204,24 @@ export class Consumer {
 
   #setPaused(partitions: readonly NamedPlace[] | undefined, isPaused: boolean): void {
     if (partitions === undefined) this.#isPaused = isPaused
-    const readers = partitions?.map((place) => this.#reader(place)) ?? this.#reading.readers
+    const readers =
+      partitions?.map((topicPartition) => this.#reader(topicPartition)) ?? this.#reading.readers
     for (const reader of readers) reader.isPaused = isPaused
   }
 
   /** Sets the position in an assigned partition. */
-  seek(place: NamedPlace, to: StartFrom): void {
-    this.#reading.fetcher.start(this.#reader(place), startSpecOf(to))
+  seek(topicPartition: NamedPlace, to: StartFrom): void {
+    this.#reading.fetcher.start(this.#reader(topicPartition), startSpecOf(to))
   }
 
   /** Returns the offset after the last delivered record, or undefined while the start offset is being resolved. */
-  position(place: NamedPlace): Offset | undefined {
-    return this.#reader(place).position
+  position(topicPartition: NamedPlace): Offset | undefined {
+    return this.#reader(topicPartition).position
   }
 
   /** Returns the lag between the position and the last known end offset, or undefined before the first fetch response. */
-  lag(place: NamedPlace): number | undefined {
-    const { highWatermark, position } = this.#reader(place)
+  lag(topicPartition: NamedPlace): number | undefined {
+    const { highWatermark, position } = this.#reader(topicPartition)
     if (highWatermark === undefined || position === undefined) return undefined
     return Math.max(0, highWatermark - position)
   }
@@ -363,10 +364,12 @@ export class Consumer {
   }
 
   #reader(given: NamedPlace): PartitionReader {
-    const place = placeOf(given)
-    const reader = this.#subscriptions.get(place.topic)?.readers.get(place.partition)
+    const topicPartition = topicPartitionFrom(given)
+    const reader = this.#subscriptions
+      .get(topicPartition.topic)
+      ?.readers.get(topicPartition.partition)
     if (reader !== undefined) return reader
-    const message = `${place.topic}-${place.partition} is not assigned to this consumer`
+    const message = `${topicPartition.topic}-${topicPartition.partition} is not assigned to this consumer`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
 }

@@ -10,7 +10,7 @@ import {
   type LeaderApi,
   type OpenPartitionLeaders,
   type PartitionLeaders,
-  type TopicPlace,
+  type KnownPartition,
 } from '../ports/partition-leaders.ts'
 import { type ListenOptions } from '../ports/transport.ts'
 import { requestLeaders, retryUntilDone, type Inquiry, type Located } from './ask-leaders.ts'
@@ -71,7 +71,7 @@ class PartitionLeaderClient implements PartitionLeaders {
   }
 
   async send<A extends LeaderApi>(
-    { topic, partition }: TopicPlace,
+    { topic, partition }: KnownPartition,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
     context: RequestContext,
   ): Promise<Outcome<Apis[A]['response']>> {

@@ -359,8 +359,8 @@ export class Fetcher {
   }
 
   #fail(reader: PartitionReader, code: ErrorCode, message: string): void {
-    const place = `${reader.topic}-${reader.partition}`
-    const error = new SluiceError(code, `reading ${place}: ${message}`)
+    const partitionName = `${reader.topic}-${reader.partition}`
+    const error = new SluiceError(code, `reading ${partitionName}: ${message}`)
     if (isStale(this.#failure)) this.#failure = undefined
     this.#failure ??= { reader, generation: reader.generation, error }
     this.arrived.notify()
@@ -391,10 +391,10 @@ export class Fetcher {
       return
     }
     const to = outOfRange === 'earliest' ? startOffset : endOffset
-    const place = `${topic}-${partition}`
+    const partitionName = `${topic}-${partition}`
     const reason = isGone
-      ? `Offsets ${fetchOffset} to ${startOffset - 1} of ${place} were deleted before they were consumed. Resuming at ${to}.`
-      : `Offset ${fetchOffset} of ${place} is beyond the end offset ${endOffset}. Resuming at ${to}.`
+      ? `Offsets ${fetchOffset} to ${startOffset - 1} of ${partitionName} were deleted before they were consumed. Resuming at ${to}.`
+      : `Offset ${fetchOffset} of ${partitionName} is beyond the end offset ${endOffset}. Resuming at ${to}.`
     const facts = { topic, partition, from: fetchOffset, to, reason }
     this.#cluster.ports.telemetry.log('warn', 'offset-out-of-range', facts)
     this.start(reader, { type: 'offset', offset: to })

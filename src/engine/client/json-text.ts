@@ -16,10 +16,10 @@ export function jsonTextOf(
     cause = thrown
   }
   if (typeof text === 'string' && isPlain(value)) return { text }
-  const place = unfitPlaceIn(value, 0)
-  if (place !== undefined) {
-    const path = place.path.replace(/^\./, '')
-    const rejection = `${path === '' ? 'the value' : path} is ${place.what}, which JSON cannot represent`
+  const invalid = findInvalidValue(value, 0)
+  if (invalid !== undefined) {
+    const path = invalid.path.replace(/^\./, '')
+    const rejection = `${path === '' ? 'the value' : path} is ${invalid.what}, which JSON cannot represent`
     return { rejection }
   }
   if (typeof text === 'string') return { text }
@@ -49,12 +49,12 @@ function isPlain(value: unknown): boolean {
   return hasFields || !isIterable(value)
 }
 
-interface UnfitPlace {
+interface InvalidValue {
   readonly path: string
   readonly what: string
 }
 
-function unfitPlaceIn(value: unknown, depth: number): UnfitPlace | undefined {
+function findInvalidValue(value: unknown, depth: number): InvalidValue | undefined {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined
   if (typeof value === 'number')
     return Number.isFinite(value) ? undefined : { path: '', what: String(value) }
@@ -72,15 +72,15 @@ function unfitPlaceIn(value: unknown, depth: number): UnfitPlace | undefined {
     if (!Object.hasOwn(value, name)) continue
     const field = (value as Readonly<Record<string, unknown>>)[name]
     if (field === undefined) continue // omitted from the JSON, and read back as undefined
-    const unfit = unfitPlaceIn(field, depth + 1)
+    const unfit = findInvalidValue(field, depth + 1)
     if (unfit !== undefined) return { ...unfit, path: `.${name}${unfit.path}` }
   }
   return undefined
 }
 
-function unfitItemOf(list: readonly unknown[], depth: number): UnfitPlace | undefined {
+function unfitItemOf(list: readonly unknown[], depth: number): InvalidValue | undefined {
   for (let index = 0; index < list.length; index++) {
-    const unfit = unfitPlaceIn(list[index], depth + 1)
+    const unfit = findInvalidValue(list[index], depth + 1)
     if (unfit !== undefined) return { ...unfit, path: `[${index}]${unfit.path}` }
   }
   return undefined

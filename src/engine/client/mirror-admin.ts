@@ -252,7 +252,7 @@ function narrowed(mirror: MirrorStatus, pattern: string | undefined): MirrorStat
 function readiness(): (mirror: MirrorStatus) => string | undefined {
   let endsBefore = ''
   return ({ topics, missing, phase, from }) => {
-    const mirrored = placesOf(topics.filter((topic) => topic.phase === 'copying'))
+    const mirrored = partitionsOf(topics.filter((topic) => topic.phase === 'copying'))
     const ends = mirrored.map(({ sourceEndOffset }) => sourceEndOffset).join()
     const isStill = ends === endsBefore
     endsBefore = ends
@@ -284,7 +284,7 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
 }
 
 function notPromoted({ topics, problems }: MirrorStatus): string | undefined {
-  const left = placesOf(topics.filter(({ phase }) => phase !== 'promoted'))
+  const left = partitionsOf(topics.filter(({ phase }) => phase !== 'promoted'))
   const held = left.find(({ message }) => message !== undefined)
   if (held !== undefined) return `${held.name} is being promoted: ${held.message ?? ''}.`
   if (left.length === 0) return undefined
@@ -293,7 +293,7 @@ function notPromoted({ topics, problems }: MirrorStatus): string | undefined {
   )
 }
 
-function placesOf(
+function partitionsOf(
   topics: readonly MirroredTopicStatus[],
 ): readonly (MirroredTopicStatus['partitions'][number] & { readonly name: string })[] {
   return topics.flatMap(({ name, partitions }) =>

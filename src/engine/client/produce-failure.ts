@@ -77,9 +77,9 @@ export function errorOf(
   failure: SendFailure,
 ): SluiceError {
   const isUnknown = batch.mayHaveHappened || failure.outcome === 'unknown'
-  const place = `${nameOf(queue)}: `
-  const reason = failure.message.startsWith(place)
-    ? failure.message.slice(place.length)
+  const prefix = `${nameOf(queue)}: `
+  const reason = failure.message.startsWith(prefix)
+    ? failure.message.slice(prefix.length)
     : failure.message
   const outcome = isUnknown ? 'unknown' : 'refused'
   // The reason names the record's target topic. The partition of `__scheduled` would mean nothing to the application.
@@ -87,8 +87,8 @@ export function errorOf(
     return new SluiceError(failure.code, `scheduling a record: ${reason}`, { outcome })
   const why =
     recordCodes.has(failure.code) && batch.writer.recordCount === 1
-      ? `${place}${recordName(batch)}: ${reason}`
-      : place + reason
+      ? `${prefix}${recordName(batch)}: ${reason}`
+      : prefix + reason
   return new SluiceError(failure.code, `sending to ${why}`, { outcome })
 }
 

@@ -10,7 +10,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
-import { type NamedPlace, placeOf } from './topic-handle.ts'
+import { type NamedPlace, topicPartitionFrom } from './topic-handle.ts'
 import { deadlineOf } from './waiting.ts'
 
 /** A partition reassignment in progress. */
@@ -74,7 +74,7 @@ export class ReassignmentAdmin {
   ): Promise<readonly MovedPartition[]> {
     checkSelector('reassignments.start', options)
     const partitions = moves.map((move) => ({
-      ...placeOf(move),
+      ...topicPartitionFrom(move),
       replicas: move.replicas.map(checkedNodeId),
     }))
     return this.#alter(partitions, options)
@@ -86,7 +86,7 @@ export class ReassignmentAdmin {
     options: CallOptions = {},
   ): Promise<readonly MovedPartition[]> {
     checkSelector('reassignments.cancel', options)
-    return this.#alter(partitions.map(placeOf), options)
+    return this.#alter(partitions.map(topicPartitionFrom), options)
   }
 
   /** Lists the reassignments in progress. */

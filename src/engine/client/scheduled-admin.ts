@@ -221,7 +221,7 @@ export class ScheduledCalls {
     options: ChangeOptions,
   ): Promise<{ readonly doneCount: number; readonly isSure: boolean }> {
     const byPartition = new Map<number, Offset[]>()
-    for (const { keptIn, id } of scheduleIds.map(placeOf))
+    for (const { keptIn, id } of scheduleIds.map(parseScheduleId))
       byPartition.set(keptIn, [...(byPartition.get(keptIn) ?? []), id])
     const only = options.topic === undefined ? {} : { topic: nameOf(options.topic) }
     let [doneCount, isSure] = [0, true]
@@ -291,7 +291,7 @@ export class ScheduledCalls {
   }
 }
 
-function placeOf(scheduleId: unknown): { readonly keptIn: number; readonly id: Offset } {
+function parseScheduleId(scheduleId: unknown): { readonly keptIn: number; readonly id: Offset } {
   const match = typeof scheduleId === 'string' ? /^(\d{1,4})-(\d{1,15})$/.exec(scheduleId) : null
   if (match === null) throw notAnId(String(scheduleId))
   return { keptIn: Number(match[1]), id: offset(Number(match[2])) }

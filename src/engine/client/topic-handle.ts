@@ -97,7 +97,7 @@ export interface NamedPlace {
 }
 
 /** Resolves the topic name and validates the partition index. Throws `INVALID_ARGUMENT` for an invalid index. */
-export function placeOf({ topic: given, partition }: NamedPlace): {
+export function topicPartitionFrom({ topic: given, partition }: NamedPlace): {
   readonly topic: string
   readonly partition: PartitionIndex
 } {

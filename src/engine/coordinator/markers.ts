@@ -68,8 +68,8 @@ export class Markers {
     const retries = this.#deps.leaderCalls.retries(leaders, by)
     while (!by.signal.aborted) {
       const byLeader = this.#byLeader(left)
-      const failed = [...byLeader].map(async ([leader, places]) =>
-        leader === undefined ? places : this.#writeAt(leader, places, { ending, ...by }),
+      const failed = [...byLeader].map(async ([leader, partitions]) =>
+        leader === undefined ? partitions : this.#writeAt(leader, partitions, { ending, ...by }),
       )
       const results = (await Promise.all(failed)).flat()
       left = results.filter(({ error }) => error?.code !== 'CONCURRENT_TRANSACTIONS')
@@ -78,7 +78,7 @@ export class Markers {
         this.#rejections.passed(ending.producerId)
         return end
       }
-      const error = left.find((place) => place.error !== undefined)?.error
+      const error = left.find((marked) => marked.error !== undefined)?.error
       if (error !== undefined) this.#rejections.recordRejection(error, ending.producerId)
       if (!(await retries.backOff())) break
     }
@@ -88,14 +88,14 @@ export class Markers {
   /** Returns the partitions that still need a marker, and those where the next transaction has begun. */
   async #writeAt(
     leader: NodeId,
-    places: readonly MarkedPartition[],
+    partitions: readonly MarkedPartition[],
     what: {
       readonly ending: EndingTransaction
       readonly coordinatorEpoch: number
     },
   ): Promise<readonly MarkedPartition[]> {
     const { producerId, producerEpoch, isCommit, hasNewEpoch } = what.ending
-    const topics = places.map(({ topic, partition }) => ({ topic, partitions: [partition] }))
+    const topics = partitions.map(({ topic, partition }) => ({ topic, partitions: [partition] }))
     const { coordinatorEpoch } = what
     const outcome = await this.#send(leader, {
       producerId,
@@ -106,7 +106,7 @@ export class Markers {
       ...(hasNewEpoch && { hasNewEpoch }),
     })
     if (outcome?.ok === false) this.#rejections.recordRejection(outcome, producerId)
-    if (outcome?.ok !== true) return places
+    if (outcome?.ok !== true) return partitions
     return outcome.value.failed.filter((failed) => failed.producerId === producerId)
   }
 
@@ -138,18 +138,18 @@ export class Markers {
   }
 
   #byLeader(
-    places: readonly MarkedPartition[],
+    partitions: readonly MarkedPartition[],
   ): ReadonlyMap<NodeId | undefined, readonly MarkedPartition[]> {
     const { topicIds, topics } = this.#deps.image()
     const byLeader = new Map<NodeId | undefined, MarkedPartition[]>()
-    for (const place of places) {
-      const topicId = topicIds.get(place.topic)
+    for (const marked of partitions) {
+      const topicId = topicIds.get(marked.topic)
       const partition =
-        topicId === undefined ? undefined : topics.get(topicId)?.partitions[place.partition]
+        topicId === undefined ? undefined : topics.get(topicId)?.partitions[marked.partition]
       if (partition === undefined) continue // The topic was deleted.
       const known = byLeader.get(partition.leader)
-      if (known === undefined) byLeader.set(partition.leader, [place])
-      else known.push(place)
+      if (known === undefined) byLeader.set(partition.leader, [marked])
+      else known.push(marked)
     }
     return byLeader
   }

@@ -124,10 +124,10 @@ export class Sessions {
     const newDebtMs = owedSinceEpoch === undefined ? Infinity : nowMs + sighting.rebalanceTimeoutMs
     const owedUntilMs = isSameDebt ? before.owedUntilMs : newDebtMs
     if (before === undefined) {
-      const place = { groupId, memberId, sessionTimeoutMs }
+      const identity = { groupId, memberId, sessionTimeoutMs }
       const until = { aliveUntilMs, owedSinceEpoch, owedUntilMs }
       this.#sessions.set(key, {
-        ...place,
+        ...identity,
         ...until,
         connection: undefined,
         reportNumber: 0,

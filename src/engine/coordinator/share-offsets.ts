@@ -37,7 +37,7 @@ export interface ShareStorage {
   ) => Promise<Outcome<ResetShareStateResponse>>
   /** Returns the earliest or latest offsets, keyed by `partitionKey`. */
   readonly endsOf: (
-    places: readonly PartitionId[],
+    partitions: readonly PartitionId[],
     type: 'earliest' | 'latest',
   ) => Promise<ReadonlyMap<string, Offset>>
 }
@@ -229,7 +229,7 @@ export class ShareOffsets {
 
 /** Records that retention has deleted can no longer be delivered, so they are not counted. */
 function progressOf(
-  { state, ...place }: ShareState,
+  { state, ...topicPartition }: ShareState,
   log: { readonly start: number; readonly end: Offset | undefined },
 ): ShareProgress {
   const saved = decodeShare(state)
@@ -242,7 +242,7 @@ function progressOf(
     if (phase === 'held' || phase === 'free') lag += count
   }
   return {
-    ...place,
+    ...topicPartition,
     startOffset: offset(saved.open[0]?.first ?? saved.endOffset),
     ...(log.end !== undefined && { endOffset: log.end, lag }),
     ...counts,

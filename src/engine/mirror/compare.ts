@@ -34,13 +34,13 @@ export async function compareHistories(
   const starts = await listEnds(over.link, requested, 'earliest')
   const notes: Note[] = []
   let isCurrent = true
-  for (const { led, end, epoch, ...place } of requested) {
+  for (const { led, end, epoch, ...source } of requested) {
     if (!led.isCopying() || led.end().endOffset !== end.endOffset) continue
-    const [epochEnd, start] = [ends.get(nameOf(place)), starts.get(nameOf(place))]
+    const [epochEnd, start] = [ends.get(nameOf(source)), starts.get(nameOf(source))]
     const errorCode = [epochEnd, start].find((one) => one?.errorCode !== 0)?.errorCode ?? 0
     const startOffset = start?.offset ?? -1
     if (errorCode !== 0 || epochEnd === undefined || epochEnd.endOffset < 0 || startOffset < 0) {
-      led.rest(errorCode === 0 ? unknownEpoch(epoch, place) : sourceErrorMessage(errorCode))
+      led.rest(errorCode === 0 ? unknownEpoch(epoch, source) : sourceErrorMessage(errorCode))
       isCurrent = false
       continue
     }
@@ -49,7 +49,7 @@ export async function compareHistories(
     const halt = judgeHistory(copy, end, history)
     if (halt !== undefined) notes.push(haltNote(led, halt))
     else {
-      led.compared = { sourceEpoch: place.leaderEpoch, connection: over.connection }
+      led.compared = { sourceEpoch: source.leaderEpoch, connection: over.connection }
       if (copy.beginsAt === undefined)
         notes.push({ led, copy: { ...led.planNote(), beginsAt: offset(startOffset) } })
     }
@@ -75,9 +75,9 @@ async function fetchEpochEndOffsets(
   link: SourceLink,
   requested: readonly (SourcePartition & { readonly epoch: number })[],
 ): Promise<ReadonlyMap<string, { errorCode: number; leaderEpoch: number; endOffset: number }>> {
-  const topics = byTopic(requested).map(([topic, places]) => ({
+  const topics = byTopic(requested).map(([topic, sources]) => ({
     topic,
-    partitions: places.map(({ partition, leaderEpoch, epoch }) => ({
+    partitions: sources.map(({ partition, leaderEpoch, epoch }) => ({
       partition,
       currentLeaderEpoch: leaderEpoch,
       leaderEpoch: epoch,

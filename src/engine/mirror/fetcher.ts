@@ -108,7 +108,7 @@ export class Fetcher {
   #due(): readonly LocatedPartition[] {
     return this.#partitions.flatMap((led) => {
       const isDue = led.isCopying() && !led.isResting() && led.hindrance() === undefined
-      return isDue && led.place !== undefined ? [{ ...led.place, led }] : []
+      return isDue && led.source !== undefined ? [{ ...led.source, led }] : []
     })
   }
 

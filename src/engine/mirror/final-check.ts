@@ -9,7 +9,7 @@ import { type MirrorDifference, type NoteCopiesRequest } from '../../core/api/mi
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { limitedReport } from '../../core/metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
-import { placeKey, type SourceEnds } from '../../core/mirror/status.ts'
+import { partitionKey, type SourceEnds } from '../../core/mirror/status.ts'
 import { type GroupsSynced } from './group-sync.ts'
 import { type SourceScan } from './survey.ts'
 
@@ -88,7 +88,7 @@ function boundDifferences(
   }
   for (const [index, sourceStart] of sourceStarts.slice(0, count).entries()) {
     const partition = partitionIndex(index)
-    const report = groups.reports.get(placeKey({ topicId, partition }))
+    const report = groups.reports.get(partitionKey({ topicId, partition }))
     if (report === undefined) return undefined
     const { startOffset } = report
     if (startOffset === sourceStart) continue

@@ -13,7 +13,7 @@ import { mirrorStateAt, topicsOfMirror } from '../../core/metadata/image/mirrors
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
 import { offsetDifference, type OffsetPair, planCommit } from '../../core/mirror/group-offsets.ts'
 import { type Matches, someOf } from '../../core/mirror/names.ts'
-import { placeKey } from '../../core/mirror/status.ts'
+import { partitionKey } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { createOffsetsTopic, LocalOffsets, noCoordinator } from './local-offsets.ts'
@@ -170,7 +170,7 @@ export class GroupSyncRound {
       const partition = partitionIndex(index)
       const { halt, cut } = mirrorStateAt(mirrors, { topicId, partition })
       const endOffset =
-        cut?.endOffset ?? reports.get(placeKey({ topicId, partition }))?.highWatermark
+        cut?.endOffset ?? reports.get(partitionKey({ topicId, partition }))?.highWatermark
       if (halt?.reason === 'diverged' || endOffset === undefined) return []
       const { offset, metadata } = sourceByName.get(name) ?? {}
       if (offset === undefined && metadata !== undefined) {

@@ -30,7 +30,7 @@ export class MirrorPartition {
   readonly leaderEpoch: Epoch
   readonly progress = new MirrorProgress()
   /** The partition's location at the source, or undefined while it is unknown. */
-  place: SourcePartition | undefined
+  source: SourcePartition | undefined
   /** The source leader epoch and the connection for which the two histories were found to match. */
   compared: { readonly sourceEpoch: number; readonly connection: string } | undefined
   /**

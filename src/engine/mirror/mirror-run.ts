@@ -113,19 +113,23 @@ export class MirrorRun {
   async #follow(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps.ports
     const isDue = (): boolean =>
-      this.#isInDoubt || this.partitions().some((led) => led.place === undefined && led.isCopying())
+      this.#isInDoubt ||
+      this.partitions().some((led) => led.source === undefined && led.isCopying())
     while (!signal.aborted) {
       if (this.#isInDoubt) this.#source.doubt()
       this.#isInDoubt = false
       const copying = this.partitions().filter((led) => led.isCopying())
-      const isPlaced = await this.#place(copying, signal)
-      if (copying.length > 0) await sleep(clock, isPlaced ? layoutMsMin : 5 * layoutMsMin, signal)
+      const areLocated = await this.#assignFetchers(copying, signal)
+      if (copying.length > 0) await sleep(clock, areLocated ? layoutMsMin : 5 * layoutMsMin, signal)
       await this.#changed.until(isDue, { signal, timeout: { clock, ms: layoutMsMax } })
     }
   }
 
   /** Assigns each partition to a fetcher. Returns false if any is left without one. */
-  async #place(partitions: readonly MirrorPartition[], signal: AbortSignal): Promise<boolean> {
+  async #assignFetchers(
+    partitions: readonly MirrorPartition[],
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const names = [...new Set(partitions.map(({ hosted }) => hosted.topicName))]
     const layout = names.length === 0 ? undefined : await orFault(this.#source.layout(names))
     if (signal.aborted) return false
@@ -146,9 +150,9 @@ export class MirrorRun {
     }
     for (const fetcher of this.#fetchers.values()) fetcher.assign(assigned.get(fetcher) ?? [])
     await storeNotes(this.#deps, notes)
-    const isPlaced = partitions.every(({ place }) => place !== undefined)
-    this.#isInDoubt ||= !isPlaced
-    return isPlaced
+    const areLocated = partitions.every(({ source }) => source !== undefined)
+    this.#isInDoubt ||= !areLocated
+    return areLocated
   }
 
   #fetcherFor(address: Address): Fetcher {
@@ -182,20 +186,20 @@ function locatePartition(
 ): Address | undefined {
   const { topicName, partition } = led.hosted
   const { id, error, partitions = [] } = layout.topics.get(topicName) ?? {}
-  const place = partitions[partition]
-  const address = layout.brokers.get(place?.leaderId ?? -1)
+  const source = partitions[partition]
+  const address = layout.brokers.get(source?.leaderId ?? -1)
   const knownId = led.topic()?.sourceTopicId
-  led.place = undefined
+  led.source = undefined
   if (id !== undefined && knownId !== undefined && id !== knownId) {
     const message = `the source topic was deleted and recreated: its ID is ${id}, but the mirrored ID is ${knownId}`
     notes.push(haltNote(led, { reason: 'recreated', message }))
   } else if (error === 'UNKNOWN_TOPIC_OR_PARTITION')
     led.rest('the topic no longer exists at the source')
   else if (error !== undefined) led.rest(`the source returned ${error}`)
-  else if (place === undefined) led.rest('the partition no longer exists at the source')
+  else if (source === undefined) led.rest('the partition no longer exists at the source')
   else if (address === undefined) led.rest('it has no leader at the source')
-  else led.place = place
-  return led.place && address
+  else led.source = source
+  return led.source && address
 }
 
 function isSame(one: MirrorSettings, other: MirrorSettings): boolean {

@@ -6,7 +6,7 @@ import {
   type ReportMirrorRequest,
 } from '../../core/api/mirrors.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { placeKey } from '../../core/mirror/status.ts'
+import { partitionKey } from '../../core/mirror/status.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 
 export interface Reports {
@@ -47,7 +47,7 @@ export async function gatherReports(
   }
   return {
     shards,
-    reports: new Map(copies.map((copy) => [placeKey(copy), copy])),
+    reports: new Map(copies.map((copy) => [partitionKey(copy), copy])),
     problems: outcomes.flatMap((outcome, index) =>
       outcome?.ok === true
         ? outcome.value.problems

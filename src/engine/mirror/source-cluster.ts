@@ -122,9 +122,9 @@ export class SourceCluster {
       }),
     )
     const found = new Map(responses.flat())
-    const endOf = (place: SourcePartition): SourceEnds['partitions'][number] => {
-      const { errorCode, offset = -1 } = found.get(nameOf(place)) ?? {}
-      const { leaderEpoch } = place
+    const endOf = (source: SourcePartition): SourceEnds['partitions'][number] => {
+      const { errorCode, offset = -1 } = found.get(nameOf(source)) ?? {}
+      const { leaderEpoch } = source
       return errorCode === 0 && offset >= 0 ? { leaderEpoch, endOffset: offset } : { leaderEpoch }
     }
     return new Map(
@@ -160,7 +160,7 @@ export class SourceCluster {
     }
     const topics = response.topics.map(({ name, topicId, errorCode, partitions }) => {
       const [topic, id] = [name ?? '', topicId === noTopicId ? undefined : topicId]
-      const places = partitions
+      const sources = partitions
         .toSorted((one, other) => one.partitionIndex - other.partitionIndex)
         .filter(({ partitionIndex }, index) => partitionIndex === index)
         .map(({ partitionIndex: partition, leaderId, leaderEpoch, replicaNodes }) => {
@@ -168,7 +168,7 @@ export class SourceCluster {
           return { topic, topicId: id, partition, leaderId, leaderEpoch, replicaCount }
         })
       const error = errorCode === 0 ? undefined : errorName(errorCode)
-      return [topic, { id, error, partitions: places }] as const
+      return [topic, { id, error, partitions: sources }] as const
     })
     const brokers = response.brokers
       .filter(({ port }) => port > 0 && port <= 65_535)
@@ -178,8 +178,8 @@ export class SourceCluster {
 }
 
 /** Formats a topic-partition, for example `orders-3`. */
-export function nameOf(place: { readonly topic: string; readonly partition: number }): string {
-  return `${place.topic}-${place.partition}`
+export function nameOf(source: { readonly topic: string; readonly partition: number }): string {
+  return `${source.topic}-${source.partition}`
 }
 
 /** Groups items by topic, as Kafka's requests require. */
@@ -201,11 +201,11 @@ export function byTopic<T extends { readonly topic: string }>(
  */
 export async function listEnds(
   link: SourceLink,
-  places: readonly SourcePartition[],
+  sources: readonly SourcePartition[],
   which: keyof typeof timestamps,
   silenceMsMax?: number,
 ): Promise<ReadonlyMap<string, { readonly errorCode: number; readonly offset: number }>> {
-  const topics = byTopic(places).map(([name, partitions]) => ({
+  const topics = byTopic(sources).map(([name, partitions]) => ({
     name,
     partitions: partitions.map(({ partition, leaderEpoch }) => ({
       partitionIndex: partition,

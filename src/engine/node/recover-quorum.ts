@@ -194,8 +194,8 @@ async function continueAlone(
   await log.restartAt(next.endOffset)
   const change = { leaderId: nodeId, voters: [self], grantingVoters: [self] }
   const record = encodeControlRecord({ type: 'leader-change', ...change }, ports.clock.wallMs())
-  const place = { baseOffset: next.endOffset, leaderEpoch: next.epoch, isControl: true }
-  await log.append(encodeBatch({ records: [record], ...place }))
+  const position = { baseOffset: next.endOffset, leaderEpoch: next.epoch, isControl: true }
+  await log.append(encodeBatch({ records: [record], ...position }))
 }
 
 /**

@@ -24,7 +24,10 @@ export interface LogMoveManagerDeps {
    * Waits until the controller has the log's directory. Returns false if the replica is removed or `signal` aborts
    * first.
    */
-  readonly placed: (hosted: HostedPartition, signal: AbortSignal) => Promise<boolean>
+  readonly awaitDirectoryAssignment: (
+    hosted: HostedPartition,
+    signal: AbortSignal,
+  ) => Promise<boolean>
   /** Called after a partition was paused for a switch of directory, whether or not the switch happened. */
   readonly moved: (hosted: HostedPartition) => void
 }
@@ -77,7 +80,15 @@ export class LogMoves {
 
   /** Returns false if the move must be retried later. */
   async #tryOne(key: string, id: DirectoryId, signal: AbortSignal): Promise<boolean> {
-    const { clock, directories, telemetry, find, placed, moved, bytesPerSecondMax } = this.#deps
+    const {
+      clock,
+      directories,
+      telemetry,
+      find,
+      awaitDirectoryAssignment,
+      moved,
+      bytesPerSecondMax,
+    } = this.#deps
     const hosted = find(key)
     const to = directories.withId(id)
     const hasFutureLog = (): boolean =>
@@ -87,7 +98,7 @@ export class LogMoves {
     if (hosted === undefined || to === undefined) return false
     this.#met.add(key)
     // Wait for the previous move to be recorded, because moving back would overwrite its source log.
-    if (!(await placed(hosted, signal))) return true
+    if (!(await awaitDirectoryAssignment(hosted, signal))) return true
     const isWanted = (): boolean =>
       !signal.aborted && !hosted.isDropped() && this.#wanted.get(key) === id
     const fields = { topic: hosted.topicName, partition: hosted.partition, to: to.path }
@@ -109,7 +120,7 @@ export class LogMoves {
       // The move may have been redirected meanwhile.
       if (this.#wanted.get(key) === id) this.#wanted.delete(key)
       telemetry.log('info', 'log-moved', fields)
-      if (await placed(hosted, signal)) await directories.dropLeft(hosted.log)
+      if (await awaitDirectoryAssignment(hosted, signal)) await directories.dropLeft(hosted.log)
       return true
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
@@ -123,10 +134,10 @@ export class LogMoves {
    * strays.
    */
   async #dropHandedOver(signal: AbortSignal): Promise<void> {
-    const { directories, telemetry, find, placed } = this.#deps
+    const { directories, telemetry, find, awaitDirectoryAssignment } = this.#deps
     for (const { topicId, partition } of directories.handedOver()) {
       const hosted = find(partitionKey({ topicId, partition }))
-      if (hosted === undefined || !(await placed(hosted, signal))) continue
+      if (hosted === undefined || !(await awaitDirectoryAssignment(hosted, signal))) continue
       try {
         await directories.dropLeft(hosted.log)
       } catch (cause) {

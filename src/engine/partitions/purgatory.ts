@@ -60,7 +60,7 @@ export class Purgatory {
   readonly #clock: Clock
   readonly #wheel: TimerWheel
   readonly #countMax: number
-  readonly #places = new Map<string, ParkedRequests>()
+  readonly #watchLists = new Map<string, ParkedRequests>()
   /** Counted separately, so that many delayed fetches cannot block produces. */
   readonly #counts = { append: 0, look: 0 }
 
@@ -113,7 +113,7 @@ export class Purgatory {
         })
       },
     }
-    insertByEnd(this.#placeOf(hosted.key)[waiting.until], entry)
+    insertByEnd(this.#watchListOf(hosted.key)[waiting.until], entry)
     if (end === 'unsure') entry.hurry()
   }
 
@@ -129,7 +129,7 @@ export class Purgatory {
       this.#counts.look -= 1
       timer.cancel()
       waiting.signal?.removeEventListener('abort', giveUp)
-      for (const key of keys) this.#leavePlace(key, lookAgain)
+      for (const key of keys) this.#unwatch(key, lookAgain)
     }
     const lookAgain: LookAgain = (hosted) => {
       if (waiting.look(hosted)) leave()
@@ -140,52 +140,52 @@ export class Purgatory {
     }
     const timer = this.#wheel.at(waiting.deadlineAtMs, giveUp)
     waiting.signal?.addEventListener('abort', giveUp, { once: true })
-    for (const key of keys) this.#placeOf(key).looks.add(lookAgain)
+    for (const key of keys) this.#watchListOf(key).looks.add(lookAgain)
   }
 
   /** Calls `watcher` whenever the partition changes. Returns a function that unsubscribes. */
   watch(hosted: HostedPartition, look: (hosted: HostedPartition) => void): () => void {
-    this.#placeOf(hosted.key).looks.add(look)
+    this.#watchListOf(hosted.key).looks.add(look)
     return () => {
-      this.#leavePlace(hosted.key, look)
+      this.#unwatch(hosted.key, look)
     }
   }
 
   /** Completes the operations that a change of this partition has unblocked. */
   moved(hosted: HostedPartition): void {
-    const place = this.#places.get(hosted.key)
-    if (place === undefined) return
-    completePrefix(hosted, place.durable)
-    completePrefix(hosted, place.committed)
-    for (const look of [...place.looks]) look(hosted)
-    this.#forgetIfEmpty(hosted.key, place)
+    const list = this.#watchLists.get(hosted.key)
+    if (list === undefined) return
+    completePrefix(hosted, list.durable)
+    completePrefix(hosted, list.committed)
+    for (const look of [...list.looks]) look(hosted)
+    this.#forgetIfEmpty(hosted.key, list)
   }
 
   /** Completes all delayed produces of a partition as `lost`, after a write to its log failed. */
   failed(hosted: HostedPartition): void {
-    const place = this.#places.get(hosted.key)
-    for (const entry of [...(place?.durable ?? []), ...(place?.committed ?? [])]) entry.end('lost')
+    const list = this.#watchLists.get(hosted.key)
+    for (const entry of [...(list?.durable ?? []), ...(list?.committed ?? [])]) entry.end('lost')
   }
 
-  #placeOf(key: string): ParkedRequests {
-    let place = this.#places.get(key)
-    if (place === undefined) {
-      place = { committed: [], durable: [], looks: new Set() }
-      this.#places.set(key, place)
+  #watchListOf(key: string): ParkedRequests {
+    let list = this.#watchLists.get(key)
+    if (list === undefined) {
+      list = { committed: [], durable: [], looks: new Set() }
+      this.#watchLists.set(key, list)
     }
-    return place
+    return list
   }
 
-  #leavePlace(key: string, look: LookAgain): void {
-    const place = this.#places.get(key)
-    if (place === undefined) return
-    place.looks.delete(look)
-    this.#forgetIfEmpty(key, place)
+  #unwatch(key: string, look: LookAgain): void {
+    const list = this.#watchLists.get(key)
+    if (list === undefined) return
+    list.looks.delete(look)
+    this.#forgetIfEmpty(key, list)
   }
 
-  #forgetIfEmpty(key: string, place: ParkedRequests): void {
-    const isEmpty = place.committed.length + place.durable.length + place.looks.size === 0
-    if (isEmpty && this.#places.get(key) === place) this.#places.delete(key)
+  #forgetIfEmpty(key: string, list: ParkedRequests): void {
+    const isEmpty = list.committed.length + list.durable.length + list.looks.size === 0
+    if (isEmpty && this.#watchLists.get(key) === list) this.#watchLists.delete(key)
   }
 }
 

@@ -103,12 +103,12 @@ export class Repacker {
   async run<T>(
     partition: RepackFor,
     records: Uint8Array,
-    place: (records: Uint8Array | SchemaRejection) => T,
+    append: (records: Uint8Array | SchemaRejection) => T,
   ): Promise<T | undefined> {
     const { key } = partition
     const turn = this.#takeTurn(this.#turns.get(key), partition, async () => {
       const repacked = await this.#repack(partition, records)
-      return repacked === undefined ? undefined : place(repacked)
+      return repacked === undefined ? undefined : append(repacked)
     })
     this.#turns.set(key, turn)
     try {

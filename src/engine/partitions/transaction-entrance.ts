@@ -95,22 +95,22 @@ export class TransactionVerifier {
   async run<T>(
     hosted: HostedPartition,
     writing: WritingTransaction & { readonly records: Uint8Array },
-    place: (rejected: Rejection | undefined) => Promise<T>,
+    append: (rejected: Rejection | undefined) => Promise<T>,
   ): Promise<T> {
     const key = turnKey(hosted, producerId(writing.records, 0))
     const before = this.#turns.get(key)
     const turn = (async (): Promise<{ readonly placed: Promise<T> }> => {
       await before?.catch(() => undefined) // Its own caller handles that failure.
-      return { placed: place(await this.#admit(hosted, writing)) }
+      return { placed: append(await this.#admit(hosted, writing)) }
     })()
     this.#turns.set(key, turn)
     const entering = { key }
     this.#entering.add(entering)
     try {
-      const { placed } = await turn.finally(() => {
+      const { placed: appended } = await turn.finally(() => {
         if (this.#turns.get(key) === turn) this.#turns.delete(key)
       })
-      return await placed
+      return await appended
     } finally {
       this.#entering.delete(entering)
     }

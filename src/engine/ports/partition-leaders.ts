@@ -18,7 +18,7 @@ export interface KnownTopic {
   readonly partitionCount: number
 }
 
-export interface TopicPlace {
+export interface KnownPartition {
   readonly topic: KnownTopic
   readonly partition: PartitionIndex
 }
@@ -34,7 +34,7 @@ export interface PartitionLeaders {
    * request must name only that partition.
    */
   readonly send: <A extends LeaderApi>(
-    place: TopicPlace,
+    target: KnownPartition,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
     context: RequestContext,
   ) => Promise<Outcome<Apis[A]['response']>>

@@ -154,17 +154,17 @@ export class IncomingRequests {
     response: ResponseTo<'quorum-fetch'>,
   ): Promise<Apis['quorum-fetch']['response']> {
     const { read, error, leader, highWatermark, logStartOffset, diverging, snapshot } = response
-    const place = { highWatermark, logStartOffset }
+    const offsets = { highWatermark, logStartOffset }
     if (read === undefined) {
       const found = { ...(error !== undefined && { error }), ...(diverging && { diverging }) }
-      return { ...found, ...(snapshot && { snapshot }), leader, ...place, records: [] }
+      return { ...found, ...(snapshot && { snapshot }), leader, ...offsets, records: [] }
     }
     const { epoch } = leader
     const found = this.#deps.leads(epoch) ? await this.#deps.read(read) : undefined
     if (found !== undefined && this.#deps.leads(epoch)) {
-      return { leader, ...place, records: found.slices }
+      return { leader, ...offsets, records: found.slices }
     }
-    return { error: 'NOT_LEADER_OR_FOLLOWER', leader: { epoch }, ...place, records: [] }
+    return { error: 'NOT_LEADER_OR_FOLLOWER', leader: { epoch }, ...offsets, records: [] }
   }
 
   async #withPiece({

@@ -83,13 +83,13 @@ function runsIn(slices: readonly Uint8Array[], after: Offset): readonly RecordRu
         runs.push({ offset: end, epoch, records: [] })
         return
       }
-      const place = { offset: baseOffset(bytes, at), epoch }
+      const position = { offset: baseOffset(bytes, at), epoch }
       const last = runs.at(-1)
-      const isNext = last?.epoch === epoch && last.offset + last.records.length === place.offset
-      const run: RecordRun = last !== undefined && isNext ? last : { ...place, records: [] }
+      const isNext = last?.epoch === epoch && last.offset + last.records.length === position.offset
+      const run: RecordRun = last !== undefined && isNext ? last : { ...position, records: [] }
       if (run !== last) runs.push(run)
       // Push one by one: the batch that fences a broker may have more records than a call can take as arguments.
-      for (const record of decodeAll(bytes, at, place)) run.records.push(record)
+      for (const record of decodeAll(bytes, at, position)) run.records.push(record)
     })
   }
   return runs
@@ -98,14 +98,14 @@ function runsIn(slices: readonly Uint8Array[], after: Offset): readonly RecordRu
 function decodeAll(
   bytes: Uint8Array,
   at: number,
-  place: { readonly offset: Offset; readonly epoch: Epoch },
+  position: { readonly offset: Offset; readonly epoch: Epoch },
 ): readonly MetadataRecord[] {
   return readRecords(bytes, at).map((view, index) => {
     const decoded = decodeRecord(view.value() ?? new Uint8Array(0))
     if (!decoded.ok) {
       throw new StorageFault(
         'corrupt',
-        `metadata log, offset ${place.offset + index}, epoch ${place.epoch}: ${decoded.message}`,
+        `metadata log, offset ${position.offset + index}, epoch ${position.epoch}: ${decoded.message}`,
       )
     }
     return decoded.record

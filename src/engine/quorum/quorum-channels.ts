@@ -238,8 +238,8 @@ export class QuorumChannels {
 
   #addressOf(to: Destination): QuorumAddress | undefined {
     if (to.type === 'node') return to.endpoint
-    const places = [...this.#bootstrap, ...this.#options.voterEndpoints()]
-    const address = places[this.#nextBootstrap % Math.max(1, places.length)]
+    const addresses = [...this.#bootstrap, ...this.#options.voterEndpoints()]
+    const address = addresses[this.#nextBootstrap % Math.max(1, addresses.length)]
     this.#nextBootstrap += 1
     return address
   }

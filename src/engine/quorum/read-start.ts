@@ -101,8 +101,8 @@ async function readLog(
   if (plan.type === 'superseded') {
     const { by } = plan
     await log.restartAt(by.endOffset)
-    const place = { start: by, snapshots: [by], endOffset: by.endOffset }
-    return { log: { ...place, epochs: [], voterSets: voters, ...mark }, image }
+    const bounds = { start: by, snapshots: [by], endOffset: by.endOffset }
+    return { log: { ...bounds, epochs: [], voterSets: voters, ...mark }, image }
   }
   const later = await readVoterSets(log, newest?.id.endOffset ?? log.startOffset())
   return {

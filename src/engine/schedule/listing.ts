@@ -9,7 +9,7 @@ import {
 import { decodeEntry } from '../../core/schedule/entry.ts'
 import { type Stamp } from '../../core/schedule/records.ts'
 import { timeFor } from '../../core/schedule/schedule-clock.ts'
-import { comparePlaces, type Lane, type LanePlace } from '../../core/schedule/schedule.ts'
+import { comparePositions, type Lane, type LanePosition } from '../../core/schedule/schedule.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 
 /** Listed keys and values are truncated to this size. */
@@ -40,13 +40,13 @@ export async function listEntries(
   const lanes = [...index.schedule.lanes.values()].filter(
     (lane) => lane.topic === topic && (lane.kind === 'dead') === isDead,
   )
-  let earliest: readonly LanePlace[] = []
+  let earliest: readonly LanePosition[] = []
   for (const lane of lanes) {
     const from = after === undefined ? lane.first : { dueMs: after.atMs, id: offset(after.id + 1) }
     const shiftMs = now.timeOfDayMs - timeFor(lane.kind, now)
     const rows = await index.rows(lane, from, countMax)
-    const places = rows.map(({ dueMs, id }) => ({ dueMs: Math.max(0, dueMs + shiftMs), id }))
-    earliest = [...earliest, ...places].sort(comparePlaces).slice(0, countMax)
+    const positions = rows.map(({ dueMs, id }) => ({ dueMs: Math.max(0, dueMs + shiftMs), id }))
+    earliest = [...earliest, ...positions].sort(comparePositions).slice(0, countMax)
   }
   const entries: ScheduledEntry[] = []
   for (const { id, dueMs } of earliest) {

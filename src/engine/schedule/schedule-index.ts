@@ -35,7 +35,7 @@ import {
   RowDraft,
   Schedule,
   type Lane,
-  type LanePlace,
+  type LanePosition,
   type LaneRow,
 } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -49,7 +49,10 @@ export interface OpenIndex {
   /**
    * Called for each replayed stamp. It is also called on open, without `position`, for the stamp stored in the index.
    */
-  readonly onStamp: (stamp: Stamp, place?: { readonly at: Offset; readonly epoch: Epoch }) => void
+  readonly onStamp: (
+    stamp: Stamp,
+    position?: { readonly at: Offset; readonly epoch: Epoch },
+  ) => void
 }
 
 /** The interval between syncs. Compaction retains the log's tombstones after the last synced offset. */
@@ -129,7 +132,7 @@ export class ScheduleIndex {
   }
 
   /** Returns up to `countMax` rows of a lane, starting at `from`. */
-  async rows(lane: Lane, from: LanePlace, countMax: number): Promise<readonly LaneRow[]> {
+  async rows(lane: Lane, from: LanePosition, countMax: number): Promise<readonly LaneRow[]> {
     const range = { from: laneRowKey(lane, from), to: laneEnd(lane.key) }
     return (await this.#store.scan(range, countMax)).map(laneRowOf)
   }

@@ -169,9 +169,9 @@ export class ScheduleReplica {
     this.#index = await ScheduleIndex.open({
       ports: this.#deps.ports,
       path: this.#path(),
-      onStamp: (stamp, place) => {
-        const isFresh = place !== undefined && place.at >= this.#freshFrom
-        this.#clock.learn(stamp, { epoch: place?.epoch, isFresh }, this.#moment())
+      onStamp: (stamp, position) => {
+        const isFresh = position !== undefined && position.at >= this.#freshFrom
+        this.#clock.learn(stamp, { epoch: position?.epoch, isFresh }, this.#moment())
       },
     })
     return this.#index

@@ -70,8 +70,8 @@ export class Schedules {
     if (replica === undefined) return notLed(partition)
     const dispatcher = replica.dispatcher()
     if (!dispatcher.ok) return dispatcher
-    const place = { now: replica.now(), endOffset: replica.log.endOffset() }
-    return admit(batches, { judge: newJudge(this.#deps), sender, ...place })
+    const logState = { now: replica.now(), endOffset: replica.log.endOffset() }
+    return admit(batches, { judge: newJudge(this.#deps), sender, ...logState })
   }
 
   async list(

@@ -56,11 +56,11 @@ export class GlobalTables {
     const { host, signal } = how
     const tables = new GlobalTables(part, host)
     const startedAtMs = host.wallMs()
-    const places = topics.flatMap(({ name, fullName, partitionCount }) =>
+    const partitions = topics.flatMap(({ name, fullName, partitionCount }) =>
       Array.from({ length: partitionCount }, (_, partition) => ({ name, fullName, partition })),
     )
     const wholes = await Promise.all(
-      places.map(async ({ name, fullName: topic, partition }) => ({
+      partitions.map(async ({ name, fullName: topic, partition }) => ({
         topic,
         partition,
         schemas: host.plan.schemas?.ofSource(topic),
@@ -72,7 +72,7 @@ export class GlobalTables {
     )
     const inputs = await readWhole(host.reading, wholes, { clock: host.clock, signal })
     tables.task.commit()
-    tables.#inputs = inputs.map((input, at) => [places[at]?.name ?? '', input])
+    tables.#inputs = inputs.map((input, at) => [partitions[at]?.name ?? '', input])
     tables.#freshness = new CatchUp(
       inputs.map(({ reader }) => reader),
       startedAtMs,

@@ -35,7 +35,7 @@ export interface StoreView<K, V> {
 }
 
 /** Locates the tasks of an application. */
-export interface StorePlaces {
+export interface TaskLocator {
   readonly planned: () => readonly PlannedTask[]
   /** Returns the task with this index in the plan, if it runs in this process. */
   readonly here: (task: number) => StoreHolder | undefined
@@ -48,7 +48,7 @@ const anyTime = { fromMs: 0, toMs: Number.MAX_SAFE_INTEGER }
 /** The maximum number of tasks that are queried concurrently. */
 const concurrentQueryMax = 16
 
-export function viewOf(store: StoreSpec, places: StorePlaces): StoreView<unknown, unknown> {
+export function viewOf(store: StoreSpec, locator: TaskLocator): StoreView<unknown, unknown> {
   if (!isReadable(store)) {
     throw new TopologyError(
       `the store ${store.name} is internal to its operator and cannot be queried`,
@@ -56,7 +56,7 @@ export function viewOf(store: StoreSpec, places: StorePlaces): StoreView<unknown
   }
   const bytesOf = (key: unknown): Uint8Array => store.serdes.key.serialize(key) ?? new Uint8Array(0)
   const find = async (query: StoreQuery): Promise<readonly StoreRow[]> =>
-    findEverywhere(store, places, query)
+    findEverywhere(store, locator, query)
   return {
     get: async (key, windowStartMs) => {
       const time =
@@ -81,20 +81,20 @@ function isReadable(store: StoreSpec): store is ReadableStore {
 
 async function findEverywhere(
   store: ReadableStore,
-  places: StorePlaces,
+  locator: TaskLocator,
   query: StoreQuery,
 ): Promise<readonly StoreRow[]> {
-  const globals = places.globals()
+  const globals = locator.globals()
   if (globals?.task.opened(store) !== undefined)
     return (await findRows(globals, store, query)) ?? []
-  const having = [...places.planned().entries()].filter(([, { changelogs }]) =>
+  const having = [...locator.planned().entries()].filter(([, { changelogs }]) =>
     changelogs.has(store),
   )
   const findIn = async (tasks: typeof having): Promise<readonly StoreRow[]> => {
     const found = await mapBounded(concurrentQueryMax, tasks, async ([task]) => {
-      const holder = places.here(task)
+      const holder = locator.here(task)
       const rows = holder && (await findRows(holder, store, query))
-      return rows ?? readRows(store, await places.queryRemote(task, writeQuery(store.name, query)))
+      return rows ?? readRows(store, await locator.queryRemote(task, writeQuery(store.name, query)))
     })
     return found.flat()
   }

@@ -54,7 +54,7 @@ export class StreamsTalk implements MemberTalk {
   readonly #calls: CoordinatorCalls
   readonly #holder: TaskHolder
   readonly #options: ProcessOptions
-  readonly #places: ReadonlyMap<string, number>
+  readonly #indexes: ReadonlyMap<string, number>
   /** Standby tasks are reported as released as soon as they are revoked, because no other member waits for them. */
   #standbys: Omit<TaskSets, 'active'> = { standby: [], warmup: [] }
   #reportedOffsets = ''
@@ -64,7 +64,7 @@ export class StreamsTalk implements MemberTalk {
     this.#calls = calls
     this.#holder = holder
     this.#options = options
-    this.#places = new Map(options.tasks.map(({ id }, index) => [id, index]))
+    this.#indexes = new Map(options.tasks.map(({ id }, index) => [id, index]))
   }
 
   ownedText(): string {
@@ -108,25 +108,25 @@ export class StreamsTalk implements MemberTalk {
     this.#standbys = { standby, warmup }
     this.#hasShare = true
     const share = {
-      active: this.#placesOf(active),
-      copied: this.#placesOf([...standby, ...warmup]),
-      warming: this.#placesOf(warmup),
+      active: this.#indexesOf(active),
+      copied: this.#indexesOf([...standby, ...warmup]),
+      warming: this.#indexesOf(warmup),
     }
     this.#holder.share(share, recoveryLagMax)
   }
 
   /** Ignores unknown tasks. They belong to partitions added since startup, and run after this process restarts. */
-  #placesOf(lists: readonly TaskList[]): ReadonlySet<number> {
-    const places = lists.flatMap(({ subtopologyId, partitions }) =>
-      partitions.flatMap((partition) => this.#places.get(`${subtopologyId}_${partition}`) ?? []),
+  #indexesOf(lists: readonly TaskList[]): ReadonlySet<number> {
+    const indexes = lists.flatMap(({ subtopologyId, partitions }) =>
+      partitions.flatMap((partition) => this.#indexes.get(`${subtopologyId}_${partition}`) ?? []),
     )
-    return new Set(places)
+    return new Set(indexes)
   }
 
   #owned(): TaskSets {
     const active = new Map<string, PartitionIndex[]>()
-    for (const place of [...this.#holder.owned()].sort((one, other) => one - other)) {
-      const task = this.#options.tasks[place]
+    for (const index of [...this.#holder.owned()].sort((one, other) => one - other)) {
+      const task = this.#options.tasks[index]
       if (task === undefined) continue
       const id = String(task.part.id)
       active.set(id, [...(active.get(id) ?? []), partitionIndex(task.partition)])

@@ -78,10 +78,13 @@ export class OldReader {
 
   #block(
     walk: Walk,
-    place: { readonly object: StoredObject; readonly block: Block } & Pick<ObjectIndex, 'aborted'>,
+    located: { readonly object: StoredObject; readonly block: Block } & Pick<
+      ObjectIndex,
+      'aborted'
+    >,
   ): void {
     const { blocks, download } = this.#deps
-    const { object, block } = place
+    const { object, block } = located
     const key = `${this.#stored.prefix}${object.name}@${block.position}`
     const { value, fault } = blocks.take({
       key,
@@ -102,7 +105,7 @@ export class OldReader {
       walk.slices.push(sliced.slice)
       walk.bytes += sliced.slice.length
       walk.nextOffset = sliced.next
-      for (const range of place.aborted)
+      for (const range of located.aborted)
         if (range.last >= from && range.first < sliced.next && !walk.aborted.has(range.last))
           walk.aborted.set(range.last, range)
     }

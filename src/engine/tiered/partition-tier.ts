@@ -59,8 +59,8 @@ export class PartitionTier implements OldRecords {
   #readProblem: (TierProblem & { readonly from: Offset; readonly untilMs: number }) | undefined
 
   constructor(deps: TierDeps, hosted: HostedPartition) {
-    const place = { clusterId: deps.clusterId, topicId: hosted.topicId }
-    const stored = new StoredPartition(deps.bucket, partitionPrefix(place, hosted.partition))
+    const location = { clusterId: deps.clusterId, topicId: hosted.topicId }
+    const stored = new StoredPartition(deps.bucket, partitionPrefix(location, hosted.partition))
     const keeper = new ManifestKeeper(deps, hosted, stored)
     const arrived = (): void => {
       this.#arrived()

@@ -25,7 +25,7 @@ export interface TrackedRecord {
   why?: string
   /** The record was retried although its dead letter said that an earlier attempt may have been delivered. */
   mayRepeat?: true
-  readonly places: Map<string, number>
+  readonly deliveries: Map<string, number>
 }
 
 /** The kinds of record whose timing can be checked, given the clocks and faults of the seed. */
@@ -54,7 +54,7 @@ export class ScheduledChecker {
       ...record,
       latestMs: Infinity,
       fate: 'unknown',
-      places: new Map(),
+      deliveries: new Map(),
     }
     this.#records.set(record.name, facts)
     return facts
@@ -71,11 +71,11 @@ export class ScheduledChecker {
       this.#break('invented', `${name} was never sent`)
       return
     }
-    const place = `${at.partition} at ${at.offset}`
-    if (facts.places.has(place)) return
-    facts.places.set(place, at.offset)
-    if (facts.places.size > 1 && facts.mayRepeat !== true)
-      this.#break('twice', `${name} is in ${[...facts.places.keys()].join(' and in ')}`)
+    const location = `${at.partition} at ${at.offset}`
+    if (facts.deliveries.has(location)) return
+    facts.deliveries.set(location, at.offset)
+    if (facts.deliveries.size > 1 && facts.mayRepeat !== true)
+      this.#break('twice', `${name} is in ${[...facts.deliveries.keys()].join(' and in ')}`)
     if (this.#judged.early.includes(facts.kind) && at.nowMs < facts.earliestMs - roundingMs)
       this.#break('early', `${name} was delivered ${facts.earliestMs - at.nowMs} ms early`)
     if (this.#judged.late.includes(facts.kind) && at.nowMs > facts.latestMs + lateMsMax)
@@ -84,21 +84,21 @@ export class ScheduledChecker {
 
   /** Returns the name of a record that must be delivered but has not been yet. */
   awaited(): string | undefined {
-    for (const { name, fate, places } of this.#records.values())
-      if (fate === 'kept' && places.size === 0) return name
+    for (const { name, fate, deliveries } of this.#records.values())
+      if (fate === 'kept' && deliveries.size === 0) return name
     return undefined
   }
 
   arrivedCount(): number {
-    return [...this.#records.values()].filter(({ places }) => places.size > 0).length
+    return [...this.#records.values()].filter(({ deliveries }) => deliveries.size > 0).length
   }
 
   /** Runs the final checks, and returns all violations. */
   finish(): readonly Violation[] {
     const lines = new Map<string, TrackedRecord[]>()
     for (const facts of this.#records.values()) {
-      const { name, fate, why = '', places, line } = facts
-      if (fate === 'gone' && places.size > 0)
+      const { name, fate, why = '', deliveries, line } = facts
+      if (fate === 'gone' && deliveries.size > 0)
         this.#break('undead', `${name} was delivered, although ${why}`)
       if (line === undefined || fate !== 'kept') continue
       const before = lines.get(line) ?? []
@@ -116,6 +116,6 @@ export class ScheduledChecker {
   }
 }
 
-function offsetOf({ places }: TrackedRecord): number {
-  return Math.min(...places.values())
+function offsetOf({ deliveries }: TrackedRecord): number {
+  return Math.min(...deliveries.values())
 }

@@ -16,7 +16,7 @@ type RecordName = string
 
 interface SeenRequest {
   readonly member: string
-  readonly place: RecordName
+  readonly recordName: RecordName
   readonly sentAtMs: number
 }
 
@@ -45,8 +45,8 @@ export type QueueEvent =
   | (CompletedRequest & SeenAcknowledgement & { readonly type: 'taken' })
   | { readonly type: 'leaves'; readonly member: string; readonly sentAtMs: number }
   /** A handler completed successfully. */
-  | { readonly type: 'handled'; readonly place: RecordName }
-  | { readonly type: 'begun-after-stop'; readonly member: string; readonly place: RecordName }
+  | { readonly type: 'handled'; readonly recordName: RecordName }
+  | { readonly type: 'begun-after-stop'; readonly member: string; readonly recordName: RecordName }
 
 interface RecordPast {
   readonly deliveries: Delivered[]
@@ -66,7 +66,7 @@ export class QueueRules {
       if (!this.#leftAtMs.has(event.member)) this.#leftAtMs.set(event.member, event.sentAtMs)
       return
     }
-    const past = this.#pastOf(event.place)
+    const past = this.#pastOf(event.recordName)
     switch (event.type) {
       case 'delivered':
         this.#judge(past, event)
@@ -75,7 +75,10 @@ export class QueueRules {
       case 'said':
         past.said.push(event)
         if (event.word === 'accept' && !past.isHandled)
-          this.#violate('Q5', `${event.member} accepted ${event.place}, which was never handled`)
+          this.#violate(
+            'Q5',
+            `${event.member} accepted ${event.recordName}, which was never handled`,
+          )
         return
       case 'taken':
         if (event.word === 'renew') past.renewals.push(event)
@@ -86,7 +89,10 @@ export class QueueRules {
         past.isHandled = true
         return
       case 'begun-after-stop':
-        this.#violate('Q5', `${event.member} started handling ${event.place} after it was stopped`)
+        this.#violate(
+          'Q5',
+          `${event.member} started handling ${event.recordName} after it was stopped`,
+        )
     }
   }
 
@@ -97,16 +103,18 @@ export class QueueRules {
 
   /** Returns all violations. Call it once the cluster reports that the group has finished all of `recordNames`. */
   finish(
-    places: readonly RecordName[],
+    recordNames: readonly RecordName[],
     deadLetters: ReadonlySet<RecordName>,
   ): readonly Violation[] {
-    const lost = places.find((place) => !this.#pastOf(place).isHandled && !deadLetters.has(place))
+    const lost = recordNames.find(
+      (recordName) => !this.#pastOf(recordName).isHandled && !deadLetters.has(recordName),
+    )
     if (lost !== undefined) this.#violate('Q2', `${lost} was neither handled nor dead-lettered`)
     return this.#violations
   }
 
   #judge(past: RecordPast, now: Delivered): void {
-    const what = `${now.member} received ${now.place} as delivery ${now.deliveryCount} at ${now.atMs}`
+    const what = `${now.member} received ${now.recordName} as delivery ${now.deliveryCount} at ${now.atMs}`
     if (now.sentAtMs > past.closedAtMs)
       this.#violate('Q1', `${what}, although it was finished at ${past.closedAtMs}`)
     for (const before of past.deliveries) {
@@ -141,11 +149,11 @@ export class QueueRules {
     return Math.min(leftAtMs ?? Infinity, ...said.map(({ sentAtMs }) => sentAtMs))
   }
 
-  #pastOf(place: RecordName): RecordPast {
-    const known = this.#records.get(place)
+  #pastOf(recordName: RecordName): RecordPast {
+    const known = this.#records.get(recordName)
     if (known !== undefined) return known
     const past = { deliveries: [], said: [], renewals: [], closedAtMs: Infinity, isHandled: false }
-    this.#records.set(place, past)
+    this.#records.set(recordName, past)
     return past
   }
 

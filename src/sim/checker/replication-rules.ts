@@ -109,13 +109,13 @@ export class ReplicationRules {
     const replicas = isAllNew
       ? all
       : all.filter((view) => changed.some((other) => isSamePartition(view, other)))
-    const byPlace = new Map(
+    const byReplica = new Map(
       replicas.map((view) => [`${view.topicId}-${view.partition}@${view.node}`, view]),
     )
-    for (const [place, { durableOffset }] of byPlace)
-      if (durableOffset > (this.#mostDurable.get(place) ?? 0))
-        this.#mostDurable.set(place, durableOffset)
-    for (const view of replicas) if (view.leader !== undefined) this.#checkLeader(view, byPlace)
+    for (const [target, { durableOffset }] of byReplica)
+      if (durableOffset > (this.#mostDurable.get(target) ?? 0))
+        this.#mostDurable.set(target, durableOffset)
+    for (const view of replicas) if (view.leader !== undefined) this.#checkLeader(view, byReplica)
     for (const view of replicas) if (view.startOffset > 0) this.#checkStart(view)
     for (const topic of image.topics.values())
       topic.partitions.forEach((registration, partition) => {
@@ -124,7 +124,7 @@ export class ReplicationRules {
           changed.some((view) => isSamePartition(view, { topicId: topic.id, partition }))
         if (!isLookedAt) return
         const minIsr = this.#minIsrOf(image, registration)
-        this.#checkMembers({ topic, registration, partition, minIsr }, byPlace)
+        this.#checkMembers({ topic, registration, partition, minIsr }, byReplica)
       })
   }
 
@@ -139,8 +139,8 @@ export class ReplicationRules {
     this.#checkUnclean(image)
   }
 
-  #checkShape(image: MetadataImage, place: RegisteredPartition): void {
-    const { registration, topic, partition } = place
+  #checkShape(image: MetadataImage, target: RegisteredPartition): void {
+    const { registration, topic, partition } = target
     const { isr, elr, replicas, leader } = registration
     const name = `${topic.name}-${partition}`
     if (leader !== undefined && !isr.includes(leader))
@@ -212,26 +212,26 @@ export class ReplicationRules {
 
   #checkIsOut(
     image: MetadataImage,
-    place: { readonly topicId: string; readonly partition: number; readonly brokerId: NodeId },
+    target: { readonly topicId: string; readonly partition: number; readonly brokerId: NodeId },
   ): void {
     for (const topic of image.topics.values()) {
-      const registration = topic.partitions[place.partition]
-      if (topic.id !== place.topicId || registration === undefined) continue
-      if ([...registration.isr, ...registration.elr].includes(place.brokerId))
+      const registration = topic.partitions[target.partition]
+      if (topic.id !== target.topicId || registration === undefined) continue
+      if ([...registration.isr, ...registration.elr].includes(target.brokerId))
         this.#broken(
           'P6',
-          `${topic.name}-${place.partition}: unclean replica ${place.brokerId} is still in the ISR or ELR`,
+          `${topic.name}-${target.partition}: unclean replica ${target.brokerId} is still in the ISR or ELR`,
         )
     }
   }
 
-  #checkLeader(view: ReplicaView, byPlace: ReadonlyMap<string, ReplicaView>): void {
+  #checkLeader(view: ReplicaView, byReplica: ReadonlyMap<string, ReplicaView>): void {
     const { leader, topicId, partition } = view
     if (leader === undefined) return
     const key = `${topicId}-${partition}`
     const before = this.#highWatermarks.get(key) ?? 0
     for (const id of leader.maximalIsr) {
-      const durable = byPlace.get(`${key}@${id}`)?.durableOffset ?? 0
+      const durable = byReplica.get(`${key}@${id}`)?.durableOffset ?? 0
       if (leader.highWatermark <= durable) continue
       // A replica that the controller has removed from the ISR may truncate corrupt records before its leader learns of
       // the removal. In that case, the offset that it had reached counts.
@@ -266,22 +266,22 @@ export class ReplicationRules {
   }
 
   #checkMembers(
-    place: RegisteredPartition & { readonly minIsr: number },
-    byPlace: ReadonlyMap<string, ReplicaView>,
+    target: RegisteredPartition & { readonly minIsr: number },
+    byReplica: ReadonlyMap<string, ReplicaView>,
   ): void {
-    const { topic, registration, partition } = place
+    const { topic, registration, partition } = target
     const { isr, elr, leader, leaderEpoch } = registration
     const key = `${topic.id}-${partition}`
     const highWatermark = this.#highWatermarks.get(key) ?? 0
     for (const id of [...isr, ...elr]) {
-      const durable = byPlace.get(`${key}@${id}`)?.durableOffset ?? 0
+      const durable = byReplica.get(`${key}@${id}`)?.durableOffset ?? 0
       if (durable < highWatermark)
         this.#broken(
           'P4',
           `${key}: ${id} is in the ISR or ELR with ${durable} on disk, below high watermark ${highWatermark}`,
         )
     }
-    const view = leader === undefined ? undefined : byPlace.get(`${key}@${leader}`)
+    const view = leader === undefined ? undefined : byReplica.get(`${key}@${leader}`)
     const led = view?.leader
     if (view === undefined || led?.epoch !== leaderEpoch) return
     const deletedTo = this.#deletedTo.get(key) ?? 0
@@ -290,7 +290,7 @@ export class ReplicationRules {
         'P10',
         `${key}: leader ${view.node} starts at ${view.startOffset}, but records were deleted up to ${deletedTo}`,
       )
-    if (isr.length < place.minIsr) return
+    if (isr.length < target.minIsr) return
     const missing = isr.filter((id) => !led.maximalIsr.includes(id))
     if (missing.length > 0)
       this.#broken(

@@ -79,7 +79,7 @@ export class FaultSchedule {
       node.machine.process()?.resume()
       this.#cluster.start(node)
     }
-    this.#replaceBroken()
+    this.#restartFaultyNode()
     this.#scrubbedMs()
   }
 
@@ -131,7 +131,7 @@ export class FaultSchedule {
   }
 
   /** A failed log directory stays offline until its process ends, so the broker must be restarted. */
-  #replaceBroken(): void {
+  #restartFaultyNode(): void {
     const broken = this.#brittle
     if (broken === undefined || !this.#counts.has('disk-error')) return
     this.#cluster.stop(broken, 'kill')

@@ -33,7 +33,7 @@ const readBytesMax = 65_536
 const plainBytesMax = 1_048_576
 
 /** A partition and its committed registration. */
-export interface PlacedPartition {
+export interface ImagePartition {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
@@ -46,7 +46,7 @@ interface Content {
   readonly bytes: Uint8Array
 }
 
-export function partitionsOf(image: MetadataImage | undefined): readonly PlacedPartition[] {
+export function partitionsOf(image: MetadataImage | undefined): readonly ImagePartition[] {
   return [...(image?.topics.values() ?? [])].flatMap((topic) =>
     topic.partitions.map((registration, partition) => ({
       topic: topic.name,
@@ -58,9 +58,9 @@ export function partitionsOf(image: MetadataImage | undefined): readonly PlacedP
 }
 
 /** The cluster to check, and the partitions to compare. */
-export interface FinalPlace {
+export interface FinalStateInput {
   readonly cluster: SimCluster
-  readonly partitions: readonly PlacedPartition[]
+  readonly partitions: readonly ImagePartition[]
   readonly compaction: ClusterShape['compaction']
 }
 
@@ -70,11 +70,11 @@ export interface FinalPlace {
  */
 export function unconvergedReplica(
   cluster: SimCluster,
-  place: PlacedPartition,
+  target: ImagePartition,
 ): string | undefined {
-  const name = `${place.topic}-${place.partition}`
-  const { replicas, directories } = place.registration
-  const logs = logsOf(cluster, place)
+  const name = `${target.topic}-${target.partition}`
+  const { replicas, directories } = target.registration
+  const logs = logsOf(cluster, target)
   const start = logs[0]?.log.startOffset() ?? 0
   for (const { id, host, log } of logs) {
     if (log.startOffset() < start)
@@ -88,13 +88,13 @@ export function unconvergedReplica(
 
 /** Compares all replicas, and passes a final read of every partition to `observe`. */
 export async function checkFinalState(
-  { cluster, partitions, compaction }: FinalPlace,
+  { cluster, partitions, compaction }: FinalStateInput,
   observe: (event: HistoryEvent) => void,
 ): Promise<readonly Violation[]> {
   const violations: Violation[] = []
-  for (const place of partitions) {
-    const name = `${place.topic}-${place.partition}`
-    const logs = logsOf(cluster, place)
+  for (const target of partitions) {
+    const name = `${target.topic}-${target.partition}`
+    const logs = logsOf(cluster, target)
     const upTo = Math.min(...logs.map(({ log }) => log.endOffset()))
     const start = logs[0]?.log.startOffset() ?? 0
     const contents: Content[] = []
@@ -107,7 +107,7 @@ export async function checkFinalState(
     const leader = contents[0]
     if (leader === undefined) violations.push({ rule: 'P8', message: `${name} has no replica` })
     else {
-      const whole = withStored(cluster, place, { start, bytes: leader.bytes })
+      const whole = withStored(cluster, target, { start, bytes: leader.bytes })
       violations.push(...repeatedMarkers(name, whole.bytes))
       observe({
         type: 'final-read',
@@ -134,10 +134,10 @@ export async function checkFinalState(
 /** Prepends the batches in tiered storage to those of the leader's log. Where they overlap, the remote batches win. */
 function withStored(
   cluster: SimCluster,
-  place: PlacedPartition,
+  target: ImagePartition,
   local: { readonly start: number; readonly bytes: Uint8Array },
 ): { readonly start: number; readonly bytes: Uint8Array } {
-  const stored = storedBatches(cluster.objectStore, place)
+  const stored = storedBatches(cluster.objectStore, target)
   if (stored === undefined) return local
   const bytes = concatBytes([stored.bytes, bytesFrom(local.bytes, stored.end)])
   return { start: stored.start, bytes }
@@ -146,9 +146,9 @@ function withStored(
 /** Returns the replicas of a partition, leader first. */
 function logsOf(
   cluster: SimCluster,
-  place: PlacedPartition,
+  target: ImagePartition,
 ): readonly { readonly id: number; readonly host: string; readonly log: PartitionLog }[] {
-  const { leader, replicas } = place.registration
+  const { leader, replicas } = target.registration
   const order = [...replicas].sort(
     (left, right) => Number(right === leader) - Number(left === leader),
   )
@@ -157,7 +157,7 @@ function logsOf(
     const deps = node && cluster.partsOf(node)
     if (node === undefined || deps === undefined) return []
     const hosted = [...deps.hosted()].find(
-      ({ topicId, partition }) => topicId === place.topicId && partition === place.partition,
+      ({ topicId, partition }) => topicId === target.topicId && partition === target.partition,
     )
     return hosted === undefined ? [] : [{ id, host: node.host, log: hosted.log }]
   })

@@ -19,12 +19,12 @@ export class LogMoves implements SideJob {
   constructor(
     client: ClusterClient,
     random: Random,
-    place: { readonly shape: ClusterShape; readonly topics: readonly WorkTopic[] },
+    options: { readonly shape: ClusterShape; readonly topics: readonly WorkTopic[] },
   ) {
     this.#client = client
     this.#random = random
-    this.#shape = place.shape
-    this.#topics = place.topics
+    this.#shape = options.shape
+    this.#topics = options.topics
   }
 
   /** Requests one move. The target may be the replica's current directory. */

@@ -45,8 +45,8 @@ export function operatorWorks(
     const changed = (): void => {
       count('voter changes')
     }
-    const place = { clock: cluster.clock, controllers, changed }
-    add('voters', 1500, (random) => new VoterChanges(client, random, place))
+    const options = { clock: cluster.clock, controllers, changed }
+    add('voters', 1500, (random) => new VoterChanges(client, random, options))
   }
   if (shape.hasGrowth)
     add('growth', 3000, (random) => coordinatorGrowth(client, random, { image, count }))

@@ -32,10 +32,10 @@ export class Reassignments implements SideJob {
   async act(): Promise<void> {
     const { reassignments } = this.#client.admin
     const image = this.#onlooker.image()
-    const places = partitionsOf(image)
-    const place = places[this.#random.below(Math.max(1, places.length))]
-    if (image === undefined || place === undefined) return
-    const { topic, partition } = place
+    const partitions = partitionsOf(image)
+    const chosen = partitions[this.#random.below(Math.max(1, partitions.length))]
+    if (image === undefined || chosen === undefined) return
+    const { topic, partition } = chosen
     if (this.#random.chance(cancelShare)) {
       const [moved] = await reassignments.cancel([{ topic, partition }], { timeoutMs })
       if (moved?.error === undefined) this.#onlooker.count('reassignments cancelled')

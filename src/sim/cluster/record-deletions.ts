@@ -8,7 +8,7 @@ const timeoutMs = 2000
 /** Fraction of deletions that delete all records. */
 const wholeShare = 0.15
 
-export interface DeletionPlace {
+export interface DeletionContext {
   readonly deps: WorkloadDeps
   /** Called when a deletion is acknowledged. */
   readonly deleted: (topic: string, partition: number, before: number) => void
@@ -17,17 +17,17 @@ export interface DeletionPlace {
 export class RecordDeletions implements SideJob {
   readonly #client: ClusterClient
   readonly #random: Random
-  readonly #place: DeletionPlace
+  readonly #context: DeletionContext
 
-  constructor(client: ClusterClient, random: Random, place: DeletionPlace) {
+  constructor(client: ClusterClient, random: Random, context: DeletionContext) {
     this.#client = client
     this.#random = random
-    this.#place = place
+    this.#context = context
   }
 
   /** Deletes a prefix of one partition. */
   async act(): Promise<void> {
-    const { topics, highWatermarkOf, record } = this.#place.deps
+    const { topics, highWatermarkOf, record } = this.#context.deps
     const topic = topics[this.#random.below(topics.length)]
     if (topic === undefined) return
     const { name } = topic
@@ -37,6 +37,6 @@ export class RecordDeletions implements SideJob {
     const before = Math.floor(end * share)
     record({ type: 'deletion-due', partition: `${name}-${partition}`, before })
     await this.#client.admin.deleteRecords(name, [{ partition, before }], { timeoutMs })
-    this.#place.deleted(name, partition, before)
+    this.#context.deleted(name, partition, before)
   }
 }

@@ -21,7 +21,7 @@ import { checkFinalState, partitionsOf, unconvergedReplica } from './final-state
 import { leftLog } from './reassignments.ts'
 import { runUntilBroken } from './run-until-broken.ts'
 import { type Guests } from './guests.ts'
-import { startWorkload, type Workload, type WorkloadPlace } from './start-workload.ts'
+import { startWorkload, type Workload, type WorkloadContext } from './start-workload.ts'
 
 const startMsMax = 20_000
 const healMsMax = 60_000
@@ -42,7 +42,7 @@ const countedLines: Readonly<Record<string, string>> = {
 export interface ClusterScenario<S extends ClusterShape> {
   readonly name: string
   readonly shapeOf: (random: Random) => S
-  readonly guests?: (place: WorkloadPlace, shape: S) => Guests
+  readonly guests?: (context: WorkloadContext, shape: S) => Guests
   /**
    * Whether the quorum and replication checkers run after each event. Default: true. A scenario with many partitions
    * that only checks its own workload runs twice as fast without them, and other scenarios cover these invariants.
@@ -50,7 +50,7 @@ export interface ClusterScenario<S extends ClusterShape> {
   readonly judgesNodes?: boolean
 }
 
-interface ClusterRun extends WorkloadPlace {
+interface ClusterRun extends WorkloadContext {
   readonly faults: FaultSchedule
   readonly guests: Guests | undefined
   /** Counters of rare events. */
@@ -129,9 +129,9 @@ function prepare<S extends ClusterShape>(
     },
   })
   const faults = new FaultSchedule(cluster, shape, scheduler.random.fork('faults'))
-  const place = { cluster, shape, watch, history, count, isStopping: () => faults.isStopping() }
-  const present = guests?.(place, shape)
-  return { ...place, faults, counts, guests: present }
+  const context = { cluster, shape, watch, history, count, isStopping: () => faults.isStopping() }
+  const present = guests?.(context, shape)
+  return { ...context, faults, counts, guests: present }
 }
 
 async function live(run: ClusterRun): Promise<readonly Violation[]> {
@@ -199,13 +199,13 @@ function pendingWorkOf(run: ClusterRun, workload: Workload): string | undefined 
       return `${topic}-${partition} has ISR ${isr.join()} of ${replicas.join()}`
     if (isMoving(registration)) return `${topic}-${partition} is still being reassigned`
   }
-  for (const place of workload.partitions(image)) {
-    const { topic, partition } = place
+  for (const context of workload.partitions(image)) {
+    const { topic, partition } = context
     const name = `${topic}-${partition}`
     const end = watch.highWatermarkOf(topic, partition)
     if (Math.max(workload.consumedTo(name), run.history.deletedTo(name)) < end)
       return `${name} is consumed to ${workload.consumedTo(name)} of ${end}`
-    const unsettled = unconvergedReplica(cluster, place)
+    const unsettled = unconvergedReplica(cluster, context)
     if (unsettled !== undefined) return unsettled
   }
   for (const node of cluster.nodes) {

@@ -8,16 +8,16 @@ import { type HistoryChecker } from '../checker/history-checker.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type ClusterShape } from './cluster-shape.ts'
 import { type ClusterWatch } from './cluster-watch.ts'
-import { partitionsOf, type PlacedPartition } from './final-state.ts'
+import { partitionsOf, type ImagePartition } from './final-state.ts'
 import { operatorWorks } from './operators.ts'
-import { type DeletionPlace, RecordDeletions } from './record-deletions.ts'
+import { type DeletionContext, RecordDeletions } from './record-deletions.ts'
 import { SideWork } from './side-work.ts'
 import { ConsumerWork, ProducerWork, type WorkloadDeps, type WorkTopic } from './workload.ts'
 
 const retryPauseMs = 200
 
 /** What a workload needs: the cluster, its configuration, and the checkers that receive the clients' observations. */
-export interface WorkloadPlace {
+export interface WorkloadContext {
   readonly cluster: SimCluster
   readonly shape: ClusterShape
   readonly watch: ClusterWatch
@@ -66,7 +66,7 @@ export class Workload {
   }
 
   /** Returns the partitions of the workload's topics in an image. */
-  partitions(image: MetadataImage | undefined): readonly PlacedPartition[] {
+  partitions(image: MetadataImage | undefined): readonly ImagePartition[] {
     return partitionsOf(image).filter(({ topic }) =>
       this.#topics.some(({ name }) => name === topic),
     )
@@ -116,10 +116,10 @@ export function topicsOf({ partitionCounts }: ClusterShape): readonly WorkTopic[
  * come up in time.
  */
 export async function startWorkload(
-  place: WorkloadPlace,
+  context: WorkloadContext,
   { msMax, more }: { readonly msMax: number; readonly more: readonly WorkTopic[] },
 ): Promise<Workload | undefined> {
-  const { cluster, shape, watch, history } = place
+  const { cluster, shape, watch, history } = context
   const newClient = (clientId: string): ClusterClient =>
     new ClusterClient(cluster.clientPorts(), {
       bootstrap: cluster.bootstrap().map(({ host, port }) => `${host}:${port}`),
@@ -128,7 +128,7 @@ export async function startWorkload(
     })
   const topics = topicsOf(shape)
   const admin = newClient('admin')
-  if (!(await createTopics(admin, [...topics, ...more], { place, msMax }))) return undefined
+  if (!(await createTopics(admin, [...topics, ...more], { context, msMax }))) return undefined
   const parts = {
     topics,
     clock: cluster.clock,
@@ -152,7 +152,7 @@ export async function startWorkload(
     consumer: new ConsumerWork(parts, 'c', reading ?? admin),
     clients: [admin, ...clients],
     topics,
-    sideWorks: sideWorks(place, admin, parts, [...topics, ...more]),
+    sideWorks: sideWorks(context, admin, parts, [...topics, ...more]),
     stopDeleting: async () => {
       if (shape.deletion === undefined) return
       if (shape.deletion.awaitsRetention) await allExpired(admin, topics, cluster.clock)
@@ -165,7 +165,7 @@ export async function startWorkload(
 
 /** Returns the seed's operator jobs, plus the job that deletes records. */
 function sideWorks(
-  { cluster, shape, watch, count }: WorkloadPlace,
+  { cluster, shape, watch, count }: WorkloadContext,
   client: ClusterClient,
   deps: WorkloadDeps,
   movable: readonly WorkTopic[],
@@ -175,7 +175,7 @@ function sideWorks(
     client,
   )
   if (shape.deletion === undefined) return works
-  const deleted: DeletionPlace['deleted'] = (topic, partition, before) => {
+  const deleted: DeletionContext['deleted'] = (topic, partition, before) => {
     watch.deleted(topic, partition, before)
   }
   const random = cluster.scheduler.random.fork('deletions')
@@ -217,9 +217,9 @@ async function keepAll(client: ClusterClient, topic: string): Promise<void> {
 async function createTopics(
   admin: ClusterClient,
   topics: readonly WorkTopic[],
-  limits: { readonly place: WorkloadPlace; readonly msMax: number },
+  limits: { readonly context: WorkloadContext; readonly msMax: number },
 ): Promise<boolean> {
-  const { cluster, shape, watch } = limits.place
+  const { cluster, shape, watch } = limits.context
   const endAtMs = cluster.scheduler.nowMs() + limits.msMax
   for (const topic of topics)
     while (!(await isCreated(admin, topic, shape))) {

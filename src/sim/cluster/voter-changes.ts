@@ -24,12 +24,12 @@ interface Voters {
 export class VoterChanges implements SideJob {
   readonly #client: ClusterClient
   readonly #random: Random
-  readonly #place: Voters
+  readonly #options: Voters
 
-  constructor(client: ClusterClient, random: Random, place: Voters) {
+  constructor(client: ClusterClient, random: Random, options: Voters) {
     this.#client = client
     this.#random = random
-    this.#place = place
+    this.#options = options
   }
 
   /** Adds or removes one voter. */
@@ -42,7 +42,7 @@ export class VoterChanges implements SideJob {
     if (id === undefined) return
     if (!isAdding && voters.length <= voterCountMin) return
     await (isAdding ? admin.addVoter(id, { timeoutMs }) : admin.removeVoter(id, { timeoutMs }))
-    this.#place.changed()
+    this.#options.changed()
   }
 
   /** Makes every controller a voter, retrying until it succeeds. */
@@ -54,7 +54,7 @@ export class VoterChanges implements SideJob {
         await this.#client.admin.addVoter(id, { timeoutMs })
       } catch (cause) {
         if (!(cause instanceof SluiceError)) throw cause
-        await sleep(this.#place.clock, retryPauseMs)
+        await sleep(this.#options.clock, retryPauseMs)
       }
     }
   }
@@ -66,6 +66,6 @@ export class VoterChanges implements SideJob {
   }> {
     const described = await this.#client.admin.describeQuorum({ timeoutMs })
     const voters = described.voters.map((voter): number => voter.nodeId)
-    return { voters, others: this.#place.controllers.filter((id) => !voters.includes(id)) }
+    return { voters, others: this.#options.controllers.filter((id) => !voters.includes(id)) }
   }
 }

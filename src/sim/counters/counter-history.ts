@@ -20,9 +20,9 @@ interface CounterRequest {
 }
 
 /** A completed request and its position in the chain, counted in changes. */
-interface PlacedRequest extends CounterRequest {
+interface OrderedRequest extends CounterRequest {
   readonly id: string
-  readonly place: number
+  readonly position: number
 }
 
 /** All requests to the counters of one partition. */
@@ -61,19 +61,20 @@ export class CounterHistory {
   /** Checks all responses. `newest` is the ID of the very last change, which must have been acknowledged. */
   judge(newest: string): readonly Violation[] {
     const chain = this.#chainTo(newest)
-    const places = new Map(chain.map((id, index) => [id, index + 1]))
-    places.set('', 0)
+    const positions = new Map(chain.map((id, index) => [id, index + 1]))
+    positions.set('', 0)
     const found: string[] = []
-    const placed: PlacedRequest[] = []
+    const ordered: OrderedRequest[] = []
     for (const [id, request] of this.#requests) {
       const { response, isRejected, wish } = request
-      if (isRejected === true && places.has(id)) found.push(`${id} was rejected, but took effect`)
+      if (isRejected === true && positions.has(id))
+        found.push(`${id} was rejected, but took effect`)
       if (response === undefined) continue
-      const place = places.get(wish.type === 'read' ? response.after : id)
-      if (place === undefined) found.push(`${id} (${wish.type}) is not in the true history`)
-      else placed.push({ ...request, id, place })
+      const position = positions.get(wish.type === 'read' ? response.after : id)
+      if (position === undefined) found.push(`${id} (${wish.type}) is not in the true history`)
+      else ordered.push({ ...request, id, position })
     }
-    found.push(...this.#miscounted(chain, placed), ...misplaced(placed))
+    found.push(...this.#miscounted(chain, ordered), ...staleResponses(ordered))
     return found.map((message) => ({ rule: 'COUNTERS', message: `${this.#partition}: ${message}` }))
   }
 
@@ -88,17 +89,17 @@ export class CounterHistory {
   }
 
   /** Finds responses whose count differs from a replay of the chain. */
-  #miscounted(chain: readonly string[], placed: readonly PlacedRequest[]): readonly string[] {
-    const responsesAt = new Map<number, PlacedRequest[]>()
-    for (const one of placed)
-      responsesAt.set(one.place, [...(responsesAt.get(one.place) ?? []), one])
+  #miscounted(chain: readonly string[], ordered: readonly OrderedRequest[]): readonly string[] {
+    const responsesAt = new Map<number, OrderedRequest[]>()
+    for (const one of ordered)
+      responsesAt.set(one.position, [...(responsesAt.get(one.position) ?? []), one])
     const counts = new Map<string, number>()
     const wrong: string[] = []
-    for (let place = 0; place <= chain.length; place++) {
-      const change = this.#requests.get(chain[place - 1] ?? '')?.wish
+    for (let position = 0; position <= chain.length; position++) {
+      const change = this.#requests.get(chain[position - 1] ?? '')?.wish
       if (change !== undefined)
         counts.set(change.name, change.type === 'add' ? (counts.get(change.name) ?? 0) + 1 : 0)
-      for (const { id, wish, response } of responsesAt.get(place) ?? []) {
+      for (const { id, wish, response } of responsesAt.get(position) ?? []) {
         const count = counts.get(wish.name) ?? 0
         if (response?.count === count) continue
         wrong.push(
@@ -122,23 +123,25 @@ export class CounterHistory {
 }
 
 /** Finds responses that are older than a response that arrived before their request was sent. */
-function misplaced(placed: readonly PlacedRequest[]): readonly string[] {
-  const byResponseTime = placed.toSorted(
+function staleResponses(ordered: readonly OrderedRequest[]): readonly string[] {
+  const byResponseTime = ordered.toSorted(
     (one, other) => (one.respondedAt ?? 0) - (other.respondedAt ?? 0),
   )
   const wrong: string[] = []
   let newest = 0
   let next = 0
-  for (const { id, wish, sentAt, place } of placed.toSorted((a, b) => a.sentAt - b.sentAt)) {
+  for (const { id, wish, sentAt, position } of ordered.toSorted((a, b) => a.sentAt - b.sentAt)) {
     for (
       let one = byResponseTime[next];
       one !== undefined && (one.respondedAt ?? 0) < sentAt;
       one = byResponseTime[++next]
     )
-      newest = Math.max(newest, one.place)
+      newest = Math.max(newest, one.position)
     const least = wish.type === 'read' ? newest : newest + 1
-    if (place < least)
-      wrong.push(`${id} (${wish.type}) saw ${place} changes, after a response had shown ${newest}`)
+    if (position < least)
+      wrong.push(
+        `${id} (${wish.type}) saw ${position} changes, after a response had shown ${newest}`,
+      )
   }
   return wrong
 }

@@ -19,7 +19,7 @@ import { tapped, type TapOptions } from './group-tap.ts'
 import { weakened } from './weak-line.ts'
 
 /** State shared by all members of a group. */
-export interface MemberPlace {
+export interface MemberContext {
   readonly cluster: SimCluster
   readonly group: string
   readonly topics: readonly string[]
@@ -46,7 +46,7 @@ const progressTriesMax = 5
 export class GroupMember {
   readonly name: string
   readonly machine: SimMachine
-  readonly #place: MemberPlace
+  readonly #context: MemberContext
   readonly #random: Random
   readonly #clock: Clock
   readonly #client: ClusterClient
@@ -61,34 +61,34 @@ export class GroupMember {
 
   /** With an `instanceId`, the member is static and takes over the assignment of its predecessor (KIP-345). */
   constructor(
-    place: MemberPlace,
+    context: MemberContext,
     who: { readonly name: string; readonly random: Random; readonly instanceId?: string },
   ) {
     const { name, random, instanceId } = who
-    const { machine, ports } = place.cluster.clientMachine()
+    const { machine, ports } = context.cluster.clientMachine()
     this.name = name
     this.machine = machine
-    this.#place = place
+    this.#context = context
     this.#random = random
     this.#clock = ports.clock
     this.#workMsMax = random.chance(0.3) ? 40 : 4
     const line = weakened(ports.transport, {
       clock: ports.clock,
       random: random.fork('line'),
-      faultChance: place.lineFaultChance,
+      faultChance: context.lineFaultChance,
     })
     const requestTimeoutMs = 1000 + random.below(2000)
     this.#commitIntervalMs = 50 + random.below(600)
-    const transport = tapped(line, { ...place.tap, member: name })
-    const bootstrap = place.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    const transport = tapped(line, { ...context.tap, member: name })
+    const bootstrap = context.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const options = { bootstrap, clientId: name, requestTimeoutMs: 3000 }
     this.#client = new ClusterClient({ ...ports, transport }, options)
     this.#consumer = this.#client.consumer({
-      group: place.group,
+      group: context.group,
       from: 'beginning',
       requestTimeoutMs,
       commitIntervalMs: this.#commitIntervalMs,
-      rebalanceTimeoutMs: place.rebalanceTimeoutMs,
+      rebalanceTimeoutMs: context.rebalanceTimeoutMs,
       assignor: random.chance(0.3) ? 'range' : 'uniform',
       ...(instanceId !== undefined && { instanceId }),
       onEvent: ({ type, partitions }) => {
@@ -124,7 +124,7 @@ export class GroupMember {
   async fetchOffsets(): Promise<void> {
     for (let tries = 1; ; tries++) {
       try {
-        await this.#client.admin.groups.describe(this.#place.group)
+        await this.#client.admin.groups.describe(this.#context.group)
         return
       } catch (cause) {
         const mayPass = cause instanceof SluiceError && cause.isRetriable
@@ -149,7 +149,7 @@ export class GroupMember {
   }
 
   async #readRecords(): Promise<void> {
-    for await (const record of this.#consumer.subscribe(this.#place.topics)) {
+    for await (const record of this.#consumer.subscribe(this.#context.topics)) {
       this.#got([record])
       await this.#work()
       this.#done(record)
@@ -158,7 +158,7 @@ export class GroupMember {
   }
 
   async #readBatches(): Promise<void> {
-    for await (const batch of this.#consumer.batches(this.#place.topics)) {
+    for await (const batch of this.#consumer.batches(this.#context.topics)) {
       const records = [...batch]
       this.#got(records)
       await this.#work()
@@ -169,7 +169,7 @@ export class GroupMember {
 
   async #runHandler(by: 'key' | 'partition'): Promise<void> {
     await this.#consumer.run(
-      this.#place.topics,
+      this.#context.topics,
       async (record, { attempt }) => {
         if (attempt === 1) this.#got([record])
         await this.#work()
@@ -193,7 +193,7 @@ export class GroupMember {
     const [first] = records
     if (first === undefined) return
     const partition = nameOf(first)
-    const { observe, record, highWatermarkOf } = this.#place
+    const { observe, record, highWatermarkOf } = this.#context
     if (this.#fresh.delete(partition)) {
       const { offset } = first
       record({ type: 'began', member: this.name, partition, offset })
@@ -209,7 +209,7 @@ export class GroupMember {
   }
 
   #done(record: Handed): void {
-    this.#place.record({ type: 'done', partition: nameOf(record), offset: record.offset })
+    this.#context.record({ type: 'done', partition: nameOf(record), offset: record.offset })
   }
 }
 

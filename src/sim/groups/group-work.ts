@@ -10,8 +10,8 @@ import { GroupRules, type GroupTerms } from '../checker/group-rules.ts'
 import { type PartitionName, type Violation } from '../checker/history.ts'
 import { type Guests } from '../cluster/guests.ts'
 import { holdUp } from '../cluster/hold-up.ts'
-import { topicsOf, type WorkloadPlace } from '../cluster/start-workload.ts'
-import { GroupMember, type MemberPlace } from './group-member.ts'
+import { topicsOf, type WorkloadContext } from '../cluster/start-workload.ts'
+import { GroupMember, type MemberContext } from './group-member.ts'
 import { lateMsMax } from './weak-line.ts'
 
 /** The configuration of a seed's groups. */
@@ -32,17 +32,17 @@ type MemberEnd = 'leave' | 'kill' | 'stall' | 'cut'
 
 export class GroupWork implements Guests {
   readonly topics = []
-  readonly #place: WorkloadPlace
+  readonly #context: WorkloadContext
   readonly #groups: readonly WorkingGroup[]
   readonly #running: Promise<unknown>[] = []
 
-  constructor(place: WorkloadPlace, plan: GroupPlan) {
-    this.#place = place
+  constructor(slot: WorkloadContext, plan: GroupPlan) {
+    this.#context = slot
     this.#groups = Array.from({ length: plan.groupCount }, (_, index) => {
       const name = `group-${index}`
-      return new WorkingGroup(place, plan, {
+      return new WorkingGroup(slot, plan, {
         name,
-        random: place.cluster.scheduler.random.fork(name),
+        random: slot.cluster.scheduler.random.fork(name),
       })
     })
   }
@@ -78,7 +78,7 @@ export class GroupWork implements Guests {
 
   #endOf(partition: PartitionName): number {
     const at = partition.lastIndexOf('-')
-    return this.#place.watch.highWatermarkOf(
+    return this.#context.watch.highWatermarkOf(
       partition.slice(0, at),
       Number(partition.slice(at + 1)),
     )
@@ -90,7 +90,7 @@ class WorkingGroup {
   readonly counts = new Map<string, number>()
   readonly #rules: GroupRules
   readonly #partitions: readonly PartitionName[]
-  readonly #place: MemberPlace
+  readonly #context: MemberContext
   readonly #plan: GroupPlan
   readonly #random: Random
   readonly #clock: Clock
@@ -102,7 +102,7 @@ class WorkingGroup {
   #isFinishing = false
 
   constructor(
-    { cluster, watch, history, shape }: WorkloadPlace,
+    { cluster, watch, history, shape }: WorkloadContext,
     plan: GroupPlan,
     { name, random }: { readonly name: string; readonly random: Random },
   ) {
@@ -117,12 +117,12 @@ class WorkingGroup {
     this.#partitions = topics.flatMap((topic) =>
       Array.from({ length: topic.partitionCount }, (_, index) => `${topic.name}-${index}`),
     )
-    const record: MemberPlace['record'] = (event) => {
+    const record: MemberContext['record'] = (event) => {
       if (event.type === 'committed') this.#count('commits')
       if (event.type === 'began') this.#count('assignments')
       this.#rules.observe(event)
     }
-    this.#place = {
+    this.#context = {
       cluster,
       group: name,
       topics: topics.map((topic) => topic.name),
@@ -147,10 +147,10 @@ class WorkingGroup {
 
   /** Replaces members until `finish` is called. After that, one member stays in each slot. */
   async run(): Promise<void> {
-    const places = Array.from({ length: this.#plan.memberCount }, async (_, index) =>
+    const slots = Array.from({ length: this.#plan.memberCount }, async (_, index) =>
       this.#fill(index),
     )
-    await Promise.all(places)
+    await Promise.all(slots)
   }
 
   finish(): void {
@@ -160,7 +160,7 @@ class WorkingGroup {
   /** Describes a partition that the group has not committed to its end. */
   missing(endOf: (partition: PartitionName) => number): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
-    const { group } = this.#place
+    const { group } = this.#context
     if (this.#last.length < this.#plan.memberCount)
       return `members of ${group} are still being replaced`
     const behind = this.#partitions.find((name) => this.#rules.committedTo(name) < endOf(name))
@@ -173,19 +173,19 @@ class WorkingGroup {
     await sleep(this.#clock, lateMsMax)
     await this.#last[0]?.fetchOffsets()
     await Promise.all(this.#last.map(async (member) => member.leave()))
-    const { brokenAtMs } = this.#place.cluster.network
+    const { brokenAtMs } = this.#context.cluster.network
     return this.#rules.finish((member) => brokenAtMs.get(this.#hosts.get(member) ?? '') ?? [])
   }
 
   /** Runs a succession of members in one slot. */
-  async #fill(place: number): Promise<void> {
-    const random = this.#random.fork(`place-${place}`)
+  async #fill(slot: number): Promise<void> {
+    const random = this.#random.fork(`place-${slot}`)
     const isStatic = this.#plan.hasStaticMembers && random.chance(0.5)
     for (let incarnation = 0; ; incarnation++) {
       await sleep(this.#clock, random.next() * 500)
-      const name = `${this.#place.group}/${place}.${incarnation}`
-      const instanceId = isStatic ? { instanceId: `place-${place}` } : {}
-      const member = new GroupMember(this.#place, {
+      const name = `${this.#context.group}/${slot}.${incarnation}`
+      const instanceId = isStatic ? { instanceId: `place-${slot}` } : {}
+      const member = new GroupMember(this.#context, {
         name,
         random: random.fork(`life-${incarnation}`),
         ...instanceId,
@@ -222,7 +222,7 @@ class WorkingGroup {
       case 'cut': {
         // Often longer than the session timeout.
         const ms = random.next() * 2 * this.#plan.terms.sessionTimeoutMs
-        await holdUp(this.#place.cluster, member.machine, { how: ending, ms })
+        await holdUp(this.#context.cluster, member.machine, { how: ending, ms })
         return true
       }
     }

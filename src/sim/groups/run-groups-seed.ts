@@ -15,7 +15,7 @@ interface GroupsShape extends ClusterShape {
 export const runGroupsSeed = clusterScenario({
   name: 'groups',
   shapeOf: groupsShape,
-  guests: (place, shape) => new GroupWork(place, shape.groups),
+  guests: (context, shape) => new GroupWork(context, shape.groups),
 })
 
 /** Sessions are short, so that they expire during a run. No record is deleted, so that none may be skipped. */

@@ -16,7 +16,7 @@ import { ScheduledChecker, type TrackedRecord, type TimesJudged } from '../check
 import { checkFinalState, partitionsOf } from '../cluster/final-state.ts'
 import { type Guests } from '../cluster/guests.ts'
 import { SideWork } from '../cluster/side-work.ts'
-import { type WorkloadPlace } from '../cluster/start-workload.ts'
+import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { type WorkTopic } from '../cluster/workload.ts'
 import { expected } from '../transactions/writer.ts'
 import { leftInIndexes } from './left-in-indexes.ts'
@@ -41,7 +41,7 @@ const padding = ' '.repeat(1500)
 
 export class ScheduledWorkload implements Guests {
   readonly topics: readonly WorkTopic[]
-  readonly #place: WorkloadPlace
+  readonly #context: WorkloadContext
   readonly #plan: ScheduledPlan
   readonly #rules: ScheduledChecker
   readonly #client: ClusterClient
@@ -56,12 +56,12 @@ export class ScheduledWorkload implements Guests {
   #missing: string | undefined = 'records are being sent'
   #failure: { readonly cause: unknown } | undefined
 
-  constructor(place: WorkloadPlace, plan: ScheduledPlan) {
-    const { cluster } = place
+  constructor(context: WorkloadContext, plan: ScheduledPlan) {
+    const { cluster } = context
     const ports = cluster.clientPorts()
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.topics = [plan.jobs]
-    this.#place = place
+    this.#context = context
     this.#plan = plan
     this.#rules = new ScheduledChecker(plan.judged)
     this.#client = new ClusterClient(ports, { bootstrap, requestTimeoutMs: 3000 })
@@ -96,22 +96,22 @@ export class ScheduledWorkload implements Guests {
     if (this.#failure !== undefined) throw this.#failure.cause
     const { jobs } = this.#plan
     for (let partition = 0; partition < jobs.partitionCount; partition++) {
-      const end = this.#place.watch.highWatermarkOf(jobs.name, partition)
+      const end = this.#context.watch.highWatermarkOf(jobs.name, partition)
       if ((this.#readTo.get(partition) ?? 0) < end)
         return `${jobs.name} has not been read to its end`
     }
-    return this.#missing ?? leftInIndexes(this.#place.cluster)
+    return this.#missing ?? leftInIndexes(this.#context.cluster)
   }
 
   async close(): Promise<readonly Violation[]> {
-    const { cluster, watch } = this.#place
+    const { cluster, watch } = this.#context
     this.#stopReading.abort()
     await this.#client.close()
     const partitions = partitionsOf(watch.image()).filter(
       ({ topic }) => topic === this.#plan.jobs.name,
     )
-    const place = { cluster, partitions, compaction: undefined }
-    return [...(await checkFinalState(place, () => undefined)), ...this.#rules.finish()]
+    const context = { cluster, partitions, compaction: undefined }
+    return [...(await checkFinalState(context, () => undefined)), ...this.#rules.finish()]
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -141,7 +141,7 @@ export class ScheduledWorkload implements Guests {
     random: Random,
   ): { readonly facts: TrackedRecord; readonly sent: Promise<string> } {
     const { jobs, waitMsMax, hasDeaths } = this.#plan
-    const { scheduler } = this.#place.cluster
+    const { scheduler } = this.#context.cluster
     const name = `record-${this.#sentCount++}`
     const partition = random.below(jobs.partitionCount)
     const kind = random.chance(0.5) ? 'at' : 'delay'
@@ -174,16 +174,16 @@ export class ScheduledWorkload implements Guests {
           await sent
           // The record is not due before its transaction has ended, however long that takes.
           facts.latestMs = Infinity
-          await sleep(this.#place.cluster.clock, random.below(300))
+          await sleep(this.#context.cluster.clock, random.below(300))
         }
         if (random.chance(0.4)) throw abort
       })
       for (const facts of all) facts.fate = 'kept'
-      this.#place.count('scheduled commits')
+      this.#context.count('scheduled commits')
     } catch (cause) {
       if (cause !== abort) throw cause
       for (const facts of all) Object.assign(facts, { fate: 'gone', why: 'it was aborted' })
-      this.#place.count('scheduled aborts')
+      this.#context.count('scheduled aborts')
     }
   }
 
@@ -203,7 +203,7 @@ export class ScheduledWorkload implements Guests {
     try {
       const isCancelled = await admin.scheduled.cancel(scheduleId)
       Object.assign(facts, { fate: isCancelled ? 'gone' : 'kept', why: 'it was cancelled' })
-      this.#place.count(isCancelled ? 'cancelled' : 'cancelled too late')
+      this.#context.count(isCancelled ? 'cancelled' : 'cancelled too late')
     } catch (cause) {
       if (isRejected(cause)) facts.fate = 'kept'
       throw cause
@@ -227,7 +227,7 @@ export class ScheduledWorkload implements Guests {
 
   async #read(): Promise<void> {
     const { signal } = this.#stopReading
-    const { clock, scheduler } = this.#place.cluster
+    const { clock, scheduler } = this.#context.cluster
     const consumer = this.#client.consumer({ from: 'earliest', requestTimeoutMs: 1000 })
     const readOn = async (): Promise<void> => {
       for await (const record of consumer.subscribe(this.#plan.jobs.name, { signal })) {
@@ -247,7 +247,7 @@ export class ScheduledWorkload implements Guests {
     await Promise.all(works)
     this.#missing = 'the cluster has not reported its pending records'
     for (let isOver = false; !isOver;) {
-      await sleep(this.#place.cluster.clock, 4 * lookAgainMs)
+      await sleep(this.#context.cluster.clock, 4 * lookAgainMs)
       isOver = (await this.#isOver().catch(expected)) === true
     }
     this.#missing = undefined
@@ -263,7 +263,7 @@ export class ScheduledWorkload implements Guests {
       for (const { value, reason } of letters) {
         const facts = this.#rules.find(nameIn(value))
         if (facts !== undefined && reason.includes('may have arrived')) facts.mayRepeat = true
-        this.#place.count('dead letters')
+        this.#context.count('dead letters')
       }
       await admin.deadLetters.retry(name, { ids: letters.map(({ id }) => id) })
     }
@@ -275,7 +275,7 @@ export class ScheduledWorkload implements Guests {
   }
 
   #repeat(name: string, pauseMsMax: number, act: (random: Random) => Promise<void>): void {
-    const { scheduler, clock } = this.#place.cluster
+    const { scheduler, clock } = this.#context.cluster
     const random = scheduler.random.fork(`later/${name}`)
     const work = new SideWork({ act: async () => act(random) }, { random, pauseMsMax })
     this.#works.push(work)

@@ -15,7 +15,7 @@ interface ScheduledShape extends ClusterShape {
 export const runScheduledSeed = clusterScenario({
   name: 'later',
   shapeOf: scheduledShape,
-  guests: (place, shape) => new ScheduledWorkload(place, shape.later),
+  guests: (context, shape) => new ScheduledWorkload(context, shape.later),
 })
 
 /** Faults that restart no node, so that every node keeps its monotonic clock. */

@@ -307,8 +307,8 @@ function committed(
   kafka: KafkaState,
   group: string,
 ): readonly (CommittedTopics[number] & { name: string })[] {
-  return [...(kafka.groups.get(group) ?? [])].map(([place, offset]) => {
-    const [, name = '', partition = ''] = /^(.*)-(\d+)$/.exec(place) ?? []
+  return [...(kafka.groups.get(group) ?? [])].map(([partitionName, offset]) => {
+    const [, name = '', partition = ''] = /^(.*)-(\d+)$/.exec(partitionName) ?? []
     const isStable = offset !== 'unstable'
     const one = {
       partitionIndex: Number(partition),

@@ -19,7 +19,7 @@ import { type Ports } from '../../engine/ports/ports.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { type Guests } from '../cluster/guests.ts'
-import { type WorkloadPlace } from '../cluster/start-workload.ts'
+import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { type SimProcess } from '../sim-process.ts'
 import { hasFoundRot, checkMirrorLog, judgeProducers, replicasOf } from './copy-rules.ts'
 import { SimKafka, simKafkaAddress } from './sim-kafka.ts'
@@ -36,7 +36,7 @@ const retryMs = 200
 
 export class MirrorWork implements Guests {
   readonly topics = [{ name: 'own', partitionCount: 1 }]
-  readonly #place: WorkloadPlace
+  readonly #context: WorkloadContext
   readonly #plan: MirrorPlan
   readonly #random: Random
   readonly #kafka: SimKafka
@@ -49,9 +49,9 @@ export class MirrorWork implements Guests {
   #waitsFor: string | undefined = 'the start'
   #failure: { readonly cause: unknown } | undefined
 
-  constructor(place: WorkloadPlace, plan: MirrorPlan) {
-    const { cluster, watch, count } = place
-    this.#place = place
+  constructor(context: WorkloadContext, plan: MirrorPlan) {
+    const { cluster, watch, count } = context
+    this.#context = context
     this.#plan = plan
     const random = cluster.scheduler.random.fork('mirror')
     const kafka = new SimKafka(cluster.scheduler)
@@ -102,7 +102,7 @@ export class MirrorWork implements Guests {
     const { mirrors } = this.#client.admin
     const { bytesPerSecondMax } = this.#plan
     const limit = bytesPerSecondMax !== undefined && { bytesPerSecondMax }
-    const { cluster, watch } = this.#place
+    const { cluster, watch } = this.#context
     await this.#until(
       'all brokers',
       () => watch.image()?.brokers.size === cluster.bootstrap().length,
@@ -172,11 +172,11 @@ export class MirrorWork implements Guests {
       const log = (work.replaced ?? work.topic).logs[partition]
       if (log === undefined) continue
       const isStopped = state === 'stopped'
-      if (isStopped) this.#place.count('stopped mirrors')
+      if (isStopped) this.#context.count('stopped mirrors')
       const isReplaced = work.replaced !== undefined
       if (isStopped ? !isReplaced && !work.mayStop.has(log) : isReplaced || work.mustStop.has(log))
         this.#broken('M3', `orders-${partition} is ${state} ${message}`)
-      for (const hosted of replicasOf(this.#place.cluster, work.name, partition))
+      for (const hosted of replicasOf(this.#context.cluster, work.name, partition))
         this.#violations.push(
           ...(await checkMirrorLog(hosted, log, {
             endOffset: isStopped ? hosted.log.endOffset() : endOffset,
@@ -188,7 +188,7 @@ export class MirrorWork implements Guests {
   }
 
   async #restart(): Promise<void> {
-    const idOf = (): string | undefined => this.#place.watch.image()?.topicIds.get('orders')
+    const idOf = (): string | undefined => this.#context.watch.image()?.topicIds.get('orders')
     const before = idOf()
     await this.#insist(
       'the restart',
@@ -209,8 +209,8 @@ export class MirrorWork implements Guests {
     for (const { partition, endOffset = 0, openTransactionCount } of partitions) {
       const log = topic.logs[partition]
       if (log === undefined) continue
-      if (openTransactionCount > 0) this.#place.count('aborted by promotions')
-      for (const hosted of replicasOf(this.#place.cluster, name, partition))
+      if (openTransactionCount > 0) this.#context.count('aborted by promotions')
+      for (const hosted of replicasOf(this.#context.cluster, name, partition))
         this.#violations.push(
           ...judgeProducers(hosted),
           ...(await checkMirrorLog(hosted, log, { endOffset, isWhole })),
@@ -226,7 +226,7 @@ export class MirrorWork implements Guests {
   }
 
   async #judgeConfig({ name, topic }: SourceWork): Promise<void> {
-    const { watch } = this.#place
+    const { watch } = this.#context
     const isPromoted = (): boolean => {
       const id = watch.image()?.topicIds.get(name)
       return id !== undefined && watch.image()?.mirrors.topics.get(id)?.phase === 'promoted'
@@ -268,7 +268,7 @@ export class MirrorWork implements Guests {
 
   /** Waits until all replicas of a topic are online and have the same end offset. */
   async #replicated(topic: string, partitionCount: number): Promise<void> {
-    const { cluster, watch, isStopping } = this.#place
+    const { cluster, watch, isStopping } = this.#context
     const isEven = (_: unknown, partition: number): boolean => {
       const replicas = replicasOf(cluster, topic, partition)
       const end = watch.highWatermarkOf(topic, partition)
@@ -307,7 +307,7 @@ export class MirrorWork implements Guests {
   }
 
   async #sleep(ms: number): Promise<void> {
-    await sleep(this.#place.cluster.clock, ms)
+    await sleep(this.#context.cluster.clock, ms)
   }
 
   #broken(rule: string, message: string): void {

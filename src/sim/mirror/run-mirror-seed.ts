@@ -15,7 +15,7 @@ interface MirrorShape extends ClusterShape {
 export const runMirrorSeed = clusterScenario({
   name: 'mirror',
   shapeOf: mirrorShape,
-  guests: (place, shape) => new MirrorWork(place, shape.mirror),
+  guests: (context, shape) => new MirrorWork(context, shape.mirror),
 })
 
 function mirrorShape(random: Random): MirrorShape {

@@ -67,9 +67,9 @@ export class SimKafka implements KafkaState {
     )
   }
 
-  commit(group: string, place: string, offset: number | 'unstable'): void {
+  commit(group: string, partitionName: string, offset: number | 'unstable'): void {
     const offsets = this.groups.get(group) ?? new Map<string, number | 'unstable'>()
-    this.groups.set(group, offsets.set(place, offset))
+    this.groups.set(group, offsets.set(partitionName, offset))
   }
 
   maybeCorrupt(records: Uint8Array): Uint8Array {

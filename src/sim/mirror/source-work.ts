@@ -16,7 +16,7 @@ export interface SourcePlan {
   readonly pauseMsMax: number
 }
 
-export interface SourcePlace {
+export interface SourceContext {
   readonly kafka: SimKafka
   readonly random: Random
   readonly wallMs: () => number
@@ -37,25 +37,25 @@ export class SourceWork {
   /** The topic that the mirror first saw, if the topic has been recreated since. */
   replaced: SimTopic | undefined
   topic: SimTopic
-  readonly #place: SourcePlace
+  readonly #context: SourceContext
   readonly #plan: SourcePlan
   readonly #open = new Set<SourceLog>()
   #producerEpoch = 0
   #valueCount = 0
 
-  constructor(place: SourcePlace, plan: SourcePlan, name: string) {
-    this.#place = place
+  constructor(context: SourceContext, plan: SourcePlan, name: string) {
+    this.#context = context
     this.#plan = plan
     this.name = name
-    this.topic = place.kafka.create(name, 1 + place.random.below(2))
-    for (let count = place.random.below(40); count > 0; count--) this.#write(this.#pick().log)
+    this.topic = context.kafka.create(name, 1 + context.random.below(2))
+    for (let count = context.random.below(40); count > 0; count--) this.#write(this.#pick().log)
     for (const log of this.topic.logs)
-      if (place.random.chance(0.3)) log.dropTo(place.random.below(80))
+      if (context.random.chance(0.3)) log.dropTo(context.random.below(80))
   }
 
   /** Performs one random action. */
   step(): void {
-    const { kafka, random, copiedTo } = this.#place
+    const { kafka, random, copiedTo } = this.#context
     const { log, partition } = this.#pick()
     const draw = random.below(100)
     if (draw < 70) this.#write(log)
@@ -71,23 +71,23 @@ export class SourceWork {
 
   /** Changes the topic's configuration and committed offsets, but not its records. It may run during a promotion. */
   changeLate(): void {
-    const { kafka, random, count } = this.#place
+    const { kafka, random, count } = this.#context
     count('late changes')
     this.topic.configs = random.chance(0.7)
       ? { 'segment.ms': String(3_600_000 + random.below(1000)) }
       : {}
     for (const offsets of kafka.groups.values())
       for (const [partition, log] of this.topic.logs.entries()) {
-        const place = `${this.name}-${partition}`
-        if (random.chance(0.3)) offsets.delete(place)
-        else offsets.set(place, random.below(log.endOffset + 1))
+        const context = `${this.name}-${partition}`
+        if (random.chance(0.3)) offsets.delete(context)
+        else offsets.set(context, random.below(log.endOffset + 1))
       }
   }
 
   /** Ends the transaction in all of its partitions. */
   endTransaction(isCommit: boolean): void {
     const producer = { id: transactionalId, epoch: ++this.#producerEpoch }
-    for (const log of this.#open) log.mark(producer, isCommit, this.#place.wallMs())
+    for (const log of this.#open) log.mark(producer, isCommit, this.#context.wallMs())
     this.#open.clear()
   }
 
@@ -98,13 +98,13 @@ export class SourceWork {
   }
 
   #pick(): { readonly log: SourceLog; readonly partition: number } {
-    const partition = this.#place.random.below(this.topic.logs.length)
+    const partition = this.#context.random.below(this.topic.logs.length)
     const log = this.topic.logs[partition]
     return log === undefined ? this.#pick() : { log, partition }
   }
 
   #write(log: SourceLog): void {
-    const { random, wallMs } = this.#place
+    const { random, wallMs } = this.#context
     const values = Array.from({ length: 1 + random.below(4) }, () => `v${this.#valueCount++}`)
     const write = { values, timestampMs: wallMs() }
     const draw = random.below(4)
@@ -125,7 +125,7 @@ export class SourceWork {
   }
 
   #misbehave(log: SourceLog): void {
-    const { kafka, random, count } = this.#place
+    const { kafka, random, count } = this.#context
     const misdeed = this.#plan.misdeeds[random.below(Math.max(1, this.#plan.misdeeds.length))]
     if (misdeed === undefined) return
     count(misdeed)

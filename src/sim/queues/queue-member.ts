@@ -18,7 +18,7 @@ import { type SimMachine } from '../sim-machine.ts'
 import { offsetsIn, type QueueTap, tappedShares } from './queue-tap.ts'
 
 /** State shared by all members of a group. */
-export interface QueuePlace extends Pick<QueueTap, 'faultChance' | 'record' | 'nameOf'> {
+export interface QueueMemberContext extends Pick<QueueTap, 'faultChance' | 'record' | 'nameOf'> {
   readonly cluster: SimCluster
   readonly group: string
   readonly topic: string
@@ -32,7 +32,7 @@ const badEvery = 13
 
 export class QueueMember {
   readonly machine: SimMachine
-  readonly #place: QueuePlace
+  readonly #context: QueueMemberContext
   readonly #name: string
   readonly #random: Random
   readonly #clock: Clock
@@ -41,13 +41,13 @@ export class QueueMember {
   #running: Promise<void> = Promise.resolve()
 
   constructor(
-    place: QueuePlace,
+    place: QueueMemberContext,
     { name, random }: { readonly name: string; readonly random: Random },
   ) {
     const { cluster } = place
     const { machine, ports } = cluster.clientMachine()
     this.machine = machine
-    this.#place = place
+    this.#context = place
     this.#name = name
     this.#random = random
     this.#clock = ports.clock
@@ -73,7 +73,7 @@ export class QueueMember {
   async #keepWorking(): Promise<void> {
     while (!this.#stop.signal.aborted) {
       try {
-        await (this.#place.isPlain ? this.#fetchPlainly() : this.#work())
+        await (this.#context.isPlain ? this.#fetchPlainly() : this.#work())
       } catch (cause) {
         if (!(cause instanceof SluiceError)) throw cause
         await sleep(this.#clock, 50)
@@ -82,7 +82,7 @@ export class QueueMember {
   }
 
   async #work(): Promise<void> {
-    const { topic, group, lockMs, deadLetter } = this.#place
+    const { topic, group, lockMs, deadLetter } = this.#context
     const random = this.#random
     const queue = this.#client.queue(topic, { group, lockMs, stopTimeoutMs: random.below(300) })
     await queue.run(async (record, context) => this.#handleRecord(record, context), {
@@ -98,18 +98,19 @@ export class QueueMember {
     { topic, partition, offset: at }: QueuedRecord<unknown, unknown>,
     { signal }: QueueContext,
   ): Promise<void> {
-    const { record, lockMs } = this.#place
+    const { record, lockMs } = this.#context
     const random = this.#random
-    const place = `${topic}-${partition}@${at}`
-    if (this.#stop.signal.aborted) record({ type: 'begun-after-stop', member: this.#name, place })
+    const recordName = `${topic}-${partition}@${at}`
+    if (this.#stop.signal.aborted)
+      record({ type: 'begun-after-stop', member: this.#name, recordName })
     await sleep(this.#clock, random.next() * (random.chance(0.03) ? 2 * lockMs : 20), signal)
     if (signal.aborted) throw new Error('told to stop')
     if (at % badEvery === 1 || random.chance(0.1)) throw new Error('failed')
-    record({ type: 'handled', place })
+    record({ type: 'handled', recordName })
   }
 
   async #fetchPlainly(): Promise<void> {
-    const { group, topic } = this.#place
+    const { group, topic } = this.#context
     const { signal } = this.#stop
     const cluster = this.#client.connection()
     const member = new ShareMember(cluster, group, [topic])
@@ -145,7 +146,7 @@ export class QueueMember {
       readonly words: Map<number, readonly Acknowledgement[]>
     },
   ): Promise<boolean> {
-    const { group: groupId, topic, record } = this.#place
+    const { group: groupId, topic, record } = this.#context
     const random = this.#random
     const request = {
       groupId,
@@ -165,7 +166,8 @@ export class QueueMember {
         const offsets = acquired.flatMap(offsetsIn).filter(() => !random.chance(0.02))
         const said = offsets.map((at): Acknowledgement => {
           const type = random.chance(0.2) ? 'release' : 'accept'
-          if (type === 'accept') record({ type: 'handled', place: `${topic}-${partition}@${at}` })
+          if (type === 'accept')
+            record({ type: 'handled', recordName: `${topic}-${partition}@${at}` })
           return { first: offset(at), last: offset(at), type }
         })
         call.words.set(partition, said)

@@ -65,8 +65,8 @@ function noteWords(
   for (const { topicId, partition, acknowledgements } of request.partitions)
     for (const { type: word, deliveryCount, ...range } of acknowledgements)
       for (const at of offsetsIn(range)) {
-        const place = `${nameOf(topicId, partition)}@${at}`
-        record({ type: 'said', member, place, sentAtMs, word, deliveryCount })
+        const recordName = `${nameOf(topicId, partition)}@${at}`
+        record({ type: 'said', member, recordName, sentAtMs, word, deliveryCount })
       }
   return request.partitions.some(({ acknowledgements }) => acknowledgements.length > 0)
 }
@@ -79,7 +79,12 @@ function recordResponse(
   const lock = request.worker && { lockMs: response.lockMs }
   for (const { topicId, partition, acknowledgeError, lost, acquired } of response.partitions) {
     const about = (at: number) => {
-      return { member, ...sent, atMs: clock.nowMs(), place: `${nameOf(topicId, partition)}@${at}` }
+      return {
+        member,
+        ...sent,
+        atMs: clock.nowMs(),
+        recordName: `${nameOf(topicId, partition)}@${at}`,
+      }
     }
     const entry = request.partitions.find(
       (one) => one.topicId === topicId && one.partition === partition,

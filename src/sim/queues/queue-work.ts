@@ -12,11 +12,11 @@ import { type Violation } from '../checker/history.ts'
 import { QueueRules } from '../checker/queue-rules.ts'
 import { type Guests } from '../cluster/guests.ts'
 import { holdUp } from '../cluster/hold-up.ts'
-import { type WorkloadPlace } from '../cluster/start-workload.ts'
-import { QueueMember, type QueuePlace } from './queue-member.ts'
+import { type WorkloadContext } from '../cluster/start-workload.ts'
+import { QueueMember, type QueueMemberContext } from './queue-member.ts'
 
 /** The configuration of a seed's share group. */
-export interface QueuePlan extends Pick<QueuePlace, 'isPlain' | 'lockMs' | 'faultChance'> {
+export interface QueuePlan extends Pick<QueueMemberContext, 'isPlain' | 'lockMs' | 'faultChance'> {
   readonly memberCount: number
   /** Maximum time until a member's next fault, in ms. */
   readonly stayMsMax: number
@@ -27,9 +27,9 @@ const endings = ['leave', 'kill', 'stall', 'cut'] as const
 
 export class QueueWork implements Guests {
   readonly topics = [{ name: deadLetter, partitionCount: 1 }]
-  readonly #world: WorkloadPlace
+  readonly #world: WorkloadContext
   readonly #plan: QueuePlan
-  readonly #place: QueuePlace
+  readonly #memberContext: QueueMemberContext
   readonly #rules = new QueueRules()
   readonly #counts: Record<string, number> = {}
   readonly #last: QueueMember[] = []
@@ -39,10 +39,10 @@ export class QueueWork implements Guests {
   #phase: 'working' | 'finishing' | 'closed' = 'working'
   #failure: { readonly cause: unknown } | undefined
 
-  constructor(world: WorkloadPlace, plan: QueuePlan) {
+  constructor(world: WorkloadContext, plan: QueuePlan) {
     this.#world = world
     this.#plan = plan
-    this.#place = {
+    this.#memberContext = {
       ...plan,
       cluster: world.cluster,
       group,
@@ -60,8 +60,8 @@ export class QueueWork implements Guests {
 
   start(): void {
     const random = this.#world.cluster.scheduler.random.fork('queue')
-    for (let place = 0; place < this.#plan.memberCount; place++)
-      this.#spawn(this.#fill(place, random.fork(`place-${place}`)))
+    for (let slot = 0; slot < this.#plan.memberCount; slot++)
+      this.#spawn(this.#fill(slot, random.fork(`place-${slot}`)))
   }
 
   finish(): void {
@@ -85,10 +85,10 @@ export class QueueWork implements Guests {
     this.#phase = 'closed'
     await Promise.all(this.#running)
     await Promise.all(this.#last.map(async (member) => member.leave()))
-    const places = this.#ends().flatMap((end, partition) =>
+    const recordNames = this.#ends().flatMap((end, partition) =>
       Array.from({ length: end }, (_, at) => `${topic}-${partition}@${at}`),
     )
-    return this.#rules.finish(places, await this.#deadLettered())
+    return this.#rules.finish(recordNames, await this.#deadLettered())
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -96,12 +96,12 @@ export class QueueWork implements Guests {
   }
 
   /** Runs a succession of members in one slot. */
-  async #fill(place: number, random: Random): Promise<void> {
+  async #fill(slot: number, random: Random): Promise<void> {
     const { clock } = this.#world.cluster
     for (let incarnation = 0; ; incarnation++) {
       await sleep(clock, random.next() * 500)
-      const name = `${group}/${place}.${incarnation}`
-      const member = new QueueMember(this.#place, {
+      const name = `${group}/${slot}.${incarnation}`
+      const member = new QueueMember(this.#memberContext, {
         name,
         random: random.fork(`life-${incarnation}`),
       })
@@ -153,18 +153,18 @@ export class QueueWork implements Guests {
   /** Returns the names of the records that were dead-lettered. */
   async #deadLettered(): Promise<ReadonlySet<string>> {
     const client = this.#newClient()
-    const places = new Set<string>()
+    const recordNames = new Set<string>()
     const all = { from: 'earliest', until: 'end' } as const
     for await (const { headers } of client.consumer().subscribe(deadLetter, all)) {
       const [partition, at] = ['partition', 'offset'].map((fact) => {
         const header = headers.find(({ name }) => name === `dead-letter-${fact}`)
         return textOf(header?.value ?? new Uint8Array())
       })
-      places.add(`${topic}-${partition ?? ''}@${at ?? ''}`)
+      recordNames.add(`${topic}-${partition ?? ''}@${at ?? ''}`)
     }
     await client.close()
-    this.#counts['dead letters'] = places.size
-    return places
+    this.#counts['dead letters'] = recordNames.size
+    return recordNames
   }
 
   #newClient(): ClusterClient {

@@ -14,7 +14,7 @@ interface QueuesShape extends ClusterShape {
 export const runQueuesSeed = clusterScenario({
   name: 'queues',
   shapeOf: queuesShape,
-  guests: (place, shape) => new QueueWork(place, shape.queue),
+  guests: (context, shape) => new QueueWork(context, shape.queue),
 })
 
 /** Locks are short, so that they expire during a run, and before a leader's wait after a broken connection ends. */

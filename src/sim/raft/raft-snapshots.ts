@@ -85,8 +85,8 @@ export class RaftSnapshots {
       const { by } = plan
       disk.write({ type: 'restart', number: 0, at: by.endOffset })
       disk.sync(0)
-      const place = { start: by, snapshots: [by], endOffset: by.endOffset }
-      return { ...place, epochs: [], voterSets: voters, ...common }
+      const bounds = { start: by, snapshots: [by], endOffset: by.endOffset }
+      return { ...bounds, epochs: [], voterSets: voters, ...common }
     }
     const later = voterSetsOf(batches).filter(
       (one) => one.offset >= (newest?.id.endOffset ?? start),

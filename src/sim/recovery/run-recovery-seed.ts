@@ -9,7 +9,7 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
-import { partitionsOf, type PlacedPartition } from '../cluster/final-state.ts'
+import { partitionsOf, type ImagePartition } from '../cluster/final-state.ts'
 import { runUntilBroken } from '../cluster/run-until-broken.ts'
 import { type RunSeed } from '../run-seeds.ts'
 import { type ClusterNode, SimCluster } from '../sim-cluster.ts'
@@ -213,7 +213,7 @@ class RecoveryRun {
   }
 
   /** Empty while no controller is active. */
-  #partitions(): readonly PlacedPartition[] {
+  #partitions(): readonly ImagePartition[] {
     const image: MetadataImage | undefined = this.#activeController()
       ?.node?.internals()
       .metadata.current()

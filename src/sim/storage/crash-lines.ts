@@ -7,7 +7,7 @@ import { uint32At } from '../../base/fields.ts'
 import { type DirectoryId } from '../../base/id.ts'
 import {
   baseOffset,
-  hasPossiblePlace,
+  hasValidOffsetAndEpoch,
   leaderEpoch,
   wholeBatchBytes,
 } from '../../core/record/batch-header.ts'
@@ -215,7 +215,7 @@ function linesOfDeadBytes(
   for (const [logId, fileId] of [...newest, ...shared]) {
     const bytes = segments.get(fileId) ?? new Uint8Array(0)
     const at = named.get(fileId) ?? segmentHeaderBytes
-    if (wholeBatchBytes(bytes, at) === undefined || !hasPossiblePlace(bytes, at)) continue
+    if (wholeBatchBytes(bytes, at) === undefined || !hasValidOffsetAndEpoch(bytes, at)) continue
     const base = baseOffset(bytes, at)
     const isHeld = counting.some(
       ({ entry, isReflected }) =>

@@ -16,7 +16,7 @@ interface StreamsShape extends ClusterShape {
 export const runStreamsSeed = clusterScenario({
   name: 'streams',
   shapeOf: streamsShape,
-  guests: (place, shape) => new StreamsWork(place, shape.streams),
+  guests: (context, shape) => new StreamsWork(context, shape.streams),
   judgesNodes: false,
 })
 

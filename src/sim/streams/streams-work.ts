@@ -12,7 +12,7 @@ import { type TopicHandle } from '../../engine/client/topic-handle.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { type Guests } from '../cluster/guests.ts'
-import { type WorkloadPlace } from '../cluster/start-workload.ts'
+import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { type WorkTopic } from '../cluster/workload.ts'
 import { type SimMachine } from '../sim-machine.ts'
 import { expected } from '../transactions/writer.ts'
@@ -50,7 +50,7 @@ const endings = ['leave', 'kill', 'kill', 'power-loss', 'stall'] as const
 
 export class StreamsWork implements Guests {
   readonly topics: readonly WorkTopic[]
-  readonly #place: WorkloadPlace
+  readonly #context: WorkloadContext
   readonly #plan: StreamsPlan
   readonly #client: ClusterClient
   readonly #consumers: Consumer[] = []
@@ -71,9 +71,9 @@ export class StreamsWork implements Guests {
   #failure: { readonly cause: unknown } | undefined
   #violation: Violation | undefined
 
-  constructor(place: WorkloadPlace, plan: StreamsPlan) {
-    const { cluster } = place
-    this.#place = place
+  constructor(context: WorkloadContext, plan: StreamsPlan) {
+    const { cluster } = context
+    this.#context = context
     this.#plan = plan
     const { partitionCount } = plan
     const results = plan.operators.results.map((name) => resultTopics[name])
@@ -83,7 +83,7 @@ export class StreamsWork implements Guests {
   }
 
   start(): void {
-    const { random } = this.#place.cluster.scheduler
+    const { random } = this.#context.cluster.scheduler
     for (const [topic, partitions] of this.#input)
       this.#read(topic, (partition, record) => {
         const records = partitions.get(partition)
@@ -95,10 +95,10 @@ export class StreamsWork implements Guests {
         addResult(this.#results, name, record)
       })
     const writing = this.#write(random.fork('writer'))
-    const places = Array.from({ length: this.#plan.processCount }, async (_, index) =>
+    const slots = Array.from({ length: this.#plan.processCount }, async (_, index) =>
       this.#fill(random.fork(`process/${index}`)),
     )
-    this.#spawn(this.#bringToEnd(writing, places))
+    this.#spawn(this.#bringToEnd(writing, slots))
   }
 
   finish(): void {
@@ -124,7 +124,7 @@ export class StreamsWork implements Guests {
 
   /** Writes records with few distinct keys until the faults have ended. Some timestamps are out of order. */
   async #write(random: Random): Promise<void> {
-    const { clock } = this.#place.cluster
+    const { clock } = this.#context.cluster
     const producer = this.#client.producer({ deliveryTimeoutMs: 8000, requestTimeoutMs: 1000 })
     const sends = new Set<Promise<unknown>>()
     let count = 0
@@ -162,7 +162,7 @@ export class StreamsWork implements Guests {
     topic: TextTopic,
     { partition, value }: { readonly partition: number; readonly value: string },
   ): Promise<void> {
-    const { clock } = this.#place.cluster
+    const { clock } = this.#context.cluster
     for (let isWritten = false; !isWritten;) {
       const record = { key: `end-${partition}`, partition, value, timestampMs: clock.wallMs() }
       try {
@@ -178,7 +178,7 @@ export class StreamsWork implements Guests {
 
   /** Runs a succession of processes in one slot. Resolves with the last one when the faults have ended. */
   async #fill(random: Random): Promise<RunningApplication> {
-    const { cluster } = this.#place
+    const { cluster } = this.#context
     let machine: SimMachine | undefined
     for (;;) {
       const application = new Application(cluster, this.#plan, machine)
@@ -208,18 +208,18 @@ export class StreamsWork implements Guests {
   async #stall(machine: SimMachine, random: Random): Promise<void> {
     const process = machine.process()
     process?.pause()
-    await sleep(this.#place.cluster.clock, random.next() * stallMsMax)
+    await sleep(this.#context.cluster.clock, random.next() * stallMsMax)
     process?.resume()
   }
 
   async #bringToEnd(
     writing: Promise<void>,
-    places: readonly Promise<RunningApplication>[],
+    slots: readonly Promise<RunningApplication>[],
   ): Promise<void> {
-    const { clock } = this.#place.cluster
+    const { clock } = this.#context.cluster
     this.#missing = 'the input has not ended'
     await writing
-    const running = await Promise.all(places)
+    const running = await Promise.all(slots)
     for (;;) {
       this.#missing = this.#idleTask()
       if (this.#missing === undefined) break
@@ -251,7 +251,7 @@ export class StreamsWork implements Guests {
 
   /** Waits until the results equal those of the batch. On timeout, describes the difference. */
   async #difference(): Promise<string | undefined> {
-    const { clock } = this.#place.cluster
+    const { clock } = this.#context.cluster
     const { operators, isExact } = this.#plan
     const endAtMs = clock.nowMs() + differMsMax
     for (;;) {
@@ -295,7 +295,7 @@ export class StreamsWork implements Guests {
     const read = async (): Promise<void> => {
       while (!signal.aborted) {
         await readOn().catch(expected)
-        await sleep(this.#place.cluster.clock, lookAgainMs, signal)
+        await sleep(this.#context.cluster.clock, lookAgainMs, signal)
       }
     }
     this.#reading.push(read())

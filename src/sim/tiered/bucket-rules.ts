@@ -82,9 +82,9 @@ export class BucketRules {
       const run = concatBytes(records)
       forEachBatch(run, (at) => {
         const wrong = verifyBatch(run, at)
-        const place = `${topicId}/${partition} at ${baseOffset(run, at)}`
+        const location = `${topicId}/${partition} at ${baseOffset(run, at)}`
         if (wrong !== undefined)
-          this.#broken('O6', `a consumer of ${place} received a corrupt batch: ${wrong}`)
+          this.#broken('O6', `a consumer of ${location} received a corrupt batch: ${wrong}`)
       })
     }
   }

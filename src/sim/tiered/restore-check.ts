@@ -25,7 +25,7 @@ import { ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { Bucket } from '../../engine/tiered/bucket.ts'
 import { type Violation } from '../checker/history.ts'
-import { type WorkloadPlace } from '../cluster/start-workload.ts'
+import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { SimObjectStore } from '../sim-object-store.ts'
 
 const group = 'backup-check'
@@ -49,30 +49,30 @@ class Interruption extends Error {
 }
 
 export class RestoreCheck {
-  readonly #place: WorkloadPlace
+  readonly #context: WorkloadContext
   readonly #client: ClusterClient
   readonly #random: Random
   readonly #copy: SimObjectStore
 
-  constructor(place: WorkloadPlace) {
-    this.#place = place
+  constructor(context: WorkloadContext) {
+    this.#context = context
     // The client first connects after the faults, as the restore command's new process would.
-    const bootstrap = place.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.#client = new ClusterClient(place.cluster.clientPorts(), { bootstrap })
-    this.#random = place.cluster.scheduler.random.fork('restore')
-    this.#copy = new SimObjectStore(place.cluster.scheduler)
+    const bootstrap = context.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    this.#client = new ClusterClient(context.cluster.clientPorts(), { bootstrap })
+    this.#random = context.cluster.scheduler.random.fork('restore')
+    this.#copy = new SimObjectStore(context.cluster.scheduler)
   }
 
   /** Copies the bucket as it is now, replacing any earlier copy. */
   takeBackup(): void {
     this.#copy.objects.clear()
-    for (const [key, bytes] of this.#place.cluster.objectStore.objects)
+    for (const [key, bytes] of this.#context.cluster.objectStore.objects)
       this.#copy.objects.set(key, bytes)
   }
 
   /** Called once the cluster has healed and the workload has ended. */
   async check(): Promise<readonly Violation[]> {
-    const { machine, ports } = this.#place.cluster.clientMachine()
+    const { machine, ports } = this.#context.cluster.clientMachine()
     const store = this.#copy.portOf(present(machine.process(), 'the process of the restore'))
     const { clock } = ports
     const backups = new Backups(
@@ -94,7 +94,7 @@ export class RestoreCheck {
         ...(await this.#compareRecords(backup, restored, reported)),
         ...(await this.#compareCommit(restored, committed, reported)),
       )
-      this.#place.count('restores')
+      this.#context.count('restores')
     }
     await this.#client.close()
     return violations
@@ -103,7 +103,7 @@ export class RestoreCheck {
   /** Commits the end of partition 0 and adds that commit to the copy, as if offsets had been uploaded after the last records. */
   async #commitAtEnd({ facts }: TopicBackup): Promise<number> {
     const { admin } = this.#client
-    const { clock, objectStore } = this.#place.cluster
+    const { clock, objectStore } = this.#context.cluster
     const { id: topicId } = await admin.describeTopic(facts.name)
     const offset = present(
       (await admin.listOffsets(facts.name, { type: 'latest' }))[0]?.offset,
@@ -149,7 +149,7 @@ export class RestoreCheck {
       } catch (cause) {
         const mayResume = cause instanceof Interruption || cause instanceof ObjectStoreFault
         if (!isHindered || !mayResume) throw cause
-        this.#place.count('restores resumed')
+        this.#context.count('restores resumed')
       } finally {
         this.#copy.faults = () => undefined
       }

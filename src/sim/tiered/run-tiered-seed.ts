@@ -19,8 +19,8 @@ interface TieredShape extends ClusterShape {
 export const runTieredSeed = clusterScenario({
   name: 'tiered',
   shapeOf: tieredShape,
-  guests: (place, { store, transactions }) =>
-    new TieredWork(place, store, transactions && new TransactionWork(place, transactions)),
+  guests: (context, { store, transactions }) =>
+    new TieredWork(context, store, transactions && new TransactionWork(context, transactions)),
 })
 
 function tieredShape(random: Random): TieredShape {

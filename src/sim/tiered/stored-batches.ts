@@ -6,7 +6,7 @@ import { manifestName } from '../../core/tiered/keys.ts'
 import { endOf, type Manifest } from '../../core/tiered/manifest.ts'
 import { type SimObjectStore } from '../sim-object-store.ts'
 
-interface PartitionPlace {
+interface PartitionId {
   readonly topicId: string
   readonly partition: number
 }
@@ -26,7 +26,7 @@ export function manifestAt({ objects }: SimObjectStore, prefix: string): Manifes
 /** Returns the key prefix of a partition that has a manifest. */
 export function prefixOf(
   store: SimObjectStore,
-  { topicId, partition }: PartitionPlace,
+  { topicId, partition }: PartitionId,
 ): string | undefined {
   const end = `/${topicId}/${partition}/${manifestName}`
   return [...store.objects.keys()].find((key) => key.endsWith(end))?.slice(0, -manifestName.length)
@@ -35,9 +35,9 @@ export function prefixOf(
 /** Returns all batches that a partition's manifest references, or undefined if it has no manifest. */
 export function storedBatches(
   store: SimObjectStore,
-  place: PartitionPlace,
+  partition: PartitionId,
 ): { readonly start: number; readonly end: number; readonly bytes: Uint8Array } | undefined {
-  const prefix = prefixOf(store, place)
+  const prefix = prefixOf(store, partition)
   const manifest = prefix === undefined ? undefined : manifestAt(store, prefix)
   if (manifest === undefined) return undefined
   const runs = manifest.objects.map(({ name, bytes }) =>

@@ -11,7 +11,7 @@ import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { partitionsOf } from '../cluster/final-state.ts'
 import { type Guests } from '../cluster/guests.ts'
-import { topicsOf, type WorkloadPlace } from '../cluster/start-workload.ts'
+import { topicsOf, type WorkloadContext } from '../cluster/start-workload.ts'
 import { ConsumerWork, type WorkTopic } from '../cluster/workload.ts'
 import { type StoreFaultKind, type StoreRequest } from '../sim-object-store.ts'
 import { wrapRequests } from '../wrap-requests.ts'
@@ -37,7 +37,7 @@ const backupEveryMs = 3000
 
 export class TieredWork implements Guests {
   readonly topics: readonly WorkTopic[]
-  readonly #place: WorkloadPlace
+  readonly #context: WorkloadContext
   readonly #plan: StorePlan
   readonly #inner: Guests | undefined
   readonly #rules: BucketRules
@@ -51,9 +51,9 @@ export class TieredWork implements Guests {
   #outage: { readonly untilMs: number; readonly host: string | undefined } | undefined
   #phase: 'faults' | 'finishing' | 'closed' = 'faults'
 
-  constructor(place: WorkloadPlace, plan: StorePlan, inner: Guests | undefined) {
-    const { cluster } = place
-    this.#place = place
+  constructor(context: WorkloadContext, plan: StorePlan, inner: Guests | undefined) {
+    const { cluster } = context
+    this.#context = context
     this.#plan = plan
     this.#inner = inner
     this.topics = inner?.topics ?? []
@@ -61,22 +61,23 @@ export class TieredWork implements Guests {
     this.#rules = new BucketRules(cluster.objectStore)
     cluster.objectStore.onChange = (key, bytes) => {
       this.#rules.changed(key, bytes === undefined)
-      if (key.endsWith('.records')) place.count(bytes === undefined ? 'objects removed' : 'objects')
+      if (key.endsWith('.records'))
+        context.count(bytes === undefined ? 'objects removed' : 'objects')
     }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const ports = cluster.clientPorts()
     const transport = wrapRequests(ports.transport, (channel) => async (api, request, how) => {
       const outcome = await channel.request(api, request, how)
-      if (api === 'fetch' && outcome.ok && place.shape.rot === undefined)
+      if (api === 'fetch' && outcome.ok && context.shape.rot === undefined)
         this.#rules.fetched(outcome.value as FetchResponse)
       return outcome
     })
     this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, requestTimeoutMs: 3000 })
-    this.#restore = plan.isRestored ? new RestoreCheck(place) : undefined
+    this.#restore = plan.isRestored ? new RestoreCheck(context) : undefined
   }
 
   start(): void {
-    this.#place.cluster.objectStore.faults = (request) => this.#faultOf(request)
+    this.#context.cluster.objectStore.faults = (request) => this.#faultOf(request)
     this.#inner?.start()
     this.#running.push(this.#watch(), this.#readAgainAndAgain())
   }
@@ -108,7 +109,7 @@ export class TieredWork implements Guests {
   }
 
   #faultOf({ operation, from }: StoreRequest): StoreFaultKind | undefined {
-    const { cluster, count } = this.#place
+    const { cluster, count } = this.#context
     if (operation === 'read') count('ranges read')
     if (this.#phase !== 'faults') return undefined
     const { faultKinds, faultChance } = this.#plan
@@ -124,7 +125,7 @@ export class TieredWork implements Guests {
 
   /** Periodically inspects all replicas, starts outages, and copies the bucket. */
   async #watch(): Promise<void> {
-    const { cluster } = this.#place
+    const { cluster } = this.#context
     const random = this.#random.fork('outages')
     const backups = this.#random.fork('backups')
     while (this.#phase !== 'closed') {
@@ -139,7 +140,7 @@ export class TieredWork implements Guests {
   }
 
   #lookAtReplicas(): void {
-    const { cluster, watch } = this.#place
+    const { cluster, watch } = this.#context
     const image = watch.image()
     if (image === undefined) return
     for (const node of cluster.nodes)
@@ -148,7 +149,7 @@ export class TieredWork implements Guests {
   }
 
   async #readAgainAndAgain(): Promise<void> {
-    const { cluster, shape, history, watch } = this.#place
+    const { cluster, shape, history, watch } = this.#context
     const random = this.#random.fork('readers')
     const parts = {
       topics: topicsOf(shape),
@@ -174,7 +175,7 @@ export class TieredWork implements Guests {
   }
 
   #unfinished(): string | undefined {
-    const { cluster, watch, history, shape } = this.#place
+    const { cluster, watch, history, shape } = this.#context
     const image = watch.image()
     if (image === undefined || cluster.objectStore.pendingCount > 0)
       return 'the object store has requests in flight'

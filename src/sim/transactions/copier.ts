@@ -10,12 +10,12 @@ import { serde } from '../../engine/client/serde.ts'
 import { type Transaction } from '../../engine/client/transaction.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { expected, type Incarnation, TransactionalClient, type WriterPlace } from './writer.ts'
+import { expected, type Incarnation, TransactionalClient, type WriterContext } from './writer.ts'
 
 const handlerErrorShare = 0.02
 
 export class Copier {
-  readonly #place: WriterPlace
+  readonly #context: WriterContext
   readonly #name: string
   readonly #random: Random
   readonly #client: TransactionalClient
@@ -25,11 +25,11 @@ export class Copier {
   readonly #stop = new AbortController()
   #count = 0
 
-  constructor(place: WriterPlace, who: Incarnation) {
-    this.#place = place
+  constructor(context: WriterContext, who: Incarnation) {
+    this.#context = context
     this.#name = who.name
     this.#random = who.random
-    this.#client = new TransactionalClient(place, who)
+    this.#client = new TransactionalClient(context, who)
     this.#consumer = this.#client.client.consumer({
       group: 'copiers',
       from: 'beginning',
@@ -64,7 +64,7 @@ export class Copier {
 
   async #copyAll(signal: AbortSignal): Promise<void> {
     await this.#consumer.run(
-      this.#client.client.topic(this.#place.ledger.name, { value: serde.string }),
+      this.#client.client.topic(this.#context.ledger.name, { value: serde.string }),
       async (record, { tx }) => {
         await this.#copy(record, tx)
         if (this.#random.chance(handlerErrorShare)) throw new Error('once')
@@ -79,7 +79,7 @@ export class Copier {
   }
 
   async #copyBatches(signal: AbortSignal): Promise<void> {
-    const texts = this.#client.client.topic(this.#place.ledger.name, { value: serde.string })
+    const texts = this.#client.client.topic(this.#context.ledger.name, { value: serde.string })
     const batching = {
       recordCountMax: 1 + this.#random.below(20),
       waitMsMax: this.#random.below(500),
@@ -99,7 +99,7 @@ export class Copier {
     }: Pick<ConsumedRecord<Uint8Array, string>, 'value' | 'partition' | 'offset'>,
     tx: Transaction,
   ): Promise<void> {
-    const { ledger, copies, record } = this.#place
+    const { ledger, copies, record } = this.#context
     const transaction = this.#nameOf(tx)
     const copy = `${value} by ${transaction}`
     const records = [{ offset, value }]

@@ -14,7 +14,7 @@ export interface TransactionsShape extends ClusterShape {
 export const runTransactionsSeed = clusterScenario({
   name: 'transactions',
   shapeOf: transactionsShape,
-  guests: (place, shape) => new TransactionWork(place, shape.transactions),
+  guests: (context, shape) => new TransactionWork(context, shape.transactions),
 })
 
 /** Timeouts and sessions are short, so that they expire during a run. */

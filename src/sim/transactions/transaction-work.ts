@@ -12,11 +12,11 @@ import { type HistoryEvent, type SeenRecord, type Violation } from '../checker/h
 import { TransactionRules } from '../checker/transaction-rules.ts'
 import { checkFinalState, partitionsOf } from '../cluster/final-state.ts'
 import { type Guests } from '../cluster/guests.ts'
-import { type WorkloadPlace } from '../cluster/start-workload.ts'
+import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { ConsumerWork, type WorkTopic } from '../cluster/workload.ts'
 import { type SimMachine } from '../sim-machine.ts'
 import { Copier } from './copier.ts'
-import { expected, type Incarnation, Writer, type WriterPlace } from './writer.ts'
+import { expected, type Incarnation, Writer, type WriterContext } from './writer.ts'
 
 /** The configuration of a seed's transactions. */
 export interface TransactionPlan {
@@ -50,9 +50,9 @@ const copySeparator = ' by '
 
 export class TransactionWork implements Guests {
   readonly topics: readonly WorkTopic[]
-  readonly #place: WorkloadPlace
+  readonly #context: WorkloadContext
   readonly #plan: TransactionPlan
-  readonly #writerPlace: WriterPlace
+  readonly #writerContext: WriterContext
   readonly #rules = new TransactionRules()
   readonly #counts = new Map<string, number>()
   readonly #client: ClusterClient
@@ -67,17 +67,17 @@ export class TransactionWork implements Guests {
   #missing: string | undefined = 'transactions are still running'
   #failure: { readonly cause: unknown } | undefined
 
-  constructor(place: WorkloadPlace, plan: TransactionPlan) {
-    const { cluster, watch } = place
-    this.#place = place
+  constructor(context: WorkloadContext, plan: TransactionPlan) {
+    const { cluster, watch } = context
+    this.#context = context
     this.#plan = plan
     this.topics = [plan.ledger, plan.copies]
-    const record: WriterPlace['record'] = (event) => {
+    const record: WriterContext['record'] = (event) => {
       if (event.type === 'ended') this.#count(event.outcome)
       this.#rules.observe(event)
     }
     const { ledger, copies, transactionTimeoutMs } = plan
-    this.#writerPlace = { cluster, ledger, copies, transactionTimeoutMs, record, watch }
+    this.#writerContext = { cluster, ledger, copies, transactionTimeoutMs, record, watch }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
     this.#reader = this.#newReader((partition, records) => {
@@ -96,11 +96,11 @@ export class TransactionWork implements Guests {
   start(): void {
     const { writerCount, copierCount } = this.#plan
     this.#begin(this.#reader)
-    const writers = this.#fillPlaces('writer', writerCount, (who) => {
-      return new Writer(this.#writerPlace, who)
+    const writers = this.#runSlots('writer', writerCount, (who) => {
+      return new Writer(this.#writerContext, who)
     })
-    const copiers = this.#fillPlaces('copier', copierCount, (who) => {
-      return new Copier(this.#writerPlace, who)
+    const copiers = this.#runSlots('copier', copierCount, (who) => {
+      return new Copier(this.#writerContext, who)
     })
     this.#spawn(this.#bringToEnd(writers, copiers))
   }
@@ -115,7 +115,7 @@ export class TransactionWork implements Guests {
   }
 
   async close(): Promise<readonly Violation[]> {
-    const { cluster, watch } = this.#place
+    const { cluster, watch } = this.#context
     await Promise.all([this.#reader.close(), this.#lastReader.close()])
     await Promise.all(this.#running)
     await this.#client.close()
@@ -124,8 +124,8 @@ export class TransactionWork implements Guests {
     const partitions = partitionsOf(watch.image()).filter(({ topic }) =>
       this.topics.some(({ name }) => name === topic),
     )
-    const place = { cluster, partitions, compaction: undefined }
-    const differences = await checkFinalState(place, () => undefined)
+    const context = { cluster, partitions, compaction: undefined }
+    const differences = await checkFinalState(context, () => undefined)
     return [...differences, ...this.#rules.finish(new Set(namesOf(this.#plan.ledger)))]
   }
 
@@ -134,23 +134,23 @@ export class TransactionWork implements Guests {
   }
 
   /** Runs a succession of incarnations in each slot. Resolves with those that remain when the faults have ended. */
-  async #fillPlaces(
+  async #runSlots(
     kind: string,
     count: number,
     createWorker: WorkerFactory,
   ): Promise<readonly RunningWorker[]> {
-    const places = Array.from({ length: count }, async (_, index) => {
+    const slots = Array.from({ length: count }, async (_, index) => {
       const transactionalId = `${kind}-${index}`
       return this.#fill(transactionalId, createWorker)
     })
-    return (await Promise.all(places)).flat()
+    return (await Promise.all(slots)).flat()
   }
 
   async #fill(
     transactionalId: string,
     createWorker: WorkerFactory,
   ): Promise<readonly RunningWorker[]> {
-    const { clock, scheduler } = this.#place.cluster
+    const { clock, scheduler } = this.#context.cluster
     const random = scheduler.random.fork(transactionalId)
     const { stayMsMax, transactionTimeoutMs } = this.#plan
     const older: RunningWorker[] = []
@@ -228,11 +228,11 @@ export class TransactionWork implements Guests {
   }
 
   async #until(isSo: () => boolean): Promise<void> {
-    while (!isSo()) await sleep(this.#place.cluster.clock, lookAgainMs)
+    while (!isSo()) await sleep(this.#context.cluster.clock, lookAgainMs)
   }
 
   #newReader(got: (partition: string, records: readonly SeenRecord[]) => void): ConsumerWork {
-    const { cluster, watch } = this.#place
+    const { cluster, watch } = this.#context
     const parts = {
       topics: this.topics,
       clock: cluster.clock,

@@ -18,7 +18,7 @@ import { type SimMachine } from '../sim-machine.ts'
 import { tapped, type TransactionTap } from './transaction-tap.ts'
 
 /** Shared by all writers and copiers. */
-export interface WriterPlace extends TransactionTap {
+export interface WriterContext extends TransactionTap {
   readonly cluster: SimCluster
   /** The topic that writers write to. */
   readonly ledger: WorkTopic
@@ -55,18 +55,18 @@ export class TransactionalClient {
   readonly #isNewest: () => boolean
   #fencedCount = 0
 
-  constructor(place: WriterPlace, who: Incarnation) {
+  constructor(context: WriterContext, who: Incarnation) {
     const { name, transactionalId, random } = who
-    const { machine, ports } = place.cluster.clientMachine()
+    const { machine, ports } = context.cluster.clientMachine()
     this.machine = machine
     this.clock = ports.clock
-    const transport = tapped(ports.transport, ports.clock, place)
-    const bootstrap = place.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    const transport = tapped(ports.transport, ports.clock, context)
+    const bootstrap = context.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const options = { bootstrap, clientId: name, requestTimeoutMs: 3000 }
     this.client = new ClusterClient({ ...ports, transport }, options)
     const producerOptions = {
       transactionalId,
-      transactionTimeoutMs: place.transactionTimeoutMs,
+      transactionTimeoutMs: context.transactionTimeoutMs,
       requestTimeoutMs: 300 + random.below(2000),
       deliveryTimeoutMs: 1000 + random.below(5000),
       lingerMs: random.below(3) * 5,
@@ -96,18 +96,18 @@ export class TransactionalClient {
 }
 
 export class Writer {
-  readonly #place: WriterPlace
+  readonly #context: WriterContext
   readonly #name: string
   readonly #random: Random
   readonly #client: TransactionalClient
   #count = 0
   #isStopped = false
 
-  constructor(place: WriterPlace, who: Incarnation) {
-    this.#place = place
+  constructor(context: WriterContext, who: Incarnation) {
+    this.#context = context
     this.#name = who.name
     this.#random = who.random
-    this.#client = new TransactionalClient(place, who)
+    this.#client = new TransactionalClient(context, who)
   }
 
   get machine(): SimMachine {
@@ -130,7 +130,7 @@ export class Writer {
 
   async #transact(): Promise<void> {
     const transaction = `${this.#name}.${this.#count++}`
-    const { record } = this.#place
+    const { record } = this.#context
     let isCommitRequested = false as boolean
     try {
       await this.#client.producer.transaction(async (tx) => {
@@ -146,7 +146,7 @@ export class Writer {
   }
 
   async #write(transaction: string, tx: Transaction): Promise<void> {
-    const { ledger, record, transactionTimeoutMs } = this.#place
+    const { ledger, record, transactionTimeoutMs } = this.#context
     const count = 1 + this.#random.below(recordCountMax)
     for (let index = 0; index < count; index++) {
       const value = `${transaction}:${index}`

@@ -70,9 +70,9 @@ interface Counted {
 function endToEnd(
   name: string,
   title: string,
-  place: Pick<Case, 'nodeCount' | 'flush'> & { readonly goal: number },
+  options: Pick<Case, 'nodeCount' | 'flush'> & { readonly goal: number },
 ): Case {
-  const { goal, ...where } = place
+  const { goal, ...where } = options
   return {
     name,
     suite: 'latency',

@@ -22,7 +22,9 @@ export async function endToEnd(
   const records = consumer.subscribe(topic)
   const values = payloads(work.recordBytes)
   const latencies = new Histogram()
-  await inPlace(records, async () => producer.send(topic, { value: values[0] ?? new Uint8Array() }))
+  await untilPositioned(records, async () =>
+    producer.send(topic, { value: values[0] ?? new Uint8Array() }),
+  )
   const window = new Window(spec.brokerPids)
   for (let index = 0; index < work.recordCount; index++) {
     const value = values[index % values.length] ?? new Uint8Array()
@@ -35,7 +37,7 @@ export async function endToEnd(
 }
 
 /** Sends until the consumer receives a record. It misses the records that were sent before it had a position. */
-async function inPlace(
+async function untilPositioned(
   records: AsyncIterator<unknown>,
   send: () => Promise<unknown>,
 ): Promise<void> {

@@ -27,19 +27,19 @@ export const consoleSuite: Suite = async ({ isQuick }) => {
   await api.call('GET /groups/{group}', { name: `group-of-topic-${groupCount - 1}` })
   await using browser = await launchBrowser()
   const rows: Row[] = []
-  for (const place of ['overview', 'topics', 'groups']) {
+  for (const route of ['overview', 'topics', 'groups']) {
     const times: number[] = []
     for (let turn = 0; turn < 3; turn++) {
       // Each new page starts with an empty cache.
       await using page = await browser.newPage({ bypassCSP: true })
-      await page.goto(`http://${address}/#/${place}`)
+      await page.goto(`http://${address}/#/${route}`)
       const isThere =
         "document.querySelector('tbody tr') && !document.querySelector('.loading') && performance.now()"
       times.push(
         Number(await (await page.waitForFunction(isThere, undefined, { polling: 20 })).jsonValue()),
       )
     }
-    const name = `first view of ${place}, ${topicCount * partitionCount} partitions, ${groupCount} groups`
+    const name = `first view of ${route}, ${topicCount * partitionCount} partitions, ${groupCount} groups`
     rows.push({ name, value: rounded(median(times)), unit: 'ms', atMost: 1000 })
   }
   return [...rows, searched]

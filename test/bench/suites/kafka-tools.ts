@@ -5,7 +5,7 @@ import { versus } from '../cases/versus.ts'
 import { type Suite } from '../row.ts'
 
 const kib = 1024
-const place = { nodeCount: 1, partitionCount: 6 } as const
+const topology = { nodeCount: 1, partitionCount: 6 } as const
 
 function produce(recordBytes: number, flush: Case['flush'], goal: number): Case {
   const title = `${flush === 'ack' ? 'fsync' : 'page cache'}, ${recordBytes} B`
@@ -13,7 +13,7 @@ function produce(recordBytes: number, flush: Case['flush'], goal: number): Case 
     name: `tools-${flush}-${recordBytes}`,
     suite: 'produce',
     title: `ProducerPerformance, ${title}`,
-    ...place,
+    ...topology,
     flush,
     work: { type: 'produce', recordBytes, call: 'send' },
     goals: { rate: goal },
@@ -26,7 +26,7 @@ function consume(recordBytes: number, recordCount: number): Case {
     name: `tools-consume-${recordBytes}`,
     suite: 'consume',
     title: `ConsumerPerformance, ${recordBytes} B`,
-    ...place,
+    ...topology,
     flush: 'interval',
     work: { type: 'consume', recordBytes, recordCount },
     goals: { rate: 1 },

@@ -104,22 +104,22 @@ export class Guests {
         return { done, of: endOfAll, found: true }
       },
     })
-    const places = [...ends].flatMap(([partition, end]) =>
+    const positions = [...ends].flatMap(([partition, end]) =>
       Array.from({ length: end }, (_, offset) => `${partition}@${offset}`),
     )
     const copied = await untilDone(until, {
-      what: `all ${places.length} records are copied`,
+      what: `all ${positions.length} records are copied`,
       stillMsMax: finishMsMax,
       look: async () => {
         const found = await readCommitted(this.#client, copies, until)
-        return { done: new Set(found).size, of: places.length, found }
+        return { done: new Set(found).size, of: positions.length, found }
       },
     })
     this.#copyCount = copied.length
     return [
       ...(await this.audit(until)),
       ...judgeGroup(this.#readers.events),
-      ...checkCopies(copied, places),
+      ...checkCopies(copied, positions),
       ...(await this.#wordCount.finish(until)),
       ...((await this.#queue?.finish(ends, until)) ?? []),
     ]
@@ -168,11 +168,11 @@ export class Guests {
 /** Checks `T4`: each source record, identified by `partition@offset`, was copied exactly once. */
 export function checkCopies(
   copied: readonly string[],
-  places: readonly string[],
+  positions: readonly string[],
 ): readonly Violation[] {
-  const counts = new Map<string, number>(places.map((place) => [place, 0]))
-  for (const place of copied) counts.set(place, (counts.get(place) ?? 0) + 1)
+  const counts = new Map<string, number>(positions.map((position) => [position, 0]))
+  for (const position of copied) counts.set(position, (counts.get(position) ?? 0) + 1)
   return [...counts]
     .filter(([, count]) => count !== 1)
-    .map(([place, count]) => ({ rule: 'T4', message: `${place} was copied ${count} times` }))
+    .map(([position, count]) => ({ rule: 'T4', message: `${position} was copied ${count} times` }))
 }

@@ -52,8 +52,8 @@ async function copy(from: GroupConsumer, to: string): Promise<void> {
   for await (const batch of from.batches(topic, { recordCountMax: 200, waitMsMax: 500 }))
     await producer.transaction(async (tx) => {
       tx.commitOffsets(from)
-      const places = Array.from(batch, ({ partition, offset }) => `${partition}@${offset}`)
-      await Promise.all(places.map(async (place) => tx.send(to, { value: utf8(place) })))
+      const positions = Array.from(batch, ({ partition, offset }) => `${partition}@${offset}`)
+      await Promise.all(positions.map(async (position) => tx.send(to, { value: utf8(position) })))
     })
 }
 

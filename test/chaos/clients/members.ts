@@ -54,14 +54,14 @@ export class Members {
   async run(): Promise<void> {
     const { count, killEveryMs, random, clock } = this.#options
     const { signal } = this.#stopping
-    for (let place = 0; place < count; place += 1) this.#start(place)
+    for (let slot = 0; slot < count; slot += 1) this.#start(slot)
     for (;;) {
       await sleep(clock, 2 * killEveryMs * random.next(), signal)
       if (signal.aborted) return
-      const place = random.below(count)
-      await this.#workers.get(place)?.terminate()
+      const slot = random.below(count)
+      await this.#workers.get(slot)?.terminate()
       this.#killedCount += 1
-      this.#start(place)
+      this.#start(slot)
     }
   }
 
@@ -81,10 +81,10 @@ export class Members {
     await Promise.all([...this.#workers.values()].map(async (worker) => worker.terminate()))
   }
 
-  #start(place: number): void {
+  #start(slot: number): void {
     if (this.#isClosed) return // The pool was closed while the previous member was being killed.
     const { way, group, topic, copyTo, program = plainMember } = this.#options
-    const name = `${group}-${place}`
+    const name = `${group}-${slot}`
     const start: MemberStart = {
       way,
       group,
@@ -97,6 +97,6 @@ export class Members {
     worker.on('error', (cause) => {
       this.#failure ??= { cause }
     })
-    this.#workers.set(place, worker)
+    this.#workers.set(slot, worker)
   }
 }

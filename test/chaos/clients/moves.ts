@@ -45,9 +45,11 @@ export async function endMove(
   until: Until,
   { partition, replicas, limitMs }: Move & { readonly limitMs: number },
 ): Promise<string> {
-  const places = replicas.join(', ')
-  return until(`partition ${partition} is reassigned to ${places}`, limitMs, async () => {
+  const replicaList = replicas.join(', ')
+  return until(`partition ${partition} is reassigned to ${replicaList}`, limitMs, async () => {
     const now = (await standing(client, until)).partitions[partition]?.replicas
-    return now?.join(', ') === places ? `partition ${partition} reassigned to ${places}` : undefined
+    return now?.join(', ') === replicaList
+      ? `partition ${partition} reassigned to ${replicaList}`
+      : undefined
   })
 }

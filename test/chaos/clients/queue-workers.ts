@@ -110,8 +110,8 @@ export function judgeQueue(
     events.flatMap((event) => (event.type === 'handled' ? `${event.partition}@${event.from}` : [])),
   )
   for (const [partition, end] of doneTo) {
-    const places = Array.from({ length: end }, (_, offset) => `${partition}@${offset}`)
-    const lost = places.find((place) => !handled.has(place))
+    const positions = Array.from({ length: end }, (_, offset) => `${partition}@${offset}`)
+    const lost = positions.find((position) => !handled.has(position))
     if (lost !== undefined) violations.push({ rule: 'Q2', message: `no worker handled ${lost}` })
   }
   return violations

@@ -335,14 +335,14 @@ class ContainerStage implements Stage {
     const { options, gateway } = this.#around
     const entropy = systemEntropy()
     const controllers = [...this.#planned.values()].filter(({ node }) => node.isController)
-    const places = controllers.map(({ node, name, proxied }) => ({
+    const endpoints = controllers.map(({ node, name, proxied }) => ({
       id: node.id,
       at: options.hasProxies ? `${gateway}:${proxied.quorum ?? 0}` : `${name}:7093`,
     }))
     return {
       clusterId: entropy.uuid(),
-      servers: places.map(({ at }) => at).join(','),
-      voters: places.map(({ id, at }) => `${id}@${at}:${entropy.uuid()}`).join(','),
+      servers: endpoints.map(({ at }) => at).join(','),
+      voters: endpoints.map(({ id, at }) => `${id}@${at}:${entropy.uuid()}`).join(','),
     }
   }
 

@@ -53,12 +53,12 @@ export class KernelNetwork implements Network {
 
   /** Call before a node stops. Saves the packet counters of its rules, which the kernel discards with the namespace. */
   async ending(id: number): Promise<void> {
-    for (const rule of this.#rules) if (placeOf(rule) === id) await this.#count(rule)
+    for (const rule of this.#rules) if (nodeOf(rule) === id) await this.#count(rule)
   }
 
   /** Call after a node starts. Reapplies its rules in the new namespace. */
   async started(id: number): Promise<void> {
-    for (const rule of this.#rules) if (placeOf(rule) === id) await this.#add(rule)
+    for (const rule of this.#rules) if (nodeOf(rule) === id) await this.#add(rule)
   }
 
   async #add(rule: Rule): Promise<void> {
@@ -115,7 +115,7 @@ export class KernelNetwork implements Network {
 
   /** Runs a command in the rule's network namespace. Does nothing if that node is down. */
   async #in(rule: Rule, command: readonly string[]): Promise<string> {
-    const { pid } = this.#namespaceOf(placeOf(rule))
+    const { pid } = this.#namespaceOf(nodeOf(rule))
     if (pid === 0) return ''
     const { stdout } = await run('nsenter', ['--target', String(pid), '--net', ...command])
     return stdout
@@ -123,6 +123,6 @@ export class KernelNetwork implements Network {
 }
 
 /** The node that holds the rule. Packets are dropped at the receiver and rate-limited at the sender. */
-function placeOf({ link, how }: Rule): number {
+function nodeOf({ link, how }: Rule): number {
   return how.type === 'slow' ? link.from : link.to
 }

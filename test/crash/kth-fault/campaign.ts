@@ -11,7 +11,7 @@ import { type PartitionLog } from '../../../src/engine/storage/partition-log.ts'
 import { makeBatch, makeLog, readAll, topicOf } from '../../../src/sim/storage/storage-world.ts'
 
 /** The environment of a run: the simulator or real files. */
-export interface Place {
+export interface FaultEnvironment {
   /** Opens the directory with or without fault injection. */
   readonly open: (isFaulty: boolean) => Promise<LogDirectory>
   /** Waits until the table and the checkpointer are idle. */
@@ -34,7 +34,7 @@ const rounds = 22
 const segmentBytes = 24 * 1024
 
 /** Runs the workload and returns the violations. */
-export async function runWithFault(place: Place): Promise<readonly string[]> {
+export async function runWithFault(environment: FaultEnvironment): Promise<readonly string[]> {
   const logs: Tracked[] = [0, 1, 2, 3].map((index) => ({
     index,
     mode: index === 3 ? 'interval' : 'ack',
@@ -45,8 +45,8 @@ export async function runWithFault(place: Place): Promise<readonly string[]> {
   const wrong: string[] = []
   let directory: LogDirectory | undefined
   try {
-    directory = await place.open(true)
-    await work(directory, logs, place)
+    directory = await environment.open(true)
+    await work(directory, logs, environment)
     await directory.close()
   } catch (cause) {
     if (!(cause instanceof StorageFault)) wrong.push(`not a storage fault: ${String(cause)}`)
@@ -55,19 +55,19 @@ export async function runWithFault(place: Place): Promise<readonly string[]> {
     else if (cause.message.length === 0) wrong.push('a storage fault has no message')
   }
   const wasNoSpace = directory?.state() !== 'offline'
-  await place.end(directory)
-  const again = await place.open(false)
+  await environment.end(directory)
+  const again = await environment.open(false)
   for (const log of logs)
     wrong.push(...(await compare(again, log, wasNoSpace && log.mode === 'ack')))
   await again.close()
-  await place.end(undefined)
+  await environment.end(undefined)
   return wrong
 }
 
 async function work(
   directory: LogDirectory,
   logs: readonly Tracked[],
-  place: Place,
+  environment: FaultEnvironment,
 ): Promise<void> {
   const open = await Promise.all(
     logs.map(async ({ index, mode }) => makeLog(directory, index, mode, segmentBytes)),
@@ -77,7 +77,7 @@ async function work(
       logs.map(async (tracked, at) => append(tracked, open[at], round)),
     )
     for (const result of results) if (result.status === 'rejected') throw result.reason
-    if (round % 3 === 2) await place.rest()
+    if (round % 3 === 2) await environment.rest()
     const log = logs[round % 2]
     if (log !== undefined && round % 5 === 4) await truncate(log, open[log.index])
   }

@@ -278,7 +278,7 @@ function renameIn(
       wanted.set(change.to, change.inode)
     }
   }
-  place(present, wanted, keptIn(loss))
+  relink(present, wanted, keptIn(loss))
   return lost
 }
 
@@ -293,7 +293,7 @@ function namesIn(directory: string): ReadonlyMap<string, number> {
 }
 
 /** Relinks files from their current names to their target names, by way of the `kept` directory. */
-function place(
+function relink(
   present: ReadonlyMap<string, number>,
   wanted: ReadonlyMap<string, number>,
   kept: string,

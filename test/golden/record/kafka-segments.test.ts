@@ -178,8 +178,8 @@ function writtenAnew(inflated: Uint8Array, said: KafkaBatch): Uint8Array {
     producer: { id, epoch: producerEpoch, baseSequence },
   })
   const batch = writer.bytes.slice(0, length)
-  const place = { baseOffset: offset(said.baseOffset), leaderEpoch: epoch(said.leaderEpoch) }
-  header.stampBatch(batch, 0, place)
+  const stamp = { baseOffset: offset(said.baseOffset), leaderEpoch: epoch(said.leaderEpoch) }
+  header.stampBatch(batch, 0, stamp)
   if (said.hasLogAppendTime) stampAppendTime(batch, said.maxTimestampMs)
   return batch
 }

@@ -27,10 +27,10 @@ Examples:
   source <(sluice completion zsh)
   sluice completion fish | source`
 
-const scripts: Readonly<Record<string, (places: readonly KnownCommand[]) => string>> = {
+const scripts: Readonly<Record<string, (known: readonly KnownCommand[]) => string>> = {
   bash: bashScript,
-  zsh: (places) =>
-    `autoload -U +X compinit bashcompinit && compinit && bashcompinit\n${bashScript(places)}`,
+  zsh: (known) =>
+    `autoload -U +X compinit bashcompinit && compinit && bashcompinit\n${bashScript(known)}`,
   fish: fishScript,
 }
 
@@ -45,12 +45,12 @@ export function addCommand(program: Command): void {
         throw new CommandError('USAGE', `The shell must be bash, zsh or fish, not '${shell}'.`)
       const whole = await loadProgram()
       addCommand(whole)
-      process.stdout.write(script(placesIn(whole, [])))
+      process.stdout.write(script(listCommands(whole, [])))
     })
 }
 
-function placesIn(command: Command, path: readonly string[]): readonly KnownCommand[] {
-  const below = command.commands.flatMap((each) => placesIn(each, [...path, each.name()]))
+function listCommands(command: Command, path: readonly string[]): readonly KnownCommand[] {
+  const below = command.commands.flatMap((each) => listCommands(each, [...path, each.name()]))
   const words = command.commands.map((each) => ({
     text: each.name(),
     summary: each.description(),
@@ -61,10 +61,10 @@ function placesIn(command: Command, path: readonly string[]): readonly KnownComm
   return [{ path, commands: words, options }, ...below]
 }
 
-function bashScript(places: readonly KnownCommand[]): string {
+function bashScript(known: readonly KnownCommand[]): string {
   // Global options are valid after any command.
-  const everywhere = places[0]?.options ?? []
-  const cases = places.map(({ path, commands: words, options }) => {
+  const everywhere = known[0]?.options ?? []
+  const cases = known.map(({ path, commands: words, options }) => {
     const all = new Set([...words, ...options, ...everywhere].map(({ text }) => text))
     return `    '${path.join(' ')}') echo '${[...all].join(' ')}' ;;`
   })
@@ -85,8 +85,8 @@ complete -o default -F _sluice sluice
 `
 }
 
-function fishScript(places: readonly KnownCommand[]): string {
-  const lines = places.flatMap(({ path, commands: words, options }) => {
+function fishScript(known: readonly KnownCommand[]): string {
+  const lines = known.flatMap(({ path, commands: words, options }) => {
     const here = path.map((word) => `__fish_seen_subcommand_from ${word}`)
     const names = words.map(({ text }) => text).join(' ')
     return [

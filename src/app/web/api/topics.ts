@@ -244,7 +244,7 @@ async function write(
   requested: NewRecords,
   plain: readonly PlainRecord[],
 ): Promise<readonly { readonly partition: number; readonly offset: number }[]> {
-  const places: { readonly partition: number; readonly offset: number }[] = []
+  const results: { readonly partition: number; readonly offset: number }[] = []
   const byPartition = new Map<number | undefined, number[]>()
   for (const [index, { partition }] of requested.entries()) {
     const indexes = byPartition.get(partition) ?? []
@@ -263,9 +263,9 @@ async function write(
       await publish(reach.shared.leaders, request, reach.context()),
     )
     for (const [at, index] of indexes.entries())
-      places[index] = { partition: written[at]?.partition ?? 0, offset: written[at]?.offset ?? 0 }
+      results[index] = { partition: written[at]?.partition ?? 0, offset: written[at]?.offset ?? 0 }
   }
-  return places
+  return results
 }
 
 /**

@@ -38,7 +38,7 @@ export class PartitionSearch {
   /** The bytes fetched or decompressed, whichever is larger. */
   readBytes = 0
   readonly #search: Search
-  readonly #place: LedPartition
+  readonly #target: LedPartition
   readonly #range: OffsetRange
   /** The offsets that have not been scanned yet. */
   #left: OffsetRange
@@ -46,9 +46,9 @@ export class PartitionSearch {
   /** Set when the partition has failed, or has more matches than fit in the page. */
   #isDone = false
 
-  constructor(search: Search, place: LedPartition, range: OffsetRange) {
+  constructor(search: Search, target: LedPartition, range: OffsetRange) {
     this.#search = search
-    this.#place = place
+    this.#target = target
     this.#range = range
     this.#left = range
     this.#windowCount = search.terms.length === 0 ? search.countMax : 256
@@ -122,7 +122,7 @@ export class PartitionSearch {
   /** Returns undefined if the partition is temporarily unreadable. Throws `SluiceError` for a permanent error. */
   async #read(range: OffsetRange): Promise<Scanned | undefined> {
     const { reach, isolation, ...order } = this.#search
-    const { topicId, partition, leader } = this.#place
+    const { topicId, partition, leader } = this.#target
     const bytesMax = this.readBytes === 0 ? firstFetchBytes : fetchBytes
     const partitions = [{ topicId, partition, fetchOffset: offset(range.from), bytesMax }]
     const request = { waitMsMax: 500, bytesMin: 1, bytesMax, isolation, partitions }

@@ -13,7 +13,7 @@ import {
 import { parseFilter } from '../../../core/web/record-filter.ts'
 import { type StepView } from '../../../core/web/views.ts'
 import { HttpError } from '../../../edge/http/routes.ts'
-import { placesOf, type SeenTopic, topicOf, valueOf } from '../known-topics.ts'
+import { partitionLeadersOf, type SeenTopic, topicOf, valueOf } from '../known-topics.ts'
 import { type LedPartition, offsetsAt } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
 import { requirePermission } from '../survey/seen-survey.ts'
@@ -81,22 +81,22 @@ export function chosen(
   topic: SeenTopic,
   partitions: readonly number[] | undefined,
 ): readonly LedPartition[] {
-  const places = placesOf(topic)
+  const targets = partitionLeadersOf(topic)
   return (
     partitions?.map((partition) => {
-      const place = places[partition]
-      if (place !== undefined) return place
+      const target = targets[partition]
+      if (target !== undefined) return target
       throw invalid(
-        `Topic ${topic.name} has partitions 0 to ${places.length - 1}, not ${partition}.`,
+        `Topic ${topic.name} has partitions 0 to ${targets.length - 1}, not ${partition}.`,
       )
-    }) ?? places
+    }) ?? targets
   )
 }
 
 /** Resolves two positions to an offset range in each partition, clamped to the partition's current offsets. */
 export async function rangesOf(
   { reach, isolation }: Search,
-  places: readonly LedPartition[],
+  targets: readonly LedPartition[],
   {
     from = 'earliest',
     until = 'latest',
@@ -104,17 +104,17 @@ export async function rangesOf(
 ): Promise<Ranges> {
   const times = async (position: StartPosition): Promise<readonly Outcome<number>[]> =>
     typeof position === 'object' && 'timestampMs' in position
-      ? offsetsAt(reach, places, { type: 'at-time', ...position })
+      ? offsetsAt(reach, targets, { type: 'at-time', ...position })
       : []
   const responses = await Promise.all([
-    offsetsAt(reach, places, { type: 'earliest' }),
-    offsetsAt(reach, places, { type: 'latest' }, isolation),
+    offsetsAt(reach, targets, { type: 'earliest' }),
+    offsetsAt(reach, targets, { type: 'latest' }, isolation),
     times(from),
     times(until),
   ])
   const ranges: OffsetRange[] = []
   const problems: StepView['problems'][number][] = []
-  for (const [index, { partition }] of places.entries()) {
+  for (const [index, { partition }] of targets.entries()) {
     const own = responses.map((outcomes) => outcomes[index])
     const rejection = own.find((outcome) => outcome?.ok === false)
     const [start = 0, end = 0, fromTime, untilTime] = own.map((outcome) =>

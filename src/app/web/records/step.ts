@@ -7,7 +7,7 @@ import { Heap } from '../../../base/heap.ts'
 import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { type RecordView, type StepView } from '../../../core/web/views.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
-import { placesOf, type SeenTopic } from '../known-topics.ts'
+import { partitionLeadersOf, type SeenTopic } from '../known-topics.ts'
 import { Scanner } from '../scanner.ts'
 import { PartitionSearch, type Search } from './partition-search.ts'
 import { type FoundRecord, pageBytesMax } from './shown-record.ts'
@@ -35,10 +35,10 @@ export async function takeStep(
   ranges: readonly OffsetRange[],
   bounds: StepBounds,
 ): Promise<Step> {
-  const places = placesOf(topic)
+  const targets = partitionLeadersOf(topic)
   const searches = ranges.flatMap((range) => {
-    const place = places[range.partition]
-    return place === undefined ? [] : new PartitionSearch(search, place, range)
+    const target = targets[range.partition]
+    return target === undefined ? [] : new PartitionSearch(search, target, range)
   })
   await search.reach.shared.part(Scanner).steps.run(async () => readAll(search, searches, bounds))
   const { records, takenCounts } = merged(search, searches)

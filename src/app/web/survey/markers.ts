@@ -14,7 +14,7 @@ import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { type SeenTopic } from '../known-topics.ts'
 import { brokerMsMax } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
-import { type GroupPlace, type ClusterStatus } from './surveyed.ts'
+import { type GroupPosition, type ClusterStatus } from './surveyed.ts'
 
 /** The largest lag that is checked. A few markers and aborted records may follow each other. */
 const lagMax = 16
@@ -33,13 +33,13 @@ export async function markersAtEnds(
   },
 ): Promise<ClusterStatus['markers']> {
   const markers = new Map<string, boolean>()
-  const open = new Map<string, GroupPlace>()
-  for (const { described, places } of of.groups.values())
-    for (const place of places.filter(({ lag = 0 }) => lag > 0 && lag <= lagMax)) {
-      const known = of.before?.get(keyOf(place))
-      const hasStayed = described.members.length === 0 || place.stillSinceMs < of.atMs
-      if (known !== undefined) markers.set(keyOf(place), known)
-      else if (hasStayed && open.size < fetchCountMax) open.set(keyOf(place), place)
+  const open = new Map<string, GroupPosition>()
+  for (const { described, places: positions } of of.groups.values())
+    for (const progress of positions.filter(({ lag = 0 }) => lag > 0 && lag <= lagMax)) {
+      const known = of.before?.get(keyOf(progress))
+      const hasStayed = described.members.length === 0 || progress.stillSinceMs < of.atMs
+      if (known !== undefined) markers.set(keyOf(progress), known)
+      else if (hasStayed && open.size < fetchCountMax) open.set(keyOf(progress), progress)
     }
   const topics = new Map(of.topics.map((topic) => [topic.id, topic]))
   const silent = new Set<number>()
@@ -67,10 +67,10 @@ export function skipTrailingMarkers(
   groups: ClusterStatus['groups'],
   markers: ClusterStatus['markers'],
 ): ClusterStatus['groups'] {
-  const skipped = (place: GroupPlace): GroupPlace =>
-    markers.get(keyOf(place)) === true
-      ? { ...place, offset: place.offset + (place.lag ?? 0), hasOnlyMarkers: true }
-      : place
+  const skipped = (progress: GroupPosition): GroupPosition =>
+    markers.get(keyOf(progress)) === true
+      ? { ...progress, offset: progress.offset + (progress.lag ?? 0), hasOnlyMarkers: true }
+      : progress
   return new Map(
     Array.from(groups, ([name, group]) => [name, { ...group, places: group.places.map(skipped) }]),
   )
@@ -87,6 +87,6 @@ function emptyUpTo(bytes: Uint8Array, from: number): number {
   return end
 }
 
-function keyOf({ topicId, partition, offset, lag = 0 }: GroupPlace): string {
+function keyOf({ topicId, partition, offset, lag = 0 }: GroupPosition): string {
   return `${topicId} ${partition} ${offset} ${lag}`
 }

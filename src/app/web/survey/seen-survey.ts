@@ -23,7 +23,7 @@ import { tasksOf } from '../../../engine/client/group/group-admin.ts'
 import { clusterOf, type SeenTopic, valueOf } from '../known-topics.ts'
 import { type Reach } from '../reach.ts'
 import { brokerStateOf } from '../../operations/node-status.ts'
-import { type GroupPlace, type ClusterStatus, type PolledGroup } from './surveyed.ts'
+import { type GroupPosition, type ClusterStatus, type PolledGroup } from './surveyed.ts'
 import { seriesName, StatusPoller } from './surveyor.ts'
 
 /** Throws `SluiceError` unless the caller may perform the operation on every named resource. A denial is audited. */
@@ -220,8 +220,8 @@ export class VisibleStatus {
   #readersByTopic(): ReadonlyMap<TopicId, ReadonlyMap<string, number>> {
     if (this.#readers !== undefined) return this.#readers
     this.#readers = new Map()
-    for (const { described, places } of this.groups)
-      for (const { topicId, lag = 0 } of places) {
+    for (const { described, places: positions } of this.groups)
+      for (const { topicId, lag = 0 } of positions) {
         const lags = this.#readers.get(topicId) ?? new Map<string, number>()
         this.#readers.set(
           topicId,
@@ -236,7 +236,7 @@ export class VisibleStatus {
   ): Pick<GroupView, 'group' | 'type' | 'state' | 'lag' | 'standstill' | 'shared'> {
     const { groupId, type, state, members } = group.described
     const progress = this.#progressOf(group)
-    const sumOf = (count: (place: GroupPlace) => number | undefined): number =>
+    const sumOf = (count: (place: GroupPosition) => number | undefined): number =>
       progress.reduce((sum, { place }) => sum + (count(place) ?? 0), 0)
     const shared =
       type === 'share'
@@ -254,10 +254,10 @@ export class VisibleStatus {
 
   #progressOf({
     described,
-    places,
-  }: PolledGroup): readonly (Progress & { readonly place: GroupPlace })[] {
+    places: positions,
+  }: PolledGroup): readonly (Progress & { readonly place: GroupPosition })[] {
     const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
-    return places.flatMap((place) => {
+    return positions.flatMap((place) => {
       const { topicId, partition, offset, memberId = '', stillSinceMs } = place
       const topic = this.#names.get(topicId)
       const { end, stable: lastStableOffset } =

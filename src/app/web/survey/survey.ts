@@ -10,12 +10,12 @@ import { offsetsTopic } from '../../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
-import { clusterOf, placesOf, type SeenTopic } from '../known-topics.ts'
+import { clusterOf, partitionLeadersOf, type SeenTopic } from '../known-topics.ts'
 import { brokerMsMax, offsetsAt } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'
 import {
-  type GroupPlace,
+  type GroupPosition,
   type ClusterStatus,
   type PolledGroup,
   type PolledPartition,
@@ -23,12 +23,12 @@ import {
 } from './surveyed.ts'
 import { markersAtEnds, skipTrailingMarkers } from './markers.ts'
 
-type FoundPlace = Pick<GroupPlace, 'topicId' | 'partition' | 'committed' | 'shared'> &
-  Partial<Pick<GroupPlace, 'lag'>>
+type FetchedOffset = Pick<GroupPosition, 'topicId' | 'partition' | 'committed' | 'shared'> &
+  Partial<Pick<GroupPosition, 'lag'>>
 
 interface FoundGroup {
   readonly described: DescribedGroup
-  readonly offsets: readonly FoundPlace[]
+  readonly offsets: readonly FetchedOffset[]
 }
 
 /** The groups that one broker coordinates. */
@@ -85,8 +85,8 @@ export async function pollStatus(
     if (isAnySilent || lacksCoordinator(name, offsets)) groups.set(name, { ...group, isOld: true })
   for (const group of found.flatMap((each) => each?.groups ?? [])) {
     const { groupId } = group.described
-    const places = placesOfGroup(group, topics, { atMs, before: before?.groups.get(groupId) })
-    groups.set(groupId, { described: group.described, places })
+    const positions = positionsOf(group, topics, { atMs, before: before?.groups.get(groupId) })
+    groups.set(groupId, { described: group.described, places: positions })
   }
   const markers = await markersAtEnds(reach, {
     topics: cluster.topics,
@@ -116,13 +116,13 @@ async function pollTopics(
   topics: readonly SeenTopic[],
   { atMs, before }: { readonly atMs: number; readonly before: ClusterStatus | undefined },
 ): Promise<ReadonlyMap<TopicId, PolledTopic>> {
-  const places = topics.flatMap(placesOf)
+  const positions = topics.flatMap(partitionLeadersOf)
   // List the end offsets first. A lower last stable offset then means an open transaction, not records that arrived in
   // between.
-  const ends = await offsetsAt(reach, places, { type: 'latest' })
+  const ends = await offsetsAt(reach, positions, { type: 'latest' })
   const [starts, stables] = await Promise.all([
-    offsetsAt(reach, places, { type: 'earliest' }),
-    offsetsAt(reach, places, { type: 'latest' }, 'committed'),
+    offsetsAt(reach, positions, { type: 'earliest' }),
+    offsetsAt(reach, positions, { type: 'latest' }, 'committed'),
   ])
   const known = (outcome: Outcome<number> | undefined): number | undefined =>
     outcome?.ok === true ? outcome.value : undefined
@@ -180,7 +180,7 @@ async function offsetsOf(
   reach: Reach,
   id: NodeId,
   { groupId, type }: DescribedGroup,
-): Promise<Outcome<readonly FoundPlace[]>> {
+): Promise<Outcome<readonly FetchedOffset[]>> {
   if (type === 'share') {
     const outcome = await reach.requestBroker(
       id,
@@ -211,13 +211,13 @@ async function offsetsOf(
   return { ok: true, value }
 }
 
-function placesOfGroup(
+function positionsOf(
   { described, offsets }: FoundGroup,
   topics: ClusterStatus['topics'],
   { atMs, before }: { readonly atMs: number; readonly before: PolledGroup | undefined },
-): readonly GroupPlace[] {
-  const keyOf = (place: Pick<GroupPlace, 'topicId' | 'partition'>): string =>
-    `${place.topicId}${place.partition}`
+): readonly GroupPosition[] {
+  const keyOf = (position: Pick<GroupPosition, 'topicId' | 'partition'>): string =>
+    `${position.topicId}${position.partition}`
   // Members of a share group do not own partitions.
   const owned = (described.type === 'share' ? [] : described.members).flatMap(
     ({ memberId, assignment }) =>
@@ -225,10 +225,10 @@ function placesOfGroup(
         partitions.map((partition) => ({ topicId, partition, memberId, committed: undefined })),
       ),
   )
-  const owners = new Map(owned.map((place) => [keyOf(place), place.memberId]))
-  const earlier = new Map(before?.places.map((place) => [keyOf(place), place]))
-  const all = new Map<string, FoundPlace>(
-    [...owned, ...offsets].map((place) => [keyOf(place), place]),
+  const owners = new Map(owned.map((position) => [keyOf(position), position.memberId]))
+  const earlier = new Map(before?.places.map((position) => [keyOf(position), position]))
+  const all = new Map<string, FetchedOffset>(
+    [...owned, ...offsets].map((position) => [keyOf(position), position]),
   )
   return [...all].flatMap(([key, { topicId, partition, committed, shared, lag: undoneCount }]) => {
     const polled = topics.get(topicId)?.partitions[partition]

@@ -21,7 +21,7 @@ export interface PolledTopic {
 }
 
 /** A group's progress in a partition that has a committed offset or is assigned to a member. */
-export interface GroupPlace {
+export interface GroupPosition {
   readonly topicId: TopicId
   readonly partition: number
   readonly committed: number | undefined
@@ -39,7 +39,7 @@ export interface GroupPlace {
 
 export interface PolledGroup {
   readonly described: DescribedGroup
-  readonly places: readonly GroupPlace[]
+  readonly places: readonly GroupPosition[]
   /** Set if the entry was carried over from an earlier poll, because its coordinator may be unavailable. */
   readonly isOld?: true
 }

@@ -101,8 +101,8 @@ export class StatusPoller {
 
   /** The topics that the group consumed in the last poll. */
   topicsOf(group: string): readonly string[] {
-    const places = this.#last?.groups.get(group)?.places ?? []
-    const ids = new Set(places.map(({ topicId }) => topicId))
+    const positions = this.#last?.groups.get(group)?.places ?? []
+    const ids = new Set(positions.map(({ topicId }) => topicId))
     return [...ids].flatMap((id) => this.#last?.topics.get(id)?.name ?? [])
   }
 
@@ -192,8 +192,8 @@ function valuesOf({ topics, groups }: ClusterStatus): ReadonlyMap<string, number
     add(seriesName('rate', { topic }), rate)
     if (!isInternalTopic(topic)) add('rate', rate)
   }
-  for (const [group, { places }] of groups)
-    for (const { topicId, lag = 0 } of places) {
+  for (const [group, { places: positions }] of groups)
+    for (const { topicId, lag = 0 } of positions) {
       const topic = topics.get(topicId)?.name
       if (topic === undefined || lag === 0) continue
       add(seriesName('lag', { group, topic }), lag)

@@ -21,13 +21,13 @@ const describeGroup = needsGroup('describe')
 const deleteGroup = needsGroup('delete')
 const readTopics = needsTopics<TopicIdPartition & { readonly error?: ItemError }>(
   'read',
-  (place, error) => ({
-    ...place,
+  (topicPartition, error) => ({
+    ...topicPartition,
     error,
   }),
 )
-const describeTopics = needsTopics<FetchedOffset>('describe', (place, error) => ({
-  ...place,
+const describeTopics = needsTopics<FetchedOffset>('describe', (topicPartition, error) => ({
+  ...topicPartition,
   error,
 }))
 

@@ -93,7 +93,7 @@ export function sortPartitions<Item extends TopicIdPartition, Denied>(
   access: Access,
   operation: RequestOperation,
   partitions: readonly Item[],
-  toDenied: (place: TopicIdPartition, error: ItemError) => Denied,
+  toDenied: (topicPartition: TopicIdPartition, error: ItemError) => Denied,
 ): Sorted<Item, Denied> | undefined {
   return sortOut(
     partitions,

@@ -27,7 +27,7 @@ interface OfPartitions<Item> {
 /** Requires a permission on the topic of each partition. */
 export function needsTopics<Denied>(
   operation: RequestOperation,
-  toDenied: (place: TopicIdPartition, error: ItemError) => Denied,
+  toDenied: (topicPartition: TopicIdPartition, error: ItemError) => Denied,
 ): <Request extends OfPartitions<TopicIdPartition>>(
   access: Access,
   request: Request,
@@ -46,8 +46,8 @@ export function needsTopics<Denied>(
 const none = offset(0)
 const ends = { highWatermark: none, lastStableOffset: none, logStartOffset: none }
 
-const produceTopics = needsTopics<PartitionProduced>('write', (place, error) => ({
-  ...place,
+const produceTopics = needsTopics<PartitionProduced>('write', (topicPartition, error) => ({
+  ...topicPartition,
   error,
   baseOffset: none,
   logStartOffset: none,
@@ -60,26 +60,34 @@ export const produce: Guard<'produce'> = (access, request) => {
   return denial ?? produceTopics(access, request)
 }
 
-export const fetch: Guard<'fetch'> = needsTopics<PartitionFetched>('read', (place, error) => ({
-  ...place,
-  error,
-  ...ends,
-  records: [],
-}))
+export const fetch: Guard<'fetch'> = needsTopics<PartitionFetched>(
+  'read',
+  (topicPartition, error) => ({
+    ...topicPartition,
+    error,
+    ...ends,
+    records: [],
+  }),
+)
 
 export const listOffsets: Guard<'list-offsets'> = needsTopics<ListedOffset>(
   'describe',
-  (place, error) => ({ ...place, error, leaderEpoch: epoch(0), highWatermark: none }),
+  (topicPartition, error) => ({
+    ...topicPartition,
+    error,
+    leaderEpoch: epoch(0),
+    highWatermark: none,
+  }),
 )
 
 export const offsetForLeaderEpoch: Guard<'offset-for-leader-epoch'> = needsTopics<LeaderEpochEnd>(
   'describe',
-  (place, error) => ({ ...place, error }),
+  (topicPartition, error) => ({ ...topicPartition, error }),
 )
 
 export const deleteRecords: Guard<'delete-records'> = needsTopics<DeletedRecords>(
   'delete',
-  (place, error) => ({ ...place, error, lowWatermark: none }),
+  (topicPartition, error) => ({ ...topicPartition, error, lowWatermark: none }),
 )
 
 /**
@@ -91,7 +99,7 @@ export const restoreRecords: Guard<'restore-records'> = (access, { topicId }) =>
 
 export const describeProducers: Guard<'describe-producers'> = needsTopics<DescribedProducers>(
   'read',
-  (place, error) => ({ ...place, error, producers: [] }),
+  (topicPartition, error) => ({ ...topicPartition, error, producers: [] }),
 )
 
 /** A caller that may write to at least one topic may use an idempotent producer. */

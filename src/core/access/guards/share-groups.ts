@@ -9,7 +9,7 @@ import { needsTopics } from './log.ts'
 const readGroup = needsGroup('read')
 const readTopics = needsTopics<TopicIdPartition & { readonly error?: ItemError }>(
   'read',
-  (place, error) => ({ ...place, error }),
+  (topicPartition, error) => ({ ...topicPartition, error }),
 )
 
 export const shareFetch: Guard<'share-fetch'> = (access, request) => {
@@ -19,8 +19,15 @@ export const shareFetch: Guard<'share-fetch'> = (access, request) => {
     access,
     'read',
     request.partitions,
-    (place, error): PartitionShared => {
-      return { ...place, error, acknowledgeError: error, lost: [], acquired: [], records: [] }
+    (topicPartition, error): PartitionShared => {
+      return {
+        ...topicPartition,
+        error,
+        acknowledgeError: error,
+        lost: [],
+        acquired: [],
+        records: [],
+      }
     },
   )
   if (sorted === undefined) return undefined

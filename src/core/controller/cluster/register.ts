@@ -20,7 +20,7 @@ import { machineOf } from '../../metadata/machines.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { isLostLog } from '../election/log-reports.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
-import { registrationAt, type PartitionPlace } from '../replication/eligibility.ts'
+import { registrationAt, type ImagePartition } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange, type ChangeIntent } from '../replication/plan-change.ts'
 import { type SoftFacts } from '../soft-facts.ts'
@@ -188,7 +188,7 @@ function endPreviousIncarnation(
 // Assigns a new directory to a replica whose directory was removed from the configuration. The replica starts empty
 // there.
 function movedDirectories(
-  place: PartitionPlace,
+  place: ImagePartition,
   request: RegisterBrokerRequest,
   placement: DirectoryPlacement,
 ): readonly DirectoryId[] | undefined {

@@ -4,7 +4,7 @@ import { topicConfig } from '../../config/effective-config.ts'
 import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
 import { isRecovering } from '../cluster/recovery.ts'
 import { type ClusterView } from '../decision.ts'
-import { isEligible, type PartitionPlace } from '../replication/eligibility.ts'
+import { isEligible, type ImagePartition } from '../replication/eligibility.ts'
 import { type LogEnd } from './log-reports.ts'
 
 /** The state of a partition that needs a leader election. */
@@ -45,7 +45,7 @@ export function ballotOf(
   {
     place,
     partition,
-  }: { readonly place: PartitionPlace; readonly partition: PartitionRegistration },
+  }: { readonly place: ImagePartition; readonly partition: PartitionRegistration },
   intent: {
     readonly leaving?: NodeId
     readonly wantsPreferred?: boolean
@@ -91,18 +91,21 @@ export function ballotOf(
  * Indexes a registration's unclean logs by partition. After a power loss, the list has an entry for every replica of
  * the broker.
  */
-const uncleanByPlace = new WeakMap<readonly UncleanReplica[], ReadonlyMap<string, UncleanReplica>>()
+const uncleanByPartition = new WeakMap<
+  readonly UncleanReplica[],
+  ReadonlyMap<string, UncleanReplica>
+>()
 
 function uncleanLogOf(
   view: ClusterView,
-  place: PartitionPlace,
+  place: ImagePartition,
   replica: NodeId,
 ): UncleanReplica | undefined {
   const logs = view.image.brokers.get(replica)?.uncleanLogs ?? []
   if (logs.length === 0) return undefined
-  const byPlace =
-    uncleanByPlace.get(logs) ??
+  const byPartition =
+    uncleanByPartition.get(logs) ??
     new Map(logs.toReversed().map((log) => [`${log.topicId}/${log.partition}`, log]))
-  uncleanByPlace.set(logs, byPlace)
-  return byPlace.get(`${place.topic.id}/${place.partition}`)
+  uncleanByPartition.set(logs, byPartition)
+  return byPartition.get(`${place.topic.id}/${place.partition}`)
 }

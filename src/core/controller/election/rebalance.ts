@@ -9,7 +9,7 @@ import { type ErrorCode } from '../../api/error-code.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
-import { isEligible, registrationAt, type PartitionPlace } from '../replication/eligibility.ts'
+import { isEligible, registrationAt, type ImagePartition } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { type ChangeIntent, planChange } from '../replication/plan-change.ts'
 import { type SoftFacts } from '../soft-facts.ts'
@@ -40,7 +40,7 @@ export function decideElectLeaders(
       topic: topic.name,
       partition,
     }))
-  const places: PartitionPlace[] = []
+  const places: ImagePartition[] = []
   const partitions = requested.map((one): Election => {
     const id = view.image.topicIds.get(one.topic)
     const topic = id === undefined ? undefined : view.image.topics.get(id)
@@ -70,7 +70,7 @@ export function decideElectLeaders(
 /** Explains why an unclean election cannot run now, or returns undefined if it can. */
 function describeObstacle(
   view: ClusterView,
-  place: PartitionPlace,
+  place: ImagePartition,
   isForced: boolean,
 ): string | undefined {
   const candidates = candidatesOf(ballotOf(view, { place, partition: registrationAt(place) }, {}))
@@ -115,7 +115,7 @@ export function decideRebalance(
   })
 }
 
-function preferredOf(place: PartitionPlace): NodeId {
+function preferredOf(place: ImagePartition): NodeId {
   return present(registrationAt(place).replicas[0], 'a preferred replica')
 }
 
@@ -130,7 +130,7 @@ function preferredCounts(image: MetadataImage): ReadonlyMap<NodeId, number> {
   return counts
 }
 
-function awayFromPreferred(image: MetadataImage): readonly PartitionPlace[] {
+function awayFromPreferred(image: MetadataImage): readonly ImagePartition[] {
   return partitionsWhere(
     image,
     (partition) => partition.leader !== partition.replicas[0] && canReturn(image, partition),
@@ -146,7 +146,7 @@ function canReturn(image: MetadataImage, partition: PartitionRegistration): bool
   )
 }
 
-function move(draft: Draft, places: readonly PartitionPlace[], intent: ChangeIntent): void {
+function move(draft: Draft, places: readonly ImagePartition[], intent: ChangeIntent): void {
   const view = draft.view()
   const changes = places.map((place) => planChange(view, place, intent))
   draft.add(changes.filter((change) => change !== undefined))

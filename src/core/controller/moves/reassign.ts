@@ -21,7 +21,7 @@ import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
-import { registrationAt, type PartitionPlace } from '../replication/eligibility.ts'
+import { registrationAt, type ImagePartition } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange } from '../replication/plan-change.ts'
 import { type Assignment } from './completion.ts'
@@ -91,7 +91,7 @@ function validateRequest(image: MetadataImage, count: number): Rejection | undef
 function findPartition(
   image: MetadataImage,
   { topic: name, partition }: NamedPartition,
-): PartitionPlace | undefined {
+): ImagePartition | undefined {
   const id = image.topicIds.get(name)
   const topic = id === undefined ? undefined : image.topics.get(id)
   if (topic?.partitions[partition] === undefined) return undefined
@@ -99,7 +99,7 @@ function findPartition(
 }
 
 interface Planned {
-  readonly place: PartitionPlace
+  readonly place: ImagePartition
   readonly assignment: Assignment
 }
 

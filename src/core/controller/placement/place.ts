@@ -21,7 +21,7 @@ export interface PlacementBroker extends OnMachine<NodeId> {
 }
 
 /** The partitions to place. */
-export interface PlacementWish {
+export interface PlacementSpec {
   readonly partitionCount: number
   readonly replicationFactor: number
   /** The assignments of the topic's existing partitions. */
@@ -35,7 +35,7 @@ export interface PlacementWish {
  */
 export function placeReplicas(
   brokers: readonly PlacementBroker[],
-  wish: PlacementWish,
+  wish: PlacementSpec,
 ): readonly (readonly NodeId[])[] {
   assert(wish.replicationFactor <= countMachines(brokers), 'more replicas than hosts')
   const order = shuffled(brokers, wish.seed)

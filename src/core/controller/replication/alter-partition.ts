@@ -15,7 +15,7 @@ import { type PartitionRegistration } from '../../metadata/image/image.ts'
 import { staleBroker } from '../cluster/heartbeat.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
-import { isEligible, type PartitionPlace } from './eligibility.ts'
+import { isEligible, type ImagePartition } from './eligibility.ts'
 import { planChange } from './plan-change.ts'
 
 type AlteredIsr = AlterPartitionResponse['partitions'][number]
@@ -80,7 +80,7 @@ function alter(
 }
 
 function resultOf(
-  place: PartitionPlace,
+  place: ImagePartition,
   partition: PartitionRegistration,
   error: Pick<AlteredIsr, 'error'>,
 ): AlteredIsr {
@@ -96,7 +96,7 @@ function resultOf(
 }
 
 interface RequestedAlteration {
-  readonly place: PartitionPlace
+  readonly place: ImagePartition
   readonly before: PartitionRegistration
   readonly alteration: PartitionAlteration
   readonly from: NodeId

@@ -35,12 +35,12 @@ function hasDirectory(
 }
 
 /** A reference to one partition of a topic in the image. */
-export interface PartitionPlace {
+export interface ImagePartition {
   readonly topic: TopicImage
   readonly partition: PartitionIndex
 }
 
-export function registrationAt(place: PartitionPlace): PartitionRegistration {
+export function registrationAt(place: ImagePartition): PartitionRegistration {
   return present(
     place.topic.partitions[place.partition],
     `partition ${place.partition} of ${place.topic.name}`,

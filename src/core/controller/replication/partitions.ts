@@ -5,14 +5,14 @@ import {
   type PartitionRegistration,
   type TopicImage,
 } from '../../metadata/image/image.ts'
-import { type PartitionPlace } from './eligibility.ts'
+import { type ImagePartition } from './eligibility.ts'
 
 /** Returns all matching partitions, in image order. */
 export function partitionsWhere(
   image: MetadataImage,
   matches: (partition: PartitionRegistration, topic: TopicImage) => boolean,
-): readonly PartitionPlace[] {
-  const places: PartitionPlace[] = []
+): readonly ImagePartition[] {
+  const places: ImagePartition[] = []
   for (const topic of image.topics.values()) {
     topic.partitions.forEach((partition, index) => {
       if (matches(partition, topic)) places.push({ topic, partition: partitionIndex(index) })

@@ -20,7 +20,7 @@ import { type ClusterView } from '../decision.ts'
 import { ballotOf } from '../election/ballot.ts'
 import { elect, type Elected } from '../election/election.ts'
 import { completedMove, type Assignment } from '../moves/completion.ts'
-import { isEligible, registrationAt, type PartitionPlace } from './eligibility.ts'
+import { isEligible, registrationAt, type ImagePartition } from './eligibility.ts'
 
 /** What the caller wants changed. An absent field requests nothing. */
 export interface ChangeIntent {
@@ -47,7 +47,7 @@ export interface ChangeIntent {
 /** Returns the partition change record, or undefined if nothing changes. */
 export function planChange(
   view: ClusterView,
-  place: PartitionPlace,
+  place: ImagePartition,
   intent: ChangeIntent,
 ): PartitionChangeRecord | undefined {
   const before = registrationAt(place)
@@ -71,7 +71,7 @@ export function planChange(
 
 /** A partition with the requested assignment applied. */
 interface Subject {
-  readonly place: PartitionPlace
+  readonly place: ImagePartition
   readonly partition: PartitionRegistration
 }
 
@@ -138,13 +138,13 @@ function membersOf(
 }
 
 function emptyChange(
-  place: PartitionPlace,
+  place: ImagePartition,
 ): Pick<PartitionChangeRecord, 'type' | 'topicId' | 'partition'> {
   return { type: 'partition-change', topicId: place.topic.id, partition: place.partition }
 }
 
 function recordOf(
-  place: PartitionPlace,
+  place: ImagePartition,
   before: PartitionRegistration,
   outcome: ChangeOutcome,
 ): PartitionChangeRecord | undefined {

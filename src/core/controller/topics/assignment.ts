@@ -31,11 +31,11 @@ export type AssignmentPlan =
 /** Places the replicas, or validates a manual assignment. */
 export function planAssignment(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
   return wish.assignments === undefined
-    ? placed(image, wish)
+    ? placeAutomatically(image, wish)
     : checked(image, wish, wish.assignments)
 }
 
-function placed(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
+function placeAutomatically(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
   const brokers = brokersToPlaceOn(image)
   const isDraining = [...image.brokers.keys()].some((id) => isCordoned(image, id))
   const { replicationFactor } = wish
@@ -117,7 +117,7 @@ function checked(
 }
 
 /** Identifies a new partition, and provides its directory placement. */
-export interface PlaceFor {
+export interface NewPartitionContext {
   readonly topicId: TopicId
   readonly topicName: string
   readonly index: number
@@ -131,7 +131,7 @@ export interface PlaceFor {
  */
 export function newPartition(
   image: MetadataImage,
-  place: PlaceFor,
+  place: NewPartitionContext,
   replicas: readonly NodeId[],
 ): PartitionRecord {
   const isr = replicas.filter((id) => isActive(image.brokers.get(id)))

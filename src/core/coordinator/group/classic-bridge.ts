@@ -26,7 +26,7 @@ import {
   newConsumerGroup,
   staticMember,
 } from './consumer-group.ts'
-import { type Caller, validateMember, takePlace, unknownMember } from './consumer-heartbeat.ts'
+import { type Caller, validateMember, admitMember, unknownMember } from './consumer-heartbeat.ts'
 import {
   consumerProtocolType,
   readAssignment,
@@ -60,8 +60,8 @@ export function decideJoinConsumerGroup(
   }
   const memberId = request.memberId === '' ? caller.newMemberId : request.memberId
   const draft = new ConsumerDraft(group, view)
-  const place = takePlace(draft, { memberId, instanceId, isClassic: true })
-  if (place !== undefined) return place
+  const admissionError = admitMember(draft, { memberId, instanceId, isClassic: true })
+  if (admissionError !== undefined) return admissionError
   draft.setMember(memberId, {
     instanceId,
     rackId: subscription.rackId,

@@ -108,33 +108,33 @@ function validateJoin(request: ConsumerGroupHeartbeatRequest): Rejection | undef
 /** Admits a joining member. Returns its existing state, or undefined for a new member. */
 function join(
   draft: ConsumerDraft,
-  place: { readonly memberId: string; readonly instanceId?: string | undefined },
+  identity: { readonly memberId: string; readonly instanceId?: string | undefined },
 ): ConsumerMember | Rejection | undefined {
-  const isKnown = draft.group.members.has(place.memberId)
-  const rejection = takePlace(draft, { ...place, isClassic: false })
+  const isKnown = draft.group.members.has(identity.memberId)
+  const rejection = admitMember(draft, { ...identity, isClassic: false })
   if (rejection !== undefined) return rejection
   // A member that rejoins at epoch 0 owns nothing, so its partitions are released.
-  if (isKnown) draft.setProgress(place.memberId, joiningProgress)
-  return draft.group.members.get(place.memberId)
+  if (isKnown) draft.setProgress(identity.memberId, joiningProgress)
+  return draft.group.members.get(identity.memberId)
 }
 
 /**
  * Checks that a joining member can be admitted. A static member replaces the member with the same instance ID once that
  * member has left, or immediately if either uses the classic protocol (KIP-848).
  */
-export function takePlace(
+export function admitMember(
   draft: ConsumerDraft,
-  place: {
+  identity: {
     readonly memberId: string
     readonly instanceId?: string | undefined
     readonly isClassic: boolean
   },
 ): Rejection | undefined {
   const { group, settings } = draft
-  const { memberId, instanceId } = place
+  const { memberId, instanceId } = identity
   const holder = instanceId === undefined ? undefined : staticMember(group, instanceId)
   if (holder !== undefined && holder.id !== memberId) {
-    if (holder.epoch === pausingEpoch || holder.classic !== undefined || place.isClassic) {
+    if (holder.epoch === pausingEpoch || holder.classic !== undefined || identity.isClassic) {
       draft.replaceMember(holder, memberId)
       return undefined
     }

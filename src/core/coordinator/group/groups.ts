@@ -26,7 +26,7 @@ export interface ClassicRest extends StoredClassicGroup {
 export type Group = ConsumerGroup | StreamsGroup | ShareGroup | ClassicRest
 
 /** A committed offset with its topic-partition. */
-export interface PlacedOffset extends StoredOffset {
+export interface PartitionOffset extends StoredOffset {
   readonly topic: string
   readonly partition: PartitionIndex
 }
@@ -64,7 +64,7 @@ export class Groups implements Machine<GroupRecord> {
     return this.#offsets.get(groupId)?.get(topic)?.get(partition)
   }
 
-  *offsets(groupId: string): Generator<PlacedOffset> {
+  *offsets(groupId: string): Generator<PartitionOffset> {
     for (const [topic, partitions] of this.#offsets.get(groupId) ?? []) {
       for (const [partition, stored] of partitions) yield { topic, partition, ...stored }
     }
@@ -77,25 +77,24 @@ export class Groups implements Machine<GroupRecord> {
 
   /** Returns a group's pending transactional offsets, one record per partition. */
   pendingIn(groupId: string): readonly PendingOffsetRecord[] {
-    const places = new Map<string, PendingOffsetRecord>()
+    const byKey = new Map<string, PendingOffsetRecord>()
     for (const records of this.#pending.values())
-      for (const [place, record] of records)
-        if (record.groupId === groupId) places.set(place, record)
-    return [...places.values()]
+      for (const [key, record] of records) if (record.groupId === groupId) byKey.set(key, record)
+    return [...byKey.values()]
   }
 
   /** Whether an open transaction has a pending commit for this offset. */
   isPending(groupId: string, topic: string, partition: PartitionIndex): boolean {
     if (this.#pending.size === 0) return false
-    const key = placeKey({ groupId, topic, partition })
+    const key = offsetKey({ groupId, topic, partition })
     return [...this.#pending.values()].some((records) => records.has(key))
   }
 
   #replayPending(record: PendingOffsetRecord): void {
     const { producerId, value } = record
     const records = this.#pending.get(producerId) ?? new Map<string, PendingOffsetRecord>()
-    if (value === undefined) records.delete(placeKey(record))
-    else records.set(placeKey(record), record)
+    if (value === undefined) records.delete(offsetKey(record))
+    else records.set(offsetKey(record), record)
     if (records.size === 0) this.#pending.delete(producerId)
     else this.#pending.set(producerId, records)
   }
@@ -148,6 +147,6 @@ function groupAfter(before: Group | undefined, record: GroupsOwnRecord): Group |
   return value === undefined ? before : replayConsumer(newConsumerGroup(groupId), record)
 }
 
-function placeKey(of: Pick<PendingOffsetRecord, 'groupId' | 'topic' | 'partition'>): string {
+function offsetKey(of: Pick<PendingOffsetRecord, 'groupId' | 'topic' | 'partition'>): string {
   return JSON.stringify([of.groupId, of.topic, of.partition])
 }

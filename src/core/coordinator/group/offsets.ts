@@ -81,12 +81,12 @@ export function decideCommitOffsets(
       ...(member &&
         commitNumber !== undefined && { source: { memberId: member.memberId, commitNumber } }),
     }
-    const placed = { groupId, topic: topic.name, partition, value }
-    if (transaction === undefined) records.push({ type: 'offset', ...placed })
+    const fields = { groupId, topic: topic.name, partition, value }
+    if (transaction === undefined) records.push({ type: 'offset', ...fields })
     else {
       const { producerId, producerEpoch } = transaction
       const verified = coordinatorEpoch !== undefined && { coordinatorEpoch }
-      records.push({ type: 'pending-offset', producerId, producerEpoch, ...verified, ...placed })
+      records.push({ type: 'pending-offset', producerId, producerEpoch, ...verified, ...fields })
     }
     return { topicId, partition }
   })
@@ -132,11 +132,11 @@ export function decideEndOffsets(
   const pending = all.filter((record) => (record.producerEpoch ?? endedEpoch) <= endedEpoch)
   const records = pending.flatMap((record): readonly GroupRecord[] => {
     const { groupId, topic, partition, value } = record
-    const place = { groupId, topic, partition }
-    const forgotten = { type: 'pending-offset', producerId, ...place } as const
+    const key = { groupId, topic, partition }
+    const forgotten = { type: 'pending-offset', producerId, ...key } as const
     if ((record.producerEpoch ?? endedEpoch) < endedEpoch) return [forgotten]
     if (!isCommit || value === undefined) return [forgotten]
-    return [{ type: 'offset', ...place, value }, forgotten]
+    return [{ type: 'offset', ...key, value }, forgotten]
   })
   return decided(records, { count: pending.length, hasNext: pending.length < all.length })
 }

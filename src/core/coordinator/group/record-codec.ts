@@ -292,11 +292,16 @@ function offsetIn(
   record: Kafka<'offset-commit' | 'legacy-offset-commit'>,
 ): GroupRecord & { readonly type: 'offset' } {
   const { group: groupId, topic, partition } = record.key
-  const place = { type: 'offset', groupId, topic, partition: partitionIndex(partition) } as const
-  if (record.value === undefined) return place
+  const tombstone = {
+    type: 'offset',
+    groupId,
+    topic,
+    partition: partitionIndex(partition),
+  } as const
+  if (record.value === undefined) return tombstone
   const { offset: next, metadata, commitTimestamp: committedAtMs } = record.value
   const stored = { offset: offset(next), metadata, committedAtMs }
-  if (record.type === 'legacy-offset-commit') return { ...place, value: stored }
+  if (record.type === 'legacy-offset-commit') return { ...tombstone, value: stored }
   const {
     leaderEpoch,
     expireTimestamp,
@@ -314,7 +319,7 @@ function offsetIn(
     ...(mirroredOffset >= 0 && { mirroredOffset: offset(mirroredOffset) }),
     ...(commitNumber >= 0 && { source: { memberId, commitNumber } }),
   }
-  return { ...place, value }
+  return { ...tombstone, value }
 }
 
 function classicIn(value: NonNullable<Kafka<'group-metadata'>['value']>): StoredClassicGroup {

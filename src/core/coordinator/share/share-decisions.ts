@@ -155,8 +155,8 @@ export function describeShareGroup(topics: Topics, group: ShareGroup): Described
   const { epoch } = group
   const members = Array.from(group.members.values(), ({ id, rackId, ...member }) => {
     const assignment = assignmentOf(topics, member.topicNames)
-    const place = { memberId: id, memberEpoch: epoch, ...(rackId !== undefined && { rackId }) }
-    return { ...member, ...place, isClassic: false, assignment, target: assignment }
+    const identity = { memberId: id, memberEpoch: epoch, ...(rackId !== undefined && { rackId }) }
+    return { ...member, ...identity, isClassic: false, assignment, target: assignment }
   })
   return { ...listedShareGroup(group), epoch, assignmentEpoch: epoch, assignor: 'simple', members }
 }

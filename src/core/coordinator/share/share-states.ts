@@ -93,15 +93,15 @@ export class ShareStates implements Machine<ShareStateRecord> {
       (counts ??= this.#firstPartitionCounts(groupId)).get(id)
     const partitions = request.partitions.map((requested) => {
       const { leaderEpoch } = requested
-      const place = { topicId: requested.topicId, partition: requested.partition }
-      const stored = this.#find(groupId, place)
+      const topicPartition = { topicId: requested.topicId, partition: requested.partition }
+      const stored = this.#find(groupId, topicPartition)
       if (stored !== undefined && stored.leaderEpoch > leaderEpoch)
-        return { ...place, error: fenced, state: new Uint8Array(0) }
+        return { ...topicPartition, error: fenced, state: new Uint8Array(0) }
       const { partitionCount, state } =
         stored ?? initialState(requested, firstCountOf(requested.topicId))
       const value = { leaderEpoch, claimId, sequence: 0, partitionCount, state }
-      records.push({ groupId, ...place, value })
-      return { ...place, state }
+      records.push({ groupId, ...topicPartition, value })
+      return { ...topicPartition, state }
     })
     return this.#write('claim', records, { partitions })
   }
@@ -111,13 +111,13 @@ export class ShareStates implements Machine<ShareStateRecord> {
     if (!request.partitions.every(({ state }) => isState(state)))
       return reject('INVALID_REQUEST', 'The share group state cannot be decoded.')
     const records: ShareStateRecord[] = []
-    const partitions = request.partitions.map(({ claimId, sequence, state, ...place }) => {
-      const stored = this.#find(groupId, place)
-      if (claimId === '') return { ...place, error: fenced }
-      if (stored?.claimId !== claimId) return { ...place, error: fenced }
+    const partitions = request.partitions.map(({ claimId, sequence, state, ...topicPartition }) => {
+      const stored = this.#find(groupId, topicPartition)
+      if (claimId === '') return { ...topicPartition, error: fenced }
+      if (stored?.claimId !== claimId) return { ...topicPartition, error: fenced }
       if (sequence > stored.sequence)
-        records.push({ groupId, ...place, value: { ...stored, sequence, state } })
-      return place
+        records.push({ groupId, ...topicPartition, value: { ...stored, sequence, state } })
+      return topicPartition
     })
     return this.#write('save', records, { partitions })
   }
@@ -125,13 +125,16 @@ export class ShareStates implements Machine<ShareStateRecord> {
   decideReset(request: ResetShareStateRequest): StateDecision<ResetShareStateResponse> {
     const { groupId, forgetsAll } = request
     const before = [...(this.#groups.get(groupId)?.values() ?? [])]
-    const records = request.partitions.map(({ startOffset, ...place }): ShareStateRecord => {
-      if (startOffset === undefined) return { groupId, ...place }
-      const { leaderEpoch = epoch(0), partitionCount = 0 } = this.#find(groupId, place) ?? {}
-      const state = encodeShare(shareFrom(startOffset))
-      const value = { leaderEpoch, claimId: '', sequence: 0, partitionCount, state }
-      return { groupId, ...place, value }
-    })
+    const records = request.partitions.map(
+      ({ startOffset, ...topicPartition }): ShareStateRecord => {
+        if (startOffset === undefined) return { groupId, ...topicPartition }
+        const { leaderEpoch = epoch(0), partitionCount = 0 } =
+          this.#find(groupId, topicPartition) ?? {}
+        const state = encodeShare(shareFrom(startOffset))
+        const value = { leaderEpoch, claimId: '', sequence: 0, partitionCount, state }
+        return { groupId, ...topicPartition, value }
+      },
+    )
     const partitions = before.map(({ topicId: id, partition, value: { leaderEpoch, state } }) => {
       return { topicId: id, partition, leaderEpoch, state }
     })
@@ -146,8 +149,11 @@ export class ShareStates implements Machine<ShareStateRecord> {
     return decided(all.filter((stored) => isGone(stored.topicId)).map(tombstoneOf), undefined)
   }
 
-  #find(groupId: string, place: Parameters<typeof partitionKey>[0]): StoredState | undefined {
-    return this.#groups.get(groupId)?.get(partitionKey(place))?.value
+  #find(
+    groupId: string,
+    topicPartition: Parameters<typeof partitionKey>[0],
+  ): StoredState | undefined {
+    return this.#groups.get(groupId)?.get(partitionKey(topicPartition))?.value
   }
 
   /** Returns, for each topic, the smallest partition count recorded when the group started on one of its partitions. */
@@ -234,12 +240,12 @@ export const shareStateCodec: RecordCodec<ShareStateRecord> = {
     if (key === undefined) return undefined
     const ofKey = new ByteReader(key)
     if (ofKey.int16() !== recordType) return undefined
-    const place = {
+    const topicPartition = {
       groupId: ofKey.text(),
       topicId: topicId(ofKey.text()),
       partition: partitionIndex(ofKey.varint()),
     }
-    if (value === undefined) return place
+    if (value === undefined) return topicPartition
     const from = new ByteReader(value)
     const stored = {
       leaderEpoch: epoch(from.varint()),
@@ -249,6 +255,6 @@ export const shareStateCodec: RecordCodec<ShareStateRecord> = {
       // Copy the bytes, because a view would keep the whole read buffer alive.
       state: Uint8Array.from(from.bytes(from.remaining)),
     }
-    return { ...place, value: stored }
+    return { ...topicPartition, value: stored }
   },
 }

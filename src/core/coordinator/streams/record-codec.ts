@@ -137,20 +137,20 @@ function fromKafka(record: KafkaRecord): StreamsRecord {
     }
     case 'streams-group-member-metadata': {
       const { value } = record
-      const place = { groupId, memberId: record.key.memberId }
-      return { type: 'streams-member', ...place, ...(value && { value: metadataIn(value) }) }
+      const key = { groupId, memberId: record.key.memberId }
+      return { type: 'streams-member', ...key, ...(value && { value: metadataIn(value) }) }
     }
     case 'streams-group-target-assignment-member': {
       const { value } = record
-      const place = { groupId, memberId: record.key.memberId }
-      return { type: 'streams-member-target', ...place, ...(value && { value: tasksOf(value) }) }
+      const key = { groupId, memberId: record.key.memberId }
+      return { type: 'streams-member-target', ...key, ...(value && { value: tasksOf(value) }) }
     }
     case 'streams-group-current-member-assignment': {
       const { value } = record
-      const place = { groupId, memberId: record.key.memberId }
+      const key = { groupId, memberId: record.key.memberId }
       return {
         type: 'streams-member-progress',
-        ...place,
+        ...key,
         ...(value && { value: progressIn(value) }),
       }
     }

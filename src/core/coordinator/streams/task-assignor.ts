@@ -35,7 +35,7 @@ export interface TaskAssignorInput {
   readonly recoveryLagMax: number
 }
 
-interface PlacedTask extends Task {
+interface SourcedTask extends Task {
   readonly source: TaskSource
 }
 
@@ -43,7 +43,7 @@ interface PlacedTask extends Task {
 interface AssignedMember {
   readonly member: TaskMember
   /** The tasks that the member runs, or will run once it has warmed up. */
-  readonly tasks: PlacedTask[]
+  readonly tasks: SourcedTask[]
   /** The member's number of tasks, counting only the kinds (stateful, then stateless) distributed so far. */
   count: number
   quota: number
@@ -56,20 +56,20 @@ export function assignTasks(input: TaskAssignorInput): Assignment {
   const shares = new Shares(members)
   if (members.length === 0) return shares.assignment()
   const tasks = input.sources.flatMap((source) =>
-    Array.from({ length: source.taskCount }, (_, partition): PlacedTask => {
+    Array.from({ length: source.taskCount }, (_, partition): SourcedTask => {
       return { subtopologyId: source.id, partition, source }
     }),
   )
   const holders = holdersOf(members, tasks)
-  const isStateful = ({ source }: PlacedTask): boolean => source.isStateful
+  const isStateful = ({ source }: SourcedTask): boolean => source.isStateful
   shareOut(tasks.filter(isStateful), holders, { ...input, isOfKind: isStateful })
   swapColdTasks(holders, input)
-  const isStateless = ({ source }: PlacedTask): boolean => !source.isStateful
+  const isStateless = ({ source }: SourcedTask): boolean => !source.isStateful
   shareOut(tasks.filter(isStateless), holders, { ...input, isOfKind: isStateless })
   const give = (role: TaskRole, { id }: TaskMember, task: Task): void => {
     shares.give(id, topicOf(role, task.subtopologyId), task.partition)
   }
-  const processes = new Map<PlacedTask, Set<string>>()
+  const processes = new Map<SourcedTask, Set<string>>()
   const runners = membersBy(['active'], members)
   for (const { member, tasks: own } of holders) {
     for (const task of own) {
@@ -90,19 +90,22 @@ function membersBy(
   roles: readonly TaskRole[],
   members: readonly TaskMember[],
 ): ReadonlyMap<string, TaskMember> {
-  const places = members.flatMap((member) =>
+  const assignments = members.flatMap((member) =>
     Array.from(tasksIn(member.target), (task) => ({ role: task.role, task, member })),
   )
   return new Map(
     roles.flatMap((wanted) =>
-      places
+      assignments
         .filter(({ role }) => role === wanted)
         .map(({ task, member }) => [taskName(task), member] as const),
     ),
   )
 }
 
-function holdersOf(members: readonly TaskMember[], tasks: readonly PlacedTask[]): AssignedMember[] {
+function holdersOf(
+  members: readonly TaskMember[],
+  tasks: readonly SourcedTask[],
+): AssignedMember[] {
   const owners = membersBy(['active', 'warmup'], members)
   const sorted = [...members].sort((one, other) => (one.id < other.id ? -1 : 1))
   const holders = new Map(
@@ -119,9 +122,9 @@ function holdersOf(members: readonly TaskMember[], tasks: readonly PlacedTask[])
 
 /** Balances the tasks of one kind on top of those already distributed, and places the unassigned ones. */
 function shareOut(
-  tasks: readonly PlacedTask[],
+  tasks: readonly SourcedTask[],
   holders: readonly AssignedMember[],
-  { lagOf, isOfKind }: TaskAssignorInput & { readonly isOfKind: (task: PlacedTask) => boolean },
+  { lagOf, isOfKind }: TaskAssignorInput & { readonly isOfKind: (task: SourcedTask) => boolean },
 ): void {
   const held = new Set(holders.flatMap((holder) => holder.tasks))
   const open = tasks.filter((task) => !held.has(task))
@@ -133,14 +136,14 @@ function shareOut(
   const lags = new Map(
     tasks.map((task) => [task, receivers.map(({ member }) => lagOf(member.id, task))]),
   )
-  const leastLag = (task: PlacedTask): number => Math.min(...(lags.get(task) ?? []))
+  const leastLag = (task: SourcedTask): number => Math.min(...(lags.get(task) ?? []))
   for (const holder of holders) {
     for (; holder.count > holder.quota; holder.count--) {
       open.push(giveUp(holder, holder.tasks.filter(isOfKind), leastLag))
     }
   }
   // Place first the tasks whose lag differs most between the candidates.
-  const gain = (task: PlacedTask): number => Math.max(...(lags.get(task) ?? [])) - leastLag(task)
+  const gain = (task: SourcedTask): number => Math.max(...(lags.get(task) ?? [])) - leastLag(task)
   for (const task of open.sort((one, other) => gain(other) - gain(one))) {
     const receiver = least(receivers.filter(hasRoom), ({ member, count, quota }) => [
       lagOf(member.id, task),
@@ -165,17 +168,17 @@ function setQuotas(
     taskCount,
     open,
   }: Pick<TaskAssignorInput, 'lagOf'> & {
-    readonly isOfKind: (task: PlacedTask) => boolean
+    readonly isOfKind: (task: SourcedTask) => boolean
     readonly taskCount: number
-    readonly open: readonly PlacedTask[]
+    readonly open: readonly SourcedTask[]
   },
 ): void {
   const total = holders.reduce((sum, { count }) => sum + count, taskCount)
   const base = Math.floor(total / holders.length)
-  const ownOf = ({ tasks }: AssignedMember): readonly PlacedTask[] => tasks.filter(isOfKind)
+  const ownOf = ({ tasks }: AssignedMember): readonly SourcedTask[] => tasks.filter(isOfKind)
   const isAbove = (holder: AssignedMember): boolean => holder.count + ownOf(holder).length > base
   const receivers = holders.filter((holder) => !isAbove(holder))
-  const leastLag = (some: readonly AssignedMember[], wanted: readonly PlacedTask[]): number =>
+  const leastLag = (some: readonly AssignedMember[], wanted: readonly SourcedTask[]): number =>
     some
       .flatMap(({ member }) => wanted.map((task) => lagOf(member.id, task)))
       .reduce((min, lag) => Math.min(min, lag), Infinity)
@@ -198,9 +201,9 @@ function setQuotas(
  */
 function giveUp(
   holder: AssignedMember,
-  candidates: readonly PlacedTask[],
-  leastLag: (task: PlacedTask) => number,
-): PlacedTask {
+  candidates: readonly SourcedTask[],
+  leastLag: (task: SourcedTask) => number,
+): SourcedTask {
   const counts = new Map<TaskSource, number>()
   for (const { source } of candidates) counts.set(source, (counts.get(source) ?? 0) + 1)
   const given = least(candidates, (task) => [
@@ -221,9 +224,9 @@ function swapColdTasks(
   holders: readonly AssignedMember[],
   { lagOf, recoveryLagMax }: TaskAssignorInput,
 ): void {
-  const isCold = ({ member }: AssignedMember, task: PlacedTask): boolean =>
+  const isCold = ({ member }: AssignedMember, task: SourcedTask): boolean =>
     task.source.isStateful && lagOf(member.id, task) > recoveryLagMax
-  const swap = (holder: AssignedMember, task: PlacedTask, at: number): boolean => {
+  const swap = (holder: AssignedMember, task: SourcedTask, at: number): boolean => {
     if (!isCold(holder, task)) return false
     for (const other of holders) {
       if (isCold(other, task)) continue
@@ -245,7 +248,7 @@ function swapColdTasks(
  * caught up.
  */
 function runnerOf(
-  task: PlacedTask,
+  task: SourcedTask,
   holder: TaskMember,
   {
     members,
@@ -266,20 +269,20 @@ function runnerOf(
  * unless moving it improves the balance. A new one goes to the member with the least lag.
  */
 function assignStandbys(
-  processes: ReadonlyMap<PlacedTask, Set<string>>,
+  processes: ReadonlyMap<SourcedTask, Set<string>>,
   holders: readonly AssignedMember[],
   { standbyCount, lagOf }: TaskAssignorInput,
-): ReadonlyMap<PlacedTask, ReadonlySet<AssignedMember>> {
+): ReadonlyMap<SourcedTask, ReadonlySet<AssignedMember>> {
   const standbys = new Map([...processes.keys()].map((task) => [task, new Set<AssignedMember>()]))
   const quota = Math.ceil((processes.size * standbyCount) / holders.length)
-  const add = (task: PlacedTask, holder: AssignedMember): void => {
+  const add = (task: SourcedTask, holder: AssignedMember): void => {
     holder.standbyLoad += 1
     processes.get(task)?.add(holder.member.processId)
     standbys.get(task)?.add(holder)
   }
-  const isAway = (task: PlacedTask, { member }: AssignedMember): boolean =>
+  const isAway = (task: SourcedTask, { member }: AssignedMember): boolean =>
     processes.get(task)?.has(member.processId) === false
-  const nearest = (task: PlacedTask, countMax: number): AssignedMember | undefined =>
+  const nearest = (task: SourcedTask, countMax: number): AssignedMember | undefined =>
     least(
       holders.filter((holder) => holder.standbyLoad <= countMax && isAway(task, holder)),
       ({ member, standbyLoad }) => [

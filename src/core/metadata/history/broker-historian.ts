@@ -35,7 +35,7 @@ export class BrokerHistorian implements Historian {
         })
       if (record.type === 'partition') {
         const key = `${record.topicId}/${record.partition}`
-        this.#place(key, record.leader === this.#id, record.isr.includes(this.#id))
+        this.#setMembership(key, record.leader === this.#id, record.isr.includes(this.#id))
       }
       if (record.type === 'remove-topic') this.#forget(record.topicId)
       if (record.type === 'partition-change' && this.#change(record))
@@ -60,7 +60,7 @@ export class BrokerHistorian implements Historian {
     const [wasLed, wasInSync] = [this.#led.has(key), this.#inSync.has(key)]
     const isLed = record.leader === undefined ? wasLed : record.leader === this.#id
     const isInSync = record.isr?.includes(this.#id) ?? wasInSync
-    this.#place(key, isLed, isInSync)
+    this.#setMembership(key, isLed, isInSync)
     return isLed !== wasLed || isInSync !== wasInSync
   }
 
@@ -69,7 +69,7 @@ export class BrokerHistorian implements Historian {
       for (const key of held) if (key.startsWith(`${topicId}/`)) held.delete(key)
   }
 
-  #place(key: string, isLed: boolean, isInSync: boolean): void {
+  #setMembership(key: string, isLed: boolean, isInSync: boolean): void {
     if (isLed) this.#led.add(key)
     else this.#led.delete(key)
     if (isInSync) this.#inSync.add(key)

@@ -90,7 +90,7 @@ export class TopicHistorian implements Historian {
     this.#partitions.set(record.partition, { replicas, leader, isr })
     const changes: DescribedChange[] = []
     if (record.replicas !== undefined && before !== undefined)
-      changes.push({ what: placeChange(record, replicas), why: undefined })
+      changes.push({ what: assignmentChange(record, replicas), why: undefined })
     if (record.leader !== undefined)
       changes.push(leaderChange({ before: before?.leader, leader, replicas, record, causes }))
     if (record.isr !== undefined && before?.isr !== undefined)
@@ -105,7 +105,7 @@ export class TopicHistorian implements Historian {
   }
 }
 
-function placeChange(record: PartitionChangeRecord, replicas: readonly NodeId[]): string {
+function assignmentChange(record: PartitionChangeRecord, replicas: readonly NodeId[]): string {
   const { addingReplicas = [], removingReplicas = [] } = record
   if (addingReplicas.length + removingReplicas.length === 0)
     return `replicas are on brokers ${replicas.join(', ')}`

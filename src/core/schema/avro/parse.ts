@@ -61,64 +61,64 @@ class AvroParser {
     return this.#type(parseJson(text), { namespace: '', path: 'the schema' })
   }
 
-  #type(json: Json | undefined, place: ParserPosition): AvroType {
-    if (typeof json === 'string') return this.#byName(json, place)
-    if (isList(json)) return this.#union(json, place)
+  #type(json: Json | undefined, position: ParserPosition): AvroType {
+    if (typeof json === 'string') return this.#byName(json, position)
+    if (isList(json)) return this.#union(json, position)
     const type = isObject(json) ? json.get('type') : undefined
     if (!isObject(json) || typeof type !== 'string')
       throw wrong(
-        place,
+        position,
         `needs a type such as "string" or {"type":"record",…}, but has ${shownJson(json)}`,
       )
-    if (type === 'array') return { type, of: this.#type(json.get('items'), place) }
-    if (type === 'map') return { type, of: this.#type(json.get('values'), place) }
-    if (type === 'record' || type === 'error') return this.#record(json, place)
-    if (type === 'enum') return this.#enum(json, place)
-    if (type !== 'fixed') return this.#byName(type, place)
+    if (type === 'array') return { type, of: this.#type(json.get('items'), position) }
+    if (type === 'map') return { type, of: this.#type(json.get('values'), position) }
+    if (type === 'record' || type === 'error') return this.#record(json, position)
+    if (type === 'enum') return this.#enum(json, position)
+    if (type !== 'fixed') return this.#byName(type, position)
     const size = json.get('size')
     if (!(size instanceof JsonNumber) || !/^\d{1,9}$/.test(size.text))
-      throw wrong(place, 'is of type fixed but has no size')
-    return this.#define({ type, ...this.#names(json, place), size: Number(size.text) }, place)
+      throw wrong(position, 'is of type fixed but has no size')
+    return this.#define({ type, ...this.#names(json, position), size: Number(size.text) }, position)
   }
 
-  #byName(name: string, place: ParserPosition): AvroType {
+  #byName(name: string, position: ParserPosition): AvroType {
     const type = primitives.find((each) => each === name)
     if (type !== undefined) return { type }
     // A type without a namespace is also visible from within a namespace. Since Avro 1.12, that applies only once its
     // record is complete.
     const bare = this.#isStrict && this.#open.has(name) ? undefined : this.#known.get(name)
-    const found = this.#known.get(fullName(name, place.namespace)) ?? bare
+    const found = this.#known.get(fullName(name, position.namespace)) ?? bare
     if (found !== undefined) return found
     const hint = 'define it before it is used, or list its subject in the references'
-    throw wrong(place, `has the unknown type ${quoted(name)}: ${hint}`)
+    throw wrong(position, `has the unknown type ${quoted(name)}: ${hint}`)
   }
 
-  #union(items: readonly Json[], place: ParserPosition): AvroType {
-    const branches = items.map((item) => this.#type(item, place))
+  #union(items: readonly Json[], position: ParserPosition): AvroType {
+    const branches = items.map((item) => this.#type(item, position))
     if (branches.some(({ type }) => type === 'union'))
-      throw wrong(place, 'has a union that directly contains another union')
-    rejectDuplicates(branches.map(branchName), place, 'branch')
+      throw wrong(position, 'has a union that directly contains another union')
+    rejectDuplicates(branches.map(branchName), position, 'branch')
     return { type: 'union', branches }
   }
 
-  #enum(json: JsonObject, place: ParserPosition): AvroType {
+  #enum(json: JsonObject, position: ParserPosition): AvroType {
     const given = json.get('symbols')
     const symbols = textsOf(given)
     if (!isList(given) || given.length !== symbols.length)
-      throw wrong(place, 'is an enum, but its symbols are not a list of strings')
-    for (const symbol of symbols) this.#checkName(symbol, place)
-    rejectDuplicates(symbols, place, 'symbol')
+      throw wrong(position, 'is an enum, but its symbols are not a list of strings')
+    for (const symbol of symbols) this.#checkName(symbol, position)
+    rejectDuplicates(symbols, position, 'symbol')
     const fallback = json.get('default')
     const known = symbols.find((symbol) => symbol === fallback)
     if (this.#isStrict && typeof fallback === 'string' && known === undefined)
-      throw wrong(place, `has the default ${quoted(fallback)}, which is not one of its symbols`)
-    const names = this.#names(json, place)
-    return this.#define({ type: 'enum', ...names, symbols, default: known }, place)
+      throw wrong(position, `has the default ${quoted(fallback)}, which is not one of its symbols`)
+    const names = this.#names(json, position)
+    return this.#define({ type: 'enum', ...names, symbols, default: known }, position)
   }
 
-  #record(json: JsonObject, place: ParserPosition): AvroType {
-    const record: AvroRecord = { type: 'record', ...this.#names(json, place), fields: [] }
-    this.#define(record, place)
+  #record(json: JsonObject, position: ParserPosition): AvroType {
+    const record: AvroRecord = { type: 'record', ...this.#names(json, position), fields: [] }
+    this.#define(record, position)
     this.records.push(record)
     const within = { namespace: namespaceOf(record.name), path: shortName(record.name) }
     const fields = json.get('fields')
@@ -140,22 +140,23 @@ class AvroParser {
     return { name, schema, aliases: textsOf(json.get('aliases')), default: json.get('default') }
   }
 
-  #names(json: JsonObject, place: ParserPosition): { name: string; aliases: readonly string[] } {
+  #names(json: JsonObject, position: ParserPosition): { name: string; aliases: readonly string[] } {
     const given = json.get('name')
-    if (typeof given !== 'string') throw wrong(place, 'has a record, enum or fixed without a name')
+    if (typeof given !== 'string')
+      throw wrong(position, 'has a record, enum or fixed without a name')
     const namespace = json.get('namespace')
-    const name = fullName(given, typeof namespace === 'string' ? namespace : place.namespace)
-    for (const part of name.split('.')) this.#checkName(part, place)
+    const name = fullName(given, typeof namespace === 'string' ? namespace : position.namespace)
+    for (const part of name.split('.')) this.#checkName(part, position)
     if (primitives.some((each) => each === name))
-      throw wrong(place, `uses the reserved name ${quoted(name)} for a named type`)
+      throw wrong(position, `uses the reserved name ${quoted(name)} for a named type`)
     const aliases = textsOf(json.get('aliases')).map((alias) => fullName(alias, namespaceOf(name)))
     return { name, aliases }
   }
 
-  #define(schema: Extract<AvroType, { name: string }>, place: ParserPosition): AvroType {
+  #define(schema: Extract<AvroType, { name: string }>, position: ParserPosition): AvroType {
     if (this.#defined.has(schema.name))
       throw wrong(
-        place,
+        position,
         `redefines ${schema.name}: after the first definition, refer to it by name`,
       )
     this.#defined.add(schema.name)
@@ -163,10 +164,10 @@ class AvroParser {
     return schema
   }
 
-  #checkName(name: string, place: ParserPosition): void {
+  #checkName(name: string, position: ParserPosition): void {
     if (!this.#isStrict || identifier.test(name)) return
     throw wrong(
-      place,
+      position,
       `has the invalid name ${quoted(name)}: use only letters, digits and underscores`,
     )
   }
@@ -226,10 +227,10 @@ export function isWholeOf(type: 'int' | 'long', value: Json | undefined): value 
   return BigInt.asIntN(type === 'int' ? 32 : 64, whole) === whole
 }
 
-function rejectDuplicates(names: readonly string[], place: ParserPosition, what: string): void {
+function rejectDuplicates(names: readonly string[], position: ParserPosition, what: string): void {
   const seen = new Set<string>()
   for (const name of names) {
-    if (seen.has(name)) throw wrong(place, `has the duplicate ${what} ${quoted(name)}`)
+    if (seen.has(name)) throw wrong(position, `has the duplicate ${what} ${quoted(name)}`)
     seen.add(name)
   }
 }

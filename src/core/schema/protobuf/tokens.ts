@@ -1,5 +1,5 @@
 /** The tokenizer for .proto text, following the Protocol Buffers "Language Specification". */
-import { placeIn, quoted, SchemaError } from '../bounds.ts'
+import { formatPosition, quoted, SchemaError } from '../bounds.ts'
 
 const skipped = /\s+|\/\/[^\n]*|\/\*[^]*?\*\//y
 const token =
@@ -87,7 +87,7 @@ export class Tokens {
   }
 
   wrong(why: string): SchemaError {
-    return new SchemaError(`at ${placeIn(this.#text, this.#at)}: ${why}`)
+    return new SchemaError(`at ${formatPosition(this.#text, this.#at)}: ${why}`)
   }
 
   #advance(): void {

@@ -213,11 +213,11 @@ export function describeRegistry(
 export function findingsOf(registry: Registry): readonly string[] {
   const ambiguous = registry.ids().filter((id) => isAmbiguous(registry, id))
   const conflicts = ambiguous.slice(0, findingCountMax).map((id) => {
-    const places = registry
+    const usages = registry
       .withId(id)
       .slice(0, 5)
       .map((one) => `version ${one.version} of ${one.subject}`)
-    return `ID ${id} is used by different schemas: ${places.join(', ')}. Readers that specify no subject get the first.`
+    return `ID ${id} is used by different schemas: ${usages.join(', ')}. Readers that specify no subject get the first.`
   })
   const more = ambiguous.length - conflicts.length
   const reasons = {

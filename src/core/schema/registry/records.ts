@@ -147,11 +147,11 @@ function sharedRecord(
 ): RegistryRecord | undefined {
   switch (key['keytype']) {
     case 'SCHEMA': {
-      const place = { subject: text(subject), version: whole(key['version']) }
+      const subjectVersion = { subject: text(subject), version: whole(key['version']) }
       return {
         type: 'version',
-        ...place,
-        ...(value && { value: { ...place, ...versionOf(value) } }),
+        ...subjectVersion,
+        ...(value && { value: { ...subjectVersion, ...versionOf(value) } }),
       }
     }
     case 'DELETE_SUBJECT':

@@ -42,21 +42,21 @@ export function joinedWindows(
   }
 }
 
-const placePrefix = new Uint8Array([2])
+const indexPrefix = new Uint8Array([2])
 
 /** The buffered changes, ordered by buffer time and key. The counterpart of `TimeOrderedKeyValueBuffer`. */
 export class ChangeBuffer<K, V> {
   readonly #key: Serde<K>
   readonly #rows: OrderedRows<SuppressedRecord<K, V>>
   /** Maps each key to the sort key of its buffered change. */
-  readonly #places: RowCache<K, string>
+  readonly #sortKeys: RowCache<K, string>
   #size: number | undefined
 
   constructor(open: OpenRows, key: Serde<K>, value: Serde<V>) {
     this.#key = key
     this.#rows = new OrderedRows(open, recordSerde(key, changeSerde(value)))
     const codec = { write: bytesFromText, read: textFromBytes }
-    this.#places = new RowCache({ ...open, prefix: placePrefix, key, codec })
+    this.#sortKeys = new RowCache({ ...open, prefix: indexPrefix, key, codec })
   }
 
   get size(): number {
@@ -72,14 +72,14 @@ export class ChangeBuffer<K, V> {
   /** Buffers the latest change of a row. It keeps the position and the old value of the row's first buffered change. */
   hold(timeMs: number, record: SuppressedRecord<K, V>): void {
     const size = this.size
-    const place = this.#places.get(record.key)
-    const first = place === undefined ? undefined : this.#rows.get(place)
-    if (place !== undefined && first !== undefined) {
-      this.#rows.set(place, { ...record, value: { ...record.value, old: first.value.old } })
+    const existingKey = this.#sortKeys.get(record.key)
+    const first = existingKey === undefined ? undefined : this.#rows.get(existingKey)
+    if (existingKey !== undefined && first !== undefined) {
+      this.#rows.set(existingKey, { ...record, value: { ...record.value, old: first.value.old } })
       return
     }
     const text = timeText(timeMs) + textFromBytes(bytesOf(this.#key, record.key))
-    this.#places.put(record.key, text)
+    this.#sortKeys.put(record.key, text)
     // A crash may have preserved the change but not its index entry.
     if (this.#rows.get(text) === undefined) this.#size = size + 1
     this.#rows.set(text, record)
@@ -91,14 +91,14 @@ export class ChangeBuffer<K, V> {
     if (first === undefined || timeOfText(first.text) > timeMs) return undefined
     const size = this.size
     this.#rows.delete(first.text)
-    this.#places.put(first.value.key, undefined)
+    this.#sortKeys.put(first.value.key, undefined)
     this.#size = size - 1
     return first.value
   }
 
   flush(): void {
     this.#rows.flush()
-    this.#places.flush()
+    this.#sortKeys.flush()
   }
 
   /** This store is a buffer and is not queryable. */

@@ -191,14 +191,14 @@ export function tableSource<K, V>(
         return
       }
       const old = store === undefined || !output.needsOld ? undefined : store.read(row)?.value
-      const placed = store?.put(row, value, timestampMs) ?? 'latest'
-      if (placed === 'expired') {
+      const outcome = store?.put(row, value, timestampMs) ?? 'latest'
+      if (outcome === 'expired') {
         context.drop('they arrived too late')
         return
       }
       if (!context.hasChildren) return
       const sent = store === undefined ? value : copyOf(value)
-      const change = { value: sent, old, isLatest: placed === 'latest' }
+      const change = { value: sent, old, isLatest: outcome === 'latest' }
       output.send({ key: row, value: change, timestampMs, headers })
     }
   }

@@ -11,7 +11,7 @@ const blockBytes = 1 << 20
 /** An entry's address has 32 bits: 15 for the block index and 17 for the offset in the block, in units of 8 bytes. */
 const stepBits = 17
 const blockCountMax = 1 << 15
-const noPlace = -1
+const noAddress = -1
 /** Entry layout: key length (4 bytes), value length (4 bytes), mark (1 byte), key, value. */
 const markAt = 8
 const keyAt = 9
@@ -38,7 +38,7 @@ export class ByteMap {
   constructor(expectedCount = 0) {
     let length = 128
     while (length < 4 * expectedCount) length *= 2
-    this.#slots = new Int32Array(length).fill(noPlace)
+    this.#slots = new Int32Array(length).fill(noAddress)
   }
 
   get size(): number {
@@ -52,10 +52,10 @@ export class ByteMap {
 
   /** Returns a copy of the value. */
   get(key: Uint8Array): Uint8Array | undefined {
-    const place = this.#placeOf(key)
-    if (place === noPlace) return undefined
-    const block = blockOf(this.#blocks, place)
-    const at = startOf(place)
+    const address = this.#addressOf(key)
+    if (address === noAddress) return undefined
+    const block = blockOf(this.#blocks, address)
+    const at = startOf(address)
     const value = pooledBytes(uint32(block, at + 4))
     const from = at + keyAt + key.length
     if (value.length > shortBytesMax) value.set(block.subarray(from, from + value.length))
@@ -64,30 +64,32 @@ export class ByteMap {
   }
 
   markOf(key: Uint8Array): number | undefined {
-    const place = this.#placeOf(key)
-    return place === noPlace ? undefined : blockOf(this.#blocks, place)[startOf(place) + markAt]
+    const address = this.#addressOf(key)
+    return address === noAddress
+      ? undefined
+      : blockOf(this.#blocks, address)[startOf(address) + markAt]
   }
 
   /** Returns the key's previous mark, or undefined if the key is new. */
   set(key: Uint8Array, value: Uint8Array, mark = 0): number | undefined {
     const hash = hashOf(key)
     const slot = this.#slotOf(key, hash)
-    const place = this.#slots[slot] ?? noPlace
-    if (place === noPlace) {
+    const address = this.#slots[slot] ?? noAddress
+    if (address === noAddress) {
       this.#slots[slot] = this.#append(key, value, mark)
       this.#slots[slot + 1] = hash
       this.#size += 1
       if (this.#size * 4 > this.#slots.length) this.#grow()
       return undefined
     }
-    const block = blockOf(this.#blocks, place)
-    const at = startOf(place)
+    const block = blockOf(this.#blocks, address)
+    const at = startOf(address)
     const before = block[at + markAt]
     if (uint32(block, at + 4) === value.length) {
       block[at + markAt] = mark
       copyTo(block, at + keyAt + key.length, value)
     } else {
-      this.#garbageBytes += this.#lengthAt(place)
+      this.#garbageBytes += this.#lengthAt(address)
       this.#slots[slot] = this.#append(key, value, mark)
       this.#collect()
     }
@@ -97,19 +99,19 @@ export class ByteMap {
   delete(key: Uint8Array): void {
     const slots = this.#slots
     let free = this.#slotOf(key, hashOf(key))
-    const place = slots[free] ?? noPlace
-    if (place === noPlace) return
-    this.#garbageBytes += this.#lengthAt(place)
+    const address = slots[free] ?? noAddress
+    if (address === noAddress) return
+    this.#garbageBytes += this.#lengthAt(address)
     this.#size -= 1
     // Backward-shift deletion: move later entries into the gap where allowed, because a probe stops at a free slot.
     const mask = slots.length - 2
-    for (let slot = (free + 2) & mask; slots[slot] !== noPlace; slot = (slot + 2) & mask) {
+    for (let slot = (free + 2) & mask; slots[slot] !== noAddress; slot = (slot + 2) & mask) {
       const wanted = (slots[slot + 1] ?? 0) & mask
       if (((slot - wanted) & mask) < ((slot - free) & mask)) continue
       slots.copyWithin(free, slot, slot + 2)
       free = slot
     }
-    slots[free] = noPlace
+    slots[free] = noAddress
     this.#collect()
   }
 
@@ -128,13 +130,13 @@ export class ByteMap {
    */
   *entries(): Iterable<Entry> {
     for (let slot = 0; slot < this.#slots.length; slot += 2) {
-      const place = this.#slots[slot] ?? noPlace
-      if (place !== noPlace) yield entryAt(this.#blocks, place)
+      const address = this.#slots[slot] ?? noAddress
+      if (address !== noAddress) yield entryAt(this.#blocks, address)
     }
   }
 
-  #placeOf(key: Uint8Array): number {
-    return this.#slots[this.#slotOf(key, hashOf(key))] ?? noPlace
+  #addressOf(key: Uint8Array): number {
+    return this.#slots[this.#slotOf(key, hashOf(key))] ?? noAddress
   }
 
   /** Returns the slot of a key, or the free slot where it would be inserted. */
@@ -142,15 +144,15 @@ export class ByteMap {
     const slots = this.#slots
     const mask = slots.length - 2
     for (let slot = hash & mask; ; slot = (slot + 2) & mask) {
-      const place = slots[slot] ?? noPlace
-      if (place === noPlace) return slot
-      if (slots[slot + 1] === hash && this.#hasKey(place, key)) return slot
+      const address = slots[slot] ?? noAddress
+      if (address === noAddress) return slot
+      if (slots[slot + 1] === hash && this.#hasKey(address, key)) return slot
     }
   }
 
-  #hasKey(place: number, key: Uint8Array): boolean {
-    const block = blockOf(this.#blocks, place)
-    const at = startOf(place)
+  #hasKey(address: number, key: Uint8Array): boolean {
+    const block = blockOf(this.#blocks, address)
+    const at = startOf(address)
     if (uint32(block, at) !== key.length) return false
     for (let index = 0; index < key.length; index++)
       if (block[at + keyAt + index] !== key[index]) return false
@@ -182,9 +184,9 @@ export class ByteMap {
     return ((this.#blocks.length - 1) << stepBits) | (at >> 3)
   }
 
-  #lengthAt(place: number): number {
-    const block = blockOf(this.#blocks, place)
-    const at = startOf(place)
+  #lengthAt(address: number): number {
+    const block = blockOf(this.#blocks, address)
+    const at = startOf(address)
     return entryBytes(uint32(block, at), uint32(block, at + 4))
   }
 
@@ -195,45 +197,45 @@ export class ByteMap {
     this.#blocks = []
     ;[this.#end, this.#bytes, this.#garbageBytes] = [0, 0, 0]
     for (let slot = 0; slot < this.#slots.length; slot += 2) {
-      const place = this.#slots[slot] ?? noPlace
-      if (place !== noPlace) this.#slots[slot] = this.#append(...entryAt(old, place))
+      const address = this.#slots[slot] ?? noAddress
+      if (address !== noAddress) this.#slots[slot] = this.#append(...entryAt(old, address))
     }
   }
 
   #grow(): void {
     const old = this.#slots
-    const slots = new Int32Array(old.length * 2).fill(noPlace)
+    const slots = new Int32Array(old.length * 2).fill(noAddress)
     const mask = slots.length - 2
     for (let from = 0; from < old.length; from += 2) {
-      const place = old[from] ?? noPlace
-      if (place === noPlace) continue
+      const address = old[from] ?? noAddress
+      if (address === noAddress) continue
       const hash = old[from + 1] ?? 0
       let slot = hash & mask
-      while (slots[slot] !== noPlace) slot = (slot + 2) & mask
-      slots[slot] = place
+      while (slots[slot] !== noAddress) slot = (slot + 2) & mask
+      slots[slot] = address
       slots[slot + 1] = hash
     }
     this.#slots = slots
   }
 }
 
-function blockOf(blocks: readonly Uint8Array[], place: number): Uint8Array {
-  return blocks[place >>> stepBits] as Uint8Array // an address always refers to an existing block
+function blockOf(blocks: readonly Uint8Array[], address: number): Uint8Array {
+  return blocks[address >>> stepBits] as Uint8Array // an address always refers to an existing block
 }
 
 /** Returns the offset of an entry in its block. */
-function startOf(place: number): number {
-  return (place & ((1 << stepBits) - 1)) << 3
+function startOf(address: number): number {
+  return (address & ((1 << stepBits) - 1)) << 3
 }
 
 function entryBytes(keyBytes: number, valueBytes: number): number {
   return (keyAt + keyBytes + valueBytes + 7) & ~7
 }
 
-function entryAt(blocks: readonly Uint8Array[], place: number): Entry {
-  const block = blockOf(blocks, place)
+function entryAt(blocks: readonly Uint8Array[], address: number): Entry {
+  const block = blockOf(blocks, address)
   const { buffer } = block
-  const at = startOf(place)
+  const at = startOf(address)
   const keyLength = uint32(block, at)
   return [
     new Uint8Array(buffer, at + keyAt, keyLength),

@@ -25,7 +25,7 @@ export function byItem<T, E extends object>(
   entryOf: (item: T) => E,
 ): ByItem<T, Exclude<E, ItemError>> {
   const entries: Exclude<E, ItemError>[] = []
-  const places = items.map((item) => {
+  const slots = items.map((item) => {
     const entry = entryOf(item)
     if (isEntry(entry)) return { item, asked: entries.push(entry) - 1 }
     return { item, asked: entry as unknown as ItemError }
@@ -34,7 +34,7 @@ export function byItem<T, E extends object>(
     entries,
     spread: (outcome, resultsIn, toResponse) => {
       const results = outcome.ok ? resultsIn(outcome.value) : []
-      return places.map(({ item, asked: indexOrError }) => {
+      return slots.map(({ item, asked: indexOrError }) => {
         if (typeof indexOrError !== 'number') return toResponse(item, indexOrError, undefined)
         return toResponse(
           item,

@@ -51,7 +51,7 @@ export function byPartition<T extends NamedTopic, E extends object>(
   indexOf: (partition: PartitionOf<T>) => number,
 ): ByPartition<T, Exclude<E, ItemError>> {
   const entries: Exclude<E, ItemError>[] = []
-  const place = (
+  const slotFor = (
     topic: T,
     id: TopicId | undefined,
     partition: PartitionOf<T>,
@@ -63,16 +63,16 @@ export function byPartition<T extends NamedTopic, E extends object>(
     if (isEntry(entry)) return { partition, indexOrError: entries.push(entry) - 1 }
     return { partition, indexOrError: entry as unknown as ItemError }
   }
-  const placed = topics.map((topic) => {
+  const slotsByTopic = topics.map((topic) => {
     const id = topicIdOf(names, topic)
-    return { topic, places: topic.partitions.map((partition) => place(topic, id, partition)) }
+    return { topic, places: topic.partitions.map((partition) => slotFor(topic, id, partition)) }
   })
   return {
     entries,
     spread: (outcome, toResponse) =>
-      placed.map(({ topic, places }) => ({
+      slotsByTopic.map(({ topic, places: slots }) => ({
         topic,
-        results: places.map(({ partition, indexOrError }) => {
+        results: slots.map(({ partition, indexOrError }) => {
           if (typeof indexOrError !== 'number')
             return toResponse(partition, indexOrError, undefined)
           const result = outcome.ok ? outcome.value.partitions[indexOrError] : undefined

@@ -87,11 +87,11 @@ function withEnds(
     },
     next: (outcome) => {
       const listed = outcome.ok ? outcome.value.partitions : []
-      const places = new Map(quiet.map((entry, index) => [entry, 2 * index]))
+      const indexes = new Map(quiet.map((entry, index) => [entry, 2 * index]))
       const all = results.map(({ wanted, response, entry }) => {
         if (entry === undefined) return { wanted, ...(response && { response }) }
-        const place = places.get(entry) ?? 0
-        const [start, end] = listed.slice(place, place + 2)
+        const startIndex = indexes.get(entry) ?? 0
+        const [start, end] = listed.slice(startIndex, startIndex + 2)
         const error = topLevelErrorOf(outcome) ?? start?.error ?? end?.error
         if (error !== undefined || start === undefined || end === undefined)
           return { wanted, response: failed(wanted, error) }

@@ -16,9 +16,9 @@ import { groupByTopic } from './group-by-topic.ts'
 import {
   closingEpoch,
   openingEpoch,
-  placeKey,
+  partitionKey,
   type SessionError,
-  type SharedPlace,
+  type ShareTopicPartition,
 } from './share-sessions.ts'
 import { errorFields, kafkaApi, possiblePartition, type Step, type Surroundings } from './step.ts'
 
@@ -28,7 +28,7 @@ type Batch =
 type ErrorFields = ReturnType<typeof errorFields>
 
 /** A partition to fetch from or acknowledge in, or both. */
-interface NamedPlace extends SharedPlace {
+interface RequestPartition extends ShareTopicPartition {
   readonly batches: readonly Batch[]
   readonly isWanted: boolean
 }
@@ -105,7 +105,7 @@ function exchange<P>(
   how: {
     readonly surroundings: Surroundings
     readonly wish?: FetchBounds
-    readonly forgotten?: readonly SharedPlace[]
+    readonly forgotten?: readonly ShareTopicPartition[]
   },
   fieldsOf: (result: PartitionResult) => P,
 ): Step<ShareResponse<P>> {
@@ -117,9 +117,12 @@ function exchange<P>(
       response: { ...error, acquisitionLockTimeoutMs: lockMs, responses, nodeEndpoints: [] },
     }
   }
-  const places = placesOf(request, how)
-  if ('errorCode' in places) return respond(places)
-  const items = places.map((place) => ({ place, entry: entryOf(place, how.surroundings) }))
+  const requestPartitions = partitionsOf(request, how)
+  if ('errorCode' in requestPartitions) return respond(requestPartitions)
+  const items = requestPartitions.map((requestPartition) => ({
+    place: requestPartition,
+    entry: entryOf(requestPartition, how.surroundings),
+  }))
   const partitions = items.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
   const wish = how.wish ?? noWish
   return {
@@ -137,11 +140,11 @@ function exchange<P>(
       if (!outcome.ok && !isRetriable(outcome.code)) return respond(errorFields(outcome))
       const { lockMs = 0, partitions: news = [] } = outcome.ok ? outcome.value : {}
       const byKey = new Map(
-        news.map((one) => [placeKey({ ...one, partitionIndex: one.partition }), one]),
+        news.map((one) => [partitionKey({ ...one, partitionIndex: one.partition }), one]),
       )
-      const results = items.flatMap(({ place, entry }) => {
+      const results = items.flatMap(({ place: requestPartition, entry }) => {
         const error = 'code' in entry ? entry : outcome.ok ? undefined : outcome
-        return resultOf(place, error ?? byKey.get(placeKey(place)))
+        return resultOf(requestPartition, error ?? byKey.get(partitionKey(requestPartition)))
       })
       return respond(errorFields(undefined), lockMs, results)
     },
@@ -152,10 +155,10 @@ function exchange<P>(
  * Advances the share session. Returns the partitions that the request acknowledges in and those that the session
  * fetches.
  */
-function placesOf(
+function partitionsOf(
   { groupId, memberId, shareSessionEpoch, topics }: AcknowledgeMessage,
   { surroundings, wish, forgotten = [] }: Parameters<typeof exchange>[1],
-): readonly NamedPlace[] | SessionError {
+): readonly RequestPartition[] | SessionError {
   const named = topics.flatMap(({ topicId, partitions }) =>
     partitions.map(({ partitionIndex, acknowledgementBatches: batches }) => {
       return { topicId, partitionIndex, batches }
@@ -173,29 +176,49 @@ function placesOf(
   const claim = { groupId: groupId ?? '', memberId: memberId ?? '', shareSessionEpoch }
   const read = surroundings.shareSessions.step(claim, { added: wish ? named : [], forgotten })
   if ('errorCode' in read) return read
-  const places = new Map<string, NamedPlace>()
-  for (const place of wish === undefined || wish.recordCountMax === 0 ? [] : read)
-    places.set(placeKey(place), { ...place, batches: [], isWanted: true })
-  for (const place of named) {
-    const { batches = [], isWanted = false } = places.get(placeKey(place)) ?? {}
-    if (place.batches.length > 0 || wish === undefined)
-      places.set(placeKey(place), { ...place, batches: [...batches, ...place.batches], isWanted })
+  const requestPartitions = new Map<string, RequestPartition>()
+  for (const requestPartition of wish === undefined || wish.recordCountMax === 0 ? [] : read)
+    requestPartitions.set(partitionKey(requestPartition), {
+      ...requestPartition,
+      batches: [],
+      isWanted: true,
+    })
+  for (const requestPartition of named) {
+    const { batches = [], isWanted = false } =
+      requestPartitions.get(partitionKey(requestPartition)) ?? {}
+    if (requestPartition.batches.length > 0 || wish === undefined)
+      requestPartitions.set(partitionKey(requestPartition), {
+        ...requestPartition,
+        batches: [...batches, ...requestPartition.batches],
+        isWanted,
+      })
   }
-  return [...places.values()]
+  return [...requestPartitions.values()]
 }
 
-function entryOf(place: NamedPlace, { topics }: Surroundings): PartitionShare | ItemError {
-  const partition = possiblePartition(place.partitionIndex)
-  if (partition === undefined || topics.nameOf(place.topicId) === undefined)
-    return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the ID ${place.topicId}` }
+function entryOf(
+  requestPartition: RequestPartition,
+  { topics }: Surroundings,
+): PartitionShare | ItemError {
+  const partition = possiblePartition(requestPartition.partitionIndex)
+  if (partition === undefined || topics.nameOf(requestPartition.topicId) === undefined)
+    return {
+      code: 'UNKNOWN_TOPIC_ID',
+      message: `there is no topic with the ID ${requestPartition.topicId}`,
+    }
   const acknowledgements: Acknowledgement[] = []
-  if (!place.batches.every((batch) => addWords(acknowledgements, batch))) {
+  if (!requestPartition.batches.every((batch) => addWords(acknowledgements, batch))) {
     const message =
       'An acknowledgement must have one type from 0 to 4, or one for each of its offsets.'
     return { code: 'INVALID_REQUEST', message }
   }
-  const topicId = topicIdOf(place.topicId)
-  return { topicId, partition, acknowledgements, ...(!place.isWanted && { wantsNothing: true }) }
+  const topicId = topicIdOf(requestPartition.topicId)
+  return {
+    topicId,
+    partition,
+    acknowledgements,
+    ...(!requestPartition.isWanted && { wantsNothing: true }),
+  }
 }
 
 /** Indexed by Kafka's acknowledge type. 0 (gap) marks an offset without a record, and is treated as accepted. */
@@ -225,7 +248,7 @@ const tooLate = {
 }
 
 function resultOf(
-  { topicId: topic, partitionIndex, batches, isWanted }: NamedPlace,
+  { topicId: topic, partitionIndex, batches, isWanted }: RequestPartition,
   news: PartitionShared | ItemError | undefined,
 ): readonly PartitionResult[] {
   if (news === undefined && isWanted) return []

@@ -105,7 +105,7 @@ function offsetsOf(
     ...one,
     topic: names.nameOf(one.topicId) ?? '',
   }))
-  const byPlace = new Map(all.map((one) => [`${one.partition}/${one.topic}`, one]))
+  const progressByPartition = new Map(all.map((one) => [`${one.partition}/${one.topic}`, one]))
   const wanted =
     requested?.map(({ topicName, partitions }) => ({ topic: topicName, partitions })) ??
     groupByTopic(all, ({ partition }) => partition)
@@ -116,7 +116,8 @@ function offsetsOf(
       topicName: topic,
       topicId: (error ? undefined : names.idOf(topic)) ?? noTopicId,
       partitions: partitions.map((partitionIndex) => {
-        const found: Partial<ShareProgress> = byPlace.get(`${partitionIndex}/${topic}`) ?? {}
+        const found: Partial<ShareProgress> =
+          progressByPartition.get(`${partitionIndex}/${topic}`) ?? {}
         const { startOffset = -1, leaderEpoch = -1, lag = -1 } = found
         return { partitionIndex, startOffset, leaderEpoch, lag, ...errorFields(error) }
       }),

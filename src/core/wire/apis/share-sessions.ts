@@ -3,7 +3,7 @@
  * a session epoch. As in Kafka, a session ends when its connection closes.
  */
 
-export interface SharedPlace {
+export interface ShareTopicPartition {
   readonly topicId: string
   readonly partitionIndex: number
 }
@@ -23,7 +23,7 @@ export interface SessionError {
 
 interface ShareSession {
   epoch: number
-  readonly partitions: Map<string, SharedPlace>
+  readonly partitions: Map<string, ShareTopicPartition>
 }
 
 export const openingEpoch = 0
@@ -48,8 +48,11 @@ export class ShareSessions {
    */
   step(
     { groupId, memberId, shareSessionEpoch: epoch }: SessionClaim,
-    changes: { readonly added: readonly SharedPlace[]; readonly forgotten: readonly SharedPlace[] },
-  ): readonly SharedPlace[] | SessionError {
+    changes: {
+      readonly added: readonly ShareTopicPartition[]
+      readonly forgotten: readonly ShareTopicPartition[]
+    },
+  ): readonly ShareTopicPartition[] | SessionError {
     const key = `${groupId.length}:${groupId}${memberId}`
     if (epoch === openingEpoch) this.#sessions.set(key, { epoch, partitions: new Map() })
     const session = this.#sessions.get(key)
@@ -61,8 +64,8 @@ export class ShareSessions {
     if (epoch !== session.epoch) return wrongEpoch
     session.epoch = epoch === epochMax ? 1 : epoch + 1
     for (const { topicId, partitionIndex } of changes.added)
-      session.partitions.set(placeKey({ topicId, partitionIndex }), { topicId, partitionIndex })
-    for (const place of changes.forgotten) session.partitions.delete(placeKey(place))
+      session.partitions.set(partitionKey({ topicId, partitionIndex }), { topicId, partitionIndex })
+    for (const partition of changes.forgotten) session.partitions.delete(partitionKey(partition))
     let partitionCount = 0
     for (const { partitions } of this.#sessions.values()) partitionCount += partitions.size
     if (this.#sessions.size <= sessionCountMax && partitionCount <= partitionCountMax)
@@ -72,6 +75,6 @@ export class ShareSessions {
   }
 }
 
-export function placeKey({ topicId, partitionIndex }: SharedPlace): string {
+export function partitionKey({ topicId, partitionIndex }: ShareTopicPartition): string {
   return `${topicId}/${partitionIndex}`
 }

@@ -23,8 +23,8 @@ export function topologyIn({ epoch, subtopologies }: WireTopology): TopologySpec
 function subtopologyIn(part: WireSubtopology): SubtopologySpec {
   const { sourceTopics, sourceTopicRegex: sourcePatterns } = part
   const own = part.repartitionSourceTopics.map(({ name }) => name)
-  const at = (names: readonly string[], places: readonly number[]): readonly string[] =>
-    places.flatMap((place) => names[place] ?? [])
+  const at = (names: readonly string[], indexes: readonly number[]): readonly string[] =>
+    indexes.flatMap((index) => names[index] ?? [])
   return {
     id: part.subtopologyId,
     sourceTopics,
@@ -60,8 +60,8 @@ export function topologyOut({ epoch, subtopologies }: TopologySpec): Written<Sch
 function subtopologyOut(part: SubtopologySpec): Written<Schema>['subtopologies'][number] {
   const { sourceTopics, sourcePatterns, repartitionSourceTopics } = part
   const own = repartitionSourceTopics.map(({ name }) => name)
-  const placesIn = (names: readonly string[], some: readonly string[]): readonly number[] =>
-    some.map((name) => names.indexOf(name)).filter((place) => place >= 0)
+  const indexesIn = (names: readonly string[], some: readonly string[]): readonly number[] =>
+    some.map((name) => names.indexOf(name)).filter((index) => index >= 0)
   return {
     subtopologyId: part.id,
     sourceTopics,
@@ -70,9 +70,9 @@ function subtopologyOut(part: SubtopologySpec): Written<Schema>['subtopologies']
     repartitionSinkTopics: part.repartitionSinkTopics,
     repartitionSourceTopics: repartitionSourceTopics.map(topicOut),
     copartitionGroups: part.copartitionGroups.map(({ topics, patterns }) => ({
-      sourceTopics: placesIn(sourceTopics, topics),
-      sourceTopicRegex: placesIn(sourcePatterns, patterns),
-      repartitionSourceTopics: placesIn(own, topics),
+      sourceTopics: indexesIn(sourceTopics, topics),
+      sourceTopicRegex: indexesIn(sourcePatterns, patterns),
+      repartitionSourceTopics: indexesIn(own, topics),
     })),
   }
 }

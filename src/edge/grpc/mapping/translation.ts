@@ -126,15 +126,15 @@ function scalarTranslation(
 /** Translates a list or dictionary that is wrapped in a message so that it can be absent. */
 function boxedTranslation(
   kind: Kind,
-  place: {
+  location: {
     readonly key: string
     readonly types: WireTypes
     readonly field: WireField
     readonly isOptional: boolean
   },
 ): FieldTranslation {
-  const { key, types, isOptional } = place
-  const box = boxOf(place.field, types)
+  const { key, types, isOptional } = location
+  const box = boxOf(location.field, types)
   const { out, in: read } = valueTranslation(kind, box.field, types)
   return {
     write: (value, message) => {

@@ -49,7 +49,7 @@ export async function publish(
     const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, not ${partition}.`
     return reject('UNKNOWN_TOPIC_OR_PARTITION', sentence)
   }
-  const placed: Written<wire.PublishedRecord>[] = []
+  const published: Written<wire.PublishedRecord>[] = []
   const acks = acksOf[request.acks]
   const groups = [...groupsOf(request, topic)]
   const outcomes = await Promise.all(
@@ -61,13 +61,13 @@ export async function publish(
       if (!outcome.ok) return outcome
       const base = outcome.value.partitions[0]?.baseOffset ?? 0
       for (const [at, recordIndex] of indexes.entries()) {
-        placed[recordIndex] = { partition: index, offset: base + at }
+        published[recordIndex] = { partition: index, offset: base + at }
       }
       return undefined
     }),
   )
   const rejection = outcomes.find((outcome) => outcome !== undefined)
-  if (rejection === undefined) return { ok: true, value: { records: placed } }
+  if (rejection === undefined) return { ok: true, value: { records: published } }
   const isPartial = outcomes.some(
     (other) => other !== rejection && (other === undefined || outcomeOf(other.code) === 'unknown'),
   )

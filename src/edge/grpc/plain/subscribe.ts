@@ -24,7 +24,7 @@ import type { ByteBudget, HeldBytes } from '../../../engine/runtime/byte-budget.
 import { Gate } from '../../../engine/runtime/gate.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
-import type { PartitionLeaders, TopicPlace } from '../../../engine/ports/partition-leaders.ts'
+import type { PartitionLeaders, KnownPartition } from '../../../engine/ports/partition-leaders.ts'
 import { recordOut } from './plain-records.ts'
 
 const fetchBytesMax = 256 * 1024
@@ -74,11 +74,11 @@ export async function subscribe(
   const count = { left: request.recordCountMax === 0 ? Infinity : request.recordCountMax }
   const inflating = new Gate({ widthMax: 1, queueCountMax: wanted.length })
   const readers = wanted.map(async (index) => {
-    const place = { topic, partition: partitionIndex(index) }
+    const topicPartition = { topic, partition: partitionIndex(index) }
     const reader = new SubscribedPartition({
       ...options,
       request,
-      place,
+      topicPartition,
       sink,
       signal,
       count,
@@ -102,7 +102,7 @@ export async function subscribe(
 
 interface ReaderOptions extends SubscribeDeps {
   readonly request: wire.SubscribeRequest
-  readonly place: TopicPlace
+  readonly topicPartition: KnownPartition
   readonly sink: RecordSink
   readonly signal: AbortSignal
   readonly count: { left: number }
@@ -161,21 +161,25 @@ class SubscribedPartition {
   }
 
   async #offsetOf(query: OffsetQuestion): Promise<Outcome<Offset>> {
-    const { leaders, place, contextOf } = this.#options
-    const entry = { topicId: place.topic.id, partition: place.partition, question: query }
+    const { leaders, topicPartition, contextOf } = this.#options
+    const entry = {
+      topicId: topicPartition.topic.id,
+      partition: topicPartition.partition,
+      question: query,
+    }
     const call = { api: 'list-offsets', request: { partitions: [entry] } } as const
-    const outcome = await leaders.send(place, call, contextOf(patienceMs))
+    const outcome = await leaders.send(topicPartition, call, contextOf(patienceMs))
     if (!outcome.ok) return outcome
     const result = outcome.value.partitions[0]
     return { ok: true, value: result?.offset ?? result?.highWatermark ?? offset(0) }
   }
 
   async #fetch(): Promise<Outcome<PartitionFetched | undefined>> {
-    const { leaders, place, request, contextOf } = this.#options
+    const { leaders, topicPartition, request, contextOf } = this.#options
     const isolation: Isolation =
       request.isolation === 'ISOLATION_UNCOMMITTED' ? 'uncommitted' : 'committed'
     const fetchOffset = this.#position
-    const { topic, partition } = place
+    const { topic, partition } = topicPartition
     const partitions = [{ topicId: topic.id, partition, fetchOffset, bytesMax: fetchBytesMax }]
     const wanted = {
       waitMsMax: fetchWaitMs,
@@ -185,7 +189,7 @@ class SubscribedPartition {
       partitions,
     }
     const outcome = await leaders.send(
-      place,
+      topicPartition,
       { api: 'fetch', request: wanted },
       contextOf(patienceMs),
     )
@@ -220,13 +224,13 @@ class SubscribedPartition {
   }
 
   async #sendRecords(cursor: RecordCursor, endOffset: number): Promise<void> {
-    const { request, sink, place, count } = this.#options
+    const { request, sink, topicPartition, count } = this.#options
     while (!this.#isOver() && cursor.next()) {
       const isWanted = cursor.offset >= this.#position && cursor.offset < endOffset
       if (!isWanted) continue
       count.left -= 1
       const record = recordOut(this.#checked(cursor.view()), request.asText)
-      await sink.send({ partition: place.partition, offset: cursor.offset, record })
+      await sink.send({ partition: topicPartition.partition, offset: cursor.offset, record })
     }
   }
 

@@ -99,19 +99,19 @@ function entriesIn(bytes: Uint8Array, after: Offset): readonly LogEntry[] {
   forEachBatch(bytes, (at) => {
     if (nextOffset(bytes, at) <= after) return
     const views = readRecords(bytes, at)
-    const place = { atMs: baseTimestampMs(bytes, at), epoch: leaderEpoch(bytes, at) }
+    const header = { atMs: baseTimestampMs(bytes, at), epoch: leaderEpoch(bytes, at) }
     if (!isControl(bytes, at)) {
       const records = views.flatMap((view) => {
         const decoded = decodeRecord(view.value() ?? new Uint8Array(0))
         return decoded.ok ? [decoded.record] : []
       })
-      entries.push({ ...place, records })
+      entries.push({ ...header, records })
       return
     }
     for (const view of views) {
       const control = decodeControlRecord(view)
       if (control.type !== 'leader-change') continue
-      entries.push({ ...place, records: [], leaderId: control.leaderId })
+      entries.push({ ...header, records: [], leaderId: control.leaderId })
     }
   })
   return entries

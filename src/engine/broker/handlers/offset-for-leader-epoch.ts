@@ -23,18 +23,18 @@ export function offsetForLeaderEpoch(
 
 function lookUp(deps: BrokerDeps, query: EpochQuery): LeaderEpochEnd {
   const { topicId, partition, epoch } = query
-  const place = { topicId, partition }
+  const id = { topicId, partition }
   const hosted = deps.partitions.find(query)
-  if (hosted === undefined) return { ...place, error: notHosted(deps, query) }
+  if (hosted === undefined) return { ...id, error: notHosted(deps, query) }
   const code = checkLeadership(deps, hosted, query.leaderEpoch)
   const message = `cannot look up the leader epoch in ${hosted.topicName}-${partition}`
-  if (code !== undefined) return { ...place, error: { code, message } }
+  if (code !== undefined) return { ...id, error: { code, message } }
   const leaderEpoch = hosted.state.registration()?.leaderEpoch
-  if (leaderEpoch === undefined || epoch > leaderEpoch) return place
+  if (leaderEpoch === undefined || epoch > leaderEpoch) return id
   const { log } = hosted
   const epochs = log.epochs()
   // If retention has deleted all records of the epoch, it ends where the log's first epoch begins.
   const before = { epoch, endOffset: epochs.entries()[0]?.startOffset ?? log.endOffset() }
   const end = epochs.endOffsetFor(epoch, log.endOffset()) ?? hosted.old()?.endOfEpoch(epoch)
-  return { ...place, end: end ?? before }
+  return { ...id, end: end ?? before }
 }

@@ -76,15 +76,15 @@ export async function produce(
     const hosted = deps.partitions.find(entry)
     if (hosted !== undefined && deps.verifier.mustWait(hosted, entry.records, transactionalId)) {
       const writing = transactionalId !== undefined && { transactionalId, addsPartitions }
-      return placeInTransaction(run, { entry, hosted, writing })
+      return appendAfterVerification(run, { entry, hosted, writing })
     }
     if (hosted !== undefined && mustBeRepacked(run, hosted, entry))
       return appendAfterRecompression(run, entry, hosted)
-    return place(run, entry)
+    return appendOrReject(run, entry)
   })
   const atOnce = entries.flatMap((entry) => (entry instanceof Promise ? [] : [entry]))
-  const [, ...placed] = await Promise.all([awaitAcks(run, atOnce), ...entries])
-  return { ok: true, value: { partitions: placed.map(({ response }) => response) } }
+  const [, ...result] = await Promise.all([awaitAcks(run, atOnce), ...entries])
+  return { ok: true, value: { partitions: result.map(({ response }) => response) } }
 }
 
 function mustBeRepacked(
@@ -96,7 +96,7 @@ function mustBeRepacked(
 }
 
 /** Appends an entry and waits for its acks, once the coordinator has added the partition to the transaction. */
-async function placeInTransaction(
+async function appendAfterVerification(
   run: ProduceRun,
   what: {
     readonly entry: PartitionProduce
@@ -117,9 +117,9 @@ async function placeInTransaction(
       return { response: responseOf(entry, { error }) }
     }
     if (mustBeRepacked(run, hosted, entry)) return appendAfterRecompression(run, entry, hosted)
-    const placed = place(run, entry)
-    await awaitAcks(run, [placed])
-    return placed
+    const result = appendOrReject(run, entry)
+    await awaitAcks(run, [result])
+    return result
   })
 }
 
@@ -138,7 +138,7 @@ function isScheduled(hosted: HostedPartition): boolean {
   return hosted.isInternal && hosted.topicName === scheduledTopic
 }
 
-function place(run: ProduceRun, entry: PartitionProduce): EntryResult {
+function appendOrReject(run: ProduceRun, entry: PartitionProduce): EntryResult {
   const outcome = appendEntry(run, entry)
   if ('code' in outcome) return { response: responseOf(entry, { error: outcome }) }
   return { response: responseOf(entry, { append: outcome }), append: outcome }
@@ -151,11 +151,11 @@ async function appendAfterRecompression(
   hosted: HostedPartition,
 ): Promise<EntryResult> {
   const { repacker } = run.deps
-  const placed = await repacker.run(
+  const result = await repacker.run(
     repackFor(run, hosted),
     entry.records,
     (records): EntryResult => {
-      if (!('ok' in records)) return place(run, { ...entry, records })
+      if (!('ok' in records)) return appendOrReject(run, { ...entry, records })
       const error = itemError(records.code, `${nameOf(hosted)}: ${records.message}`)
       const { wrongRecords } = records
       return {
@@ -163,33 +163,33 @@ async function appendAfterRecompression(
       }
     },
   )
-  if (placed === undefined) {
+  if (result === undefined) {
     const message = `${nameOf(hosted)}: too many records are waiting for recompression`
     return { response: responseOf(entry, { error: itemError('REQUEST_TIMED_OUT', message) }) }
   }
-  await awaitAcks(run, [placed])
-  return placed
+  await awaitAcks(run, [result])
+  return result
 }
 
 /** Wakes followers and consumers, waits according to `acks`, and replaces the responses of appends that fail. */
 async function awaitAcks(run: ProduceRun, entries: readonly EntryResult[]): Promise<void> {
   const { deps, acks, deadlineAtMs } = run
-  const appends = entries.flatMap((placed) =>
-    placed.append === undefined ? [] : [{ placed, append: placed.append }],
+  const appends = entries.flatMap((result) =>
+    result.append === undefined ? [] : [{ placed: result, append: result.append }],
   )
   for (const { append } of appends) deps.announcer.moved(append.hosted)
   deps.announcer.flush()
   if (acks === 0 || appends.length === 0) return
   await new Promise<void>((resolve) => {
     let leftCount = appends.length
-    for (const { placed, append } of appends) {
+    for (const { placed: result, append } of appends) {
       deps.purgatory.parkAppend(append.hosted, {
         leaderEpoch: append.leaderEpoch,
         endOffset: append.endOffset,
         until: acks === 'all' ? 'committed' : 'durable',
         deadlineAtMs,
         onComplete: (end) => {
-          if (end !== 'done') placed.response = failedResponse(append, end)
+          if (end !== 'done') result.response = failedResponse(append, end)
           leftCount -= 1
           if (leftCount === 0) resolve()
         },
@@ -278,9 +278,9 @@ function append(
   const isBrokerTime = hosted.config()['message.timestamp.type'] === 'LogAppendTime'
   const logAppendTimeMs = isBrokerTime ? deps.ports.clock.wallMs() : undefined
   if (logAppendTimeMs !== undefined) stampAppendTime(records, logAppendTimeMs)
-  const placed = deps.appender.append(hosted, leader, records)
-  if (acks !== 'all') leader.promised(placed.endOffset)
-  return { hosted, logAppendTimeMs, ...placed }
+  const result = deps.appender.append(hosted, leader, records)
+  if (acks !== 'all') leader.promised(result.endOffset)
+  return { hosted, logAppendTimeMs, ...result }
 }
 
 function responseOf(

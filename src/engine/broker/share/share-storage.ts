@@ -58,6 +58,6 @@ export function shareStorage(deps: BrokerDeps): ShareStorage {
       const call = { api: 'reset-share-state', request: named } as const
       return callShareCoordinator(deps, request.groupId, () => call, deadlineAtMs)
     },
-    endsOf: async (places, type) => endsOf(deps, places, type),
+    endsOf: async (partitions, type) => endsOf(deps, partitions, type),
   }
 }

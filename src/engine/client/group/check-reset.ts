@@ -13,7 +13,7 @@ const limits = ['topic', 'partitions', 'dryRun']
 const known = [...limits, 'signal', 'timeoutMs']
 const hints = { topics: 'did you mean topic?' }
 /** The fields that specify a reset target. If a target has several, the first in this list applies. */
-const places = ['timestampMs', 'offset', 'shift']
+const targetFields = ['timestampMs', 'offset', 'shift']
 
 /** Throws `INVALID_ARGUMENT` for arguments that a reset would misinterpret. */
 export function checkReset(
@@ -26,7 +26,7 @@ export function checkReset(
   if (limit !== undefined) reject(unknownName('resetOffsets', limit, known, hints))
   if (options.partitions !== undefined && options.topic === undefined)
     reject('the option partitions needs topic')
-  if (!(typeof to === 'string' ? isWord(to, passedOver) : isPlace(to, passedOver)))
+  if (!(typeof to === 'string' ? isWord(to, passedOver) : isObjectTarget(to, passedOver)))
     reject(
       "the reset target must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }, with an integer",
     )
@@ -55,12 +55,12 @@ function isWord(to: string, passedOver: PassedOver): boolean {
   return true
 }
 
-function isPlace(to: unknown, passedOver: PassedOver): boolean {
+function isObjectTarget(to: unknown, passedOver: PassedOver): boolean {
   if (typeof to !== 'object' || to === null) return false
-  const name = places.find((each) => each in to)
+  const name = targetFields.find((each) => each in to)
   if (name === undefined) return false
   const others = namesIn(to).filter((each) => each !== name)
-  if (others.some((each) => places.includes(each) || mayLimit(each))) return false
+  if (others.some((each) => targetFields.includes(each) || mayLimit(each))) return false
   const given: unknown = Reflect.get(to, name)
   // kafkajs passes offsets as strings. A string is not accepted for `shift`, where it would be concatenated instead of
   // added.
@@ -70,6 +70,6 @@ function isPlace(to: unknown, passedOver: PassedOver): boolean {
   if (!(name === 'timestampMs' ? count >= 0 : Math.floor(count) === count)) return false
   if (count < 0 && name === 'offset')
     passedOver.tell("resetOffsets treats a negative offset as 'earliest': use 'latest' for the end")
-  passedOver.tellUnknown('the target of resetOffsets', to, places)
+  passedOver.tellUnknown('the target of resetOffsets', to, targetFields)
   return true
 }

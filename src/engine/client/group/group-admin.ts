@@ -177,8 +177,8 @@ export class GroupAdmin {
     )
     const isShare = described.type === 'share'
     const committed = await this.#committed({ group, isShare }, topics, deadline)
-    const places = new Map<string, TopicPartition>([...owners, ...committed])
-    const partitions = await this.#progress([...places.values()], options, (place) => {
+    const topicPartitions = new Map<string, TopicPartition>([...owners, ...committed])
+    const partitions = await this.#progress([...topicPartitions.values()], options, (place) => {
       const memberId = isShare ? undefined : owners.get(keyOf(place))?.memberId
       return { ...committed.get(keyOf(place)), ...(memberId !== undefined && { memberId }) }
     })
@@ -198,9 +198,13 @@ export class GroupAdmin {
     const topics = await topicsById(this.#deps.cluster, deadline, required)
     const isShare = await this.#isShare(group, deadline)
     const committed = await this.#committed({ group, isShare }, topics, deadline)
-    const places = this.#placesOf([...topics.values()], [...committed.values()], options)
+    const topicPartitions = this.#selectPartitions(
+      [...topics.values()],
+      [...committed.values()],
+      options,
+    )
     const resets: ResetOffset[] = []
-    for (const [topic, partitions] of byTopic(places)) {
+    for (const [topic, partitions] of byTopic(topicPartitions)) {
       const from = new Map(
         partitions.map((partition) => [
           partition,
@@ -232,7 +236,7 @@ export class GroupAdmin {
     const deadline = this.#deadline(options)
     const topics = await topicsById(this.#deps.cluster, deadline, [...byTopic(resets).keys()])
     for (const [topic, partitions] of byTopic(resets))
-      this.#placesOf([...topics.values()], [], { topic, partitions }) // throws for an unknown topic or partition
+      this.#selectPartitions([...topics.values()], [], { topic, partitions }) // throws for an unknown topic or partition
     const wrong = resets.find(({ to }) => !Number.isSafeInteger(to) || to < 0)
     if (wrong !== undefined) throw new SluiceError('INVALID_ARGUMENT', `not an offset: ${wrong.to}`)
     if (resets.length === 0) return
@@ -325,8 +329,8 @@ export class GroupAdmin {
         { groupId: group },
         deadline,
       )
-      const places = response.partitions.flatMap((one) => sharedPlace(one, topics))
-      return new Map(places.map((place) => [keyOf(place), place]))
+      const topicPartitions = response.partitions.flatMap((one) => shareProgressOf(one, topics))
+      return new Map(topicPartitions.map((place) => [keyOf(place), place]))
     }
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
     const { partitions } = await this.#request(group, 'fetch-offsets', request, deadline)
@@ -341,12 +345,12 @@ export class GroupAdmin {
   }
 
   async #progress(
-    places: readonly TopicPartition[],
+    topicPartitions: readonly TopicPartition[],
     options: CallOptions,
     factsOf: (place: TopicPartition) => Partial<GroupProgress>,
   ): Promise<readonly GroupProgress[]> {
     const rows: GroupProgress[] = []
-    for (const [topic, partitions] of byTopic(places)) {
+    for (const [topic, partitions] of byTopic(topicPartitions)) {
       const starts = await this.#offsets(topic, partitions, { type: 'earliest' }, options)
       const ends = await this.#offsets(topic, partitions, { type: 'latest' }, options)
       for (const partition of partitions) {
@@ -372,7 +376,7 @@ export class GroupAdmin {
     return new Map(found.map(({ partition, offset: at }) => [partition, at]))
   }
 
-  #placesOf(
+  #selectPartitions(
     topics: readonly Topic[],
     committed: readonly TopicPartition[],
     { topic: given, partitions }: ResetOffsetsOptions,
@@ -445,7 +449,7 @@ export class GroupAdmin {
   }
 }
 
-function sharedPlace(
+function shareProgressOf(
   { topicId, partition, startOffset: committed, lag, ...counts }: ShareProgress,
   topics: ReadonlyMap<TopicId, Topic>,
 ): readonly Committed[] {
@@ -465,9 +469,11 @@ function targetOf(
   return 'offset' in to ? to.offset : place.from + to.shift
 }
 
-function byTopic(places: readonly TopicPartition[]): ReadonlyMap<string, readonly number[]> {
+function byTopic(
+  topicPartitions: readonly TopicPartition[],
+): ReadonlyMap<string, readonly number[]> {
   const topics = new Map<string, number[]>()
-  const sorted = [...places].sort((left, right) => left.partition - right.partition)
+  const sorted = [...topicPartitions].sort((left, right) => left.partition - right.partition)
   for (const { topic, partition } of sorted) {
     topics.set(topic, [...(topics.get(topic) ?? []), partition])
   }

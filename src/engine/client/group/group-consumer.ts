@@ -21,7 +21,7 @@ import {
   nameOf,
   type TopicHandle,
   type NamedPlace,
-  placeOf,
+  topicPartitionFrom,
 } from '../topic-handle.ts'
 import { awaitTopic, meetCluster } from '../topic-lookup.ts'
 import { eitherOf, type EitherSignal } from '../waiting.ts'
@@ -310,14 +310,14 @@ export class GroupConsumer {
 
   #setPaused(partitions: readonly NamedPlace[] | undefined, isPaused: boolean): void {
     if (partitions === undefined) this.#session.isPaused = isPaused
-    const places = partitions ?? this.assignment()
-    for (const { reader } of places.map((place) => this.#partition(place)))
+    const targets = partitions ?? this.assignment()
+    for (const { reader } of targets.map((topicPartition) => this.#partition(topicPartition)))
       reader.isPaused = isPaused
   }
 
   /** Sets the position in an assigned partition. It applies to the group once it is committed. */
-  seek(place: NamedPlace, to: StartFrom): void {
-    const partition = this.#partition(place)
+  seek(topicPartition: NamedPlace, to: StartFrom): void {
+    const partition = this.#partition(topicPartition)
     const question = startSpecOf(to)
     partition.forgetWork()
     if (partition.phase === 'starting') partition.soughtTo = question
@@ -325,20 +325,20 @@ export class GroupConsumer {
   }
 
   /** Returns the offset after the last delivered record, or undefined while the start offset is being resolved. */
-  position(place: NamedPlace): Offset | undefined {
-    return this.#partition(place).reader.position
+  position(topicPartition: NamedPlace): Offset | undefined {
+    return this.#partition(topicPartition).reader.position
   }
 
   /** Returns the committed offset, or undefined before the first commit. */
-  committed(place: NamedPlace): Offset | undefined {
-    return this.#partition(place).committed
+  committed(topicPartition: NamedPlace): Offset | undefined {
+    return this.#partition(topicPartition).committed
   }
 
   /**
    * Returns the lag between the committed offset and the last known end offset, or undefined before the first response.
    */
-  lag(place: NamedPlace): number | undefined {
-    const { reader, committed } = this.#partition(place)
+  lag(topicPartition: NamedPlace): number | undefined {
+    const { reader, committed } = this.#partition(topicPartition)
     const { highWatermark, position } = reader
     const from = committed ?? position
     if (highWatermark === undefined || from === undefined) return undefined
@@ -416,17 +416,17 @@ export class GroupConsumer {
     }
   }
 
-  #find(place: TopicPartition): GroupPartition | undefined {
+  #find(topicPartition: TopicPartition): GroupPartition | undefined {
     return this.#session.assigned().find(({ reader }) => {
-      return reader.topic === place.topic && reader.partition === place.partition
+      return reader.topic === topicPartition.topic && reader.partition === topicPartition.partition
     })
   }
 
   #partition(given: NamedPlace): GroupPartition {
-    const place = placeOf(given)
-    const found = this.#find(place)
+    const topicPartition = topicPartitionFrom(given)
+    const found = this.#find(topicPartition)
     if (found !== undefined) return found
-    const message = `${place.topic}-${place.partition} is not assigned to this member of the group`
+    const message = `${topicPartition.topic}-${topicPartition.partition} is not assigned to this member of the group`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
 }

@@ -114,9 +114,9 @@ export class GroupSession implements MemberHost {
   }
 
   /** Returns the partition if the member still holds it, even while it is being revoked. */
-  held(place: TopicPartition): GroupPartition | undefined {
+  held(topicPartition: TopicPartition): GroupPartition | undefined {
     return [...this.#partitions.values()].find(({ reader: { topic, partition } }) => {
-      return topic === place.topic && partition === place.partition
+      return topic === topicPartition.topic && partition === topicPartition.partition
     })
   }
 
@@ -338,14 +338,14 @@ export class GroupSession implements MemberHost {
         this.#lifecycle.spawn('let-go', async () => this.#release(partition))
       }
     }
-    const taken = this.#assigned.flatMap((place) => {
+    const taken = this.#assigned.flatMap((topicPartition) => {
       const name = this.#topicNames.find(
-        (topic) => this.#cluster.cache.topic(topic)?.id === place.topicId,
+        (topic) => this.#cluster.cache.topic(topic)?.id === topicPartition.topicId,
       )
-      if (this.#partitions.has(keyOf(place))) return []
+      if (this.#partitions.has(keyOf(topicPartition))) return []
       // The topic may have just been created. A metadata refresh resolves its ID to a name.
       if (name === undefined) this.#cluster.refreshSoon()
-      return name === undefined ? [] : [this.#take(name, place)]
+      return name === undefined ? [] : [this.#take(name, topicPartition)]
     })
     if (taken.length === 0) return
     this.#lifecycle.spawn('start-partitions', async (signal) => {
@@ -375,10 +375,10 @@ export class GroupSession implements MemberHost {
     })
   }
 
-  #take(topic: string, place: AssignedPartition): GroupPartition {
-    const reader = new PartitionReader(topic, partitionIndex(place.partition))
+  #take(topic: string, topicPartition: AssignedPartition): GroupPartition {
+    const reader = new PartitionReader(topic, partitionIndex(topicPartition.partition))
     reader.isPaused = this.isPaused
-    const partition = new GroupPartition(reader, place.topicId, {
+    const partition = new GroupPartition(reader, topicPartition.topicId, {
       commit: async (one) => this.commits.commit(one),
       defer: (mark) => this.commits.defer(mark),
       marked: () => {
@@ -387,7 +387,7 @@ export class GroupSession implements MemberHost {
       },
     })
     this.#byReader.set(reader, partition)
-    this.#partitions.set(keyOf(place), partition)
+    this.#partitions.set(keyOf(topicPartition), partition)
     return partition
   }
 
@@ -501,7 +501,11 @@ export class GroupSession implements MemberHost {
       const reason = `Group ${group} is making no progress on ${names}. ${cause}`
       telemetry.log('warn', 'group-partitions-stuck', { group, reason, places })
     } else telemetry.log('info', `group-partitions-${type}`, { group, why: cause, places })
-    this.#options.onEvent({ type, partitions: places.map((place) => ({ ...place })), cause })
+    this.#options.onEvent({
+      type,
+      partitions: places.map((topicPartition) => ({ ...topicPartition })),
+      cause,
+    })
   }
 }
 

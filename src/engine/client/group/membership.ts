@@ -69,7 +69,7 @@ const newsWaitMs = 4000
 /** How long a heartbeat tries to reach a coordinator before a new one is built. */
 const heartbeatPatienceMs = 30_000
 /** Delay before a static member retries while another member still has its instance ID. */
-const takenPlaceMs = 1000
+const instanceIdRetryMs = 1000
 /** Delay before a retry after a join was rejected as if the member had already been removed. */
 const joinRetryMs = 100
 
@@ -286,7 +286,7 @@ export class Membership {
     if (code === 'UNRELEASED_INSTANCE_ID') {
       if (this.#options.kept === undefined) this.#onJoinRejected(why)
       else this.#options.kept(why)
-      return takenPlaceMs
+      return instanceIdRetryMs
     }
     const isOut = code === 'FENCED_MEMBER_EPOCH' || code === 'UNKNOWN_MEMBER_ID'
     const isForeign = code === 'INCONSISTENT_GROUP_PROTOCOL' || code === 'UNSUPPORTED_VERSION'

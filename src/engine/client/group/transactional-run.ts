@@ -164,9 +164,10 @@ export class TransactionalRun<K, V> {
     timeoutMs: number,
   ) {
     if (count === 0) return false
-    const place = partitionText(record)
-    const aloneFrom = this.#failing.get(place)?.offset ?? Infinity
-    if (record.offset >= aloneFrom || record.offset <= (this.#aloneTo.get(place) ?? -1)) return true
+    const partitionName = partitionText(record)
+    const aloneFrom = this.#failing.get(partitionName)?.offset ?? Infinity
+    if (record.offset >= aloneFrom || record.offset <= (this.#aloneTo.get(partitionName) ?? -1))
+      return true
     const tookMs = this.#deps.ports.clock.nowMs() - startedAtMs
     return tookMs >= Math.min(transactionMs, timeoutMs / 2)
   }
@@ -220,9 +221,11 @@ export class TransactionalRun<K, V> {
     this.#pauses.reset()
     this.#waitsSinceMs = undefined
     if (last === undefined) return
-    const place = partitionText(last)
-    if ((this.#failing.get(place)?.offset ?? Infinity) <= last.offset) this.#failing.delete(place)
-    if ((this.#aloneTo.get(place) ?? Infinity) <= last.offset) this.#aloneTo.delete(place)
+    const partitionName = partitionText(last)
+    if ((this.#failing.get(partitionName)?.offset ?? Infinity) <= last.offset)
+      this.#failing.delete(partitionName)
+    if ((this.#aloneTo.get(partitionName) ?? Infinity) <= last.offset)
+      this.#aloneTo.delete(partitionName)
   }
 
   /**
@@ -264,13 +267,13 @@ export class TransactionalRun<K, V> {
   ): void {
     const { ports, reading, failures } = this.#deps
     const { error, errorClass, partition } = how
-    const place = partitionText(record)
-    const before = this.#failing.get(place)
+    const partitionName = partitionText(record)
+    const before = this.#failing.get(partitionName)
     const known = before?.offset === record.offset ? before : undefined
     const attemptCount = (known?.attemptCount ?? 0) + 1
     const { offset } = record
     const failure = { offset, error, errorClass, attemptCount }
-    this.#failing.set(place, failure)
+    this.#failing.set(partitionName, failure)
     if (partition === undefined) return
     partition.failed = { offset, attemptCount, reason: reasonOf(error) }
     // `retry.when` is user code that may throw, so it is called inside the record's next transaction.

@@ -72,11 +72,11 @@ export class SegmentReads {
     }
   }
 
-  async #turnOf(fileId: number, place: Pick<RangeToRead, 'position' | 'end'>): Promise<Turn> {
+  async #turnOf(fileId: number, span: Pick<RangeToRead, 'position' | 'end'>): Promise<Turn> {
     if (this.#waitingCount >= waitingCountMax) throw new GateFullError('too many reads are pending')
     this.#waitingCount += 1
     const turn = new Promise<Turn>((resolve) => {
-      const range = { ...place, resolve }
+      const range = { ...span, resolve }
       const others = this.#waiting.get(fileId)
       if (others === undefined) this.#waiting.set(fileId, [range])
       else others.push(range)
@@ -124,11 +124,11 @@ function takeNeighbours(ranges: readonly RangeToRead[]): {
     joined.add(range)
     return true
   }
-  const inPlace = ranges.toSorted((a, b) => a.position - b.position)
-  const at = inPlace.indexOf(oldest)
+  const byPosition = ranges.toSorted((a, b) => a.position - b.position)
+  const at = byPosition.indexOf(oldest)
   // `every` stops at the first range that cannot be coalesced.
-  inPlace.slice(at + 1).every(join)
-  inPlace.slice(0, at).reverse().every(join)
+  byPosition.slice(at + 1).every(join)
+  byPosition.slice(0, at).reverse().every(join)
   const others = ranges.filter((range) => range !== oldest && !joined.has(range))
   return { oldest, neighbours: [...joined], others }
 }

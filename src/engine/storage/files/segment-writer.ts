@@ -191,17 +191,17 @@ export class SegmentWriter {
   async #openFile(segment: Segment): Promise<boolean> {
     const { files } = this.#deps
     const isDurable = this.#log.row.flush === 'ack'
-    const place =
+    const reservation =
       segment.file === 'none'
         ? await files.create(segment.fileId, this.#log, isDurable)
         : await files.reopen(segment.fileId, this.#log, isDurable)
-    if (place === undefined) {
+    if (reservation === undefined) {
       if (this.#current === segment) this.#current = undefined
       return false
     }
-    files.release(place.handle)
+    files.release(reservation.handle)
     // If the file was already open, writes may have advanced the position while it was being reopened.
-    if (segment.file !== 'open') segment.position = place.position
+    if (segment.file !== 'open') segment.position = reservation.position
     segment.file = 'open'
     return true
   }

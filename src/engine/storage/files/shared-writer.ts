@@ -41,14 +41,14 @@ export class SharedWriter implements SharedRoom {
    */
   async write(slices: readonly Uint8Array[], isDurable: boolean): Promise<Reservation> {
     const bytes = slices.reduce((sum, { length }) => sum + length, 0)
-    let place = this.reserve(bytes)
-    for (; place === undefined; place = this.reserve(bytes)) await this.#preparing.run()
-    const { handle, position } = place
+    let reservation = this.reserve(bytes)
+    for (; reservation === undefined; reservation = this.reserve(bytes)) await this.#preparing.run()
+    const { handle, position } = reservation
     await this.#deps.guard.run(async () => {
       await handle.file.write(position, slices)
       if (isDurable) await handle.file.sync()
     })
-    return place
+    return reservation
   }
 
   /**

@@ -27,7 +27,7 @@ import { type TableDeps } from '../table/segment-table.ts'
 import { type Checkpointer } from '../upkeep/settler.ts'
 import { type IntervalFlush } from './interval-flush.ts'
 import { type TruncationEntry, tableBytes, type JournalEntry } from './journal-group.ts'
-import { type CommittedGroup, type GroupPlace, type JournalRing } from './journal-ring.ts'
+import { type CommittedGroup, type GroupLocation, type JournalRing } from './journal-ring.ts'
 
 /** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
 const checkpointAllFraction = 0.6
@@ -58,7 +58,7 @@ interface SegmentRoom extends Reservation {
 interface WriteGroup {
   readonly journaled: readonly WaitingWrite[]
   readonly direct: readonly Direct[]
-  readonly place: GroupPlace
+  readonly place: GroupLocation
   readonly slices: readonly Uint8Array[]
 }
 
@@ -416,7 +416,7 @@ export class GroupCommit {
     }
     for (const { length } of extents) disk.wrote(length)
     const placed = { log, extents, group: number, holds }
-    interval.place(handle, [placed], this.ring.mode === 'ack')
+    interval.addExtents(handle, [placed], this.ring.mode === 'ack')
     return absorbedBytes
   }
 }

@@ -64,7 +64,7 @@ export class IntervalFlush {
    * Registers extents that were written to a file. Unless `isDurable`, this class syncs them first. Takes over the
    * reference to `handle`.
    */
-  place(handle: SegmentHandle, written: readonly PlacedExtents[], isDurable: boolean): void {
+  addExtents(handle: SegmentHandle, written: readonly PlacedExtents[], isDurable: boolean): void {
     if (isDurable) {
       this.#deps.files.release(handle)
       for (const placed of written) this.follow(placed)

@@ -71,7 +71,7 @@ export interface RecoveredRing {
 }
 
 /** Where a group is to be written. */
-export interface GroupPlace {
+export interface GroupLocation {
   readonly life: JournalGeneration
   readonly position: number
   readonly header: GroupHeader
@@ -192,7 +192,11 @@ export class JournalRing {
   encode(
     entries: readonly JournalEntry[],
     bodiesBytes: number,
-  ): { readonly bytes: Uint8Array; readonly place: GroupPlace; readonly isNewGeneration: boolean } {
+  ): {
+    readonly bytes: Uint8Array
+    readonly place: GroupLocation
+    readonly isNewGeneration: boolean
+  } {
     const number = this.#nextGroup
     const length = aligned(tableBytes(entries.length) + bodiesBytes)
     const generationCount = this.#generations.length

@@ -33,10 +33,13 @@ export async function batchAtTime(
   { timestampMs, from, upTo }: TimeQuery,
 ): Promise<Uint8Array | undefined> {
   for (let at = from; ;) {
-    const place = await placeAtTime(deps, log, { from: greater(at, log.start), timestampMs })
-    at = greater(place.first, log.start)
+    const candidate = await findCandidateExtent(deps, log, {
+      from: greater(at, log.start),
+      timestampMs,
+    })
+    at = greater(candidate.first, log.start)
     if (at >= upTo || at >= log.end) return undefined
-    const query = { from: at, upTo, bytesMax: place.bytes, provesBodies: true }
+    const query = { from: at, upTo, bytesMax: candidate.bytes, provesBodies: true }
     const read = await deps.reader.read(log, query)
     for (const slice of read.slices) {
       const found = batchesOf(slice).find((batch) => maxTimestampMs(batch, 0) >= timestampMs)
@@ -77,7 +80,7 @@ export async function greatestTimestampMs(
  * Finds the first extent whose maximum timestamp is high enough, or else the end of the table. Returns that offset and
  * the number of bytes to read there.
  */
-async function placeAtTime(
+async function findCandidateExtent(
   { table }: TimestampSearchDeps,
   log: LogState,
   { from, timestampMs }: { readonly from: Offset; readonly timestampMs: number },

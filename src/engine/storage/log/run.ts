@@ -13,7 +13,7 @@ import {
   baseOffset,
   batchHeaderBytes,
   forEachBatch,
-  hasPossiblePlace,
+  hasValidOffsetAndEpoch,
   leaderEpoch,
   maxTimestampMs,
   nextOffset,
@@ -47,7 +47,7 @@ export function describeRun(
 ): RunSummary | undefined {
   const [head] = slices
   if (head === undefined || wholeBatchBytes(head, 0) === undefined) return undefined
-  if (!hasPossiblePlace(head, 0)) return undefined
+  if (!hasValidOffsetAndEpoch(head, 0)) return undefined
   const first = coveredFrom ?? baseOffset(head, 0)
   const epoch = leaderEpoch(head, 0)
   let next = first
@@ -60,7 +60,7 @@ export function describeRun(
     let at = 0
     while (at < bytes.length) {
       const batchLength = wholeBatchBytes(bytes, at)
-      if (batchLength === undefined || !hasPossiblePlace(bytes, at)) return undefined
+      if (batchLength === undefined || !hasValidOffsetAndEpoch(bytes, at)) return undefined
       const base = baseOffset(bytes, at)
       if (coveredFrom === undefined ? base !== next : base < next) return undefined
       if (leaderEpoch(bytes, at) !== epoch) return undefined

@@ -197,15 +197,15 @@ export class Checkpointer {
         segmentIds.set(share, await segmentFor(share))
         for (const { bytes } of share.entries) slices.push(bytes)
       }
-      const place = slices.length === 0 ? undefined : await output.write(slices, isDurable)
-      let position = place?.position ?? 0
+      const reservation = slices.length === 0 ? undefined : await output.write(slices, isDurable)
+      let position = reservation?.position ?? 0
       const placed = shares.map((share) => {
         const segmentId = segmentIds.get(share)
-        const at = { segmentId: segmentId ?? 0, fileId: place?.handle.fileId ?? 0, position }
+        const at = { segmentId: segmentId ?? 0, fileId: reservation?.handle.fileId ?? 0, position }
         position += share.bytes
         return this.#place(share, segmentId === undefined ? [] : extentsOf(share.entries, at))
       })
-      if (place !== undefined) interval.place(place.handle, placed, isDurable)
+      if (reservation !== undefined) interval.addExtents(reservation.handle, placed, isDurable)
       else for (const each of placed) interval.follow(each)
       for (const { log } of shares) this.#finish(log)
     })

@@ -25,8 +25,8 @@ test('a nonexistent date or time is rejected, not rolled over', () => {
 })
 
 test('a position is an offset, either end of the log, or N records before the end', () => {
-  const placesOf = (...texts: string[]) => texts.map((text) => positionOf(text, '--from'))
-  expect(placesOf('7', '-10')).toEqual([7, { beforeEnd: 10 }])
-  expect(placesOf('earliest', 'beginning')).toEqual(['earliest', 'earliest'])
-  expect(placesOf('latest', 'end')).toEqual(['latest', 'latest'])
+  const positionsOf = (...texts: string[]) => texts.map((text) => positionOf(text, '--from'))
+  expect(positionsOf('7', '-10')).toEqual([7, { beforeEnd: 10 }])
+  expect(positionsOf('earliest', 'beginning')).toEqual(['earliest', 'earliest'])
+  expect(positionsOf('latest', 'end')).toEqual(['latest', 'latest'])
 })

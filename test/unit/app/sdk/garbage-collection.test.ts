@@ -9,10 +9,10 @@ test.each([
   [{}, true],
   [{ forceGarbageCollection: false }, false],
 ])('with %o, 9 MB of responses force a collection: %s', async (options, isForced) => {
-  const place = { topicId: topic, partition: partitionIndex(0) }
+  const topicPartition = { topicId: topic, partition: partitionIndex(0) }
   const ends = { highWatermark: offset(9), lastStableOffset: offset(9), logStartOffset: offset(0) }
   const bytesMax = 900_000
-  const partitions = [{ ...place, ...ends, records: [new Uint8Array(bytesMax)] }]
+  const partitions = [{ ...topicPartition, ...ends, records: [new Uint8Array(bytesMax)] }]
   const listener = await serve({
     fetch: async () => Promise.resolve({ ok: true, value: { partitions } }),
   })
@@ -21,7 +21,7 @@ test.each([
     bytesMin: 1,
     bytesMax,
     isolation: 'uncommitted',
-    partitions: [{ ...place, fetchOffset: offset(0), bytesMax }],
+    partitions: [{ ...topicPartition, fetchOffset: offset(0), bytesMax }],
   } as const
   const entries: unknown[] = []
   const observer = new PerformanceObserver((list) => entries.push(...list.getEntries()))

@@ -65,12 +65,12 @@ function fate(layer: SettingLayer, key: string, value: string): string {
   return found?.source === layer.source && String(found.value) === value ? 'works' : 'ignored'
 }
 
-const places = ['', 'sasl_ssl', 'my_net', 'my-lan', 'client']
+const listeners = ['', 'sasl_ssl', 'my_net', 'my-lan', 'client']
 
 test.each(
   keys.flatMap(([key, value, isOfNode]) =>
-    (isOfNode ? [''] : places).map((place) => ({
-      key: place === '' ? key : `listener.name.${place}.${key}`,
+    (isOfNode ? [''] : listeners).map((listener) => ({
+      key: listener === '' ? key : `listener.name.${listener}.${key}`,
       value,
     })),
   ),

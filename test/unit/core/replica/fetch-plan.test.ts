@@ -11,7 +11,7 @@ import {
 } from '../../../../src/core/replica/fetch-plan.ts'
 import { positionOf } from './stage.ts'
 
-function place(index: number): PartitionId {
+function idOf(index: number): PartitionId {
   return { topicId: topicId('T'.repeat(22)), partition: partitionIndex(index) }
 }
 
@@ -40,28 +40,28 @@ function keysOf(session: LeaderSession): readonly string[] {
 
 test('a follower sends every position once, then only the touched ones', () => {
   const session = new FollowerSession()
-  for (const index of [0, 1, 2]) session.add(place(index))
+  for (const index of [0, 1, 2]) session.add(idOf(index))
   const plan = (): readonly number[] =>
     session.plan((id) => positionOf({ partition: id.partition })).positions.map((p) => p.partition)
   expect(plan()).toEqual([0, 1, 2])
   expect(plan()).toEqual([])
-  session.touch(place(1))
-  session.touch(place(7))
+  session.touch(idOf(1))
+  session.touch(idOf(7))
   expect(plan()).toEqual([1])
 })
 
 test('a removed partition is listed as forgotten once', () => {
   const session = new FollowerSession()
-  session.add(place(0))
+  session.add(idOf(0))
   session.plan(() => undefined)
-  session.remove(place(0))
-  expect(session.plan(() => undefined).forgotten).toEqual([place(0)])
+  session.remove(idOf(0))
+  expect(session.plan(() => undefined).forgotten).toEqual([idOf(0)])
   expect(session.plan(() => undefined).forgotten).toEqual([])
 })
 
 test('a restarted session sends all positions with sequence 0', () => {
   const session = new FollowerSession()
-  session.add(place(0))
+  session.add(idOf(0))
   session.plan(() => positionOf({}))
   session.plan(() => positionOf({}))
   session.restart()
@@ -85,35 +85,35 @@ test('a delayed full fetch from an earlier session has no effect', () => {
   expect(session.accept(request(0, [0, 1], 4))).toBe(true)
   expect(session.accept(request(0, [0], 3))).toBe(false)
   expect(session.accept(request(1, [], 3))).toBe(false)
-  expect(keysOf(session)).toEqual([partitionKey(place(0)), partitionKey(place(1))])
+  expect(keysOf(session)).toEqual([partitionKey(idOf(0)), partitionKey(idOf(1))])
   expect(session.accept(request(1, [], 4))).toBe(true)
 })
 
 test('new and marked positions are candidates until they are unmarked', () => {
   const session = new LeaderSession(request(0, []))
   session.accept(request(0, [0, 1]))
-  expect(keysOf(session)).toEqual([partitionKey(place(0)), partitionKey(place(1))])
-  session.unmark(partitionKey(place(0)))
-  session.unmark(partitionKey(place(1)))
+  expect(keysOf(session)).toEqual([partitionKey(idOf(0)), partitionKey(idOf(1))])
+  session.unmark(partitionKey(idOf(0)))
+  session.unmark(partitionKey(idOf(1)))
   expect(keysOf(session)).toEqual([])
-  expect(session.mark(partitionKey(place(1)))).toBe(true)
-  expect(session.mark(partitionKey(place(9)))).toBe(false)
-  expect(keysOf(session)).toEqual([partitionKey(place(1))])
+  expect(session.mark(partitionKey(idOf(1)))).toBe(true)
+  expect(session.mark(partitionKey(idOf(9)))).toBe(false)
+  expect(keysOf(session)).toEqual([partitionKey(idOf(1))])
 })
 
 test('a served partition moves to the back of the queue', () => {
   const session = new LeaderSession(request(0, []))
   session.accept(request(0, [0, 1]))
-  session.unmark(partitionKey(place(0)))
-  session.mark(partitionKey(place(0)))
-  expect(keysOf(session)).toEqual([partitionKey(place(1)), partitionKey(place(0))])
+  session.unmark(partitionKey(idOf(0)))
+  session.mark(partitionKey(idOf(0)))
+  expect(keysOf(session)).toEqual([partitionKey(idOf(1)), partitionKey(idOf(0))])
 })
 
 test('a forgotten partition is no longer a candidate', () => {
   const session = new LeaderSession(request(0, []))
   session.accept(request(0, [0, 1]))
-  session.accept({ ...request(1, []), forgotten: [place(0)] })
-  expect(keysOf(session)).toEqual([partitionKey(place(1))])
+  session.accept({ ...request(1, []), forgotten: [idOf(0)] })
+  expect(keysOf(session)).toEqual([partitionKey(idOf(1))])
 })
 
 test('partitions that do not fit into one request are sent in the following ones', () => {
@@ -124,10 +124,10 @@ test('partitions that do not fit into one request are sent in the following ones
     while (session.hasMore()) plans.push(session.plan(({ partition }) => positionOf({ partition })))
     return plans
   }
-  for (const index of indexes) session.add(place(index))
+  for (const index of indexes) session.add(idOf(index))
   const added = planAll()
   expect(added.map(({ positions }) => positions.length)).toEqual([4000, 4000, 1000])
   expect(added.flatMap(({ positions }) => positions.map((one) => one.partition))).toEqual(indexes)
-  for (const index of indexes) session.remove(place(index))
+  for (const index of indexes) session.remove(idOf(index))
   expect(planAll().map(({ forgotten }) => forgotten.length)).toEqual([4000, 4000, 1000])
 })

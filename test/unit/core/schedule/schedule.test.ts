@@ -13,7 +13,7 @@ import {
 } from '../../../../src/core/schedule/entry.ts'
 import { entryKey, keyTypes } from '../../../../src/core/schedule/records.ts'
 import {
-  comparePlaces,
+  comparePositions,
   laneRowOf,
   RowDraft,
   Schedule,
@@ -124,8 +124,8 @@ test('lanes contain exactly the entries that are not held, in order, even after 
         const expected = free
           .filter(([, { entry }]) => entry.kind === lane.kind && entry.partition === lane.partition)
           .map(([id, { entry }]) => ({ id: offset(id), dueMs: entry.dueMs }))
-        expect(found).toMatchObject(expected.sort(comparePlaces))
-        expect(found.filter((row) => comparePlaces(row, lane.first) < 0)).toEqual([])
+        expect(found).toMatchObject(expected.sort(comparePositions))
+        expect(found.filter((row) => comparePositions(row, lane.first) < 0)).toEqual([])
       }
     }),
   )

@@ -122,12 +122,12 @@ test('principal mapping rules apply to client certificates, and an unmatched sub
 
 test('a failed TLS handshake gives the client a specific error message', async () => {
   await using opened = await open()
-  const place = `127.0.0.1:${opened.port}`
+  const address = `127.0.0.1:${opened.port}`
   expect(await produce(opened.port, caller(undefined, untrustedCa.file))).toContain(
-    `The certificate of ${place} is signed by an untrusted CA`,
+    `The certificate of ${address} is signed by an untrusted CA`,
   )
   expect(await produce(opened.port)).toBe(
-    `${place} rejected the connection: This port is encrypted: connect with TLS.`,
+    `${address} rejected the connection: This port is encrypted: connect with TLS.`,
   )
   const expired = authority.issue('expired', { subject: '/CN=old', days: -1 })
   await using old = await open('none', expired)

@@ -7,7 +7,7 @@ import { lend } from '../../../../src/base/lent-memory.ts'
 import { pair, topic } from './fixture.ts'
 
 test('concurrent large responses arrive intact, and their read buffers are freed', async () => {
-  const place = { topicId: topic, partition: partitionIndex(0) }
+  const topicPartition = { topicId: topic, partition: partitionIndex(0) }
   const ends = { highWatermark: offset(9), lastStableOffset: offset(9), logStartOffset: offset(0) }
   const bytesMax = 900_000
   const reads: Uint8Array[] = []
@@ -16,13 +16,13 @@ test('concurrent large responses arrive intact, and their read buffers are freed
       const read = new Uint8Array(bytesMax).fill(requested?.fetchOffset ?? 0)
       lend(read.buffer, [read])
       reads.push(read)
-      const partitions = [{ ...place, ...ends, records: [read] }]
+      const partitions = [{ ...topicPartition, ...ends, records: [read] }]
       return Promise.resolve({ ok: true, value: { partitions } })
     },
   })
   const fills = [1, 2, 3, 4, 5, 6, 7, 8]
   const results = fills.map(async (fill) => {
-    const partitions = [{ ...place, fetchOffset: offset(fill), bytesMax }]
+    const partitions = [{ ...topicPartition, fetchOffset: offset(fill), bytesMax }]
     const request = { waitMsMax: 0, bytesMin: 1, bytesMax, isolation: 'uncommitted' } as const
     const options = { timeoutMs: 20_000 }
     const outcome = await both.channel.request('fetch', { ...request, partitions }, options)

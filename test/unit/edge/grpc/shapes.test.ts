@@ -55,16 +55,16 @@ function misfits(kind: Kind, name: string, types: WireTypes): readonly string[] 
       if (own !== undefined && 'write' in own) return []
       const field = fields[own?.name ?? key]
       if (field === undefined) return [`${name} lacks ${key}`]
-      return valueMisfits(each, { place: `${name}.${key}`, type: field.type, types })
+      return valueMisfits(each, { path: `${name}.${key}`, type: field.type, types })
     }),
   ]
 }
 
 function valueMisfits(
   kind: Kind,
-  at: { readonly place: string; readonly type: string; readonly types: WireTypes },
+  at: { readonly path: string; readonly type: string; readonly types: WireTypes },
 ): readonly string[] {
-  const { place, type, types } = at
+  const { path, type, types } = at
   const only = Object.values(types[type]?.fields ?? {})
   const isBox = (kind.is === 'list' || kind.is === 'dictionary') && only.length === 1
   const inside = isBox ? (only[0]?.type ?? type) : type
@@ -73,14 +73,14 @@ function valueMisfits(
     return valueMisfits(kind.of, { ...at, type: isBoxOfItems ? type : inside })
   }
   if (kind.is === 'shape') return misfits(kind, type, types)
-  if (kind.is === 'either') return type === 'Acks' ? [] : [`${place} needs a field override`]
+  if (kind.is === 'either') return type === 'Acks' ? [] : [`${path} needs a field override`]
   if (kind.is === 'word')
     return type === 'string' || types[type]?.values !== undefined
       ? []
-      : [`${place} is neither a string nor an enum`]
+      : [`${path} is neither a string nor an enum`]
   return typesOfKinds[kind.is]?.includes(inside) === true
     ? []
-    : [`${place} is ${inside}, and ${kind.is} in its shape`]
+    : [`${path} is ${inside}, and ${kind.is} in its shape`]
 }
 
 function messageName(api: ApiName, end: 'Request' | 'Response'): string {

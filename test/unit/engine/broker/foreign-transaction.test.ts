@@ -44,8 +44,8 @@ test('records join an open transaction only with its transactional ID', async ()
   await onBrokers(1, async (stage) => {
     const topicId = await stage.topic('t', [1])
     const producer = await begin(stage)
-    const place = { topicId, partition: partitionIndex(0) }
-    const first = [{ ...place, records: batchOf(producer, 0) }]
+    const id = { topicId, partition: partitionIndex(0) }
+    const first = [{ ...id, records: batchOf(producer, 0) }]
     const done = { value: { partitions: [{ baseOffset: 0 }] } }
     const produced = await stage.request(1, 'produce', {
       acks: 'all',
@@ -145,13 +145,13 @@ test('DescribeProducers shows the producer of an open transaction', async () => 
   await onBrokers(1, async (stage) => {
     const topicId = await stage.topic('t', [1])
     const producer = await begin(stage)
-    const place = { topicId, partition: partitionIndex(0) }
+    const id = { topicId, partition: partitionIndex(0) }
     await stage.produce(1, topicId)
-    const partitions = [{ ...place, records: batchOf(producer, 0) }]
+    const partitions = [{ ...id, records: batchOf(producer, 0) }]
     await stage.request(1, 'produce', { acks: 'all', transactionalId, partitions })
     await stage.sleep(2000)
     const other = { topicId, partition: partitionIndex(1) }
-    const described = await stage.request(1, 'describe-producers', { partitions: [place, other] })
+    const described = await stage.request(1, 'describe-producers', { partitions: [id, other] })
     const { id: producerId, epoch: producerEpoch } = producer
     const idleMs = expect.closeTo(2000, -3) as number
     expect(described).toMatchObject({

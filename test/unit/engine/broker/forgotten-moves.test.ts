@@ -3,14 +3,14 @@ import { expect, test } from 'vitest'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { type BrokerStage, onBrokers } from './stage.ts'
 
-const place = { topic: 't', partition: partitionIndex(0) }
+const topicPartition = { topic: 't', partition: partitionIndex(0) }
 const slow = {
   'log.dirs': '/data,/more',
   'replica.alter.log.dirs.io.max.bytes.per.second': '4096',
 }
 
 async function reassign(stage: BrokerStage, ids: readonly number[]): Promise<void> {
-  const partitions = [{ ...place, replicas: ids.map((id) => nodeId(id)) }]
+  const partitions = [{ ...topicPartition, replicas: ids.map((id) => nodeId(id)) }]
   await stage.request(1, 'alter-reassignments', { partitions })
   await stage.until(
     () => stage.replica(1, 't')?.state.registration()?.replicas.join() === ids.join(),
@@ -25,7 +25,7 @@ test('a move whose future log was deleted as a stray does not restart when the r
     for (let count = 0; count < 20; count++)
       await stage.produce(1, id, { values: ['v'.repeat(6000)] })
     const path = stage.replica(3, 't')?.log.home().path === '/data' ? '/more' : '/data'
-    await stage.request(3, 'alter-replica-log-dirs', { moves: [{ ...place, path }] })
+    await stage.request(3, 'alter-replica-log-dirs', { moves: [{ ...topicPartition, path }] })
     await stage.sleep(1000)
     cluster.stop(node, 'kill')
     await reassign(stage, [1])

@@ -45,8 +45,8 @@ test('a late response to one resignation does not complete the partition’s nex
   const running = changes.run(stop.signal)
   let leaderEpoch = 0
   const leader = { registration: () => ({ leaderEpoch, partitionEpoch: leaderEpoch, isr: [] }) }
-  const place = { topicId: 't', partition: 0 } as never as PartitionId
-  const hosted = { ...place, key: partitionKey(place), isDropped: () => false, state: leader }
+  const id = { topicId: 't', partition: 0 } as never as PartitionId
+  const hosted = { ...id, key: partitionKey(id), isDropped: () => false, state: leader }
   for (leaderEpoch of [1, 2]) {
     changes.resign(hosted as never, leader as never, false)
     await nextTurn()

@@ -101,8 +101,8 @@ test('a partition keeps its order when only some batches need recompression', as
     const sent = Array.from({ length: 20 }, async (_, index) =>
       send(stage, id, [index % 3 === 0 ? plain : snappy]),
     )
-    const places = (await Promise.all(sent)).map(([response]) => response?.baseOffset)
-    expect(places).toEqual([...places].sort((left, right) => (left ?? 0) - (right ?? 0)))
+    const offsets = (await Promise.all(sent)).map(([response]) => response?.baseOffset)
+    expect(offsets).toEqual([...offsets].sort((left, right) => (left ?? 0) - (right ?? 0)))
     expect(codecsOf(await stage.fetch(1, id))).toEqual(sent.map(() => 'snappy'))
   })
 })
@@ -180,16 +180,16 @@ test('a failed or expired entry is skipped, and the entries behind it are append
       compressor: { ...compressor, compress },
     })
     const partition: RepackFor = { key: 't-0', config: () => config, deadlineAtMs: Infinity }
-    const placed: string[] = []
+    const appended: string[] = []
     const run = async (name: string, deadlineAtMs: number): Promise<unknown> =>
-      repacker.run({ ...partition, deadlineAtMs }, batchOf([name]), () => placed.push(name))
+      repacker.run({ ...partition, deadlineAtMs }, batchOf([name]), () => appended.push(name))
     const ends = await Promise.allSettled([
       run('fails', Infinity),
       run('late', clock.nowMs()),
       run('next', Infinity),
     ])
     expect(ends.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled'])
-    expect([placed, callCount]).toEqual([['next'], 2])
+    expect([appended, callCount]).toEqual([['next'], 2])
     expect(repacker.mustWait(partition, await packedWith('gzip', batchOf(['a'])))).toBe(false)
   })
 })

@@ -13,7 +13,7 @@ import { type BrokerStage, offsetsOf, onBrokers } from './stage.ts'
 type Moves = BrokerHeartbeatRequest['movedReplicas']
 
 const settings = { 'log.dirs': '/data,/more' }
-const place = { topic: 't', partition: partitionIndex(0) }
+const topicPartition = { topic: 't', partition: partitionIndex(0) }
 
 /** Lets `change` replace the directory reports in the heartbeats of broker 3. */
 function withHeartbeats(change: (moves: Moves) => Moves): PortsOfNode {
@@ -58,7 +58,7 @@ test('a delayed heartbeat does not reassign a log to a directory that it has lef
   const play = async (stage: BrokerStage): Promise<void> => {
     await stage.produce(3, await stage.topic('t', [3, 2], { 'min.insync.replicas': '2' }))
     for (const path of homeOf(stage) === '/data' ? ['/more', '/data'] : ['/data', '/more']) {
-      await stage.request(3, 'alter-replica-log-dirs', { moves: [{ ...place, path }] })
+      await stage.request(3, 'alter-replica-log-dirs', { moves: [{ ...topicPartition, path }] })
       await stage.until(() => homeOf(stage) === path)
       await stage.sleep(2000)
     }
@@ -74,7 +74,7 @@ test('a delayed heartbeat does not reassign a log to a directory that it has lef
 test('a replica that returns to a broker does not use its old log in another directory', async () => {
   const play = async (stage: BrokerStage): Promise<void> => {
     const reassign = async (ids: readonly number[]): Promise<void> => {
-      const partitions = [{ ...place, replicas: ids.map((id) => nodeId(id)) }]
+      const partitions = [{ ...topicPartition, replicas: ids.map((id) => nodeId(id)) }]
       await stage.request(1, 'alter-reassignments', { partitions })
     }
     // Makes the first directory the emptier one by the time the replica returns.

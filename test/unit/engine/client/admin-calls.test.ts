@@ -338,11 +338,11 @@ test.each([{}, { group: 'g' }])(
     await using consumer = client.consumer({ from: 'earliest', ...of })
     const records = consumer.subscribe('t')
     await records.next()
-    const place = { topic: topic('t'), partition: 0 }
-    expect(consumer.position(place)).toBe(1)
-    consumer.pause([place])
-    consumer.seek(place, 'earliest')
-    consumer.resume([place])
+    const topicPartition = { topic: topic('t'), partition: 0 }
+    expect(consumer.position(topicPartition)).toBe(1)
+    consumer.pause([topicPartition])
+    consumer.seek(topicPartition, 'earliest')
+    consumer.resume([topicPartition])
     expect(await records.next()).toMatchObject({ value: { offset: 0 } })
     await records.return?.()
   },

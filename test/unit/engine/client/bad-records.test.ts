@@ -117,8 +117,8 @@ function rejecting(value: string, code: ErrorCode): Between {
     if (entry === undefined) return forward()
     const { topicId, partition } = entry
     const error = { code, message: 'a batch is not as it should be' }
-    const place = { baseOffset: offset(0), logStartOffset: offset(0) }
-    const response: ProduceResponse = { partitions: [{ topicId, partition, error, ...place }] }
+    const offsets = { baseOffset: offset(0), logStartOffset: offset(0) }
+    const response: ProduceResponse = { partitions: [{ topicId, partition, error, ...offsets }] }
     return { ok: true, value: response }
   }
 }

@@ -67,7 +67,7 @@ test('a function may choose the start of each partition, and an invalid result l
   ])
   const read: string[] = []
   for await (const { partition, offset } of consumer.subscribe('each', {
-    from: (place) => saved.get(place.partition) ?? 'earliest',
+    from: (topicPartition) => saved.get(topicPartition.partition) ?? 'earliest',
     until: 'end',
   }))
     read.push(`${partition}:${offset}`)
@@ -107,13 +107,13 @@ test('seek repositions a partition, pause stops it, and resume continues it', as
   await using client = cluster.client()
   await fill(client, 'moves', 10)
   const consumer = client.consumer({ from: 'beginning' })
-  const place = { topic: 'moves', partition: 0 }
+  const topicPartition = { topic: 'moves', partition: 0 }
   const offsets: number[] = []
   let resumed = false
   for await (const record of consumer.subscribe('moves')) {
     offsets.push(record.offset)
-    if (record.offset === 3 && offsets.length === 4) consumer.seek(place, 8)
-    if (record.offset === 9 && offsets.length === 6) consumer.seek(place, 'beginning')
+    if (record.offset === 3 && offsets.length === 4) consumer.seek(topicPartition, 8)
+    if (record.offset === 9 && offsets.length === 6) consumer.seek(topicPartition, 'beginning')
     if (offsets.length === 7) {
       consumer.pause()
       cluster.advance(500).then(
@@ -327,8 +327,8 @@ test('a record serializes to JSON with all its fields', async () => {
     printed.push(JSON.parse(JSON.stringify(record)))
     break
   }
-  const place = { topic: 'printed', partition: 0, offset: 0, timestampMs: 1000 }
-  expect(printed).toEqual([{ ...place, value: '0', headers: [] }])
+  const topicPartition = { topic: 'printed', partition: 0, offset: 0, timestampMs: 1000 }
+  expect(printed).toEqual([{ ...topicPartition, value: '0', headers: [] }])
   await client.close()
   expect(await codeOf(client.admin.listTopics())).toBe('CLOSED')
   expect(() => client.producer()).toThrow(/closed/)
@@ -371,5 +371,6 @@ test('partitions that all lag far behind are read at the same pace', async () =>
   await producer.flush()
   const consumer = client.consumer({ from: 'beginning', fetchBytesMax: 1500 })
   for await (const { nextOffset } of consumer.batches('even')) if (nextOffset === 100) break
-  for (const place of consumer.assignment()) expect(consumer.position(place)).toBeGreaterThan(75)
+  for (const topicPartition of consumer.assignment())
+    expect(consumer.position(topicPartition)).toBeGreaterThan(75)
 })

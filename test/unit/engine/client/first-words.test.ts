@@ -96,14 +96,14 @@ test('an ambiguous offset reset changes no offset', async () => {
   await client.admin.createTopic('t', { partitions: 1 })
   for (const value of ['a', 'b']) await client.producer().send('t', { value })
   await groups.resetOffsets('g', { offset: 1 }, { topic: 't' })
-  const place = "must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }"
+  const expectedMessage = "must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }"
   const rejected: readonly (readonly [unknown, object, string])[] = [
-    ['start', {}, place],
-    [0, {}, place],
-    [{ timestamp: 5 }, {}, place],
-    [{ shift: '1' }, {}, place],
-    [{ timestampMs: Number.NaN }, {}, place],
-    [{ offset: 0, partition: 3 }, {}, place],
+    ['start', {}, expectedMessage],
+    [0, {}, expectedMessage],
+    [{ timestamp: 5 }, {}, expectedMessage],
+    [{ shift: '1' }, {}, expectedMessage],
+    [{ timestampMs: Number.NaN }, {}, expectedMessage],
+    [{ offset: 0, partition: 3 }, {}, expectedMessage],
     ['latest', { partitions: [3] }, 'partitions needs topic'],
     ['latest', { topics: ['u'] }, 'no option topics, did you mean topic?'],
     ['latest', { topic: 't', partition: 3 }, 'no option partition, did you mean partitions?'],

@@ -141,8 +141,8 @@ test('an acknowledged commit survives the loss of its coordinator', async () => 
   }
   const coordinator = await cluster.leaderOf('__consumer_offsets', 1)
   await cluster.kill(coordinator)
-  const place = { topic: 'kept', partition: 0 }
-  expect(consumer.committed(place)).toBe(25)
+  const topicPartition = { topic: 'kept', partition: 0 }
+  expect(consumer.committed(topicPartition)).toBe(25)
   await consumer.close()
   const next = client.consumer({ group: 'g' })
   for await (const record of next.subscribe('kept')) {

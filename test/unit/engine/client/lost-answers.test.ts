@@ -124,17 +124,17 @@ test.each([0, 2])(
     await client.producer().sendMany('t', [{ value: '0' }, { value: '1' }, { value: '2' }])
     const options = { from: 'earliest', commitIntervalMs: 60_000, requestTimeoutMs: 2000 } as const
     const consumer = client.consumer({ group: 'g', ...options })
-    const place = { topic: 't', partition: 0 }
+    const topicPartition = { topic: 't', partition: 0 }
     for await (const record of consumer.subscribe('t')) {
       if (record.offset < 2) continue
-      await cluster.waitUntil(() => consumer.committed(place) === 0)
+      await cluster.waitUntil(() => consumer.committed(topicPartition) === 0)
       isDeaf = true
       await expect(record.commit()).rejects.toMatchObject({ code: 'COORDINATOR_NOT_AVAILABLE' })
       break
     }
     isDeaf = false
-    consumer.seek(place, to)
-    await cluster.waitUntil(() => consumer.position(place) === to)
+    consumer.seek(topicPartition, to)
+    await cluster.waitUntil(() => consumer.position(topicPartition) === to)
     await consumer.commit()
     expect((await client.admin.groups.describe('g')).partitions[0]?.committed).toBe(to)
   },
@@ -153,13 +153,13 @@ test.each([
   await client.admin.createTopic('t', { partitions: 1 })
   await client.producer().sendMany('t', [{ value: '0' }, { value: '1' }, { value: '2' }])
   const consumer = client.consumer({ group: 'g', from: 'earliest', commitIntervalMs: 60_000 })
-  const place = { topic: 't', partition: 0 }
+  const topicPartition = { topic: 't', partition: 0 }
   for await (const record of consumer.subscribe('t')) if (record.offset === 0) break
   const offsets = [3, 1, 2].slice(0, last + 1)
   const tries = []
   for (const to of offsets) {
-    consumer.seek(place, to)
-    await cluster.waitUntil(() => consumer.position(place) === to)
+    consumer.seek(topicPartition, to)
+    await cluster.waitUntil(() => consumer.position(topicPartition) === to)
     await consumer.commit()
     tries.push(commits.at(-1))
   }
@@ -184,9 +184,9 @@ test('a rewind in a deleted topic does not block commits for other topics', asyn
   await consumer.commit()
   await client.producer().send('kept', { value: 'v' })
   await readOne()
-  const place = { topic: 'gone', partition: 0 }
-  consumer.seek(place, 0)
-  await cluster.waitUntil(() => consumer.position(place) === 0)
+  const topicPartition = { topic: 'gone', partition: 0 }
+  consumer.seek(topicPartition, 0)
+  await cluster.waitUntil(() => consumer.position(topicPartition) === 0)
   await cluster.client().admin.deleteTopic('gone') // a static member only learns of this with its next heartbeat
   await expect(consumer.commit()).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC_ID' })
   const { partitions } = await client.admin.groups.describe('g')

@@ -122,12 +122,12 @@ async function causeSnapshot(stage: TieredStage): Promise<void> {
   await stage.admin.alterConfig({ type: 'cluster', name: '' }, changes)
 }
 
-async function placeOf({ admin }: TieredStage, topic: string) {
+async function topicPartitionOf({ admin }: TieredStage, topic: string) {
   return { topicId: (await admin.describeTopic(topic)).id, partition: partitionIndex(0) }
 }
 
 async function hasProducers(stage: TieredStage): Promise<boolean> {
-  const partitions = [await placeOf(stage, 'ledger')]
+  const partitions = [await topicPartitionOf(stage, 'ledger')]
   const outcome = await stage.client
     .connection()
     .request(nodeId(1), 'describe-producers', { partitions }, { timeoutMs: 5000 })
@@ -145,7 +145,7 @@ async function write(
     baseOffset: offset(0),
     leaderEpoch: epoch(0),
   })
-  const partitions = [{ ...(await placeOf(stage, topic)), records }]
+  const partitions = [{ ...(await topicPartitionOf(stage, topic)), records }]
   const outcome = await stage.client
     .connection()
     .request(nodeId(1), 'produce', { acks: 'all', partitions }, { timeoutMs: 5000 })

@@ -180,7 +180,7 @@ test('every destructive call rejects a selector that it would otherwise ignore, 
     ['0@0'],
     dryRun,
   ]
-  const place = [{ topic, partition: 0 }]
+  const partitions = [{ topic, partition: 0 }]
   const calls: Record<string, readonly [(given: never) => Promise<unknown>, ...unknown[]]> = {
     'deadLetters.retry': [async (given) => admin.deadLetters.retry(topic, given), ...letters],
     'deadLetters.delete': [async (given) => admin.deadLetters.delete(topic, given), ...letters],
@@ -217,7 +217,10 @@ test('every destructive call rejects a selector that it would otherwise ignore, 
       async (given) => admin.quotas.set(given, { producer_byte_rate: undefined }),
       { user: 'ann', clientID: 'x' },
     ],
-    'reassignments.cancel': [async (given) => admin.reassignments.cancel(place, given), dryRun],
+    'reassignments.cancel': [
+      async (given) => admin.reassignments.cancel(partitions, given),
+      dryRun,
+    ],
     'reassignments.cancel partitions': [
       async (given) => admin.reassignments.cancel(given),
       [{ topic }],

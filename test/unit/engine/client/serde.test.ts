@@ -45,7 +45,7 @@ const withHeaders = (headers: Record<string, string>) =>
   recordOf(texts, { value: '', headers }).headers[0]
 
 /** For each record field that accepts a string, a function that writes one and reads it back. */
-const placesOfText: Readonly<Record<string, (text: string) => string | undefined>> = {
+const stringFields: Readonly<Record<string, (text: string) => string | undefined>> = {
   'a key of serde.string': (key) => recordOf(texts, { key, value: '' }).key,
   'a value of serde.string': (value) => recordOf(texts, { value }).value,
   'a value of serde.json': (value) =>
@@ -58,7 +58,7 @@ const placesOfText: Readonly<Record<string, (text: string) => string | undefined
   'the value of a header': (value) => serde.string.deserialize(withHeaders({ name: value })?.value),
 }
 
-test.each(Object.entries(placesOfText))(
+test.each(Object.entries(stringFields))(
   '%s round-trips, or is rejected for a lone surrogate',
   (_, readBack) => {
     const unit = fc.constantFrom('a', 'é', '\uFFFD', '😀', '\uD83D', '\uDE00', 'long '.repeat(10))

@@ -28,17 +28,17 @@ test('a partition that is reassigned while its batch is filling is copied exactl
   const newMember = (): GroupConsumer =>
     client.consumer({ group: 'billing', from: 'earliest', rebalanceTimeoutMs: 1000 })
   const [first, second] = [newMember(), newMember()]
-  const place = { topic: 'orders', partition: 1 }
+  const topicPartition = { topic: 'orders', partition: 1 }
   const copying = [copyAll(client, first, 'one')]
   await cluster.waitUntil(() => first.assignment().length === 2)
   const source = client.producer()
-  for (const value of ['a', 'b']) await source.send('orders', { ...place, value })
+  for (const value of ['a', 'b']) await source.send('orders', { ...topicPartition, value })
   copying.push(copyAll(client, second, 'two')) // the first member is still waiting up to 5 s for more records
   await cluster.waitUntil(() =>
-    second.assignment().some(({ partition }) => partition === place.partition),
+    second.assignment().some(({ partition }) => partition === topicPartition.partition),
   )
   expect(first.assignment()).toHaveLength(1)
-  await cluster.waitUntil(() => second.committed(place) === 2)
+  await cluster.waitUntil(() => second.committed(topicPartition) === 2)
   await Promise.all([first.close(), second.close(), ...copying])
   await source.send('invoices', { value: 'end' })
   const invoices: string[] = []

@@ -92,8 +92,8 @@ const stops: Readonly<
   },
   'pause of the partition': {
     stop: (consumer) => {
-      const places = consumer.assignment()
-      consumer.pause(places.length > 0 ? places : undefined)
+      const partitions = consumer.assignment()
+      consumer.pause(partitions.length > 0 ? partitions : undefined)
     },
     goesOn: (consumer) => {
       consumer.resume()
@@ -235,7 +235,8 @@ test.each(Object.keys(ways))(
     const late: number[] = []
     const work: Work = async ({ partition }) => {
       begun.push(partition)
-      if (other.assignment().some((place) => place.partition === partition)) late.push(partition)
+      if (other.assignment().some((topicPartition) => topicPartition.partition === partition))
+        late.push(partition)
       await cluster.advance(1000)
     }
     const first = ways[way]?.({ consumer, client }, work, signal.signal).catch(() => undefined)

@@ -447,7 +447,7 @@ test('a backlog of slow records is split into transactions that finish before th
     const numbers = Array.from({ length: 150 }, (_, index) => ({ value: String(index) }))
     await client.producer().sendMany('orders', numbers)
     const producer = client.producer({ transactionalId, transactionTimeoutMs: 2500 })
-    const place = { topic: 'orders', partition: 0 }
+    const topicPartition = { topic: 'orders', partition: 0 }
     const consumer = client.consumer({ group: 'billing', from: 'earliest' })
     const orders = client.topic('orders', { value: serde.string })
     const running = consumer.run(
@@ -459,7 +459,7 @@ test('a backlog of slow records is split into transactions that finish before th
       { transaction: producer },
     )
     await until(() => consumer.assignment().length > 0)
-    await until(() => consumer.committed(place) === numbers.length)
+    await until(() => consumer.committed(topicPartition) === numbers.length)
     await consumer.close()
     await running
     expect(await valuesOf(client, 'invoices')).toEqual(numbers.map(({ value }) => value))

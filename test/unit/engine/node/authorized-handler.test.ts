@@ -84,7 +84,10 @@ class Stage {
   }
 }
 
-const place = (id: keyof typeof ids): object => ({ topicId: ids[id], partition: partitionIndex(0) })
+const topicPartition = (id: keyof typeof ids): object => ({
+  topicId: ids[id],
+  partition: partitionIndex(0),
+})
 
 test('without an authorizer, the handler is not wrapped', () => {
   const handler: RequestHandler = { handle: async () => Promise.reject(new Error('never')) }
@@ -92,15 +95,22 @@ test('without an authorizer, the handler is not wrapped', () => {
 })
 
 test('a produce writes to the authorized partitions, and returns an error for each of the others', async () => {
-  const written = { ...place('orders'), baseOffset: offset(7), logStartOffset: offset(0) }
+  const written = { ...topicPartition('orders'), baseOffset: offset(7), logStartOffset: offset(0) }
   const stage = new Stage({ produce: { partitions: [written as never] } })
   stage.allow({})
-  const entries = [place('bills'), place('orders'), place('bills')] as never
+  const entries = [
+    topicPartition('bills'),
+    topicPartition('orders'),
+    topicPartition('bills'),
+  ] as never
   const outcome = await stage.request('produce', { acks: 'all', partitions: entries })
-  expect(stage.handled).toEqual([{ acks: 'all', partitions: [place('orders')] }])
+  expect(stage.handled).toEqual([{ acks: 'all', partitions: [topicPartition('orders')] }])
   const message =
     'User:ann lacks the permission write on the topic bills. To grant it, run: sluice acl add --principal User:ann --operation write --topic bills'
-  const rejected = { ...place('bills'), error: { code: 'TOPIC_AUTHORIZATION_FAILED', message } }
+  const rejected = {
+    ...topicPartition('bills'),
+    error: { code: 'TOPIC_AUTHORIZATION_FAILED', message },
+  }
   expect(outcome).toMatchObject({ ok: true, value: { partitions: [rejected, written, rejected] } })
 })
 
@@ -108,7 +118,7 @@ test('a revoked permission applies to the next request', async () => {
   const stage = new Stage({ fetch: { partitions: [] } })
   const fetch = { waitMsMax: 0, bytesMin: 1, bytesMax: 1, isolation: 'committed' } as const
   const read = async (): Promise<unknown> =>
-    stage.request('fetch', { ...fetch, partitions: [place('orders')] as never })
+    stage.request('fetch', { ...fetch, partitions: [topicPartition('orders')] as never })
   stage.allow({ operation: 'read' })
   expect(await read()).toEqual({ ok: true, value: { partitions: [] } })
   stage.allow()

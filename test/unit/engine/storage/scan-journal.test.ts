@@ -8,7 +8,7 @@ import { BodyReader, scanGroups } from '../../../../src/engine/storage/recovery/
 const mib = 1024 * 1024
 const seed = 7
 
-interface Placed {
+interface GroupSpec {
   readonly at: number
   readonly number: number
   readonly entryCount: number
@@ -16,7 +16,7 @@ interface Placed {
 }
 
 /** Builds a journal file with these groups. Each group's bodies are filled with its number. */
-function journal(capacity: number, groups: readonly Placed[]): Uint8Array {
+function journal(capacity: number, groups: readonly GroupSpec[]): Uint8Array {
   const bytes = new Uint8Array(capacity)
   for (const { at, number, entryCount, bodiesBytes } of groups) {
     const run = {

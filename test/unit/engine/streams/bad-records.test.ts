@@ -102,7 +102,7 @@ interface Ending {
 }
 
 /** Topologies that emit one record per record of `in`. Each fails on `bad` at a different point. */
-const places: Readonly<Record<string, (builder: StreamsBuilder) => Ending>> = {
+const failurePoints: Readonly<Record<string, (builder: StreamsBuilder) => Ending>> = {
   'a timestamp extractor': (builder) =>
     builder.stream(source, { timestamp: (text) => nowMs() - picky(text).length }),
   'a filter': (builder) => builder.stream(source).filter((text) => picky(text) !== ''),
@@ -160,7 +160,7 @@ test('the other records are processed wherever in the topology one record fails'
   await client.admin.createTopic(source, { partitions: 1 })
   for (const [key, value] of ['a', 'bad', 'b'].entries())
     await client.producer().send(source, { key: `${key}`, value })
-  for (const [index, [name, build]] of Object.entries(places).entries()) {
+  for (const [index, [name, build]] of Object.entries(failurePoints).entries()) {
     // A dead-letter record that is too old for its topic gets the current time.
     const config = { 'message.timestamp.before.max.ms': '5000' }
     await client.admin.createTopic('dead', { partitions: 1, config })

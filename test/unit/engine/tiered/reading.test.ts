@@ -15,8 +15,8 @@ test('clients see the log start offset, not the local start offset, and can read
       for (let count = 0; count < 5; count++) await send()
       await stage.until(() => stage.replica(1, 't')?.log.startOffset() === 5)
       expect(await send()).toMatchObject({ baseOffset: 5, logStartOffset: 0 })
-      const place = { topicId, partition: partitionIndex(0) }
-      const earliest = { ...place, question: { type: 'earliest' } } as const
+      const topicPartition = { topicId, partition: partitionIndex(0) }
+      const earliest = { ...topicPartition, question: { type: 'earliest' } } as const
       const partitions = [earliest, { ...earliest, isLocal: true } as const]
       expect(await stage.request(1, 'list-offsets', { partitions })).toMatchObject({
         value: { partitions: [{ offset: 0 }, { offset: 5 }] },
@@ -27,7 +27,7 @@ test('clients see the log start offset, not the local start offset, and can read
       expect(fetched?.logStartOffset).toBe(0)
       // The fetch completes when the records are loaded, without waiting for its timeout.
       expect(stage.nowMs() - beganAtMs).toBeLessThan(200)
-      const deletion = { waitMsMax: 1000, partitions: [{ ...place, before: offset(2) }] }
+      const deletion = { waitMsMax: 1000, partitions: [{ ...topicPartition, before: offset(2) }] }
       expect(await stage.request(1, 'delete-records', deletion)).toMatchObject({
         value: { partitions: [{ lowWatermark: 2 }] },
       })

@@ -77,7 +77,7 @@ function holdFetches(
 
 /** The workload only uses the cluster from its context. */
 function newWork(cluster: SimCluster): StreamsWork {
-  const place = {
+  const context = {
     cluster,
     shape: keepingShape(cluster.scheduler.random.fork('shape')),
     watch: new ClusterWatch(() => undefined),
@@ -85,5 +85,5 @@ function newWork(cluster: SimCluster): StreamsWork {
     isStopping: () => false,
     count: () => undefined,
   }
-  return new StreamsWork(place, plan)
+  return new StreamsWork(context, plan)
 }

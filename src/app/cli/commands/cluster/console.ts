@@ -40,9 +40,11 @@ export function addCommand(program: Command): void {
     .action(async (address: string | undefined, options: ConsoleOptions, command: Command) => {
       const shell = Shell.of(command)
       const isNamed = command.optsWithGlobals()['bootstrap'] !== undefined
-      const places =
-        address === undefined ? await placesOf(shell.options, options, isNamed) : [address]
-      const url = await linkTo(places, shell.options)
+      const addresses =
+        address === undefined
+          ? await candidateAddresses(shell.options, options, isNamed)
+          : [address]
+      const url = await linkTo(addresses, shell.options)
       shell.printResult({ url }, url)
       if (options.open && !shell.options.json && !(await openBrowser(url)))
         shell.note('Could not open a browser. Open the URL manually.')
@@ -50,7 +52,7 @@ export function addCommand(program: Command): void {
 }
 
 /** The addresses to try. A local cluster is preferred unless --bootstrap names a different cluster. */
-async function placesOf(
+async function candidateAddresses(
   { bootstrap }: GlobalOptions,
   { dir }: ConsoleOptions,
   isNamed: boolean,
@@ -77,7 +79,7 @@ async function placesOf(
 }
 
 /** The URL of the first address that responds, with a session token if the command has credentials. */
-async function linkTo(places: readonly string[], options: GlobalOptions): Promise<string> {
+async function linkTo(addresses: readonly string[], options: GlobalOptions): Promise<string> {
   const { login, tls } = options
   const authorization =
     login &&
@@ -85,12 +87,12 @@ async function linkTo(places: readonly string[], options: GlobalOptions): Promis
       ? `Bearer ${login.token()}`
       : `Basic ${Buffer.from(`${login.username}:${login.password}`).toString('base64')}`)
   let failure = ''
-  for (const place of places) {
+  for (const address of addresses) {
     const url = URL.parse(
-      `${/^https?:\/\//.test(place) ? '' : tls === undefined ? 'http://' : 'https://'}${place.replace(/\/?$/, '/')}`,
+      `${/^https?:\/\//.test(address) ? '' : tls === undefined ? 'http://' : 'https://'}${address.replace(/\/?$/, '/')}`,
     )
     if (url === null)
-      throw new CommandError('USAGE', `The address must be host:port or a URL, not '${place}'.`)
+      throw new CommandError('USAGE', `The address must be host:port or a URL, not '${address}'.`)
     // The node would reject plaintext credentials too, but only after they had crossed the network.
     const isPrivate =
       url.protocol === 'https:' || /^(127\.[\d.]+|localhost|\[::1\])$/.test(url.hostname)
@@ -114,7 +116,7 @@ async function linkTo(places: readonly string[], options: GlobalOptions): Promis
   }
   throw new CommandError(
     'FAILED',
-    `No console responds at ${places.join(', ')} (${failure}). Specify the http.listener address of a node, or start a cluster: sluice cluster up`,
+    `No console responds at ${addresses.join(', ')} (${failure}). Specify the http.listener address of a node, or start a cluster: sluice cluster up`,
   )
 }
 

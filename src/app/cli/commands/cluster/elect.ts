@@ -56,10 +56,10 @@ async function unclean(options: UncleanOptions, command: Command): Promise<void>
   const shell = Shell.of(command)
   const { force = false } = options
   const results = await withClient(shell, async (client) => {
-    const places = await findLeaderless(client, options)
-    const due = places.filter(({ downIds }) => force || downIds.length === 0)
-    const held = places
-      .filter((place) => !due.includes(place))
+    const leaderless = await findLeaderless(client, options)
+    const due = leaderless.filter(({ downIds }) => force || downIds.length === 0)
+    const held = leaderless
+      .filter((entry) => !due.includes(entry))
       .map(({ topic, partition, downIds }) => {
         const message = `Broker ${downIds.join(', ')} is down and may have more records. Start it, or discard its records with --force.`
         return { topic, partition, error: { code: 'LEADER_NOT_AVAILABLE', message } }

@@ -48,7 +48,7 @@ export interface Plan {
 /** Plans a balanced assignment. Reassignments in progress are treated as complete. */
 export async function planFor({ admin }: Client, options: PlanOptions): Promise<Plan> {
   const cluster = await admin.describeCluster({ topics: 'all' })
-  const partitions = placedIn(cluster, options.topics)
+  const partitions = assignmentsOf(cluster, options.topics)
   const wanted = brokersNamed(cluster, options.brokers)
   const brokers =
     wanted === undefined
@@ -82,7 +82,7 @@ export function planAway(
   cluster: MetadataResponse,
   from: readonly number[],
 ): readonly PlacedReplicas[] {
-  const partitions = placedIn(cluster, undefined)
+  const partitions = assignmentsOf(cluster, undefined)
   const others = cluster.brokers.filter(({ id }) => !from.includes(id))
   const brokers = others.filter(({ isFenced, isDraining }) => !isFenced && isDraining !== true)
   // Replicas on other draining brokers stay where they are: the drain of that broker moves them.
@@ -158,10 +158,10 @@ function entriesIn(text: string, where: string): readonly unknown[] {
   } catch (cause) {
     // The parser's message may quote the input, which could be a secrets file named by mistake. Report only the
     // position.
-    const [place] = /position \d+( \(line \d+ column \d+\))?$/.exec(String(cause)) ?? []
+    const [position] = /position \d+( \(line \d+ column \d+\))?$/.exec(String(cause)) ?? []
     throw noPlan(
       where,
-      `It is not JSON: ${place === undefined ? 'it has a stray token or ends early' : `see ${place}`}`,
+      `It is not JSON: ${position === undefined ? 'it has a stray token or ends early' : `see ${position}`}`,
     )
   }
   if (isObject(plan) && Array.isArray(plan['partitions'])) return plan['partitions']
@@ -203,7 +203,7 @@ function isIndex(value: unknown): value is number {
 /**
  * The assignment of the given topics, or of all topics. A partition that is being reassigned has its target replicas.
  */
-function placedIn(
+function assignmentsOf(
   cluster: MetadataResponse,
   topics: string | undefined,
 ): readonly PlacedReplicas[] {

@@ -307,9 +307,11 @@ function send(run: ProduceCommand, number: number, record: RecordToSend): void {
   const sentAtMs = performance.now()
   run.report.sent()
   run.producer.send(run.topic, isScheduled(run) ? { ...record, ...run.due } : record).then(
-    (placed) => {
+    (metadata) => {
       run.report.acknowledged(performance.now() - sentAtMs)
-      run.ackedLog?.write(`${placed.partition} ${placed.scheduleId ?? placed.offset} ${number}`)
+      run.ackedLog?.write(
+        `${metadata.partition} ${metadata.scheduleId ?? metadata.offset} ${number}`,
+      )
     },
     (cause: unknown) => {
       run.report.failed(cause, { line: number, latencyMs: performance.now() - sentAtMs })

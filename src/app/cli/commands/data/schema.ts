@@ -151,8 +151,8 @@ async function list(
   })
 }
 
-function jsonOf({ schema: { type, references }, ...place }: SubjectVersion): object {
-  return { ...place, type, references }
+function jsonOf({ schema: { type, references }, ...entry }: SubjectVersion): object {
+  return { ...entry, type, references }
 }
 
 async function show(
@@ -168,12 +168,12 @@ async function show(
   if ((subject === undefined) === (id === undefined))
     throw new CommandError('USAGE', 'Specify either a subject or --id.')
   const version = versionOf(options.at, '--at')
-  const { schema, ...place } = await withState(shell, async ({ admin: { schemas } }) =>
+  const { schema, ...entry } = await withState(shell, async ({ admin: { schemas } }) =>
     id === undefined
       ? schemas.version(subject ?? '', { version })
       : { id, schema: await schemas.get(id) },
   )
-  shell.printResult({ ...place, ...schema }, schema.text.trimEnd())
+  shell.printResult({ ...entry, ...schema }, schema.text.trimEnd())
   for (const one of schema.references)
     shell.note(`It references ${one.name}: version ${one.version} of ${one.subject}.`)
 }

@@ -89,7 +89,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
     find(client, id, { onSilentBroker: () => undefined }),
   )
   const tasksTopic = `${id}-tasks`
-  const places = placesOf(group)
+  const activeTaskIds = activeTaskIdsOf(group)
   const members = group.members.map(({ memberId, clientId, host, assignment, tasks: all = [] }) => {
     const named = (role: GroupTask['role']): readonly string[] =>
       all.filter((one) => one.role === role).map(({ task }) => task)
@@ -98,7 +98,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
     // Instances of an older version are assigned partitions of the tasks topic instead of tasks.
     const tasks =
       group.type === 'streams'
-        ? taskIds.map((task) => places.indexOf(task))
+        ? taskIds.map((task) => activeTaskIds.indexOf(task))
         : assignment.map(({ partition }) => partition)
     return { id: memberId, clientId, host, tasks, taskIds, copies }
   })
@@ -129,7 +129,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
 }
 
 /** The active task IDs in the application's order: by partition, then by subtopology. */
-function placesOf({ members }: GroupDetail): readonly string[] {
+function activeTaskIdsOf({ members }: GroupDetail): readonly string[] {
   const tasks = members.flatMap(({ tasks: own = [] }) =>
     own.filter(({ role }) => role === 'active'),
   )
