@@ -31,7 +31,7 @@ import { findCoordinator } from './handlers/find-coordinator.ts'
 import { forward } from './handlers/forward.ts'
 import { knowsPresent } from './handlers/not-hosted.ts'
 import { type BrokerState } from './standing.ts'
-import { ShareKeeper, shareStatePlan } from './share/share-keeper.ts'
+import { ShareCoordinator, shareStatePlan } from './share/share-keeper.ts'
 import { ShareLeader } from './share/share-leader.ts'
 import { shareStorage } from './share/share-storage.ts'
 import { groupConfig } from '../../core/config/group-settings.ts'
@@ -93,7 +93,7 @@ export class Broker {
       }),
     })
     const shares = {
-      keeper: new ShareKeeper(deps, coordinate(deps, shareStatePlan)),
+      coordinator: new ShareCoordinator(deps, coordinate(deps, shareStatePlan)),
       leader: new ShareLeader(deps),
     }
     const mirrors = makeMirrors(deps, groups, async (api, request, deadlineAtMs) =>
@@ -131,7 +131,7 @@ export class Broker {
     background.spawn('directory-states', async (signal) => this.#followDirectories(signal))
     background.spawn('groups', async (signal) => groups.run(signal))
     background.spawn('transactions', async (signal) => transactions.run(signal))
-    background.spawn('share-states', async (signal) => this.#deps.shares.keeper.run(signal))
+    background.spawn('share-states', async (signal) => this.#deps.shares.coordinator.run(signal))
     background.spawn('mirrors', async (signal) => this.#deps.mirrors.run(signal))
     background.spawn('schemas', async (signal) => this.#deps.schemas.run(signal))
     background.spawn('unclean-logs', async (signal) => this.#forgetUnclean(signal))

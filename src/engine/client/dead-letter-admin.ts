@@ -246,8 +246,8 @@ export class DeadLetterAdmin {
     isChosen: Selector,
     options: CallOptions,
   ): AsyncGenerator<readonly Found[]> {
-    const keeperCount = await this.#scheduled.partitionCount(options)
-    for (let keptIn = 0; keptIn < keeperCount; keptIn++) {
+    const partitionCount = await this.#scheduled.partitionCount(options)
+    for (let keptIn = 0; keptIn < partitionCount; keptIn++) {
       for await (const page of this.#scheduled.deadPages(name, keptIn, options)) {
         const letters = page.map((entry) => fromScheduled(entry, name, keptIn))
         yield letters

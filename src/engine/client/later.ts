@@ -80,10 +80,12 @@ export class ScheduledRouter {
     const headers = [wishHeader({ ...due, topic, partition, metadataOffset }), ...own]
     // All records for one target partition go to the same partition of `__scheduled`, so they are delivered in order of
     // due time.
-    const keeperCount = scheduled.partitionCount
+    const scheduledPartitionCount = scheduled.partitionCount
     return {
       topic: scheduled,
-      partition: (partitionOfKey(utf8(topic), keeperCount) + partition) % keeperCount,
+      partition:
+        (partitionOfKey(utf8(topic), scheduledPartitionCount) + partition) %
+        scheduledPartitionCount,
       input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
       delivery: record.delivery && this.#withId(record.delivery, partition),
     }

@@ -18,7 +18,7 @@ import { type MirrorDeps } from './mirror-parts.ts'
 import { sealSome } from './seal.ts'
 import { SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault } from './source-link.ts'
-import { Steward } from './steward.ts'
+import { MirrorCoordinator } from './steward.ts'
 
 /** The source's metadata is refreshed at least this often, and never more often than `refreshMsMin`. */
 const layoutMsMax = 5000
@@ -26,7 +26,7 @@ const layoutMsMin = 200
 const sealPauseMs = 20
 
 export class MirrorRun {
-  readonly steward: Steward
+  readonly coordinator: MirrorCoordinator
   readonly #deps: FetcherDeps
   readonly #mirror: MirrorRecord
   readonly #source: SourceCluster
@@ -46,7 +46,7 @@ export class MirrorRun {
     this.#mirror = mirror
     this.#source = new SourceCluster(ports, settings, sourceId)
     this.#fetching = new SourceCluster(ports, settings, sourceId)
-    this.steward = new Steward(deps, mirror)
+    this.coordinator = new MirrorCoordinator(deps, mirror)
     this.#deps = {
       ...deps,
       budget: new Budget({ spareMs: 250, waitMsMax: 600_000 }),
@@ -68,7 +68,7 @@ export class MirrorRun {
     const { background } = this.#deps
     const { signal } = this.#abort
     background.spawn('mirror-seals', async () => this.#seal(signal))
-    background.spawn('mirror-steward', async () => this.steward.run(signal))
+    background.spawn('mirror-steward', async () => this.coordinator.run(signal))
     if (this.#mirror.phase === 'stopped') return
     background.spawn('mirror-layout', async () => this.#follow(signal))
   }
@@ -77,7 +77,7 @@ export class MirrorRun {
     this.#abort.abort()
     this.#source.close()
     this.#fetching.close()
-    this.steward.close()
+    this.coordinator.close()
   }
 
   /** The mirror partitions that this broker leads, including promoted ones. */

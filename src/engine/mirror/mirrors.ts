@@ -137,7 +137,10 @@ export class Mirrors {
       copies.push(reportOf(led, commits ?? []))
     }
     const partly = `More transactions may be torn: ${someOf(unread)} could not be read in time.`
-    const problems = [...(run?.steward.problems() ?? []), ...(unread.length > 0 ? [partly] : [])]
+    const problems = [
+      ...(run?.coordinator.problems() ?? []),
+      ...(unread.length > 0 ? [partly] : []),
+    ]
     return { ok: true, value: { copies, problems, ...(shards && { coordinator: { shards } }) } }
   }
 

@@ -33,7 +33,7 @@ const retryMs = 500
 /** Limits the size of one controller decision, which stores a report for each topic. */
 const promotedAtOnceMax = 20
 
-export class Steward {
+export class MirrorCoordinator {
   readonly #deps: MirrorDeps
   readonly #mirror: MirrorRecord
   readonly #source: SourceCluster

@@ -19,7 +19,7 @@ import { type Ports } from '../ports/ports.ts'
 import { loadMetadata } from '../quorum/metadata-loader.ts'
 import { MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { SnapshotFiles } from '../quorum/snapshot-files.ts'
-import { SnapshotKeeper } from '../quorum/snapshot-keeper.ts'
+import { SnapshotGenerator } from '../quorum/snapshot-keeper.ts'
 import { type OpenQuorum, Quorum } from '../quorum/raft-driver.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { releaseBallastIfFull } from '../storage/directory/directory-space.ts'
@@ -110,7 +110,7 @@ export class Node {
   #election: ElectionStore | undefined
   #metadataLog: PartitionLog | undefined
   #quorum: Quorum | undefined
-  #snapshots: SnapshotKeeper | undefined
+  #snapshots: SnapshotGenerator | undefined
   #controller: ControllerRuntime | undefined
   #broker: BrokerHost | undefined
   #closing: Promise<void> | undefined
@@ -403,7 +403,7 @@ export class Node {
       loadMetadata(quorum.committed, this.#images, signal, clock),
     )
     const metadata = this.#images
-    const keeper = new SnapshotKeeper({
+    const snapshotStore = new SnapshotGenerator({
       clock,
       telemetry,
       quorum,
@@ -412,8 +412,8 @@ export class Node {
       log,
       settings,
     })
-    this.#snapshots = keeper
-    this.#background.spawn('metadata-snapshots', async (signal) => keeper.run(signal))
+    this.#snapshots = snapshotStore
+    this.#background.spawn('metadata-snapshots', async (signal) => snapshotStore.run(signal))
     if (isController) {
       const read = async (): Promise<readonly MetadataRecord[]> =>
         readFirstRecords(ports.files, path)

@@ -49,7 +49,7 @@ const retryMs = 60_000
 /** `SteadyTime` must read the clock every few minutes to detect a jump. */
 const waitMsMax = 300_000
 
-export class SnapshotKeeper {
+export class SnapshotGenerator {
   readonly #deps: SnapshotGeneratorDeps
   readonly #limits: SnapshotLimits
   readonly #ages = new Ages()

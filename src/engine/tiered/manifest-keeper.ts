@@ -35,7 +35,7 @@ export class DeposedError extends Error {
   override readonly name = 'DeposedError'
 }
 
-export class ManifestKeeper {
+export class ManifestStore {
   readonly #deps: TierDeps
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition

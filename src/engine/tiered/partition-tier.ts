@@ -18,7 +18,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { lesser } from '../storage/log/run.ts'
-import { DeposedError, ManifestKeeper } from './manifest-keeper.ts'
+import { DeposedError, ManifestStore } from './manifest-keeper.ts'
 import { OldReader } from './old-reader.ts'
 import { StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-parts.ts'
@@ -41,7 +41,7 @@ export class PartitionTier implements OldRecords {
   readonly #deps: TierDeps
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
-  readonly #keeper: ManifestKeeper
+  readonly #manifests: ManifestStore
   readonly #upkeep: TierUpkeep
   readonly #reader: OldReader
   readonly #backoff: Backoff
@@ -61,15 +61,15 @@ export class PartitionTier implements OldRecords {
   constructor(deps: TierDeps, hosted: HostedPartition) {
     const location = { clusterId: deps.clusterId, topicId: hosted.topicId }
     const stored = new StoredPartition(deps.bucket, partitionPrefix(location, hosted.partition))
-    const keeper = new ManifestKeeper(deps, hosted, stored)
+    const manifests = new ManifestStore(deps, hosted, stored)
     const arrived = (): void => {
       this.#arrived()
     }
     this.#deps = deps
     this.#hosted = hosted
     this.#stored = stored
-    this.#keeper = keeper
-    this.#upkeep = new TierUpkeep({ ...deps, partition: hosted, stored, keeper, arrived })
+    this.#manifests = manifests
+    this.#upkeep = new TierUpkeep({ ...deps, partition: hosted, stored, manifests, arrived })
     this.#reader = new OldReader(deps, stored, arrived)
     const intervalMs = deps.viewer.settings['remote.log.manager.task.interval.ms']
     this.#backoff = new Backoff(
@@ -80,19 +80,19 @@ export class PartitionTier implements OldRecords {
 
   /** Sets the policy and the generation from the latest metadata image. */
   follow(policy: TierPolicy | undefined, generation: number): void {
-    this.#keeper.setGeneration(generation)
+    this.#manifests.setGeneration(generation)
     if (policy?.mode !== this.#policy?.mode) this.#dueAtMs = 0
     this.#policy = policy
   }
 
   /** See `ManifestStore.onEnabled`. */
   turnedOn(): void {
-    this.#keeper.turnedOn()
+    this.#manifests.turnedOn()
   }
 
   /** See `ManifestStore.verify`. */
   verify(): void {
-    this.#keeper.verify()
+    this.#manifests.verify()
   }
 
   /** True while records below the local start offset are read from the bucket. */
@@ -101,22 +101,22 @@ export class PartitionTier implements OldRecords {
   }
 
   firstOffset(): Offset {
-    const current = this.#keeper.current()
+    const current = this.#manifests.current()
     if (current !== undefined) return current.start
-    return lesser(this.#keeper.cached()?.start ?? offset(0), this.#hosted.log.startOffset())
+    return lesser(this.#manifests.cached()?.start ?? offset(0), this.#hosted.log.startOffset())
   }
 
   /** While the store is unavailable, the manifest that this replica cached as a follower is used. */
   whyFirstIsUnknown(): string | undefined {
-    if (this.#keeper.current() !== undefined || this.#hosted.log.startOffset() === 0)
+    if (this.#manifests.current() !== undefined || this.#hosted.log.startOffset() === 0)
       return undefined
     this.turnIfDue()
-    const hasCachedManifest = this.#problem !== undefined && this.#keeper.cached() !== undefined
+    const hasCachedManifest = this.#problem !== undefined && this.#manifests.cached() !== undefined
     return hasCachedManifest ? undefined : this.#whyUnknown()
   }
 
   read(query: OldQuery): OldRead {
-    const manifest = this.#keeper.current()
+    const manifest = this.#manifests.current()
     if (manifest !== undefined)
       return this.#noted(query, this.#reader.read(manifest, this.#hosted.log.startOffset(), query))
     this.turnIfDue()
@@ -142,7 +142,7 @@ export class PartitionTier implements OldRecords {
   }
 
   endOfEpoch(epoch: Epoch): EpochEnd | undefined {
-    const manifest = this.#keeper.current()
+    const manifest = this.#manifests.current()
     if (manifest === undefined) return undefined
     const { log } = this.#hosted
     const found = new EpochHistory(manifest.epochs).endOffsetFor(epoch, endOf(manifest))
@@ -155,7 +155,7 @@ export class PartitionTier implements OldRecords {
     try {
       if (leader === undefined) throw new DeposedError()
       await this.#before(deadlineAtMs, async (assertInTime) =>
-        this.#keeper.change(leader, (found) => withStart(found, start), assertInTime),
+        this.#manifests.change(leader, (found) => withStart(found, start), assertInTime),
       )
       return undefined
     } catch (cause) {
@@ -177,7 +177,7 @@ export class PartitionTier implements OldRecords {
   sizes(): { readonly storedBytes: number; readonly waitingBytes: number } | undefined {
     const { state, log } = this.#hosted
     if (state.leader() === undefined || !this.isInUse()) return undefined
-    const manifest = this.#keeper.current()
+    const manifest = this.#manifests.current()
     const waiting = manifest === undefined ? log.segments() : notUploaded(manifest, log.segments())
     return { storedBytes: bytesOf(manifest?.objects ?? []), waitingBytes: bytesOf(waiting) }
   }
@@ -274,7 +274,7 @@ export class PartitionTier implements OldRecords {
   }
 
   #manifest(): SearchedManifest {
-    const manifest = this.#keeper.current()
+    const manifest = this.#manifests.current()
     if (manifest !== undefined) return manifest
     if (this.#hosted.log.startOffset() === 0) return { start: offset(0), objects: [] }
     this.turnIfDue()

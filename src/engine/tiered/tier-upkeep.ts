@@ -29,7 +29,7 @@ import { type TierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { greater, lesser } from '../storage/log/run.ts'
-import { type ManifestKeeper } from './manifest-keeper.ts'
+import { type ManifestStore } from './manifest-keeper.ts'
 import { type StoredPartition } from './stored-partition.ts'
 import { Sweeper } from './sweeper.ts'
 import { type TierDeps } from './tier-parts.ts'
@@ -38,7 +38,7 @@ import { Uploader } from './uploader.ts'
 export interface TierMaintenanceDeps extends TierDeps {
   readonly partition: HostedPartition
   readonly stored: StoredPartition
-  readonly keeper: ManifestKeeper
+  readonly manifests: ManifestStore
   /** Called when the manifest may have become known, or has changed. */
   readonly arrived: () => void
 }
@@ -74,12 +74,12 @@ export class TierUpkeep {
    * `StorageFault` or `DeposedError`.
    */
   async lead(leader: Leader, policy: TierPolicy): Promise<boolean> {
-    const { keeper, partition, time } = this.#deps
+    const { manifests, partition, time } = this.#deps
     if (policy.mode === 'emptying') return this.#empty(leader)
     this.#foundNothing = undefined
-    const wasKnown = keeper.current() !== undefined
+    const wasKnown = manifests.current() !== undefined
     let manifest = await this.#change(leader, (found) =>
-      this.#retained(withTopic(found, keeper.topicFacts(leader)), leader, policy),
+      this.#retained(withTopic(found, manifests.topicFacts(leader)), leader, policy),
     )
     if (!wasKnown) this.#deps.arrived()
     await this.#learnProducers(manifest)
@@ -101,9 +101,9 @@ export class TierUpkeep {
 
   /** Performs one run as a follower. Rejects like `runAsLeader`. */
   async follow(): Promise<void> {
-    const { keeper, partition } = this.#deps
+    const { manifests, partition } = this.#deps
     const localStart = partition.log.startOffset()
-    const cached = keeper.cached()
+    const cached = manifests.cached()
     // A log that has all its records needs nothing from the store.
     const isBehind = localStart > (cached === undefined ? 0 : endOf(cached))
     const truncationCount = partition.producers.generation()
@@ -112,11 +112,11 @@ export class TierUpkeep {
     const isDoubted =
       truncationCount !== this.#refreshedTruncationCount && partition.producers.mayLackSome()
     if (isDoubted || (isBehind && this.#lookedAt !== localStart)) {
-      await keeper.look()
+      await manifests.look()
       this.#refreshedTruncationCount = truncationCount
     }
     this.#lookedAt = localStart
-    const manifest = keeper.cached()
+    const manifest = manifests.cached()
     if (
       manifest !== undefined &&
       partition.producers.generation() === this.#refreshedTruncationCount
@@ -125,21 +125,21 @@ export class TierUpkeep {
   }
 
   async #empty(leader: Leader): Promise<boolean> {
-    const { keeper, partition } = this.#deps
+    const { manifests, partition } = this.#deps
     if (this.#foundNothing === leader) return false
-    if (keeper.current() === undefined && (await keeper.look()) === undefined) {
+    if (manifests.current() === undefined && (await manifests.look()) === undefined) {
       this.#foundNothing = leader
       return false
     }
     await this.#change(leader, (found) =>
-      emptied(withTopic(found, keeper.topicFacts(leader)), partition.log.startOffset()),
+      emptied(withTopic(found, manifests.topicFacts(leader)), partition.log.startOffset()),
     )
     return this.#sweep(leader)
   }
 
   async #change(leader: Leader, plan: (manifest: Manifest) => Manifest): Promise<Manifest> {
     let before: Manifest | undefined
-    const after = await this.#deps.keeper.change(leader, (found) => plan((before = found)))
+    const after = await this.#deps.manifests.change(leader, (found) => plan((before = found)))
     this.sweeper.changed(before ?? after, after)
     return after
   }
@@ -186,19 +186,21 @@ export class TierUpkeep {
   }
 
   async #upload(leader: Leader, manifest: Manifest): Promise<Manifest> {
-    const { keeper, partition: hosted, ports, upload, image, viewer } = this.#deps
-    const name = keeper.nameFor(leader, 'records', endOf(manifest))
+    const { manifests, partition: hosted, ports, upload, image, viewer } = this.#deps
+    const name = manifests.nameFor(leader, 'records', endOf(manifest))
     const bytes = Math.min(
       bytesOf(notUploaded(manifest, hosted.log.segments())),
       dynamicSetting(image(), viewer, 'remote.log.object.bytes'),
     )
     const uploaded = await upload(bytes, async () => {
-      keeper.assertLeads(leader)
+      manifests.assertLeads(leader)
       return this.#uploader.upload(manifest, name)
     })
     if (uploaded === undefined) return manifest
     const atMs = ports.clock.wallMs()
-    const after = await keeper.change(leader, (found) => withObject(found, { ...uploaded, atMs }))
+    const after = await manifests.change(leader, (found) =>
+      withObject(found, { ...uploaded, atMs }),
+    )
     if (after.objects.at(-1)?.name !== name) this.sweeper.suspect()
     const { base: from, next: to } = uploaded.object
     const where = { topic: hosted.topicName, partition: hosted.partition }
@@ -211,8 +213,8 @@ export class TierUpkeep {
     manifest: Manifest,
     { policy, ageOf }: { readonly policy: TierPolicy; readonly ageOf: AgeOf },
   ): Promise<void> {
-    const { keeper, partition: hosted, ports, moved, image } = this.#deps
-    keeper.assertLeads(leader)
+    const { manifests, partition: hosted, ports, moved, image } = this.#deps
+    manifests.assertLeads(leader)
     const from = hosted.log.startOffset()
     const highWatermark = lesser(leader.highWatermark(), endOf(manifest))
     const planned = planRetention(hosted.log.segments(), { ...policy.local, highWatermark, ageOf })
@@ -228,8 +230,8 @@ export class TierUpkeep {
   }
 
   async #sweep(leader: Leader): Promise<boolean> {
-    const { keeper, partition } = this.#deps
-    const claimed = async (): Promise<Manifest> => keeper.change(leader, (found) => found)
+    const { manifests, partition } = this.#deps
+    const claimed = async (): Promise<Manifest> => manifests.change(leader, (found) => found)
     return this.sweeper.sweep(claimed, partition.config()['file.delete.delay.ms'])
   }
 

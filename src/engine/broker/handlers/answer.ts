@@ -75,11 +75,11 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'alter-share-offsets': ofGroups('alter-share-offsets'),
   'share-fetch': async ({ shares }, request, context) => shares.leader.fetch(request, context),
   'claim-share-state': async ({ shares }, request, context) =>
-    shares.keeper.execute(request, context, (states) => states.decideClaim(request)),
+    shares.coordinator.execute(request, context, (states) => states.decideClaim(request)),
   'save-share-state': async ({ shares }, request, context) =>
-    shares.keeper.execute(request, context, (states) => states.decideSave(request)),
+    shares.coordinator.execute(request, context, (states) => states.decideSave(request)),
   'reset-share-state': async ({ shares }, request, context) =>
-    shares.keeper.reset(request, context),
+    shares.coordinator.reset(request, context),
   'add-partitions-to-transaction': ofTransactions('add-partitions-to-transaction'),
   'add-offsets-to-transaction': ofTransactions('add-offsets-to-transaction'),
   'end-transaction': ofTransactions('end-transaction'),

@@ -6,7 +6,7 @@ import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import { type Mirrors } from '../../mirror/mirrors.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { type ShareKeeper } from '../share/share-keeper.ts'
+import { type ShareCoordinator } from '../share/share-keeper.ts'
 import { type ShareLeader } from '../share/share-leader.ts'
 
 /** Adds the coordinators, which are built on top of the broker's other components. */
@@ -14,6 +14,6 @@ export interface HandlerDeps extends BrokerDeps {
   readonly transactionTimeoutMsMax: number
   readonly mirrors: Mirrors
   readonly groups: GroupCoordinator
-  readonly shares: { readonly keeper: ShareKeeper; readonly leader: ShareLeader }
+  readonly shares: { readonly coordinator: ShareCoordinator; readonly leader: ShareLeader }
   readonly transactions: TransactionCoordinator
 }

@@ -37,7 +37,7 @@ const sweepTimeoutMs = 5000
 const changeCountMax = 10_000
 const tokenTtlMs = 5000
 
-export class ShareKeeper {
+export class ShareCoordinator {
   readonly #deps: BrokerDeps
   readonly #coordinator: Coordinator<ShareStates, ShareStateRecord>
   /** The IDs of the most recently committed resets. */

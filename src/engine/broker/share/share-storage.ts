@@ -14,13 +14,13 @@ import { endsOf } from '../group-progress.ts'
 import { coordinatorTopic, createCoordinatorTopic } from '../handlers/find-coordinator.ts'
 import { knowsPresent } from '../handlers/not-hosted.ts'
 
-type KeeperApi = 'claim-share-state' | 'save-share-state' | 'reset-share-state'
+type ShareCoordinatorApi = 'claim-share-state' | 'save-share-state' | 'reset-share-state'
 
 /** How long a request is retried. This covers an election, and ends before the client's own request times out. */
 const patienceMs = 4000
 
 /** Returns the share coordinator's response, or `COORDINATOR_NOT_AVAILABLE`. `newCall` runs once per attempt. */
-export async function callShareCoordinator<A extends KeeperApi>(
+export async function callShareCoordinator<A extends ShareCoordinatorApi>(
   deps: BrokerDeps,
   groupId: string,
   newCall: () => { readonly api: A; readonly request: Apis[A]['request'] },

@@ -28,8 +28,8 @@ test.each([false, true])(
     await using cluster = await startCluster(1)
     await using client = cluster.client()
     await client.admin.createTopic('t', { partitions: 1 })
-    const keeper = client.producer()
-    await keeper.send('t', { value: utf8('0') })
+    const survivor = client.producer()
+    await survivor.send('t', { value: utf8('0') })
     await cluster.kill(1)
     if (closesOne) {
       const brief = client.producer()
@@ -37,7 +37,7 @@ test.each([false, true])(
       await brief.close({ timeoutMs: 500 }).catch(() => undefined)
     } else await cluster.advance(500)
     await cluster.start(1)
-    const sent = await keeper.send('t', { value: utf8('1') }).catch((cause: unknown) => cause)
+    const sent = await survivor.send('t', { value: utf8('1') }).catch((cause: unknown) => cause)
     expect(sent).toMatchObject({ offset: 1 })
   },
 )

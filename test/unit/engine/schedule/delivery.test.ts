@@ -137,8 +137,8 @@ test('a leaderless target partition delays only its own records', async () => {
   await onSchedule(3, async (stage) => {
     const { client, producer, cluster, sleep, nowMs, leaderOf, until } = stage
     await producer.send('jobs', { value: 'first', delayMs: 0 })
-    const keeper = await leaderOf(client, '__scheduled', 0)
-    const [other] = cluster.nodes.filter((node) => node !== keeper)
+    const scheduleLeader = await leaderOf(client, '__scheduled', 0)
+    const [other] = cluster.nodes.filter((node) => node !== scheduleLeader)
     if (other === undefined) throw new Error('no other node')
     await client.admin.createTopic('lone', { assignments: [[other.planned.id]] })
     await producer.sendMany(
@@ -169,9 +169,9 @@ test('after a leader failover, the new leader delivers each record once, within 
     }))
     await producer.sendMany('jobs', sent)
     await producer.flush()
-    const keeper = await leaderOf(client, '__scheduled', 0)
+    const scheduleLeader = await leaderOf(client, '__scheduled', 0)
     await sleep(500)
-    cluster.stop(keeper, 'kill')
+    cluster.stop(scheduleLeader, 'kill')
     const killedAtMs = nowMs()
     await sleep(6000)
     expect(arrivals.map(({ value }) => value).sort()).toEqual(sent.map(({ value }) => value).sort())

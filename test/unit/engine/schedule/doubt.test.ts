@@ -32,9 +32,9 @@ async function afterLostResponse(
     const producer = client.producer()
     await admin.createTopic('other')
     await producer.send('other', { value: 'makes __scheduled', delayMs: 0 })
-    const keeper = await stage.leaderOf(client, '__scheduled', 0)
+    const scheduleLeader = await stage.leaderOf(client, '__scheduled', 0)
     const target = present(
-      cluster.nodes.find((node) => node !== keeper),
+      cluster.nodes.find((node) => node !== scheduleLeader),
       'the other broker',
     )
     await admin.createTopic('jobs', { assignments: [[target.planned.id]] })
@@ -43,7 +43,7 @@ async function afterLostResponse(
     const send = async (): Promise<string> => (await producer.send('jobs', record)).scheduleId
     const ids = [await send(), await send()] as const
     await sleep(500)
-    cluster.network.links.cut(target.host, keeper.host)
+    cluster.network.links.cut(target.host, scheduleLeader.host)
     await sleep(1000)
     expect(await admin.listOffsets('jobs', { type: 'latest' })).toMatchObject([{ offset: 3 }])
     await meanwhile(admin)
@@ -81,16 +81,16 @@ test('a record stays in doubt when its topic is deleted, and when it is retried 
     async ({ admin, ids: [first], cluster, sleep, newClient, leaderOf }) => {
       expect((await admin.deadLetters.list('jobs')).reasons).toEqual([{ reason: doubt, count: 2 }])
       await using client = newClient()
-      const keeper = await leaderOf(client, '__scheduled', 0)
+      const scheduleLeader = await leaderOf(client, '__scheduled', 0)
       const config = { 'max.message.bytes': '1024' }
       const target = present(
-        cluster.nodes.find((node) => node !== keeper),
+        cluster.nodes.find((node) => node !== scheduleLeader),
         'the other broker',
       )
       await admin.createTopic('jobs', { assignments: [[target.planned.id]], config })
       await sleep(200)
       // One record will be in flight. The other waits behind it, and is dead-lettered without another attempt.
-      cluster.network.links.cut(keeper.host, target.host)
+      cluster.network.links.cut(scheduleLeader.host, target.host)
       await admin.deadLetters.retry('jobs')
       await sleep(200)
       await admin.deleteTopic('jobs')

@@ -253,11 +253,11 @@ test('a deposed leader delivers nothing, and delivery counts survive the leader 
   expect((await fetch('ann', { recordCountMax: 1 })).got).toEqual(['0-0/1'])
   // Simulates the claim of a later leader.
   const { id: topicId } = await client.admin.describeTopic('jobs')
-  const keeper = nodeId(await cluster.leaderOf('__share_group_state'))
+  const coordinator = nodeId(await cluster.leaderOf('__share_group_state'))
   const ends = { startOffset: offset(0), logStartOffset: offset(0), partitionCount: 1 }
   const partitions = [{ topicId, partition: partitionIndex(0), leaderEpoch: epoch(1), ...ends }]
   const claim = { groupId: 'g', claimId: 'later', partitions }
-  await client.connection().request(keeper, 'claim-share-state', claim, { timeoutMs: 5000 })
+  await client.connection().request(coordinator, 'claim-share-state', claim, { timeoutMs: 5000 })
   for (const member of ['ann', 'bob'])
     expect(await fetch(member)).toMatchObject({ got: [], error: { code: 'FENCED_LEADER_EPOCH' } })
   await cluster.kill(old)
