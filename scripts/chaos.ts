@@ -11,10 +11,10 @@ import { startExitWatchdog } from '../test/chaos/leftovers.ts'
 import { faultKinds } from '../test/chaos/plan.ts'
 import { openDocker } from '../test/chaos/stage/docker.ts'
 
-const evidenceFolder = '.sluice/chaos'
+const artifactDirectory = '.sluice/chaos'
 
 process.exitCode = await main()
-startExitWatchdog(evidenceFolder)
+startExitWatchdog(artifactDirectory)
 
 async function main(): Promise<number> {
   try {
@@ -43,7 +43,7 @@ async function main(): Promise<number> {
       seconds: wholeNumber(values.seconds, '--seconds'),
       seed: values.seed,
       hasStore: values.store,
-      evidenceFolder,
+      evidenceDirectory: artifactDirectory,
       given: {
         ...(values.partitions !== undefined && {
           partitionCount: wholeNumber(values.partitions, '--partitions'),

@@ -108,8 +108,8 @@ async function runTests(
   projects: readonly string[],
   ground: Ground,
 ): Promise<Outcome & { readonly output: string }> {
-  const folder = mkdtempSync(join(tmpdir(), 'sluice-gate-'))
-  const report = join(folder, 'report.json')
+  const directory = mkdtempSync(join(tmpdir(), 'sluice-gate-'))
+  const report = join(directory, 'report.json')
   try {
     const { status, output } = await run(
       [
@@ -125,7 +125,7 @@ async function runTests(
     const why = `Vitest exited with status ${status} although no test failed: see "Unhandled Errors" above.`
     return { passed, failures: [{ name: `the projects ${projects.join(', ')}`, why }], output }
   } finally {
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   }
 }
 

@@ -25,16 +25,16 @@ export async function asFiles<T>(
   programs: readonly string[],
   run: (paths: readonly string[]) => Promise<T>,
 ): Promise<T> {
-  const folder = mkdtempSync(join(root, 'dist/snippet-'))
+  const directory = mkdtempSync(join(root, 'dist/snippet-'))
   const paths = programs.map((program, index) => {
-    const path = join(folder, `program-${index}.ts`)
+    const path = join(directory, `program-${index}.ts`)
     writeFileSync(path, withSources(program))
     return path
   })
   try {
     return await run(paths)
   } finally {
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   }
 }
 

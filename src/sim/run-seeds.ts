@@ -41,7 +41,7 @@ export async function runSeeds(
   let traceHash = 0
   for (let index = 0; index < range.seedCount; index++) {
     const seed = range.firstSeed + index
-    const result = await judged(runSeed, seed, host)
+    const result = await runAndCheckReplay(runSeed, seed, host)
     eventCount += result.eventCount
     traceHash = folded(traceHash, result.traceHash)
     for (const [name, count] of Object.entries(result.counts))
@@ -52,7 +52,11 @@ export async function runSeeds(
   return verdict({ seedCount: range.seedCount, eventCount, traceHash, counts })
 }
 
-async function judged(runSeed: RunSeed, seed: number, host: SimHost): Promise<SeedResult> {
+async function runAndCheckReplay(
+  runSeed: RunSeed,
+  seed: number,
+  host: SimHost,
+): Promise<SeedResult> {
   const result = await runSeed({ seed, host })
   if (seed % repeatEvery !== 0 || result.violations.length > 0) return result
   const again = await runSeed({ seed, host })

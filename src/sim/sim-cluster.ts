@@ -25,7 +25,7 @@ import { simClock, SimProcess } from './sim-process.ts'
 import { type SimScheduler } from './sim-scheduler.ts'
 import { type SimLogLine, SimTelemetry } from './sim-telemetry.ts'
 import { type Timeline } from './timeline.ts'
-import { judge } from '../core/schema/judge.ts'
+import { checkSchema } from '../core/schema/judge.ts'
 
 /** One node of the cluster and the machine it runs on. */
 export interface ClusterNode {
@@ -236,7 +236,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       ...ports,
       ...this.network.portsOf(machine.name, process),
       compressor: simCompressor(),
-      schemaJudge: async (question) => Promise.resolve(judge(question)),
+      schemaChecker: async (question) => Promise.resolve(checkSchema(question)),
       openObjectStore: async () => Promise.resolve(this.objectStore.portOf(process)),
     }
   }

@@ -115,7 +115,7 @@ export class SimDisk {
   }
 
   /** Whether another `bytes` fit on the disk. */
-  hasRoom(bytes: number): boolean {
+  hasSpace(bytes: number): boolean {
     return this.capacityBytes === Infinity || this.usedBytes() + bytes <= this.capacityBytes
   }
 

@@ -148,7 +148,7 @@ function openFile(
     if (entry !== undefined) throw new StorageFault('exists', `${path} exists`)
     const parent = parentOf(path)
     if (disk.find(parent)?.type !== 'directory') throw notFound(parent)
-    if (!disk.hasRoom(0)) throw new StorageFault('no-space', `no space for ${path}`)
+    if (!disk.hasSpace(0)) throw new StorageFault('no-space', `no space for ${path}`)
     const inode = disk.newInode()
     disk.change([parent], (names) => names.set(path, { type: 'file', inode }))
     return new SimFile(on, { path, inode, how })
@@ -216,10 +216,10 @@ class SimFile implements File {
   async allocate(length: number): Promise<void> {
     this.#assertWritable()
     const code = this.#on.disk.faults.meet('write', this.#path)
-    const hasRoom = this.#on.disk.hasRoom(Math.max(0, length - this.#inode.size))
-    if (code === undefined && hasRoom) this.#inode.grow(length)
+    const hasSpace = this.#on.disk.hasSpace(Math.max(0, length - this.#inode.size))
+    if (code === undefined && hasSpace) this.#inode.grow(length)
     await acting(this.#on, 'write', () => {
-      if (code !== undefined || !hasRoom)
+      if (code !== undefined || !hasSpace)
         throw new StorageFault(code ?? 'no-space', `no space for ${length} bytes in ${this.#path}`)
     })
   }
@@ -240,7 +240,7 @@ class SimFile implements File {
     const injectedWrite =
       this.#how.durable === true ? disk.faults.meet('write', this.#path) : undefined
     const growth = Math.max(0, position + length - this.#inode.size)
-    const code = injected ?? injectedWrite ?? (disk.hasRoom(growth) ? undefined : 'no-space')
+    const code = injected ?? injectedWrite ?? (disk.hasSpace(growth) ? undefined : 'no-space')
     if (code === undefined) return { write: this.#inode.write(position, slices) }
     if (code === 'io') {
       const write = this.#inode.write(position, slices)

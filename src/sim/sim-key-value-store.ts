@@ -43,7 +43,7 @@ function openStore(on: On, path: string, { create, replace = false }: OpenHow): 
   if (create) {
     if (entry?.type === 'database' && !replace)
       throw new StorageFault('exists', `${path} is a database already`)
-    if (!disk.hasRoom(0)) throw new StorageFault('no-space', `no space for a database at ${path}`)
+    if (!disk.hasSpace(0)) throw new StorageFault('no-space', `no space for a database at ${path}`)
     const database = new SimDatabase()
     disk.change([parentOf(path)], (names) => names.set(path, { type: 'database', database }))
     disk.lock(path, process)
@@ -138,7 +138,7 @@ class SimKeyValueStore implements KeyValueStore {
     const written = faults.meet('write', this.#path)
     const synced = isSynced ? faults.meet('sync', this.#path) : undefined
     const bytes = operations.reduce((sum, operation) => sum + operation.key.length + 64, 0)
-    if (written !== undefined || !this.#on.disk.hasRoom(bytes)) return 'append-fails'
+    if (written !== undefined || !this.#on.disk.hasSpace(bytes)) return 'append-fails'
     return synced === undefined ? 'good' : 'sync-fails'
   }
 

@@ -45,11 +45,11 @@ export async function run(
 }
 
 /** Sends SIGTERM, then SIGKILL after the timeout. With a timeout of 0, sends SIGKILL immediately. */
-export async function stopChild(child: ChildProcess, patienceMs = 0): Promise<void> {
+export async function stopChild(child: ChildProcess, timeoutMs = 0): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return
   const gone = new Promise((resolve) => child.once('exit', resolve))
-  child.kill(patienceMs > 0 ? 'SIGTERM' : 'SIGKILL')
-  const insist = setTimeout(() => child.kill('SIGKILL'), patienceMs)
+  child.kill(timeoutMs > 0 ? 'SIGTERM' : 'SIGKILL')
+  const insist = setTimeout(() => child.kill('SIGKILL'), timeoutMs)
   await gone
   clearTimeout(insist)
 }

@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Row, rounded } from './row.ts'
 
-const folder = new URL('./plots/', import.meta.url).pathname
+const directory = new URL('./plots/', import.meta.url).pathname
 const rowHeight = 26
 const labelWidth = 430
 const barWidth = 420
@@ -12,10 +12,10 @@ const ink = { ours: '#2166ac', theirs: '#b8b8b8', bound: '#b2182b' } as const
 
 /** Writes the charts of a run and returns their paths. */
 export async function plot(rows: readonly Row[], runName: string): Promise<readonly string[]> {
-  await mkdir(folder, { recursive: true })
+  await mkdir(directory, { recursive: true })
   const paths: string[] = []
   for (const unit of new Set(rows.map((row) => row.unit))) {
-    const path = join(folder, `${runName}-${unit.replace(/\W+/g, '-')}.svg`)
+    const path = join(directory, `${runName}-${unit.replace(/\W+/g, '-')}.svg`)
     await writeFile(
       path,
       svg(

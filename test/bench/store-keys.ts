@@ -40,8 +40,8 @@ for (const keyCount of counts.split(',').map(Number)) {
   builder.stream(words).groupByKey().count({ store: 'counts' })
   const [part] = builder.build().subtopologies
   if (part === undefined) throw new Error('the topology has no subtopology')
-  const folder = await mkdtemp(join(tmpdir(), 'sluice-store-keys-'))
-  const state = kind === 'disk' ? await onDisk(part.stores, folder) : memoryState(part.stores)
+  const directory = await mkdtemp(join(tmpdir(), 'sluice-store-keys-'))
+  const state = kind === 'disk' ? await onDisk(part.stores, directory) : memoryState(part.stores)
   const nobody = { sendMany: async () => Promise.resolve(), flush: async () => Promise.resolve() }
   const outputs = new Outputs(nobody, { describeConfig: async () => Promise.resolve([]) })
   const changelog = { topic: 'changelog', partition: 0, recordBytesMax: undefined, headers: [] }
@@ -84,12 +84,12 @@ for (const keyCount of counts.split(',').map(Number)) {
     `${kind}, ${keyCount} keys: ${perRecord} µs CPU per record, heap ${Math.round(heapUsed / 1e6)} MB, RSS ${Math.round(rss / 1e6)} MB`,
   )
   await state.close()
-  await rm(folder, { recursive: true })
+  await rm(directory, { recursive: true })
 }
 
-async function onDisk(stores: readonly StoreSpec[], folder: string): Promise<TaskState> {
+async function onDisk(stores: readonly StoreSpec[], directory: string): Promise<TaskState> {
   const end = { topicId: topicId('AAAAAAAAAAAAAAAAAAAAAA'), endOffset: 0 }
-  return openDiskState(levelStores(), join(folder, 'state'), {
+  return openDiskState(levelStores(), join(directory, 'state'), {
     changelogs: new Map(stores.map((store) => [store, end])),
     memory: { bytesMax: Number(bytesMaxText), taskCount: 0 },
     clock: systemClock(),

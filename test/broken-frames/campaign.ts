@@ -50,7 +50,7 @@ const logLinesShown = 20
 const senderCount = 8
 const problemCountMax = 20
 /** How long to wait for a response to a malformed frame before sending the next frame. */
-const patienceMs = 300
+const malformedTimeoutMs = 300
 const responseTimeoutMs = 60_000
 /** Requests that may get no response: a Produce with acks=0, and requests that wait for other group members. */
 const waiting = new Set(['Produce', 'JoinGroup', 'SyncGroup'])
@@ -144,7 +144,7 @@ class Campaign {
     for (const frame of frames) {
       if (this.problems.length >= problemCountMax) break
       const isSound = frame.breakage === 'none' && !waiting.has(frame.api.schema.name)
-      const reaction = await sender.send(frame, isSound ? responseTimeoutMs : patienceMs)
+      const reaction = await sender.send(frame, isSound ? responseTimeoutMs : malformedTimeoutMs)
       if (isSound && reaction === 'silent') this.#report('no response', frame)
       if (typeof reaction !== 'string') this.responseCount += 1
       this.#check(frame, reaction)

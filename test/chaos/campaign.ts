@@ -26,7 +26,7 @@ export interface Campaign {
   /** Overrides values that the seed would otherwise determine. */
   readonly given?: Parameters<typeof planChaos>[0]['given']
   /** The directory where a failed run saves its plan, its history and the logs of all nodes. */
-  readonly evidenceFolder: string
+  readonly evidenceDirectory: string
 }
 
 /** The totals of a campaign. */
@@ -77,7 +77,7 @@ export function commandOf(
     seconds,
     kinds = faultKinds,
     given = {},
-  }: Omit<Campaign, 'runCount' | 'evidenceFolder' | 'docker'> & { readonly docker?: unknown },
+  }: Omit<Campaign, 'runCount' | 'evidenceDirectory' | 'docker'> & { readonly docker?: unknown },
   seed: string,
 ): string {
   const { partitionCount, memberCount, memberLifeMs } = given
@@ -98,7 +98,7 @@ async function runOnce(
   seed: string,
   log: (line: string) => void,
 ): Promise<ChaosResult> {
-  const { docker, seconds, evidenceFolder } = campaign
+  const { docker, seconds, evidenceDirectory } = campaign
   const isOnProcesses = docker === undefined
   // Imported lazily, because runs on processes do not need the container libraries.
   const containers = isOnProcesses ? undefined : await import('./stage/container-stage.ts')
@@ -133,9 +133,11 @@ async function runOnce(
     const { violations } = result
     for (const { rule, message } of violations) log(`  VIOLATION ${rule}: ${message}`)
     if (violations.length > 0) {
-      const folder = join(evidenceFolder, seed)
-      await keep(folder, { plan: printPlan(plan), result, stage })
-      log(`  evidence is in ${folder}; reproduce with: ${commandOf({ ...campaign, kinds }, seed)}`)
+      const directory = join(evidenceDirectory, seed)
+      await keep(directory, { plan: printPlan(plan), result, stage })
+      log(
+        `  evidence is in ${directory}; reproduce with: ${commandOf({ ...campaign, kinds }, seed)}`,
+      )
     }
     return result
   } finally {
@@ -145,17 +147,17 @@ async function runOnce(
 }
 
 async function keep(
-  folder: string,
+  directory: string,
   of: { readonly plan: string; readonly result: ChaosResult; readonly stage: Stage },
 ): Promise<void> {
-  await mkdir(folder, { recursive: true })
+  await mkdir(directory, { recursive: true })
   const verdict = of.result.violations.map(({ rule, message }) => `${rule}: ${message}`)
-  await writeFile(join(folder, 'run.txt'), `${[of.plan, ...verdict].join('\n')}\n`)
-  const standing = JSON.stringify(of.result.clientsStanding ?? {}, undefined, 2)
-  await writeFile(join(folder, 'groups.json'), `${standing}\n`)
-  const file = createWriteStream(join(folder, 'history.jsonl'))
+  await writeFile(join(directory, 'run.txt'), `${[of.plan, ...verdict].join('\n')}\n`)
+  const clientState = JSON.stringify(of.result.clientState ?? {}, undefined, 2)
+  await writeFile(join(directory, 'groups.json'), `${clientState}\n`)
+  const file = createWriteStream(join(directory, 'history.jsonl'))
   for (const event of of.result.history) file.write(`${JSON.stringify(event)}\n`)
   file.end()
   await finished(file)
-  await of.stage.keepLogs(folder)
+  await of.stage.keepLogs(directory)
 }

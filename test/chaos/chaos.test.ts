@@ -36,7 +36,7 @@ test.runIf(hasDocker)(
         seconds: 20,
         seed: 'gate-87', // This seed plans three nodes, and all five kinds in three steps.
         kinds: ['kill', 'freeze', 'cut', 'restart', 'reset'],
-        evidenceFolder: join(tmpdir(), 'sluice-chaos-evidence'),
+        evidenceDirectory: join(tmpdir(), 'sluice-chaos-evidence'),
       },
       (line) => lines.push(line),
     )
@@ -100,7 +100,7 @@ async function killsRun(
   await until('everything is removed', 10_000, async () =>
     (await count(name)) === 0 ? true : undefined,
   )
-  expect(readdirSync(tmpdir()).filter((folder) => folder.startsWith(name))).toEqual([])
+  expect(readdirSync(tmpdir()).filter((directory) => directory.startsWith(name))).toEqual([])
 }
 
 function commandOf(pid: string): string {

@@ -1,10 +1,10 @@
 /** Tests the checkers of the chaos clients: each invalid history violates the expected invariant and no other. */
 import { expect, test } from 'vitest'
-import { judgeAccounts, type Outcome } from './clients/accounts.ts'
+import { checkAccounts, type Outcome } from './clients/accounts.ts'
 import { checkCopies } from './clients/guests.ts'
-import { judgeGroup, type MemberEvent } from './clients/judge-group.ts'
-import { judgeQueue } from './clients/queue-workers.ts'
-import { judgeCounts, wordsOf } from './clients/word-count.ts'
+import { checkGroup, type MemberEvent } from './clients/judge-group.ts'
+import { checkQueue } from './clients/queue-workers.ts'
+import { checkCounts, wordsOf } from './clients/word-count.ts'
 
 const rulesOf = (violations: readonly { readonly rule: string }[]): readonly string[] =>
   violations.map(({ rule }) => rule)
@@ -20,21 +20,21 @@ test('a group may reprocess uncommitted records, but may not repeat committed on
     { type: 'began', partition: 0, offset: from, atMs: 5 },
     { type: 'handled', partition: 0, from, to: from + 10, atMs: 6 },
   ]
-  expect(judgeGroup([...first, ...next(10)])).toEqual([])
-  expect(rulesOf(judgeGroup([...first, ...next(9)]))).toEqual(['G4'])
-  expect(rulesOf(judgeGroup([...first, ...next(21)]))).toEqual(['L8'])
+  expect(checkGroup([...first, ...next(10)])).toEqual([])
+  expect(rulesOf(checkGroup([...first, ...next(9)]))).toEqual(['G4'])
+  expect(rulesOf(checkGroup([...first, ...next(21)]))).toEqual(['L8'])
 })
 
 test('a transfer is atomic, appears once, and is visible only if it was committed', () => {
-  const judge = (entries: readonly string[], outcome: Outcome): readonly string[] =>
-    rulesOf(judgeAccounts(entries, new Map([['a', outcome]])))
-  expect(judge(['a -5', 'a 5'], 'committed')).toEqual([])
-  expect(judge(['a -5', 'a 5'], 'unknown')).toEqual([])
-  expect(judge([], 'unknown')).toEqual([])
-  expect(judge([], 'committed')).toEqual(['L1'])
-  expect(judge(['a 5'], 'unknown')).toEqual(['T1'])
-  expect(judge(['a -5', 'a 5', 'a -5', 'a 5'], 'committed')).toEqual(['L6'])
-  expect(judge(['a -5', 'a 5'], 'aborted')).toEqual(['L9'])
+  const check = (entries: readonly string[], outcome: Outcome): readonly string[] =>
+    rulesOf(checkAccounts(entries, new Map([['a', outcome]])))
+  expect(check(['a -5', 'a 5'], 'committed')).toEqual([])
+  expect(check(['a -5', 'a 5'], 'unknown')).toEqual([])
+  expect(check([], 'unknown')).toEqual([])
+  expect(check([], 'committed')).toEqual(['L1'])
+  expect(check(['a 5'], 'unknown')).toEqual(['T1'])
+  expect(check(['a -5', 'a 5', 'a -5', 'a 5'], 'committed')).toEqual(['L6'])
+  expect(check(['a -5', 'a 5'], 'aborted')).toEqual(['L9'])
 })
 
 test('each record is copied exactly once', () => {
@@ -46,15 +46,15 @@ test('each record is copied exactly once', () => {
 test("a word's count increases by one up to its number of occurrences", () => {
   const words = ['p0.17', 'p1.7   ', 'p0.3'].flatMap((value) => wordsOf(value))
   const counts = ['p0 1', '7 1', '7 2', 'p1 1', '3 1', 'p0 2']
-  const judge = (found: readonly string[], isWhole = true): readonly string[] =>
-    judgeCounts(found, words, { isWhole }).map(({ message }) => message)
-  expect(judge(counts)).toEqual([])
-  expect(judge(counts.slice(0, -1), false)).toEqual([])
-  expect(judge(counts.slice(0, -1))).toEqual([
+  const check = (found: readonly string[], isWhole = true): readonly string[] =>
+    checkCounts(found, words, { isWhole }).map(({ message }) => message)
+  expect(check(counts)).toEqual([])
+  expect(check(counts.slice(0, -1), false)).toEqual([])
+  expect(check(counts.slice(0, -1))).toEqual([
     "the word 'p0' occurs 2 times, but its committed count is 1",
   ])
-  expect(judge([...counts, 'p0 2'])).toEqual(["the count of the word 'p0' went from 2 to 2"])
-  expect(judge([...counts, 'p0 3'], false)).toEqual([
+  expect(check([...counts, 'p0 2'])).toEqual(["the count of the word 'p0' went from 2 to 2"])
+  expect(check([...counts, 'p0 3'], false)).toEqual([
     "the word 'p0' occurs 2 times, but its committed count is 3",
   ])
 })
@@ -64,7 +64,7 @@ test('a queue may redeliver and reorder records, but may not lose one or reopen 
     offsets.map((from) => ({ type: 'handled', partition: 0, from, to: from + 1, atMs: 0 }))
   const looks = (...offsets: readonly number[]) =>
     offsets.map((offset) => ({ partition: 0, offset }))
-  expect(judgeQueue(handled(2, 0, 1, 0), looks(0, 1, 3))).toEqual([])
-  expect(rulesOf(judgeQueue(handled(0, 1, 2), looks(2, 1, 3)))).toEqual(['Q1'])
-  expect(rulesOf(judgeQueue(handled(0, 2), looks(3)))).toEqual(['Q2'])
+  expect(checkQueue(handled(2, 0, 1, 0), looks(0, 1, 3))).toEqual([])
+  expect(rulesOf(checkQueue(handled(0, 1, 2), looks(2, 1, 3)))).toEqual(['Q1'])
+  expect(rulesOf(checkQueue(handled(0, 2), looks(3)))).toEqual(['Q2'])
 })

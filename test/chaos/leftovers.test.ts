@@ -9,9 +9,9 @@ import { expect, test } from 'vitest'
 const module = new URL('leftovers.ts', import.meta.url).href
 
 /** Runs `work` in a process with a 200 ms watchdog, and returns the signal that terminated the process. */
-async function endOf(folder: string, work: string): Promise<unknown> {
+async function endOf(directory: string, work: string): Promise<unknown> {
   const program = `import { startExitWatchdog } from '${module}'
-    startExitWatchdog('${folder}', 200)
+    startExitWatchdog('${directory}', 200)
     ${work}`
   const child = spawn(process.execPath, ['--input-type=module', '--eval', program], {
     stdio: 'ignore',
@@ -21,11 +21,11 @@ async function endOf(folder: string, work: string): Promise<unknown> {
 }
 
 test('a process that fails to exit is killed, and its profile names the busy loop', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'leftovers-'))
+  const directory = await mkdtemp(join(tmpdir(), 'leftovers-'))
   const forgotten = 'const forgotten = async () => { for (;;) await undefined }; forgotten()'
-  expect(await endOf(folder, forgotten)).toBe('SIGKILL')
-  expect(await readFile(join(folder, 'leftovers.cpuprofile'), 'utf8')).toContain('"forgotten"')
-  await rm(folder, { recursive: true })
+  expect(await endOf(directory, forgotten)).toBe('SIGKILL')
+  expect(await readFile(join(directory, 'leftovers.cpuprofile'), 'utf8')).toContain('"forgotten"')
+  await rm(directory, { recursive: true })
 })
 
 test('a process with no remaining work exits normally', async () => {

@@ -12,22 +12,22 @@ import { isMainThread, Worker, workerData } from 'node:worker_threads'
 const profileMs = 1000
 
 interface Watch {
-  readonly folder: string
-  readonly patienceMs: number
+  readonly directory: string
+  readonly timeoutMs: number
 }
 
 /**
  * Call this once everything is closed. If the process is still running after the timeout, the watchdog writes a CPU
  * profile of the main thread to the directory and kills the process.
  */
-export function startExitWatchdog(folder: string, patienceMs = 10_000): void {
-  const watch: Watch = { folder, patienceMs }
+export function startExitWatchdog(directory: string, timeoutMs = 10_000): void {
+  const watch: Watch = { directory, timeoutMs }
   new Worker(fileURLToPath(import.meta.url), { workerData: watch, execArgv: [] }).unref()
 }
 
 if (!isMainThread) {
-  const { folder, patienceMs } = workerData as Watch // Only `startExitWatchdog` starts this worker.
-  await pause(patienceMs)
+  const { directory, timeoutMs } = workerData as Watch // Only `startExitWatchdog` starts this worker.
+  await pause(timeoutMs)
   setInterval(() => undefined, profileMs) // An inspector session does not keep its thread alive.
   const session = new Session()
   session.connectToMainThread()
@@ -35,8 +35,8 @@ if (!isMainThread) {
   await session.post('Profiler.start')
   await pause(profileMs)
   const { profile } = await session.post('Profiler.stop')
-  mkdirSync(folder, { recursive: true })
-  const path = join(folder, 'leftovers.cpuprofile')
+  mkdirSync(directory, { recursive: true })
+  const path = join(directory, 'leftovers.cpuprofile')
   writeFileSync(path, JSON.stringify(profile))
   // A worker's `process.stderr` goes through the main thread, which may be stuck.
   writeSync(2, `chaos: the process did not exit: see the CPU profile in ${path}\n`)

@@ -6,7 +6,7 @@ import { type Until } from './until.ts'
 export const workTopic = 'work'
 
 /** A snapshot of the cluster's roles. */
-export interface Standing {
+export interface ClusterRoles {
   /** The active controller. */
   readonly controller: number | undefined
   /** Indexed by partition of the work topic. */
@@ -22,7 +22,7 @@ const timeoutMs = 5000
 const responseMsMax = 60_000
 
 /** Retries until a broker responds. */
-export async function standing(client: Client, until: Until): Promise<Standing> {
+export async function describeRoles(client: Client, until: Until): Promise<ClusterRoles> {
   return until('a broker describes the cluster', responseMsMax, async () => {
     const { controllerId, topics } = await client.admin.describeCluster({
       topics: 'all',

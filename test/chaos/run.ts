@@ -23,7 +23,7 @@ import {
   wipedDisk,
 } from './faults/process-faults.ts'
 import { type ChaosPlan, type FaultKind, type PlannedFault, type Strike } from './plan.ts'
-import { standing, type Standing, workTopic } from './roles.ts'
+import { describeRoles, type ClusterRoles, workTopic } from './roles.ts'
 import { password } from './stage/lock.ts'
 import { type ChaosStore } from './stage/object-store.ts'
 import { type Stage } from './stage/stage.ts'
@@ -49,7 +49,7 @@ export interface ChaosResult {
   readonly recoveryMsMax: number
   readonly history: Workload['history']
   /** The state of groups and transactions at the time the run failed. */
-  readonly clientsStanding: unknown
+  readonly clientState: unknown
 }
 
 /** Runs a plan on a newly started cluster. */
@@ -120,7 +120,7 @@ class ChaosRun {
     if (this.#stage.lock !== undefined) await this.#admitWorker()
     if (this.#plan.strikes.flat().some(({ kind }) => kind === 'upgrade')) await this.#lowerLevel()
     const workload = new Workload(this.#plan, this.#wayOf('worker'))
-    let clientsStanding: unknown
+    let clientState: unknown
     try {
       for (const [index, strike] of this.#plan.strikes.entries())
         await this.#strike(strike, { number: index + 1, workload })
@@ -129,7 +129,7 @@ class ChaosRun {
       if (store !== undefined) this.#log(`  ${store.summary()}`)
       violations.push(...(store?.violations() ?? []))
     } catch (cause) {
-      clientsStanding = await workload.standing()
+      clientState = await workload.describeState()
       violations.push(...workload.checker.violations())
       if (cause instanceof LateError) violations.push({ rule: 'liveness', message: cause.message })
       else violations.push({ rule: 'run', message: textOf(cause) })
@@ -147,7 +147,7 @@ class ChaosRun {
       read,
       recoveryMsMax: this.#recoveryMs,
       history: workload.history,
-      clientsStanding,
+      clientState,
     }
   }
 
@@ -208,7 +208,7 @@ class ChaosRun {
     strike: Strike,
     { number, workload }: { readonly number: number; readonly workload: Workload },
   ): Promise<void> {
-    const before = await standing(this.#admin, this.#until)
+    const before = await describeRoles(this.#admin, this.#until)
     const aimed = this.#aim(strike, before)
     const move = await this.#beginMove(strike)
     const names = aimed.map(({ fault, ids }) => `${fault.kind} ${fault.role} (${ids.join(', ')})`)
@@ -256,7 +256,7 @@ class ChaosRun {
       ids,
       struck,
       before,
-    }: Aimed & { readonly struck: readonly Struck[]; readonly before: Standing },
+    }: Aimed & { readonly struck: readonly Struck[]; readonly before: ClusterRoles },
     workload: Workload,
     sinceMs: number,
   ): Promise<readonly string[]> {
@@ -272,7 +272,7 @@ class ChaosRun {
         recoveryMsMax,
         async () => {
           const { leader, leaderEpoch } =
-            (await standing(this.#admin, this.#until)).partitions[index] ?? {}
+            (await describeRoles(this.#admin, this.#until)).partitions[index] ?? {}
           return leader !== undefined && (leaderEpoch ?? 0) > epoch ? leader : undefined
         },
       )
@@ -280,7 +280,7 @@ class ChaosRun {
     }
     if (isSilencing && fault.role === 'controller') {
       const now = await this.#until('a new controller is elected', recoveryMsMax, async () => {
-        const { controller } = await standing(this.#admin, this.#until)
+        const { controller } = await describeRoles(this.#admin, this.#until)
         return controller === victim ? undefined : controller
       })
       shown.push(`${now} is controller ${took()}`)
@@ -295,7 +295,7 @@ class ChaosRun {
   }
 
   /** Resolves each fault's role to nodes. Two concurrent faults never target the same node. */
-  #aim(strike: Strike, now: Standing): readonly Aimed[] {
+  #aim(strike: Strike, now: ClusterRoles): readonly Aimed[] {
     const taken = new Set<number>()
     const { nodes } = this.#stage
     return strike.map((fault) => {

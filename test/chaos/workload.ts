@@ -137,8 +137,8 @@ export class Workload {
   }
 
   /** Describes the current state of groups and transactions, as evidence of a failure. */
-  async standing(): Promise<unknown> {
-    return this.#guests.standing()
+  async describeState(): Promise<unknown> {
+    return this.#guests.describeState()
   }
 
   /** Closes all clients. Rejects if one failed with an error that no cluster fault can explain. */

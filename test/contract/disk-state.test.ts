@@ -4,7 +4,7 @@ import { type TopicId } from '../../src/base/id.ts'
 import { type StoreSpec } from '../../src/core/topology/stores/store.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { openDiskState } from '../../src/engine/streams/disk-state.ts'
-import { claimStateFolder } from '../../src/engine/streams/state-folder.ts'
+import { lockStateDirectory } from '../../src/engine/streams/state-folder.ts'
 import { type TaskState } from '../../src/engine/streams/task-state.ts'
 import { bytes, storageImplementations, text } from './storage-subjects.ts'
 
@@ -90,7 +90,7 @@ test.each(storageImplementations)(
   async ({ use }) => {
     await use(async ({ stores, root }) => {
       const path = `${root}/billing`
-      const claim = async (clusterId: string) => claimStateFolder(stores, path, clusterId)
+      const claim = async (clusterId: string) => lockStateDirectory(stores, path, clusterId)
       const owner = await claim('one')
       await expect(claim('one')).rejects.toThrow(
         `${path} is in use by another process of the application: use a separate stateDir for each process on a host`,

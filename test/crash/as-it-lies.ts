@@ -36,6 +36,6 @@ async function allRows(store: KeyValueStore): Promise<readonly KeyValueEntry[]> 
   return store.scan({ from: Uint8Array.of(0), to: Uint8Array.of(255) }, 1_000_000)
 }
 
-function filesIn(folder: string): ReadonlyMap<string, Uint8Array> {
-  return new Map(readdirSync(folder).map((name) => [name, readFileSync(join(folder, name))]))
+function filesIn(directory: string): ReadonlyMap<string, Uint8Array> {
+  return new Map(readdirSync(directory).map((name) => [name, readFileSync(join(directory, name))]))
 }

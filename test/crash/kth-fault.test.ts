@@ -101,11 +101,11 @@ async function cameToRest(ports: FaultyPorts, clock: Clock): Promise<void> {
 
 /** Lists this process's open files under a path. Returns nothing on systems without /proc. */
 function openFilesIn(root: string): readonly string[] {
-  const folder = '/proc/self/fd'
-  if (!existsSync(folder)) return []
-  return readdirSync(folder).flatMap((name) => {
+  const directory = '/proc/self/fd'
+  if (!existsSync(directory)) return []
+  return readdirSync(directory).flatMap((name) => {
     try {
-      const file = readlinkSync(path.join(folder, name))
+      const file = readlinkSync(path.join(directory, name))
       return file.startsWith(root) ? [file] : []
     } catch {
       return [] // The descriptor has been closed.

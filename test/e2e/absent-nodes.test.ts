@@ -130,7 +130,7 @@ const withoutRow = Object.values({
   ],
 }).flat()
 
-const patience = { timeout: 60_000 }
+const polling = { timeout: 60_000 }
 let cluster: TestCluster
 let client: Client
 
@@ -187,7 +187,7 @@ async function expectSaid(line: string, said: RegExp): Promise<void> {
     return `status ${String(status)}\n${stdout}${stderr}`
   }
   if (line.includes('--timeout'))
-    await expect.poll(outputOf, { ...patience, message: line }).toMatch(said)
+    await expect.poll(outputOf, { ...polling, message: line }).toMatch(said)
   else expect.soft(await outputOf(), line).toMatch(said)
 }
 
@@ -206,7 +206,7 @@ async function expectSteps(column: 1 | 2 | 3): Promise<void> {
 
 async function killBroker3(): Promise<void> {
   await cluster.kill(3)
-  await expect.poll(async () => (await run('broker list')).stdout, patience).toContain('fenced')
+  await expect.poll(async () => (await run('broker list')).stdout, polling).toContain('fenced')
 }
 
 test('every command has a row in this file, or a reason for having none', async () => {
@@ -312,7 +312,7 @@ const saysSo = /no (active controller|controller is active)/i
 
 async function stopController(): Promise<void> {
   await cluster.kill(2)
-  await expect.poll(async () => (await run('broker list')).stderr, patience).toMatch(saysSo)
+  await expect.poll(async () => (await run('broker list')).stderr, polling).toMatch(saysSo)
 }
 
 test('without an active controller, every command that shows state reports that', async () => {

@@ -384,9 +384,9 @@ test('clients re-authenticate under load until their user is removed', async () 
   const startMs = performance.now()
   while (performance.now() - startMs < 7000) await Promise.all([send(), sendByKafkajs()])
   await admin.admin.users.remove(user.username)
-  const patience = { timeout: 15_000 }
-  await expect.poll(async () => codeOf(send()), patience).toBe('SASL_AUTHENTICATION_FAILED')
-  await expect.poll(async () => codeOf(sendByKafkajs()), patience).not.toBe('done')
+  const polling = { timeout: 15_000 }
+  await expect.poll(async () => codeOf(send()), polling).toBe('SASL_AUTHENTICATION_FAILED')
+  await expect.poll(async () => codeOf(sendByKafkajs()), polling).not.toBe('done')
   await other.disconnect()
 })
 

@@ -15,7 +15,7 @@ import { startTemporaryCluster, type TemporaryCluster } from '../processes/tempo
 import { typed } from '../processes/typed.ts'
 import { shellLinesOf } from '../snippets.ts'
 
-let folder: string
+let directory: string
 let url: string
 let running: TemporaryCluster
 
@@ -23,8 +23,8 @@ const on = async (...args: readonly string[]): Promise<Ended> =>
   sluice([...args, '--bootstrap', running.bootstrap])
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'sluice-store-'))
-  url = pathToFileURL(folder).href
+  directory = await mkdtemp(join(tmpdir(), 'sluice-store-'))
+  url = pathToFileURL(directory).href
   const quickly = ['remote.log.manager.task.interval.ms=50', 'remote.log.upload.interval.ms=50']
   const small = ['offsets.topic.num.partitions=1', 'transaction.state.log.num.partitions=1']
   running = await startTemporaryCluster({
@@ -35,7 +35,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await running[Symbol.asyncDispose]()
-  await rm(folder, { recursive: true, force: true })
+  await rm(directory, { recursive: true, force: true })
 })
 
 /** Consumes committed records with KafkaJS up to the value `last`, and returns their values. */
@@ -118,14 +118,14 @@ test('list and restore report partitions without a backup, and restore says whic
     })
     const { id } = await client.admin.describeTopic('halved')
     return until('both partitions have a manifest', 60_000, async () => {
-      const keys = await readdir(folder, { recursive: true }).catch(() => [])
+      const keys = await readdir(directory, { recursive: true }).catch(() => [])
       return keys.filter((key) => key.includes(id) && key.endsWith('manifest.json')).toSorted()[1]
     })
   }
   const second = await createCopied()
   await client.admin.deleteTopic('halved')
   await createCopied()
-  await rm(join(folder, second))
+  await rm(join(directory, second))
   expect((await sluice(['backup', 'list', '--store', url])).stdout).toMatch(
     /halved .*no backup of partition 1/,
   )
@@ -194,8 +194,8 @@ test('a corrupt backup does not block other topics, and --skip-damaged completes
         listed.test((await sluice(['backup', 'list', '--store', url])).stdout) || undefined,
     )
     await client.admin.deleteTopic(name)
-    const keys = await readdir(folder, { recursive: true })
-    return join(folder, keys.find((key) => key.includes(id) && key.endsWith('.records')) ?? id)
+    const keys = await readdir(directory, { recursive: true })
+    return join(directory, keys.find((key) => key.includes(id) && key.endsWith('.records')) ?? id)
   }
   await truncate(await objectOf('torn'), 10)
   await objectOf('whole')
@@ -223,7 +223,7 @@ test('a restore includes the topic’s schemas, and is rejected if the registry 
   await client.admin.createTopic('counts', { partitions: 1, config })
   await client.producer().send(topic('counts', { value: serde.avro('int') }), { value: 42 })
   await until('the store has the record and the schema', 60_000, async () => {
-    const keys = await readdir(folder, { recursive: true }).catch(() => [])
+    const keys = await readdir(directory, { recursive: true }).catch(() => [])
     const hasSchemas = keys.some((key) => key.endsWith('.jsonl'))
     const { stdout } = await sluice(['backup', 'list', '--store', url])
     return (hasSchemas && /counts .* 1 +1 +\d+ bytes/.test(stdout)) || undefined

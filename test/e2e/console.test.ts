@@ -272,10 +272,10 @@ test('every endpoint without path parameters matches its OpenAPI schema, and the
     ['partitions/'],
   )
   expect((await api.call('GET /history', { input: { group, range: 'recent' } })).lag).toContain(3)
-  const folder = new URL('../../dist/console', import.meta.url).pathname
-  const scripts = readdirSync(folder).filter((name) => name.endsWith('.js'))
+  const directory = new URL('../../dist/console', import.meta.url).pathname
+  const scripts = readdirSync(directory).filter((name) => name.endsWith('.js'))
   expect(
-    gzipSync(scripts.map((name) => readFileSync(join(folder, name), 'utf8')).join('')).length,
+    gzipSync(scripts.map((name) => readFileSync(join(directory, name), 'utf8')).join('')).length,
   ).toBeLessThan(100_000)
   expect((await sluice(['console', '--no-open', '--dir', running.dir])).stdout).toBe(`${base}\n`)
 })

@@ -20,7 +20,7 @@ interface Quorum {
   readonly observers: readonly { readonly id: number; readonly directoryId: string }[]
 }
 
-const patience = { timeout: 60_000 }
+const polling = { timeout: 60_000 }
 
 test('a controller rejoins the quorum with an empty disk, and the last surviving controller recovers the quorum alone', async () => {
   await using running = await startTemporaryCluster({
@@ -63,7 +63,7 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
   await client.close()
   const states = async (): Promise<readonly string[]> =>
     (await api.call('GET /groups')).map(({ state }) => state).toSorted()
-  await expect.poll(states, patience).toEqual(['Empty', 'Empty', 'Empty'])
+  await expect.poll(states, polling).toEqual(['Empty', 'Empty', 'Empty'])
 
   // With another controller down, every commit needs the vote of the new one.
   await running.cluster.kill(1)
@@ -72,21 +72,21 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
   expect((await quorum()).voters.map(({ id }) => id)).toEqual([1, 2, 3])
 
   // The JSON API keeps the last known entry for that broker's group, drops a deleted group, and names the broker.
-  await expect.poll(async () => (await api.call('GET /brokers'))[0]?.state, patience).toBe('fenced')
-  await expect.poll(states, patience).toEqual(['Empty', 'Empty', 'Unknown'])
+  await expect.poll(async () => (await api.call('GET /brokers'))[0]?.state, polling).toBe('fenced')
+  await expect.poll(states, polling).toEqual(['Empty', 'Empty', 'Unknown'])
   const name = (await api.call('GET /groups')).find(({ state }) => state === 'Empty')?.group ?? ''
   await api.call('DELETE /groups/{group}', { name })
   await expect
-    .poll(async () => [await states(), (await api.call('GET /node')).unheardBrokers], patience)
+    .poll(async () => [await states(), (await api.call('GET /node')).unheardBrokers], polling)
     .toEqual([['Empty', 'Unknown'], [1]])
 
   // Without a majority, the JSON API and the metrics report that there is no active controller.
   await expect
-    .poll(async () => api.call('GET /node'), patience)
+    .poll(async () => api.call('GET /node'), polling)
     .toMatchObject({ hasController: true })
   await running.cluster.kill(3)
   await expect
-    .poll(async () => api.call('GET /node'), patience)
+    .poll(async () => api.call('GET /node'), polling)
     .toMatchObject({ hasController: false })
   const [doctor, state, metrics] = await Promise.all([
     api.call('GET /doctor'),

@@ -16,7 +16,7 @@ function blockOf(page: string, text: string): string {
 }
 
 const firstProgram = blockOf('README.md', 'new Client')
-const folder = mkdtempSync(join(tmpdir(), 'sluice-readme-'))
+const directory = mkdtempSync(join(tmpdir(), 'sluice-readme-'))
 let running: TestCluster
 
 beforeAll(async () => {
@@ -24,13 +24,13 @@ beforeAll(async () => {
 })
 
 afterAll(async () => {
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
   await running.close()
 })
 
 /** Writes a program to a file. Only the import paths and the bootstrap address differ from what a reader would run. */
 function programFile(program: string): string {
-  const file = join(mkdtempSync(join(folder, 'program-')), 'example.mts')
+  const file = join(mkdtempSync(join(directory, 'program-')), 'example.mts')
   const placed = program
     .replace("'sluice'", `'${root}/src/app/sdk/index.ts'`)
     .replace("'sluice/streams'", `'${root}/src/app/streams/index.ts'`)

@@ -16,7 +16,7 @@ import {
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
 
-const patience = { timeout: 60_000 }
+const polling = { timeout: 60_000 }
 
 async function withClient<T>(
   { bootstrap }: TemporaryCluster,
@@ -71,14 +71,14 @@ describe('on three nodes', () => {
   // The tests share a cluster, unless one leaves it in the middle of a runbook.
   afterEach(async ({ task }) => {
     if (task.result?.state === 'fail') await stop()
-  }, patience.timeout)
+  }, polling.timeout)
 
-  afterAll(stop, patience.timeout)
+  afterAll(stop, polling.timeout)
 
   /** Waits until `sluice topic describe` gives this advice. A node that is ready may not be known to all brokers yet. */
   async function untilAdvised(topic: string, advice: string): Promise<void> {
     await expect
-      .poll(async () => (await operator.run(['topic', 'describe', topic])).stderr, patience)
+      .poll(async () => (await operator.run(['topic', 'describe', topic])).stderr, polling)
       .toContain(advice)
   }
 
@@ -92,7 +92,7 @@ describe('on three nodes', () => {
     })
     for (const topic of [replicated, single])
       expect(await countRecords(running, topic)).toEqual([10, 10, 10])
-    await expect.poll(async () => (await operator.run(['doctor'])).status, patience).toBe(0)
+    await expect.poll(async () => (await operator.run(['doctor'])).status, polling).toBe(0)
   }
 
   /** Kills a node and replaces its directories with what an empty ext4 volume contains. */
@@ -164,7 +164,7 @@ describe('on three nodes', () => {
         )
       })
     await expect
-      .poll(async () => (await notLedBySurvivor()).filter((name) => !lost.includes(name)), patience)
+      .poll(async () => (await notLedBySurvivor()).filter((name) => !lost.includes(name)), polling)
       .toEqual([])
     await operator.step(5)
     expect(await operator.step(6)).toContain('The voters are 1, 2, 3.')

@@ -40,13 +40,17 @@ test('two threads count words, and the application can be reset once it has stop
   const command = async (...words: readonly string[]) =>
     sluice([...words, '--bootstrap', bootstrap])
   await command('topic', 'create', 'lines', '--partitions', '4')
-  const folder = mkdtempSync(join(tmpdir(), 'sluice-streams-'))
-  writeFileSync(join(folder, 'topology.mts'), topology)
-  writeFileSync(join(folder, 'app.mts'), program)
+  const directory = mkdtempSync(join(tmpdir(), 'sluice-streams-'))
+  writeFileSync(join(directory, 'topology.mts'), topology)
+  writeFileSync(join(directory, 'app.mts'), program)
   await sluice(['produce', 'lines', '--bootstrap', bootstrap], {
     input: 'tea milk\ntea\nmilk tea rum\n',
   })
-  const app = spawn(process.execPath, [join(folder, 'app.mts'), bootstrap, join(folder, 'state')])
+  const app = spawn(process.execPath, [
+    join(directory, 'app.mts'),
+    bootstrap,
+    join(directory, 'state'),
+  ])
   const ended = new Promise((resolve) => app.once('exit', resolve))
   for await (const line of createInterface(app.stdout)) {
     expect(JSON.parse(line)).toEqual(['milk', 'rum', 'tea'])
@@ -66,5 +70,5 @@ test('two threads count words, and the application can be reset once it has stop
   expect((await command('streams', 'reset', 'words')).status).toBe(0)
   const after = await command('streams', 'describe', 'words', '--json')
   expect(JSON.parse(after.stdout)).toMatchObject({ state: 'Empty', topics: [], members: [] })
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { RaftScript } from './raft-script.ts'
 
-const folder = new URL('./raft/', import.meta.url)
+const directory = new URL('./raft/', import.meta.url)
 
 function play(script: string): string {
   const subject = new RaftScript()
@@ -20,9 +20,9 @@ function play(script: string): string {
     .join('\n')
 }
 
-for (const file of readdirSync(folder)) {
+for (const file of readdirSync(directory)) {
   test(`golden raft/${file}`, () => {
-    const path = new URL(file, folder)
+    const path = new URL(file, directory)
     const want = readFileSync(path, 'utf8')
     const got = play(want)
     if (process.env['REWRITE'] === '1') writeFileSync(path, got)

@@ -45,11 +45,11 @@ test.skipIf(process.env['INTEROP'] !== 'all' || kafka === undefined)(
         await on(['topic', 'create', name, '--partitions', '1', ...config])
         const how = ['--compression', sent, '--key-separator', '\t', '--header', 'trace=abc']
         await on(['produce', name, ...how], lines.join('\n'))
-        const folder = join(target, `${name}-0`)
-        await mkdir(folder)
+        const directory = join(target, `${name}-0`)
+        await mkdir(directory)
         const data = join(running.dir, 'node-1', 'data')
-        await on(['log', 'dump', data, '--topic', name, '--kafka-segment', folder])
-        files.push(join(folder, '00000000000000000000.log'))
+        await on(['log', 'dump', data, '--topic', name, '--kafka-segment', directory])
+        files.push(join(directory, '00000000000000000000.log'))
       }
       const said = await dumpLogSegments(files)
       const sections = said.split('Dumping ').slice(1)

@@ -17,8 +17,8 @@ const isWanted =
 
 /** This version of the npm package contains librdkafka 2.16.0. */
 const version = '1.11.1'
-const folder = join(cache, `kafka-javascript-${version}`)
-const sources = join(folder, 'package/deps/librdkafka')
+const directory = join(cache, `kafka-javascript-${version}`)
+const sources = join(directory, 'package/deps/librdkafka')
 const runner = join(sources, 'tests/test-runner')
 const buildMs = 900_000
 
@@ -47,9 +47,9 @@ const ofShareGroups = {
 async function build(): Promise<void> {
   const run = async (cwd: string, program: string, ...args: readonly string[]): Promise<string> =>
     outputOf(program, args, { cwd, limitMs: buildMs })
-  await mkdir(folder, { recursive: true })
+  await mkdir(directory, { recursive: true })
   const pack = ['pack', '--silent', `@confluentinc/kafka-javascript@${version}`]
-  await run(folder, 'tar', '-xzf', (await run(folder, 'npm', ...pack)).trim())
+  await run(directory, 'tar', '-xzf', (await run(directory, 'npm', ...pack)).trim())
   const without = ['optimization', 'debug-symbols', 'curl', 'zstd', 'gssapi', 'lz4-ext', 'ssl']
   await run(sources, './configure', '--no-download', ...without.map((part) => `--disable-${part}`))
   const jobs = `-j${availableParallelism()}`

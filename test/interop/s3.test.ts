@@ -91,9 +91,9 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
       })
       expect(wrong.stderr).not.toContain('marked-secret')
       expect((await list('s3://absent', {})).stderr).toContain('create the bucket first')
-      const folder = await mkdtemp(join(tmpdir(), 'sluice-profile-'))
+      const directory = await mkdtemp(join(tmpdir(), 'sluice-profile-'))
       try {
-        const file = join(folder, 'credentials')
+        const file = join(directory, 'credentials')
         const { AWS_ACCESS_KEY_ID: key, AWS_SECRET_ACCESS_KEY: secret } = s3Credentials
         await writeFile(
           file,
@@ -106,7 +106,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
         }
         expect(await list(freshUrl(), env)).toMatchObject({ status: 0 })
       } finally {
-        await rm(folder, { recursive: true })
+        await rm(directory, { recursive: true })
       }
     })
 

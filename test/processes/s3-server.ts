@@ -67,9 +67,12 @@ export function hasS3Server(): boolean {
 /** Starts the server with one empty bucket. */
 export async function startS3Server(): Promise<S3Server> {
   if (!hasS3Server()) throw new Error('SeaweedFS is needed: the program weed is not in PATH')
-  const folder = await mkdtemp(join(tmpdir(), 'sluice-s3-'))
+  const directory = await mkdtemp(join(tmpdir(), 'sluice-s3-'))
   const port = await freePort()
-  const child = spawn('weed', await argumentsOf(folder, port), { stdio: 'ignore', cwd: folder })
+  const child = spawn('weed', await argumentsOf(directory, port), {
+    stdio: 'ignore',
+    cwd: directory,
+  })
   const ended = once(child, 'exit')
   const kill = (): void => {
     child.kill('SIGKILL')
@@ -98,7 +101,7 @@ export async function startS3Server(): Promise<S3Server> {
       process.off('exit', kill)
       kill()
       await ended
-      await rm(folder, { recursive: true, force: true })
+      await rm(directory, { recursive: true, force: true })
     },
   }
   await makeBucket(server.directEndpoint).catch(async (cause: unknown) => {
@@ -108,13 +111,13 @@ export async function startS3Server(): Promise<S3Server> {
   return server
 }
 
-async function argumentsOf(folder: string, s3Port: number): Promise<readonly string[]> {
+async function argumentsOf(directory: string, s3Port: number): Promise<readonly string[]> {
   const credentials = [
     { accessKey: s3Credentials.AWS_ACCESS_KEY_ID, secretKey: s3Credentials.AWS_SECRET_ACCESS_KEY },
   ]
   const identities = [{ name: 'test', credentials, actions: ['Admin', 'Read', 'Write', 'List'] }]
-  await writeFile(join(folder, 's3.json'), JSON.stringify({ identities }))
-  await mkdir(join(folder, 'data'))
+  await writeFile(join(directory, 's3.json'), JSON.stringify({ identities }))
+  await mkdir(join(directory, 'data'))
   const ports = []
   for (const part of ['master.port', 'volume.port', 'filer.port'])
     ports.push(`-${part}=${await freePort()}`, `-${part}.grpc=${await freePort()}`)
@@ -132,10 +135,10 @@ async function argumentsOf(folder: string, s3Port: number): Promise<readonly str
     ...[
       '-volume.max=0',
       '-master.volumeSizeLimitMB=256',
-      `-filer.localSocket=${join(folder, 'filer')}`,
+      `-filer.localSocket=${join(directory, 'filer')}`,
     ],
     ...['-s3', `-s3.port=${s3Port}`, `-s3.port.grpc=${await freePort()}`, '-s3.port.iceberg=0'],
-    ...['-s3.config=s3.json', `-s3.localSocket=${join(folder, 's3')}`],
+    ...['-s3.config=s3.json', `-s3.localSocket=${join(directory, 's3')}`],
   ]
 }
 

@@ -183,7 +183,7 @@ class Numbers {
   readonly #next = new Map<string, number>()
   epoch = 0
 
-  judge(run: Run<number>): 'next' | 'known' | 'gap' {
+  check(run: Run<number>): 'next' | 'known' | 'gap' {
     const { id, epoch, baseSequence } = present(
       run.batches[0]?.numbered,
       'a sequence number',
@@ -272,7 +272,7 @@ class NumberedModel {
   }
 
   #arrives(run: Run<number>): boolean {
-    const how = this.#numbers.judge(run)
+    const how = this.#numbers.check(run)
     if (how === 'next')
       this.taken.push(
         ...run.batches.flatMap(({ tokens }) => (tokens ?? []).map((token) => token ?? -1)),

@@ -282,7 +282,7 @@ test('the offset map distinguishes and finds any number of keys, whatever their 
       const keys = new KeyOffsets({ bytesMax: 1 << 22, seed })
       const model = new Map<string, number>()
       for (const [index, each] of list.entries()) {
-        if (!keys.hasRoom(each.length)) finish(keys.makeRoom(each.length))
+        if (!keys.hasCapacity(each.length)) finish(keys.grow(each.length))
         expect(keys.put(each, 0, each.length, offset(index))).toBe(true)
         model.set(each.join(), index)
       }

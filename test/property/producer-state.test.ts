@@ -26,7 +26,7 @@ const step = fc.oneof(
 )
 
 /** Returns the expected verdict for a batch, by scanning the whole log. */
-function judge(log: readonly LogRecord[], wanted: ProducerClaim): string {
+function expectedVerdict(log: readonly LogRecord[], wanted: ProducerClaim): string {
   const { producerId: id, producerEpoch, firstSequence, recordCount } = wanted
   const own = log.flatMap((record, at) => (record?.id === id ? [{ ...record, at }] : []))
   const last = own.at(-1)
@@ -89,7 +89,7 @@ test('verdicts match a model that scans the whole log, including after a snapsho
             continue
           }
           const wanted = each === 'next' ? nextOf(log, index % 2) : each
-          const expected = judge(log, wanted)
+          const expected = expectedVerdict(log, wanted)
           expect(verdictText(state, wanted)).toBe(expected)
           if (restored !== undefined) expect(verdictText(restored, wanted)).toBe(expected)
           const states = restored === undefined ? [state] : [state, restored]

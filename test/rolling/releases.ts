@@ -69,11 +69,11 @@ export async function isInHistory({ name }: Release): Promise<boolean> {
  * Extracts the sources from git, once. They are placed inside the checkout, so that Node finds the checkout's packages.
  */
 export async function buildOf(release: Release): Promise<Build> {
-  const folder = join(checkout, '.cache/releases')
-  const root = join(folder, release.name)
+  const directory = join(checkout, '.cache/releases')
+  const root = join(directory, release.name)
   if (existsSync(root)) return { ...release, root }
-  await mkdir(folder, { recursive: true })
-  const fresh = await mkdtemp(join(folder, 'unpacking-'))
+  await mkdir(directory, { recursive: true })
+  const fresh = await mkdtemp(join(directory, 'unpacking-'))
   try {
     const archive = join(fresh, 'sources.tar')
     const parts = [

@@ -100,9 +100,12 @@ test('the broker cannot import the client', () => {
   expect(outputs.get('layers')).toMatch(/error engine\/broker imports only: .*injected-layer\.ts/)
 })
 
-test.each(['src/engine/broker', 'src/console', 'scripts'])('types are checked in %s', (folder) => {
-  expect(linted(`${folder}/injected-type.ts`)).toContain('TS2322')
-})
+test.each(['src/engine/broker', 'src/console', 'scripts'])(
+  'types are checked in %s',
+  (directory) => {
+    expect(linted(`${directory}/injected-type.ts`)).toContain('TS2322')
+  },
+)
 
 test('tests are linted, but not type-checked', () => {
   expect(outputs.get('tests')).toContain('no-floating-promises')

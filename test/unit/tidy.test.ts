@@ -42,15 +42,17 @@ test('file names are kebab-case', () => {
 
 test('every directory of core, engine and edge has a README of at most 90 lines, and the main directories have one too', () => {
   const rings = ['src/core', 'src/engine', 'src/edge']
-  const folders = rings.flatMap((ring) =>
+  const directories = rings.flatMap((ring) =>
     readdirSync(join(root, ring))
       .map((name) => `${ring}/${name}`)
       .filter((path) => statSync(join(root, path)).isDirectory())
       .filter((path) => sources.some((file) => file.startsWith(`${path}/`))),
   )
-  const readmes = [...folders, 'src', 'src/base', 'src/sim', 'cluster', 'test']
-  expect(readmes.filter((folder) => !existsSync(join(root, folder, 'README.md')))).toEqual([])
-  const long = folders.filter((folder) => textOf(`${folder}/README.md`).split('\n').length > 90)
+  const readmes = [...directories, 'src', 'src/base', 'src/sim', 'cluster', 'test']
+  expect(readmes.filter((directory) => !existsSync(join(root, directory, 'README.md')))).toEqual([])
+  const long = directories.filter(
+    (directory) => textOf(`${directory}/README.md`).split('\n').length > 90,
+  )
   expect(long).toEqual([])
 })
 
@@ -126,8 +128,8 @@ test('every script that package.json names exists', () => {
 test('unit test directories mirror the directories that they test', () => {
   const units = sources.filter((file) => file.startsWith('test/unit/') && file !== self)
   const orphans = units.filter((file) => {
-    const folder = dirname(file).replace('test/unit/', '')
-    return !['.', 'src'].some((parent) => existsSync(join(root, parent, folder)))
+    const directory = dirname(file).replace('test/unit/', '')
+    return !['.', 'src'].some((parent) => existsSync(join(root, parent, directory)))
   })
   expect(orphans).toEqual([])
 })

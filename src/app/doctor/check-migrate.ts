@@ -64,7 +64,7 @@ export function checkMigrate(source: SourceFacts, target: TargetFacts): readonly
   return [
     ...checkSource(source, target),
     ...checkTopics(source, target),
-    checkRoom(source, target),
+    checkCapacity(source, target),
     ...checkPeople(source, target),
     ...checkFeatures(source),
     ok(
@@ -154,7 +154,7 @@ function checkTopics(
     : [ok('settings', 'All topic names and settings are compatible.')]
 }
 
-function checkRoom(
+function checkCapacity(
   { bytes, partitions }: SourceFacts,
   { brokerCount, freeBytes }: TargetFacts,
 ): Finding {

@@ -24,7 +24,7 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
     const affected = topics.length === 0 ? '' : ` Affected topics: ${topics.toSorted().join(', ')}.`
     if (failingMs === undefined) return [bad(check, `On broker ${broker}, ${problem}.${affected}`)]
     const what = `The object store has been failing on broker ${broker} for ${roughTime(failingMs)}: ${problem}`
-    const backlog = `Records stay on the brokers meanwhile; the upload backlog is ${waiting}. ${roomLeft(directories)}`
+    const backlog = `Records stay on the brokers meanwhile; the upload backlog is ${waiting}. ${describeTimeToFull(directories)}`
     return [bad(check, `${what}.${affected} ${backlog}`)]
   })
   if (findings.length > 0) return findings
@@ -52,7 +52,7 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
 }
 
 /** Describes the disk that will reach its reserve first. */
-function roomLeft(directories: readonly StoreDirectory[]): string {
+function describeTimeToFull(directories: readonly StoreDirectory[]): string {
   const lasting = directories.flatMap(({ broker, path, disk, objectStore }) => {
     const perSecond = objectStore?.growthBytesPerSecond ?? 0
     if (disk === undefined || perSecond === 0) return []

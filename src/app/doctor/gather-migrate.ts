@@ -50,7 +50,7 @@ export async function gatherTarget(admin: Admin): Promise<TargetFacts> {
     live.map(async ({ id }) => admin.describeLogDirs(id, { topics: [] })),
   )
   // Directories on one disk report the same free space, so count each disk once.
-  const rooms = directories.flatMap((all) => [
+  const freeByDisk = directories.flatMap((all) => [
     ...new Map(
       all.map(({ disk }) => [
         disk?.totalBytes,
@@ -70,7 +70,7 @@ export async function gatherTarget(admin: Admin): Promise<TargetFacts> {
     level,
     hasAuthorizer,
     brokerCount: live.length,
-    freeBytes: rooms.reduce((sum, bytes) => sum + Math.max(0, bytes), 0),
+    freeBytes: freeByDisk.reduce((sum, bytes) => sum + Math.max(0, bytes), 0),
     topics: topics.map(({ name }) => name),
     mirrorTopics: new Map(
       mirrors.flatMap(({ sourceId, topics: all }) =>

@@ -9,7 +9,7 @@ import { join, resolve } from 'node:path'
 import { settings, type Settings } from '../../core/config/settings.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { markName } from '../../engine/storage/directory/commit-mark.ts'
-import { snapshotFolder } from '../../engine/quorum/snapshot-files.ts'
+import { snapshotDirectoryName } from '../../engine/quorum/snapshot-files.ts'
 import { LogDirectory, withAdvice } from '../../engine/storage/log-directory.ts'
 import {
   type DirectoryMarker,
@@ -25,7 +25,7 @@ import { systemCodeOf } from '../../edge/system/file-fault.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 
 /** The subdirectory that holds the segment table. */
-export const tableFolder = 'table'
+export const tableDirectory = 'table'
 
 const copyAttemptsMax = 20
 
@@ -102,14 +102,15 @@ async function copyOnce(
 ): Promise<void> {
   for (const name of [markerName, markName]) await copyFile(join(from, name), join(to, name))
   await cp(join(from, 'journal'), join(to, 'journal'), { recursive: true })
-  await mkdir(join(to, tableFolder))
-  await copyTable(join(from, tableFolder), join(to, tableFolder))
+  await mkdir(join(to, tableDirectory))
+  await copyTable(join(from, tableDirectory), join(to, tableDirectory))
   await mkdir(join(to, 'segments'))
   for (const name of await readdir(join(from, 'segments')))
     if (!without(name)) await copyFile(join(from, 'segments', name), join(to, 'segments', name))
   // Snapshots come last, so that the newest is not older than the start of the copied log.
-  const snapshots = join(from, snapshotFolder)
-  if (existsSync(snapshots)) await cp(snapshots, join(to, snapshotFolder), { recursive: true })
+  const snapshots = join(from, snapshotDirectoryName)
+  if (existsSync(snapshots))
+    await cp(snapshots, join(to, snapshotDirectoryName), { recursive: true })
 }
 
 /**

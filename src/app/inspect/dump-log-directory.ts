@@ -21,7 +21,7 @@ import {
 } from '../../engine/storage/table/rows.ts'
 import { type SegmentOwner } from '../../engine/storage/files/segment-files.ts'
 import { storagePorts } from '../server/storage-ports.ts'
-import { copyTable, markerAt, tableFolder } from './directory-copy.ts'
+import { copyTable, markerAt, tableDirectory } from './directory-copy.ts'
 
 /** A decoded table row. A `broken` row failed its CRC check. */
 export interface DumpedRow {
@@ -107,7 +107,7 @@ async function onTableCopy<T>(
   const ports = storagePorts()
   const copy = await mkdtemp(join(tmpdir(), 'sluice-dump-'))
   try {
-    await copyTable(join(path, tableFolder), copy)
+    await copyTable(join(path, tableDirectory), copy)
     const store = await ports.stores.open(copy, { create: false })
     try {
       return await work(store)
@@ -116,7 +116,7 @@ async function onTableCopy<T>(
     }
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
-    const message = cause.message.replaceAll(copy, join(path, tableFolder))
+    const message = cause.message.replaceAll(copy, join(path, tableDirectory))
     throw withAdvice(path, new StorageFault(cause.code, message))
   } finally {
     await rm(copy, { recursive: true, force: true })

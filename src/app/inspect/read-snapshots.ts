@@ -3,7 +3,11 @@ import { existsSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
-import { SnapshotFiles, snapshotFolder, snapshotIdOf } from '../../engine/quorum/snapshot-files.ts'
+import {
+  SnapshotFiles,
+  snapshotDirectoryName,
+  snapshotIdOf,
+} from '../../engine/quorum/snapshot-files.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 import { type Finding } from './finding.ts'
 
@@ -48,6 +52,6 @@ export async function verifySnapshots(directory: string): Promise<readonly Findi
 }
 
 function snapshotsIn(directory: string): SnapshotFiles | undefined {
-  const folder = `${resolve(directory)}/${snapshotFolder}`
+  const folder = `${resolve(directory)}/${snapshotDirectoryName}`
   return existsSync(folder) ? SnapshotFiles.at(storagePorts(), folder) : undefined
 }

@@ -26,7 +26,7 @@ import {
   type SegmentOwner,
 } from '../../engine/storage/files/segment-files.ts'
 import { storagePorts } from '../server/storage-ports.ts'
-import { tableFolder } from './directory-copy.ts'
+import { tableDirectory } from './directory-copy.ts'
 import { type DumpedExtent, lostRows, type LogTables, readLogTables } from './dump-log-directory.ts'
 import { type Finding } from './finding.ts'
 import { verifySnapshots } from './read-snapshots.ts'
@@ -58,8 +58,10 @@ export async function verifyLogDirectory(
   metadata = metadataBeside(path),
 ): Promise<Verified> {
   const all = [await verifyOne(path, progress, metadata)]
-  const furtherFolders = (await readdir(path)).filter((name) => /^broker-\d+$/.test(name)).sort()
-  for (const name of furtherFolders)
+  const furtherDirectories = (await readdir(path))
+    .filter((name) => /^broker-\d+$/.test(name))
+    .sort()
+  for (const name of furtherDirectories)
     all.push(await verifyFurther(resolve(path, name), progress, metadata))
   const sum = (key: Exclude<keyof VerifiedOne, 'findings'>): number =>
     all.reduce((total, one) => total + one[key], 0)
@@ -69,7 +71,7 @@ export async function verifyLogDirectory(
     bytes: sum('bytes'),
     journalGroupCount: sum('journalGroupCount'),
     findings: all.flatMap(({ findings }) => findings),
-    furtherFolders,
+    furtherFolders: furtherDirectories,
   }
 }
 
@@ -151,7 +153,7 @@ async function lostFrom(path: string): Promise<readonly ExtentFinding[]> {
     const problem =
       'rows are missing, and maybe whole logs: segment files may hold acknowledged records that no row names. ' +
       'Keep a copy of the directory, and let another replica lead, if there is one'
-    return [{ what: 'table', name: join(resolve(path), tableFolder), problem }]
+    return [{ what: 'table', name: join(resolve(path), tableDirectory), problem }]
   } catch (cause) {
     if (cause instanceof StorageFault) return []
     throw cause

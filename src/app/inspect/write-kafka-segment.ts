@@ -93,12 +93,12 @@ async function write(log: PartitionLog, target: string): Promise<WrittenSegment>
     throw new Error(`The log is corrupt from offset ${damagedFrom} on: nothing was written`)
   const startOffset = log.startOffset()
   if (target.endsWith('/')) await mkdir(target, { recursive: true })
-  const isFolder = await stat(target).then(
+  const isDirectory = await stat(target).then(
     (found) => found.isDirectory(),
     () => false,
   )
   const name = `${String(startOffset).padStart(20, '0')}.log`
-  const file = isFolder ? join(target, name) : target
+  const file = isDirectory ? join(target, name) : target
   // The metadata log can be exported too, and contains credentials.
   const mode = log.topicId === metadataTopicId ? 0o600 : 0o666
   const output = await open(file, 'wx', mode).catch((cause: unknown) => {

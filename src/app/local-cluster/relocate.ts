@@ -20,7 +20,7 @@ export async function openState(dir: string): Promise<LocalClusterState | undefi
   const [first] = state?.nodes ?? []
   if (state === undefined || first === undefined) return state
   const before = dirname(first.dir)
-  if (before === home || (await isSameFolder(before, home))) return state
+  if (before === home || (await isSameDirectory(before, home))) return state
   const isCopy = (await readState(before).catch(() => undefined))?.clusterId === state.clusterId
   if (isCopy) await rejectSharedDirectories(state, { before, home })
   for (const { id } of state.nodes) await moveConfig(nodeDirOf(home, id), { before, home })
@@ -57,7 +57,7 @@ interface Move {
 }
 
 /** Whether both paths are the same directory, through a symlink or another mount point. If so, nothing was moved. */
-async function isSameFolder(before: string, home: string): Promise<boolean> {
+async function isSameDirectory(before: string, home: string): Promise<boolean> {
   const [left, right] = await Promise.all(
     [before, home].map(async (dir) => stat(join(dir, stateFileName)).catch(() => undefined)),
   )

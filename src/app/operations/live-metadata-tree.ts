@@ -80,7 +80,7 @@ function liveTree({ metadata, quorum, features, configs }: ClusterResponses): Me
     [...configs]
       .filter(([resource]) => resource.startsWith(`${type}/`))
       .map(([resource, entries]) => leaf(resource.slice(type.length + 1), valuesOf(entries)))
-  return folder('', [
+  return directory('', [
     leaf('cluster', {
       clusterId: metadata.clusterId,
       controllerId: metadata.controllerId,
@@ -89,27 +89,27 @@ function liveTree({ metadata, quorum, features, configs }: ClusterResponses): Me
       topicCount: topics.length,
       partitionCount: topics.reduce((sum, topic) => sum + topic.partitions.length, 0),
     }),
-    folder(
+    directory(
       'brokers',
       brokers.map((broker) => leaf(String(broker.id), { ...broker })),
     ),
-    folder('topics', [...topics].sort((a, b) => (a.name < b.name ? -1 : 1)).map(topicNode)),
-    folder('configs', [
+    directory('topics', [...topics].sort((a, b) => (a.name < b.name ? -1 : 1)).map(topicNode)),
+    directory('configs', [
       leaf('cluster', valuesOf(configs.get('cluster') ?? [])),
-      folder('broker', settings('broker')),
-      folder('client', settings('client')),
-      folder('ip', settings('ip')),
-      folder('topic', settings('topic')),
-      folder('user', settings('user')),
+      directory('broker', settings('broker')),
+      directory('client', settings('client')),
+      directory('ip', settings('ip')),
+      directory('topic', settings('topic')),
+      directory('user', settings('user')),
     ]),
     leaf('features', Object.fromEntries(features.map(({ name, level }) => [name, level]))),
     {
-      ...folder('quorum', [
-        folder(
+      ...directory('quorum', [
+        directory(
           'voters',
           quorum.voters.map((voter) => leaf(String(voter.nodeId), { ...voter })),
         ),
-        folder(
+        directory(
           'observers',
           quorum.observers.map((observer) => leaf(String(observer.nodeId), { ...observer })),
         ),
@@ -124,7 +124,7 @@ function liveTree({ metadata, quorum, features, configs }: ClusterResponses): Me
 }
 
 function topicNode({ name, id, partitions }: TopicDescription): MetadataNode {
-  const below = folder(
+  const below = directory(
     'partitions',
     partitions.map((partition) => leaf(String(partition.partition), { ...partition })),
   )
@@ -141,6 +141,6 @@ function leaf(name: string, value: Readonly<Record<string, unknown>>): MetadataN
   return { name, value, children: () => [] }
 }
 
-function folder(name: string, children: readonly MetadataNode[]): MetadataNode {
+function directory(name: string, children: readonly MetadataNode[]): MetadataNode {
   return { name, children: () => children }
 }

@@ -3,15 +3,15 @@
  * sends it requests.
  */
 import { parentPort } from 'node:worker_threads'
-import { judge } from '../../core/schema/judge.ts'
+import { checkSchema } from '../../core/schema/judge.ts'
 import { type CheckRequest } from '../../core/schema/question.ts'
-import { type JudgeMessage } from '../../edge/system/schema-thread.ts'
+import { type CheckerMessage } from '../../edge/system/schema-thread.ts'
 
-function say(message: JudgeMessage): void {
+function say(message: CheckerMessage): void {
   parentPort?.postMessage(message)
 }
 
 parentPort?.on('message', (request: CheckRequest) => {
-  say(judge(request))
+  say(checkSchema(request))
 })
 say('ready')

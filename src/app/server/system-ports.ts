@@ -24,7 +24,7 @@ import { partitionLeaders } from '../../engine/client/door-client.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { type ListenOptions } from '../../engine/ports/transport.ts'
-import { threadJudge } from '../../edge/system/schema-thread.ts'
+import { threadSchemaChecker } from '../../edge/system/schema-thread.ts'
 
 /** An open listener and its TLS configuration. */
 export interface OpenedListener {
@@ -92,7 +92,7 @@ export function systemPorts(
     secrets: systemSecrets(own),
     passwords: systemPasswords,
     openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
-    schemaJudge: threadJudge(schemaProgram),
+    schemaChecker: threadSchemaChecker(schemaProgram),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),
     tokens: new AccessTokens(own, { clock, telemetry }),
   }

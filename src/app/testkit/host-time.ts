@@ -22,7 +22,7 @@ const finestMs = 1
 export class HostTime implements TestTime, Timeline {
   readonly timeline = this
   readonly wallMs = host.wallMs
-  readonly patienceMs = 15_000
+  readonly timeoutMs = 15_000
   readonly random: Random = seededRandom(randomUUID())
   readonly #startMs = host.nowMs()
   readonly #events = new Heap<Event>(isBefore)

@@ -210,7 +210,7 @@ export class TestCluster {
     const name = typeof topic === 'string' ? topic : topic.name
     await this.#until(
       () => missingReplicas(this.#cluster.nodes, name, replicaCount),
-      timeoutMs ?? this.#time.patienceMs,
+      timeoutMs ?? this.#time.timeoutMs,
     )
   }
 
@@ -229,7 +229,7 @@ export class TestCluster {
     await this.#until(() => {
       const leader = found()
       return typeof leader === 'string' ? leader : undefined
-    }, timeoutMs ?? this.#time.patienceMs)
+    }, timeoutMs ?? this.#time.timeoutMs)
     return Number(found())
   }
 
@@ -245,7 +245,7 @@ export class TestCluster {
     await this.#until(
       async () =>
         (await condition()) ? undefined : `the condition is still false: ${String(condition)}`,
-      timeoutMs ?? this.#time.patienceMs,
+      timeoutMs ?? this.#time.timeoutMs,
     )
   }
 

@@ -7,7 +7,7 @@ export interface TestTime {
   /** The wall clock of all nodes and clients. */
   readonly wallMs: () => number
   /** The default timeout of the wait methods, in cluster time. */
-  readonly patienceMs: number
+  readonly timeoutMs: number
   /** Runs a callback that leaves the simulator and enters test code. */
   readonly cross: (work: () => void) => void
   /**

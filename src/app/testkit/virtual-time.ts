@@ -10,14 +10,14 @@ import { host } from './host-timers.ts'
 import { type TestTime } from './test-time.ts'
 
 /** Virtual time between two checks of the host clock. */
-const stretchMs = 1000
+const sliceMs = 1000
 /** Virtual time may run `headStartMs` ahead. After that it is limited to this multiple of real time. */
 const haste = 10
 const headStartMs = 10_000
 
 export class VirtualTime implements TestTime {
   readonly timeline: SimScheduler
-  readonly patienceMs = 60_000
+  readonly timeoutMs = 60_000
   readonly #host = openSimHost()
   #holdCount = 0
   #isPassing = false
@@ -30,11 +30,11 @@ export class VirtualTime implements TestTime {
   constructor(seed: string | number, fullSpeed: boolean) {
     if (fullSpeed) this.#hurryCount = 1
     this.timeline = new SimScheduler({ seed, host: this.#host })
-    const stretch = (): void => {
+    const endSlice = (): void => {
       this.#standStill()
-      this.timeline.after(stretchMs, stretch)
+      this.timeline.after(sliceMs, endSlice)
     }
-    stretch()
+    endSlice()
   }
 
   wallMs(): number {

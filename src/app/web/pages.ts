@@ -11,7 +11,7 @@ import { type Reach } from './reach.ts'
 
 /** The source file and its bundle are at the same depth. */
 const root = fileURLToPath(new URL('../../../', import.meta.url))
-const folder = join(root, 'dist/console')
+const directory = join(root, 'dist/console')
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
@@ -53,7 +53,9 @@ export const pages: RouteFamily<Reach> = {
 }
 
 async function fileOf(name: string): Promise<WebResponse> {
-  const bytes = await readFile(join(folder, name)).catch(async () => Promise.reject(missing(name)))
+  const bytes = await readFile(join(directory, name)).catch(async () =>
+    Promise.reject(missing(name)),
+  )
   return { bytes, type: types[extname(name)] ?? '' }
 }
 
@@ -67,7 +69,7 @@ async function buildIfOld(): Promise<void> {
   const sources = join(root, 'src/console')
   const names = await readdir(sources, { recursive: true }).catch(() => [])
   const times = await Promise.all(names.map(async (name) => changedAtMs(join(sources, name))))
-  if (Math.max(0, ...times) <= (await changedAtMs(join(folder, 'index.html')))) return
+  if (Math.max(0, ...times) <= (await changedAtMs(join(directory, 'index.html')))) return
   await promisify(execFile)(process.execPath, [join(root, 'scripts/entry/pages.js')], {
     timeout: 60_000,
   })

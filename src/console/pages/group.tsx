@@ -9,7 +9,7 @@ import { Topology } from '../parts/topology.tsx'
 import { link, recordLink } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
 import { count, counted, duration, visible } from '../words.ts'
-import { Standing, State } from './groups.tsx'
+import { StuckNote, State } from './groups.tsx'
 import { sharedColumns } from './queues.tsx'
 import { Timeline } from './why.tsx'
 
@@ -34,9 +34,9 @@ export function Group({ name }: { readonly name: string }): VNode {
         {(group) => (
           <>
             {group.standstill && (
-              <Standing group={name} standstill={group.standstill}>
+              <StuckNote group={name} standstill={group.standstill}>
                 This group is stuck.
-              </Standing>
+              </StuckNote>
             )}
             {group.topology.length > 0 && (
               <Section title="Topology">

@@ -108,7 +108,7 @@ export function State({ state, standstill }: Pick<GroupRow, 'state' | 'standstil
 }
 
 /** Explains why a group is stuck, with a link to the details. The children are shown first, in bold. */
-export function Standing(props: {
+export function StuckNote(props: {
   readonly group: string
   readonly standstill: Standstill
   readonly children: ComponentChildren

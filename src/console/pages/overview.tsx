@@ -8,7 +8,7 @@ import { Unheard } from '../parts/unheard.tsx'
 import { link } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
 import { count, counted, size, sum } from '../words.ts'
-import { GroupTable, Standing } from './groups.tsx'
+import { GroupTable, StuckNote } from './groups.tsx'
 
 const shownCountMax = 5
 
@@ -86,9 +86,9 @@ function Standstills({ groups }: { readonly groups: readonly GroupRow[] }): VNod
       {still.slice(0, 3).map(
         ({ group, standstill }) =>
           standstill && (
-            <Standing group={group} standstill={standstill}>
+            <StuckNote group={group} standstill={standstill}>
               <Named to="groups" name={group} /> is stuck.
-            </Standing>
+            </StuckNote>
           ),
       )}
       {still.length > 3 && (

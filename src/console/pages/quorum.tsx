@@ -141,7 +141,7 @@ function Branch({ path }: { readonly path: string }): VNode {
             ))}
           </dl>
           {children.slice(0, shownCount.value).map((name) => (
-            <Folder key={name} name={name} path={`${path}${name.replace(/\/?$/, '/')}`} />
+            <Directory key={name} name={name} path={`${path}${name.replace(/\/?$/, '/')}`} />
           ))}
           {children.length > shownCount.value && (
             <button type="button" onClick={() => (shownCount.value += 1000)}>
@@ -154,7 +154,7 @@ function Branch({ path }: { readonly path: string }): VNode {
   )
 }
 
-function Folder({ name, path }: { readonly name: string; readonly path: string }): VNode {
+function Directory({ name, path }: { readonly name: string; readonly path: string }): VNode {
   const isOpen = useSignal(false)
   return (
     <details onToggle={({ currentTarget }) => (isOpen.value = currentTarget.open)}>

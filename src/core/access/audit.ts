@@ -6,7 +6,7 @@ import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
 import { type ErrorCode, type ItemError, type Outcome } from '../api/error-code.ts'
 import { type Authorizer } from './authorizer.ts'
-import { type Deed, deedsOf, entryText, onTopic } from './deeds.ts'
+import { type AuditedChange, changesOf, entryText, onTopic } from './deeds.ts'
 
 /** One administrative change or one denied access. */
 export interface AuditEvent {
@@ -48,10 +48,10 @@ export function auditEvents<A extends ApiName>(
 ): readonly AuditEvent[] {
   const { api, request, outcome, nameOf } = completed
   if (!outcome.ok) return authorizationErrors.has(outcome.code) ? [deniedEvent(outcome)] : []
-  const deeds = deedsOf(api, { request, response: outcome.value, nameOf })
+  const changes = changesOf(api, { request, response: outcome.value, nameOf })
   return [
     ...deniedItemEvents(outcome.value),
-    ...deeds.map((deed) => allowed(deed, completed, authorizer)),
+    ...changes.map((change) => allowed(change, completed, authorizer)),
   ]
 }
 
@@ -79,7 +79,7 @@ function deniedItemEvents(response: object): readonly AuditEvent[] {
 }
 
 function allowed(
-  { operation, resource, detail }: Deed,
+  { operation, resource, detail }: AuditedChange,
   { principal, peer }: Caller,
   authorizer: Authorizer | undefined,
 ): AuditEvent {

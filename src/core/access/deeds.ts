@@ -12,7 +12,7 @@ import { type Acl, type RequestOperation, clusterName, type Resource } from '../
 import { topicOfSubject } from './guards/schemas.ts'
 
 /** An administrative change and the permission that it requires. */
-export interface Deed {
+export interface AuditedChange {
   readonly operation: RequestOperation
   readonly resource: Resource
   readonly detail?: string
@@ -25,7 +25,7 @@ interface SuccessfulRequest<A extends ApiName> {
   readonly nameOf: (topicId: TopicId) => string | undefined
 }
 
-type DeedsOf<A extends ApiName> = (completed: SuccessfulRequest<A>) => readonly Deed[]
+type ChangesOf<A extends ApiName> = (completed: SuccessfulRequest<A>) => readonly AuditedChange[]
 
 interface Item {
   readonly error?: ItemError
@@ -33,20 +33,24 @@ interface Item {
 
 const cluster: Resource = { type: 'cluster', name: clusterName }
 
-export function onTopic(operation: RequestOperation, name: string, detail?: string): Deed {
+export function onTopic(operation: RequestOperation, name: string, detail?: string): AuditedChange {
   return { operation, resource: { type: 'topic', name }, ...(detail !== undefined && { detail }) }
 }
 
-function onCluster(operation: RequestOperation, detail: string): Deed {
+function onCluster(operation: RequestOperation, detail: string): AuditedChange {
   return { operation, resource: cluster, detail }
 }
 
-function onSubject(operation: RequestOperation, subject: string | undefined, what: string): Deed {
+function onSubject(
+  operation: RequestOperation,
+  subject: string | undefined,
+  what: string,
+): AuditedChange {
   const [topic, detail] = [topicOfSubject(subject ?? ''), `${subject ?? 'all subjects'}: ${what}`]
   return topic === undefined ? onCluster('alter', detail) : onTopic(operation, topic, detail)
 }
 
-function onGroup(operation: RequestOperation, name: string, detail?: string): Deed {
+function onGroup(operation: RequestOperation, name: string, detail?: string): AuditedChange {
   return { operation, resource: { type: 'group', name }, ...(detail !== undefined && { detail }) }
 }
 
@@ -74,7 +78,7 @@ function onOffsets(
   }: Pick<SuccessfulRequest<ApiName>, 'nameOf'> & {
     readonly request: { readonly groupId: string }
   },
-): readonly Deed[] {
+): readonly AuditedChange[] {
   const words = moved.map(({ topicId, partition, offset }) => {
     const to = offset === undefined ? 'removed' : `to ${offset}`
     return `${nameOf(topicId) ?? topicId}-${partition} ${to}`
@@ -85,11 +89,11 @@ function onOffsets(
 }
 
 /** Routine client traffic is not audited. */
-const everyday = (): readonly Deed[] => []
+const everyday = (): readonly AuditedChange[] => []
 /** Requests that only nodes may send are not audited: they carry out changes that were already requested. */
 const amongNodes = everyday
 
-const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
+const changesByApi: { readonly [A in ChangingApi]: ChangesOf<A> } = {
   produce: everyday,
   'init-producer-id': everyday,
   'delete-records': ({ request, response, nameOf }) =>
@@ -265,11 +269,11 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
   'allocate-producer-ids': amongNodes,
 }
 
-export function deedsOf<A extends ApiName>(
+export function changesOf<A extends ApiName>(
   api: A,
   completed: SuccessfulRequest<A>,
-): readonly Deed[] {
-  const rows: { readonly [B in ApiName]?: DeedsOf<B> } = deeds
+): readonly AuditedChange[] {
+  const rows: { readonly [B in ApiName]?: ChangesOf<B> } = changesByApi
   return rows[api]?.(completed) ?? []
 }
 

@@ -29,7 +29,7 @@ export interface Due {
 }
 
 /** The destination and due time of a scheduled record. */
-export interface Wish extends Due {
+export interface ScheduleSpec extends Due {
   readonly topic: string
   readonly partition: number
   /**
@@ -39,22 +39,22 @@ export interface Wish extends Due {
   readonly metadataOffset: number
 }
 
-const wishName = 'later'
+const scheduleHeaderName = 'later'
 
 /** Encodes the header that must come first in a scheduled record. */
-export function wishHeader(wish: Wish): RecordHeader {
-  const flags = (wish.kind === 'delay' ? 1 : 0) | (wish.keepsTimestamp ? 2 : 0)
-  const writer = new ByteWriter(64).uint8(flags).int64(wish.ms).text(wish.topic)
-  const value = writer.varint(wish.partition).varint(wish.metadataOffset).finish()
-  return { name: wishName, value }
+export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
+  const flags = (spec.kind === 'delay' ? 1 : 0) | (spec.keepsTimestamp ? 2 : 0)
+  const writer = new ByteWriter(64).uint8(flags).int64(spec.ms).text(spec.topic)
+  const value = writer.varint(spec.partition).varint(spec.metadataOffset).finish()
+  return { name: scheduleHeaderName, value }
 }
 
 /**
  * Decodes a record's first header. Returns undefined if it is not a schedule header, and throws `MalformedBytesError`
  * if it is malformed.
  */
-export function wishOf(header: RecordHeader | undefined): Wish | undefined {
-  if (header?.name !== wishName || header.value === undefined) return undefined
+export function decodeScheduleHeader(header: RecordHeader | undefined): ScheduleSpec | undefined {
+  if (header?.name !== scheduleHeaderName || header.value === undefined) return undefined
   const reader = new ByteReader(header.value)
   const flags = reader.uint8()
   return {

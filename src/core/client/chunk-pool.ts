@@ -58,7 +58,7 @@ export class ChunkPool {
   }
 
   /** Whether a chunk of this size can be allocated now. The first chunk always can, whatever its size. */
-  hasRoom(bytes: number): boolean {
+  canAllocate(bytes: number): boolean {
     return this.#usedBytes === 0 || this.#usedBytes + sizeClass(bytes) <= this.#bytesMax
   }
 
@@ -66,7 +66,7 @@ export class ChunkPool {
    * Returns a chunk of at least `bytes`, or undefined if the pool is exhausted. Prefers a pooled chunk to a new one.
    */
   take(bytes: number): Chunk | undefined {
-    if (!this.hasRoom(bytes)) return undefined
+    if (!this.canAllocate(bytes)) return undefined
     const fitting = sizeClass(bytes)
     const pooled = this.#takePooled(fitting) ?? this.#takePooled(fitting * 2)
     this.#usedBytes += pooled?.length ?? fitting
@@ -93,7 +93,7 @@ export class ChunkPool {
     readonly wanted: number
   }): Chunk | undefined {
     let bytes = wanted
-    while (bytes > needed && !this.hasRoom(bytes)) bytes /= 2
+    while (bytes > needed && !this.canAllocate(bytes)) bytes /= 2
     return this.take(Math.max(needed, bytes))
   }
 

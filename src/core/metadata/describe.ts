@@ -25,22 +25,22 @@ export interface MetadataNode {
 
 /** Returns the root of the tree. Children are created lazily, so a large image is cheap to browse. */
 export function describeImage(image: MetadataImage): MetadataNode {
-  return folder('', () => [
+  return directory('', () => [
     leaf('cluster', describeCluster(image)),
     leaf('features', Object.fromEntries(byName([...image.features.entries()]))),
     leaf('producer-ids', { next: image.nextProducerId }),
-    folder('brokers', () =>
+    directory('brokers', () =>
       byName([...image.brokers.entries()]).map(([id, broker]) => leaf(`${id}`, { ...broker })),
     ),
-    folder('topics', () =>
+    directory('topics', () =>
       byName([...image.topicIds.entries()]).flatMap(([, id]) => {
         const topic = image.topics.get(id)
         return topic === undefined ? [] : [describeTopic(topic)]
       }),
     ),
     describeConfigs(image),
-    folder('acls', () => describeAcls(image)),
-    folder('users', () =>
+    directory('acls', () => describeAcls(image)),
+    directory('users', () =>
       byName([...image.users.entries()]).map(([name, credentials]) =>
         leaf(name, describeCredentials(credentials)),
       ),
@@ -77,7 +77,7 @@ function describeCluster(image: MetadataImage): Readonly<Record<string, unknown>
 }
 
 function describeTopic(topic: TopicImage): MetadataNode {
-  const partitions = folder('partitions', () =>
+  const partitions = directory('partitions', () =>
     topic.partitions.map((partition, index) => leaf(`${index}`, { ...partition })),
   )
   const value = { id: topic.id, partitionCount: topic.partitions.length }
@@ -89,25 +89,25 @@ function describeConfigs(image: MetadataImage): MetadataNode {
     byName([...image.configs.entries(), ...image.quotas.entries()])
       .filter(([resource]) => resource.startsWith(`${type}/`))
       .map(([resource, config]) => leaf(resource.slice(type.length + 1), config))
-  return folder('configs', () => [
+  return directory('configs', () => [
     leaf('cluster', image.configs.get('cluster/') ?? {}),
-    folder('broker', () => ofType('broker')),
-    folder('client', () => ofType('client')),
-    folder('ip', () => ofType('ip')),
-    folder('topic', () => ofType('topic')),
-    folder('user', () => ofType('user')),
+    directory('broker', () => ofType('broker')),
+    directory('client', () => ofType('client')),
+    directory('ip', () => ofType('ip')),
+    directory('topic', () => ofType('topic')),
+    directory('user', () => ofType('user')),
   ])
 }
 
 function describeAcls(image: MetadataImage): readonly MetadataNode[] {
   return resourceTypes.map((type) =>
-    folder(type, () => {
+    directory(type, () => {
       const acls = [...image.acls.values()].filter(({ resourceType }) => resourceType === type)
       const names = new Set(acls.map(({ name }) => name))
       return [...names]
         .toSorted()
         .map((name) =>
-          folder(name, () =>
+          directory(name, () =>
             acls
               .filter((acl) => acl.name === name)
               .map((acl, index) => leaf(`${index}`, { ...acl })),
@@ -128,7 +128,7 @@ function leaf(name: string, value: Readonly<Record<string, unknown>>): MetadataN
   return { name, value, children: () => [] }
 }
 
-function folder(name: string, children: () => readonly MetadataNode[]): MetadataNode {
+function directory(name: string, children: () => readonly MetadataNode[]): MetadataNode {
   return { name, children }
 }
 

@@ -11,10 +11,10 @@
  */
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { type Halt, type MirrorPartitionState } from '../api/mirrors.ts'
-import { type CopiedStretch } from '../record/copied-batches.ts'
+import { type SourceEpochRange } from '../record/copied-batches.ts'
 
 /** Older ranges are dropped. They would only locate a divergence more precisely. */
-const stretchCountMax = 128
+const epochRangeCountMax = 128
 
 /**
  * The end of a mirror partition's log. `leaderEpoch` is the epoch of its last batch, or the current leader's if
@@ -43,19 +43,19 @@ export function lastSourceEpoch(copy: MirrorPartitionState, end: MirrorLogEnd): 
  * Returns the metadata that must be stored before a leader appends the `fetched` ranges. Returns `copy` itself if it
  * already covers them.
  */
-export function withStretches(
+export function withEpochRanges(
   copy: MirrorPartitionState,
-  fetched: readonly CopiedStretch[],
+  fetched: readonly SourceEpochRange[],
   leaderEpoch: Epoch,
 ): MirrorPartitionState {
-  let { stretches } = copy
+  let { stretches: ranges } = copy
   for (const { epoch: sourceEpoch, startOffset, endOffset } of fetched) {
-    const first = sourceEpochAt(stretches, startOffset, leaderEpoch)
-    const last = sourceEpochAt(stretches, endOffset - 1, leaderEpoch)
+    const first = sourceEpochAt(ranges, startOffset, leaderEpoch)
+    const last = sourceEpochAt(ranges, endOffset - 1, leaderEpoch)
     if (first !== sourceEpoch || last !== sourceEpoch)
-      stretches = [...stretches, { leaderEpoch, sourceEpoch, startOffset }]
+      ranges = [...ranges, { leaderEpoch, sourceEpoch, startOffset }]
   }
-  return stretches === copy.stretches ? copy : { ...copy, stretches: trimmed(stretches, fetched) }
+  return ranges === copy.stretches ? copy : { ...copy, stretches: trimmed(ranges, fetched) }
 }
 
 /** The offsets and epoch that the source reports for one partition. */
@@ -70,7 +70,7 @@ export interface SourceHistory {
  * Returns the reason to stop mirroring, or undefined if the source has every mirrored record and the records that
  * follow.
  */
-export function judgeHistory(
+export function checkHistory(
   copy: MirrorPartitionState,
   end: MirrorLogEnd,
   source: SourceHistory,
@@ -89,11 +89,11 @@ export function judgeHistory(
 }
 
 function sourceEpochAt(
-  stretches: MirrorPartitionState['stretches'],
+  ranges: MirrorPartitionState['stretches'],
   at: number,
   appendedIn: Epoch,
 ): number | undefined {
-  return stretches.findLast((one) => one.leaderEpoch <= appendedIn && one.startOffset <= at)
+  return ranges.findLast((one) => one.leaderEpoch <= appendedIn && one.startOffset <= at)
     ?.sourceEpoch
 }
 
@@ -101,8 +101,8 @@ function sourceEpochAt(
  * One fetch response may contain more ranges than the limit. All of them are kept, as well as the range before them.
  */
 function trimmed(
-  stretches: MirrorPartitionState['stretches'],
-  fetched: readonly CopiedStretch[],
+  ranges: MirrorPartitionState['stretches'],
+  fetched: readonly SourceEpochRange[],
 ): MirrorPartitionState['stretches'] {
-  return stretches.slice(-(stretchCountMax + fetched.length))
+  return ranges.slice(-(epochRangeCountMax + fetched.length))
 }

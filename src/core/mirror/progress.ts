@@ -59,7 +59,7 @@ export class MirrorProgress {
    * Returns the reason why these batches must not be appended at `endOffset`, or undefined if no tombstone or marker
    * can be missing from them.
    */
-  judge(
+  checkCompaction(
     noted: MirrorPartitionState,
     config: TopicConfig,
     fetched: { readonly batches: Uint8Array; readonly endOffset: Offset; readonly now: Moment },

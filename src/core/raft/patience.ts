@@ -25,7 +25,7 @@ export interface RaftTimes {
   readonly fetchBytesMax: number
 }
 
-export class Patience {
+export class AdaptiveTimeouts {
   readonly #set: RaftTimes
   #times: RaftTimes
   #factor = 1

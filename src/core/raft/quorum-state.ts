@@ -24,7 +24,7 @@ import { type QuorumLeader, type ReplicaKey, type SnapshotId } from '../api/quor
 import { EpochHistory } from '../record/epoch-history.ts'
 import { type ElectionState } from './election-state.ts'
 import { type FetchedRun, type LoadedSnapshot, type RaftRequest } from './event.ts'
-import { Patience, type RaftTimes } from './patience.ts'
+import { AdaptiveTimeouts, type RaftTimes } from './patience.ts'
 import {
   nothingReady,
   type VoterChangeResponse,
@@ -53,7 +53,7 @@ export class QuorumState {
   readonly clusterId: ClusterId
   readonly local: ReplicaKey
   readonly localEndpoint: Endpoint | undefined
-  readonly patience: Patience
+  readonly timeouts: AdaptiveTimeouts
   readonly random: Random
   readonly #snapshots: Snapshots
   #epochs: EpochHistory
@@ -80,7 +80,7 @@ export class QuorumState {
     this.clusterId = start.clusterId
     this.local = start.local
     this.localEndpoint = start.localEndpoint
-    this.patience = new Patience(start.times)
+    this.timeouts = new AdaptiveTimeouts(start.times)
     this.random = start.random
     const { start: logStart = logBeginning, snapshots = [], endOffset } = start.log
     this.#snapshots = new Snapshots(logStart, snapshots)
@@ -233,7 +233,7 @@ export class QuorumState {
 
   /** The effective timeouts. */
   times(): RaftTimes {
-    return this.patience.times()
+    return this.timeouts.times()
   }
 
   /** A random duration in [fromMs, fromMs + spreadMs). */

@@ -24,7 +24,7 @@ import { isProducerReset } from './producer-reset.ts'
 import { markerKind } from './transaction-marker.ts'
 
 /** An offset range that was written in one leader epoch of the source cluster. */
-export interface CopiedStretch {
+export interface SourceEpochRange {
   /** -1 if the batches have no leader epoch. */
   readonly epoch: number
   /** The end of the previous batch. An offset gap belongs to the range that follows it. */
@@ -48,7 +48,7 @@ export interface WrongBatch {
 export interface CopiedBatches {
   readonly ok: true
   readonly batches: Uint8Array
-  readonly stretches: readonly CopiedStretch[]
+  readonly stretches: readonly SourceEpochRange[]
 }
 
 const magicAt = 16
@@ -59,24 +59,24 @@ const magicAt = 16
  * Kafka's fetch responses may contain.
  */
 export function checkCopied(bytes: Uint8Array, endOffset: Offset): CopiedBatches | WrongBatch {
-  const stretches: CopiedStretch[] = []
+  const ranges: SourceEpochRange[] = []
   let [from, at, end] = [0, 0, endOffset]
   while (at + magicAt < bytes.length && at + batchBytes(bytes, at) <= bytes.length) {
     const wrong = whatIsWrong(bytes, at, end)
     const isOld = wrong === undefined && nextOffset(bytes, at) <= end
-    if (stretches.length > 0 && (isOld || wrong !== undefined)) break
+    if (ranges.length > 0 && (isOld || wrong !== undefined)) break
     if (wrong !== undefined) return wrong
     if (isOld) from = at + batchBytes(bytes, at)
     else {
       const epoch = Math.max(-1, int32At(bytes, at + 12))
-      const before = stretches.at(-1)?.epoch === epoch ? stretches.pop() : undefined
+      const before = ranges.at(-1)?.epoch === epoch ? ranges.pop() : undefined
       const startOffset = before?.startOffset ?? end
       end = nextOffset(bytes, at)
-      stretches.push({ epoch, startOffset, endOffset: end })
+      ranges.push({ epoch, startOffset, endOffset: end })
     }
     at += batchBytes(bytes, at)
   }
-  return { ok: true, batches: bytes.subarray(from, at), stretches }
+  return { ok: true, batches: bytes.subarray(from, at), stretches: ranges }
 }
 
 /** The log end offset after appending all of these batches, if `validateImported` accepts them. Reads only headers. */

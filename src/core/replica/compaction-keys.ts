@@ -48,12 +48,12 @@ export class KeyOffsets {
   }
 
   /** Whether one more key of this length fits. If not, call `grow` first. */
-  hasRoom(length: number): boolean {
+  hasCapacity(length: number): boolean {
     return this.#count < this.#hashes.length && this.#keysEnd() + length <= this.#keys.length
   }
 
   /** Makes space for one more key of this length, if the limit allows. No other method may run until it finishes. */
-  *makeRoom(length: number): Generator<undefined, void> {
+  *grow(length: number): Generator<undefined, void> {
     yield* this.#growKeys(this.#keysEnd() + length)
     if (this.#count === this.#hashes.length) yield* this.#growEntries()
   }
@@ -67,7 +67,7 @@ export class KeyOffsets {
       this.#offsets[found - 1] = offset
       return true
     }
-    if (!this.hasRoom(length)) return false
+    if (!this.hasCapacity(length)) return false
     const keysBefore = this.#keysEnd()
     const entry = this.#count++
     this.#slots[slot] = entry + 1

@@ -88,7 +88,7 @@ export function* noteKeys(
   for (let count = 1; cursor.next(); count++) {
     const offset = cursor.offset as Offset // decoder: the batch header was verified
     const { keyBytes } = cursor
-    if (keyBytes >= 0 && !keys.hasRoom(keyBytes)) yield* keys.makeRoom(keyBytes)
+    if (keyBytes >= 0 && !keys.hasCapacity(keyBytes)) yield* keys.grow(keyBytes)
     if (keyBytes >= 0 && !keys.put(cursor.bytes, cursor.keyAt, keyBytes, offset)) return offset
     if (count % pauseRecordCount === 0) yield
   }

@@ -27,10 +27,10 @@ import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts
 import { offset, type Offset } from '../../base/id.ts'
 import {
   ProducerState,
-  stretchCountMax,
+  sequenceRangeCountMax,
   type ProducerEntry,
   type SkippedRange,
-  type Stretch,
+  type SequenceRange,
 } from './producer-state.ts'
 import { Transactions, type TransactionEntries } from './transactions.ts'
 
@@ -43,18 +43,16 @@ export function encodeProducers(state: ProducerState, nowMs: number): Uint8Array
   const hasSkipped = state.skipped().length > 0
   const hasEpochs = hasSkipped || entries.some(({ coordinatorEpoch = 0 }) => coordinatorEpoch > 0)
   const hasTransactions =
-    hasEpochs ||
-    !state.transactions.isEmpty() ||
-    entries.some(({ stretches }) => stretches.length === 0)
+    hasEpochs || !state.transactions.isEmpty() || entries.some(({ ranges }) => ranges.length === 0)
   const format = hasTransactions ? formats.withTransactions : formats.withoutTransactions
   writer
     .uint8(hasSkipped ? formats.withSkipped : format)
     .uint8(state.mayHaveForgotten() ? 1 : 0)
     .varint(entries.length)
-  for (const { producerId, producerEpoch, idleMs, stretches } of entries) {
+  for (const { producerId, producerEpoch, idleMs, ranges } of entries) {
     writer.int64(producerId).uint16(producerEpoch).int64(Math.floor(idleMs))
-    writer.uint8(stretches.length)
-    for (const { firstSequence, recordCount, baseOffset, appendTimeMs } of stretches)
+    writer.uint8(ranges.length)
+    for (const { firstSequence, recordCount, baseOffset, appendTimeMs } of ranges)
       writer.int32(firstSequence).int32(recordCount).int64(baseOffset).int64(appendTimeMs)
   }
   if (hasTransactions) writeTransactions(writer, state.transactions.entries())
@@ -145,12 +143,13 @@ function readEntry(reader: ByteReader): ProducerEntry {
   const producerEpoch = reader.uint16()
   const idleMs = reader.int64()
   const count = reader.uint8()
-  if (count > stretchCountMax) throw new MalformedBytesError(`too many sequence ranges: ${count}`)
-  const stretches = Array.from({ length: count }, () => readStretch(reader))
-  return { producerId, producerEpoch, idleMs, stretches }
+  if (count > sequenceRangeCountMax)
+    throw new MalformedBytesError(`too many sequence ranges: ${count}`)
+  const ranges = Array.from({ length: count }, () => readSequenceRange(reader))
+  return { producerId, producerEpoch, idleMs, ranges }
 }
 
-function readStretch(reader: ByteReader): Stretch {
+function readSequenceRange(reader: ByteReader): SequenceRange {
   const firstSequence = reader.int32()
   const recordCount = reader.int32()
   const baseOffset = readOffset(reader)

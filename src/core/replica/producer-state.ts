@@ -50,7 +50,7 @@ export interface ProducerBatch extends ProducerClaim {
 }
 
 /** Consecutive sequence numbers at consecutive offsets: one batch, or several that were appended back to back. */
-export type Stretch = Omit<ProducerBatch, 'producerId' | 'producerEpoch'>
+export type SequenceRange = Omit<ProducerBatch, 'producerId' | 'producerEpoch'>
 
 /** One producer in a snapshot. */
 export interface ProducerEntry {
@@ -58,7 +58,7 @@ export interface ProducerEntry {
   readonly producerEpoch: number
   /** The time since the producer's last batch. */
   readonly idleMs: number
-  readonly stretches: readonly Stretch[]
+  readonly ranges: readonly SequenceRange[]
   /** The highest coordinator epoch in the producer's markers. Default: 0. */
   readonly coordinatorEpoch?: number
   /** The producer's next sequence number is unknown. */
@@ -88,13 +88,13 @@ interface Remembered {
   /** The highest coordinator epoch in the producer's markers. A data batch of another producer epoch resets it. */
   coordinatorEpoch?: number
   seenAtMs: number
-  stretches: readonly Stretch[]
+  ranges: readonly SequenceRange[]
 }
 
 /** The maximum number of requests that a producer may have in flight for a partition (KIP-98). */
-export const stretchCountMax = 5
+export const sequenceRangeCountMax = 5
 /** Far below 2^31, so that wraparound never makes a sequence number both a duplicate and the next expected one. */
-const stretchRecordsMax = 1 << 30
+const rangeRecordsMax = 1 << 30
 
 export class ProducerState {
   readonly transactions: Transactions
@@ -154,11 +154,11 @@ export class ProducerState {
   entries(nowMs: number): readonly ProducerEntry[] {
     const hasSkipped = this.#skipped.length > 0
     const kept = [...this.#producers].filter(([, { mayBeFurther }]) => hasSkipped || !mayBeFurther)
-    return kept.map(([id, { epoch, seenAtMs, stretches, coordinatorEpoch = 0, mayBeFurther }]) => ({
+    return kept.map(([id, { epoch, seenAtMs, ranges, coordinatorEpoch = 0, mayBeFurther }]) => ({
       producerId: id,
       producerEpoch: epoch,
       idleMs: Math.max(0, nowMs - seenAtMs),
-      stretches,
+      ranges,
       ...(coordinatorEpoch > 0 && { coordinatorEpoch }),
       ...(mayBeFurther && { mayBeFurther }),
     }))
@@ -167,8 +167,8 @@ export class ProducerState {
   /** Returns the producers for DescribeProducers, which operators use to find hanging transactions. */
   describe(nowMs: number): readonly ActiveProducer[] {
     const starts = new Map(this.transactions.open().map((open) => [open.producerId, open.first]))
-    return [...this.#producers].map(([id, { epoch, seenAtMs, stretches }]) => {
-      const last = stretches.at(-1)
+    return [...this.#producers].map(([id, { epoch, seenAtMs, ranges }]) => {
+      const last = ranges.at(-1)
       const transactionStart = starts.get(id)
       return {
         producerId: id,
@@ -183,8 +183,8 @@ export class ProducerState {
   /** The end offset of each producer's last batch. */
   ends(): ReadonlyMap<number, Offset> {
     const ends = new Map<number, Offset>()
-    for (const [id, { stretches }] of this.#producers) {
-      const last = stretches.at(-1)
+    for (const [id, { ranges }] of this.#producers) {
+      const last = ranges.at(-1)
       if (last !== undefined) ends.set(id, offset(last.baseOffset + last.recordCount))
     }
     return ends
@@ -223,7 +223,7 @@ export class ProducerState {
     }
     const next = nextSequenceOf(known)
     if (firstSequence === next) return { type: 'accept' }
-    const duplicate = duplicateOf(claim, known.stretches)
+    const duplicate = duplicateOf(claim, known.ranges)
     if (duplicate === undefined && known.mayBeFurther) return { type: 'accept' }
     return duplicate ?? outOfOrder(claim, next)
   }
@@ -251,19 +251,19 @@ export class ProducerState {
 
   /** Applies one data batch. */
   replay(batch: ProducerBatch, nowMs: number): void {
-    const { producerId: id, producerEpoch: epoch, ...stretch } = batch
+    const { producerId: id, producerEpoch: epoch, ...range } = batch
     const known = this.#producers.get(id)
     if (known?.epoch !== epoch) {
       this.#producers.set(id, {
         epoch,
         mayBeFurther: false,
         seenAtMs: nowMs,
-        stretches: [stretch],
+        ranges: [range],
       })
     } else {
       known.mayBeFurther = false
       known.seenAtMs = nowMs
-      known.stretches = withStretch(known.stretches, stretch)
+      known.ranges = withRange(known.ranges, range)
     }
     this.#endOffset = offset(batch.baseOffset + batch.recordCount)
   }
@@ -283,7 +283,7 @@ export class ProducerState {
     )
     const kept =
       known === undefined || epoch > known.epoch
-        ? { epoch, mayBeFurther: false, stretches: [] }
+        ? { epoch, mayBeFurther: false, ranges: [] }
         : known
     this.#producers.set(id, { ...kept, coordinatorEpoch, seenAtMs: nowMs })
   }
@@ -363,34 +363,37 @@ function batchAt(bytes: Uint8Array, at: number): ProducerBatch {
   }
 }
 
-function nextSequenceOf({ stretches }: Remembered): number {
-  const last = stretches.at(-1)
+function nextSequenceOf({ ranges }: Remembered): number {
+  const last = ranges.at(-1)
   return last === undefined ? 0 : sequencePlus(last.firstSequence, last.recordCount)
 }
 
 /** Finds the original offset of a retry. One range must contain all of its records. */
 function duplicateOf(
   claim: ProducerClaim,
-  stretches: readonly Stretch[],
+  ranges: readonly SequenceRange[],
 ): ClaimVerdict | undefined {
-  for (const stretch of stretches) {
-    const ahead = sequenceDistance(stretch.firstSequence, claim.firstSequence)
-    if (ahead + claim.recordCount > stretch.recordCount) continue
-    const { appendTimeMs } = stretch
-    return { type: 'duplicate', baseOffset: offset(stretch.baseOffset + ahead), appendTimeMs }
+  for (const range of ranges) {
+    const ahead = sequenceDistance(range.firstSequence, claim.firstSequence)
+    if (ahead + claim.recordCount > range.recordCount) continue
+    const { appendTimeMs } = range
+    return { type: 'duplicate', baseOffset: offset(range.baseOffset + ahead), appendTimeMs }
   }
   return undefined
 }
 
 /** Extends the latest range if the batch continues it. Otherwise adds a range, evicting the oldest if necessary. */
-function withStretch(stretches: readonly Stretch[], next: Stretch): readonly Stretch[] {
-  const last = stretches.at(-1)
+function withRange(
+  ranges: readonly SequenceRange[],
+  next: SequenceRange,
+): readonly SequenceRange[] {
+  const last = ranges.at(-1)
   if (last === undefined || !continues(last, next))
-    return [...stretches.slice(1 - stretchCountMax), next]
+    return [...ranges.slice(1 - sequenceRangeCountMax), next]
   const count = last.recordCount + next.recordCount
-  const dropped = Math.max(0, count - stretchRecordsMax)
+  const dropped = Math.max(0, count - rangeRecordsMax)
   return [
-    ...stretches.slice(0, -1),
+    ...ranges.slice(0, -1),
     {
       firstSequence: sequencePlus(last.firstSequence, dropped),
       recordCount: count - dropped,
@@ -400,7 +403,7 @@ function withStretch(stretches: readonly Stretch[], next: Stretch): readonly Str
   ]
 }
 
-function continues(last: Stretch, next: Stretch): boolean {
+function continues(last: SequenceRange, next: SequenceRange): boolean {
   return (
     last.baseOffset + last.recordCount === next.baseOffset &&
     sequencePlus(last.firstSequence, last.recordCount) === next.firstSequence &&

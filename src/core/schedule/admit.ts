@@ -8,7 +8,7 @@ import { ByteWriter, concatBytes, MalformedBytesError } from '../../base/bytes.t
 import { epoch, offset, partitionIndex, type Offset } from '../../base/id.ts'
 import { reject, type Outcome } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
-import { wishOf } from '../api/scheduled.ts'
+import { decodeScheduleHeader } from '../api/scheduled.ts'
 import {
   baseSequence,
   batchBytes,
@@ -21,13 +21,13 @@ import { readRecords, type RecordView } from '../record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../record/batch-writer.ts'
 import { encodeEntry, type Entry, type Sender } from './entry.ts'
 import { ItemCounter, requestItemCountMax, TooManyItemsError } from '../api/request-limits.ts'
-import { type Judge } from './judge.ts'
+import { type EntryValidator } from './judge.ts'
 import { entryKey, type Stamp } from './records.ts'
 
 const dayMs = 86_400_000
 
 export interface Admission {
-  readonly judge: Judge
+  readonly validator: EntryValidator
   readonly sender: Sender
   readonly now: Stamp
   /** The offset that the first record will get. */
@@ -79,41 +79,41 @@ function entryBatches(bytes: Uint8Array, admission: Admission): Outcome<Uint8Arr
   return { ok: true, value: concatBytes(batches) }
 }
 
-function entryOf(record: RecordView, { judge, sender, now }: Admission): Outcome<Entry> {
+function entryOf(record: RecordView, { validator, sender, now }: Admission): Outcome<Entry> {
   const [first, ...headers] = record.headers()
-  const wish = wishOf(first)
-  if (wish === undefined || wish.ms < 0) {
+  const spec = decodeScheduleHeader(first)
+  if (spec === undefined || spec.ms < 0) {
     const message = `${scheduledTopic} accepts only scheduled records: send records to their target topic, with deliverAtMs or delayMs`
     return reject('INVALID_TOPIC_EXCEPTION', message)
   }
-  if (wish.metadataOffset > judge.image.offset)
+  if (spec.metadataOffset > validator.image.offset)
     return reject(
       'NOT_READY',
-      `this broker’s metadata for ${wish.topic} is older than the producer’s`,
+      `this broker’s metadata for ${spec.topic} is older than the producer’s`,
     )
-  const topic = judge.writable(sender, wish.topic)
+  const topic = validator.writable(sender, spec.topic)
   if (!topic.ok) return topic
-  if (topic.value.partitions[wish.partition] === undefined)
-    return reject('INVALID_RECORD', `${wish.topic} has no partition ${wish.partition}`)
-  const waitMs = wish.kind === 'delay' ? wish.ms : Math.max(0, wish.ms - now.timeOfDayMs)
-  if (waitMs > judge.delayMsMax()) {
-    const message = `a record for ${wish.topic} is due in ${waitMs} ms (${Math.round(waitMs / dayMs)} days), but scheduled.delay.max.ms is ${judge.delayMsMax()}: use a shorter delay or raise the limit`
+  if (topic.value.partitions[spec.partition] === undefined)
+    return reject('INVALID_RECORD', `${spec.topic} has no partition ${spec.partition}`)
+  const waitMs = spec.kind === 'delay' ? spec.ms : Math.max(0, spec.ms - now.timeOfDayMs)
+  if (waitMs > validator.delayMsMax()) {
+    const message = `a record for ${spec.topic} is due in ${waitMs} ms (${Math.round(waitMs / dayMs)} days), but scheduled.delay.max.ms is ${validator.delayMsMax()}: use a shorter delay or raise the limit`
     return reject('INVALID_RECORD', message)
   }
   const entry: Entry = {
     topicId: topic.value.id,
-    partition: partitionIndex(wish.partition),
-    kind: wish.kind,
+    partition: partitionIndex(spec.partition),
+    kind: spec.kind,
     // The elapsed time is rounded down, so add 1 ms to ensure that no delay is shorter than requested.
-    dueMs: wish.kind === 'delay' ? now.elapsedMs + waitMs + 1 : wish.ms,
-    topic: wish.topic,
+    dueMs: spec.kind === 'delay' ? now.elapsedMs + waitMs + 1 : spec.ms,
+    topic: spec.topic,
     principal: sender.principal,
     peer: sender.peer,
     reason: '',
-    timestampMs: wish.keepsTimestamp ? record.timestampMs : -1,
+    timestampMs: spec.keepsTimestamp ? record.timestampMs : -1,
     key: record.key(),
     value: record.value(),
     headers,
   }
-  return judge.validateRecord(entry, now.timeOfDayMs + waitMs) ?? { ok: true, value: entry }
+  return validator.validateRecord(entry, now.timeOfDayMs + waitMs) ?? { ok: true, value: entry }
 }

@@ -20,19 +20,19 @@ import { schemaIdAt } from '../schema/framing.ts'
 import { type RequestOperation } from '../security/acl.ts'
 import { isInDoubt, withDoubt, type Entry, type Sender } from './entry.ts'
 
-export interface JudgeFacts {
+export interface ValidationContext {
   readonly image: MetadataImage
   readonly viewer: ConfigViewer
   /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
 }
 
-export class Judge {
+export class EntryValidator {
   readonly image: MetadataImage
-  readonly #facts: JudgeFacts
+  readonly #facts: ValidationContext
   readonly #configs = new Map<string, TopicConfig>()
 
-  constructor(facts: JudgeFacts) {
+  constructor(facts: ValidationContext) {
     this.image = facts.image
     this.#facts = facts
   }

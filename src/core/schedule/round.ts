@@ -22,7 +22,7 @@ import {
   type Entry,
   type Sender,
 } from './entry.ts'
-import { type Judge } from './judge.ts'
+import { type EntryValidator } from './judge.ts'
 import { type ScheduleRecord, type DeliveryBatch, type Stamp } from './records.ts'
 import { timeFor } from './schedule-clock.ts'
 import { type Lane, type LaneRow, type Schedule } from './schedule.ts'
@@ -50,15 +50,15 @@ export class Round {
   /** The number of entries dead-lettered in this round, by reason. */
   readonly deaths = new Map<string, { readonly topic: string; count: number }>()
   readonly #schedule: Schedule
-  readonly #judge: Judge
+  readonly #validator: EntryValidator
   readonly #now: Stamp
   readonly #changed = new Set<Offset>()
   readonly #loaded = new Set<string>()
   #entryBytes = 0
 
-  constructor(schedule: Schedule, judge: Judge, now: Stamp) {
+  constructor(schedule: Schedule, validator: EntryValidator, now: Stamp) {
     this.#schedule = schedule
-    this.#judge = judge
+    this.#validator = validator
     this.#now = now
   }
 
@@ -90,7 +90,7 @@ export class Round {
     this.#entryBytes += bytes.length
     const entry = decodeEntry(bytes)
     if (topic !== undefined && topic !== entry.topic) return { isDone: false }
-    const rejection = this.#judge.authorizeChange(caller, entry)
+    const rejection = this.#validator.authorizeChange(caller, entry)
     if (rejection !== undefined) return { isDone: false, error: itemErrorOf(rejection) }
     if (this.#schedule.deliveries.get(targetKey(entry))?.ids.includes(id) === true)
       return { isDone: false }
@@ -100,7 +100,7 @@ export class Round {
       this.#write(id, undefined)
       return { isDone: true }
     }
-    const retried = this.#judge.retried(caller, entry, this.#now.timeOfDayMs)
+    const retried = this.#validator.retried(caller, entry, this.#now.timeOfDayMs)
     if (!retried.ok) return { isDone: false, error: itemErrorOf(retried) }
     assert(
       !isInDoubt(entry) || isInDoubt(retried.value),
@@ -133,7 +133,7 @@ export class Round {
   pick(lane: Lane, rows: readonly LaneRow[]): readonly Offset[] {
     if (this.#loaded.has(lane.targetKey)) return []
     const inFlightCount = this.#schedule.deliveries.size + this.#loaded.size + 1
-    const batchBytesMax = this.#judge.config(lane.topic)['max.message.bytes']
+    const batchBytesMax = this.#validator.config(lane.topic)['max.message.bytes']
     // Use half of `max.message.bytes`, to allow for the batch header and for a codec that expands the data.
     let leftBytes = Math.min(deliveryBytesMax, shippingBytes / inFlightCount, batchBytesMax / 2)
     const ids: Offset[] = []
@@ -155,7 +155,7 @@ export class Round {
   ): void {
     const ids: Offset[] = []
     for (const kept of entries) {
-      const reason = this.#judge.deathOf(kept.entry, this.#now.timeOfDayMs)
+      const reason = this.#validator.deathOf(kept.entry, this.#now.timeOfDayMs)
       if (reason === undefined) ids.push(kept.id)
       else this.#bury(kept, reason)
     }

@@ -26,7 +26,7 @@ import { type Earlier, type CheckRequest, type TypedSource, type Verdict } from 
 const problemCountMax = 20
 
 /** Rejects an invalid schema with INVALID_SCHEMA. Throws only if there is a bug. */
-export function judge(request: CheckRequest): Outcome<Verdict> {
+export function checkSchema(request: CheckRequest): Outcome<Verdict> {
   try {
     return { ok: true, value: { forms: [], texts: [], problems: [], ...execute(request) } }
   } catch (cause) {
@@ -71,21 +71,26 @@ function storedForms({ type, text }: Omit<TypedSource, 'imports'>): Verdict['for
   }
 }
 
-interface Judged extends Pick<Format<unknown>, 'stored' | 'forms'> {
+interface FormatChecker extends Pick<Format<unknown>, 'stored' | 'forms'> {
   readonly problems: (schema: TypedSource, earlier: readonly Earlier[]) => readonly string[]
 }
 
 const compact = (text: string): string => printJson(parseJson(text))
 
-const formats: Readonly<Record<SchemaType, Judged>> = {
-  AVRO: judged({ stored: compact, forms: avroForms, parse: parseAvro, breakages: avroBreakages }),
-  JSON: judged({
+const formats: Readonly<Record<SchemaType, FormatChecker>> = {
+  AVRO: checkerFor({
+    stored: compact,
+    forms: avroForms,
+    parse: parseAvro,
+    breakages: avroBreakages,
+  }),
+  JSON: checkerFor({
     stored: compact,
     forms: jsonForms,
     parse: parseJsonSchema,
     breakages: jsonBreakages,
   }),
-  PROTOBUF: judged({
+  PROTOBUF: checkerFor({
     stored: protoText,
     forms: protoForms,
     // Another registry may have stored a descriptor instead of .proto text.
@@ -97,8 +102,8 @@ const formats: Readonly<Record<SchemaType, Judged>> = {
   }),
 }
 
-function judged<S>({ stored, forms, parse, breakages }: Format<S>): Judged {
-  const problems: Judged['problems'] = (schema, earlier) => {
+function checkerFor<S>({ stored, forms, parse, breakages }: Format<S>): FormatChecker {
+  const problems: FormatChecker['problems'] = (schema, earlier) => {
     const fresh = parse(schema, { effort: new Effort(), isNew: true })
     const against = ({ version, source, isRead, isReader }: Earlier): readonly string[] => {
       if (source.type !== schema.type)

@@ -22,7 +22,7 @@ export interface TopicLocation {
 export const manifestName = 'manifest.json'
 export const beginAnewName = 'begin-anew'
 export const deletedName = 'deleted.json'
-export const groupsFolder = 'groups/'
+export const groupsDirectory = 'groups/'
 
 export function topicPrefix({ clusterId, topicId }: TopicLocation): string {
   return `${clusterId}/${topicId}/`

@@ -85,7 +85,7 @@ export class CallerStream<A extends ApiName> {
       const sentence = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
       return reject('MESSAGE_TOO_LARGE', sentence)
     }
-    if (!this.#hasRoom(frame.length)) throw this.#overloaded()
+    if (!this.#hasCapacity(frame.length)) throw this.#overloaded()
     this.#lastId = correlationId
     return new Promise((resolve, reject) => {
       const abort = (): void => {
@@ -111,7 +111,7 @@ export class CallerStream<A extends ApiName> {
     this.#rejectAll(fault)
   }
 
-  #hasRoom(frameBytes: number): boolean {
+  #hasCapacity(frameBytes: number): boolean {
     if (this.#waiting.size >= callerRequestCountMax) return false
     return this.#unsentBytes === 0 || this.#unsentBytes + frameBytes <= callerUnsentBytesMax
   }

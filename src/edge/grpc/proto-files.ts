@@ -9,10 +9,10 @@ import { loadSync, type Options, type PackageDefinition } from '@grpc/proto-load
 
 /** Loads the given files under `proto/` together. The result is not cached. */
 export function loadWith(paths: readonly string[], options: Options): PackageDefinition {
-  return loadSync([...paths], { ...options, includeDirs: [findFolder()] })
+  return loadSync([...paths], { ...options, includeDirs: [findProtoDirectory()] })
 }
 
-function findFolder(): string {
+function findProtoDirectory(): string {
   let at = dirname(fileURLToPath(import.meta.url))
   while (!existsSync(join(at, 'proto', 'sluice', 'v1', 'log.proto'))) {
     const above = dirname(at)

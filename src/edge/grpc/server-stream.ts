@@ -242,8 +242,8 @@ export class ServerStream<A extends ApiName> {
     this.#stallTimer ??= service.clock.after(delayMs, () => {
       this.#stallTimer = undefined
       if (this.#unsentBytes === 0) return
-      const patienceMs = responseStallMsMax + this.#unsentBytes / responseBytesPerMsMin
-      const leftMs = this.#takenAtMs + patienceMs - service.clock.nowMs()
+      const timeoutMs = responseStallMsMax + this.#unsentBytes / responseBytesPerMsMin
+      const leftMs = this.#takenAtMs + timeoutMs - service.clock.nowMs()
       if (leftMs > 0) this.#watchReader(leftMs)
       else breakOff(call)
     })

@@ -45,7 +45,7 @@ export function unaryHandler<A extends ApiName>(
     const frameBytes = call.request.length
     const peer = call.getPeer()
     const share = service.shareOf(peer)
-    if (!share.hasRoomFor(frameBytes)) {
+    if (!share.hasCapacityFor(frameBytes)) {
       respond(
         reject(
           'THROTTLED',

@@ -20,7 +20,7 @@ export class ResponseAssembler {
   }
 
   /** Returns the buffer that the next bytes must be written to. It is never empty. */
-  room(): Uint8Array {
+  freeSpace(): Uint8Array {
     return this.#target.subarray(this.#filledBytes)
   }
 
@@ -47,9 +47,9 @@ export class ResponseAssembler {
   /** Like `fill`, but copies the bytes from a chunk first. */
   push(piece: Uint8Array): void {
     for (let at = 0; at < piece.length;) {
-      const room = this.room()
-      const part = piece.subarray(at, at + room.length)
-      room.set(part)
+      const space = this.freeSpace()
+      const part = piece.subarray(at, at + space.length)
+      space.set(part)
       at += part.length
       this.fill(part.length)
     }

@@ -75,7 +75,7 @@ export class KafkaConnection {
   #pauseMs = 0
   /** Releases the memory reserved for the partially received frame, or cancels the wait for that memory. */
   #letGoOfArriving: (() => void) | undefined
-  #isOutOfRoom = false
+  #isOutOfMemory = false
   #isPaused = false
   #isEnding = false
 
@@ -177,10 +177,10 @@ export class KafkaConnection {
       return true
     }
     if (take()) return
-    this.#isOutOfRoom = true
+    this.#isOutOfMemory = true
     this.#letGoOfArriving = share.wait(() => {
       if (!take()) return false
-      this.#isOutOfRoom = false
+      this.#isOutOfMemory = false
       this.#readOn()
       return true
     })
@@ -406,9 +406,9 @@ export class KafkaConnection {
 
   #mustWait(): boolean {
     // A frame with reserved memory is read to its end, because it may be larger than the connection's limit.
-    const hasReserved = this.#letGoOfArriving !== undefined && !this.#isOutOfRoom
+    const hasReserved = this.#letGoOfArriving !== undefined && !this.#isOutOfMemory
     return (
-      this.#isOutOfRoom ||
+      this.#isOutOfMemory ||
       this.#admission.isWaiting ||
       this.#responses.count >= requestCountMax ||
       this.#socket.writableLength >= unsentBytesMax ||

@@ -44,7 +44,7 @@ class SocketLine implements KafkaLine {
     const { host, port, tls } = target
     // A plaintext socket reads directly into the response buffer, which avoids a copy and the 64 KiB limit per read.
     const onread = {
-      buffer: () => this.#arriving.room(),
+      buffer: () => this.#arriving.freeSpace(),
       callback: (bytes: number) => {
         this.#take(bytes)
         return true

@@ -47,7 +47,7 @@ interface SaslSession {
 export class KafkaAuthenticator {
   readonly #options: KafkaAuthenticatorOptions
   /** The SASL exchange in progress. */
-  #talk: { readonly mechanism: string; readonly exchange: SaslExchange } | undefined
+  #handshake: { readonly mechanism: string; readonly exchange: SaslExchange } | undefined
   #session: SaslSession | undefined
   #hasBareMessages = false
 
@@ -62,7 +62,7 @@ export class KafkaAuthenticator {
 
   /** True if the next frame is a raw SASL token without a request header. */
   get isBare(): boolean {
-    return this.#hasBareMessages && this.#talk !== undefined
+    return this.#hasBareMessages && this.#handshake !== undefined
   }
 
   /** True if the session lifetime has passed and the client has not reauthenticated. */
@@ -104,7 +104,7 @@ export class KafkaAuthenticator {
     const isSame = this.#session === undefined || this.#session.mechanism === mechanism
     const exchange =
       isSame && mechanisms.includes(mechanism) ? logins.begin(mechanism, peer) : undefined
-    this.#talk = exchange && { mechanism, exchange }
+    this.#handshake = exchange && { mechanism, exchange }
     const code = isSame ? 'UNSUPPORTED_SASL_MECHANISM' : 'ILLEGAL_SASL_STATE'
     const errorCode = exchange === undefined ? errorNumber(code) : 0
     return { response: { errorCode, mechanisms }, isRejected: exchange === undefined }
@@ -128,9 +128,10 @@ export class KafkaAuthenticator {
   }
 
   async #step(message: Uint8Array): Promise<Outcome<SaslStep>> {
-    const talk = this.#talk
-    if (talk === undefined) return reject('ILLEGAL_SASL_STATE', 'SaslHandshake must be sent first')
-    const outcome = await talk.exchange.evaluate(message)
+    const handshake = this.#handshake
+    if (handshake === undefined)
+      return reject('ILLEGAL_SASL_STATE', 'SaslHandshake must be sent first')
+    const outcome = await handshake.exchange.evaluate(message)
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (this.#session !== undefined && this.#session.principal !== principal)
@@ -141,11 +142,11 @@ export class KafkaAuthenticator {
     const { clock } = this.#options
     const lifetimeMs = sessionLifetimeMs(
       outcome.value,
-      this.#options.sessionLifetimeMsMax(talk.mechanism),
+      this.#options.sessionLifetimeMsMax(handshake.mechanism),
     )
     const endsAtMs = lifetimeMs === 0 ? Infinity : clock.nowMs() + lifetimeMs
-    this.#session = { principal, mechanism: talk.mechanism, endsAtMs }
-    this.#talk = undefined
+    this.#session = { principal, mechanism: handshake.mechanism, endsAtMs }
+    this.#handshake = undefined
     this.#options.loggedIn()
     return outcome
   }

@@ -77,9 +77,9 @@ export class Holdings {
         if (isUnauthenticated) this.#unauthenticatedBytes += bytes
         if (bytes < 0) this.#wake()
       },
-      hasRoom: (held, bytes) =>
+      hasCapacity: (held, bytes) =>
         (!isUnauthenticated || this.#hasUnauthenticatedCapacity(held + bytes)) &&
-        this.#hasRoom(held, bytes),
+        this.#hasCapacity(held, bytes),
       admit: (held) => {
         if (!isUnauthenticated) return
         isUnauthenticated = false
@@ -106,7 +106,7 @@ export class Holdings {
     )
   }
 
-  #hasRoom(held: number, bytes: number): boolean {
+  #hasCapacity(held: number, bytes: number): boolean {
     const freeBytes = 2 * this.#keptBytes()
     // A frame that can never fit in the unreserved part may also use the reserved part, as long as the total stays
     // within the limit.
@@ -149,7 +149,7 @@ export class Holdings {
 /** The operations of `MemoryPool` that one connection's account uses. */
 interface Whole {
   readonly add: (bytes: number) => void
-  readonly hasRoom: (held: number, bytes: number) => boolean
+  readonly hasCapacity: (held: number, bytes: number) => boolean
   readonly admit: (held: number) => void
   readonly fairBytes: () => number
   readonly wait: (retry: () => boolean) => () => void
@@ -192,9 +192,9 @@ export class ConnectionShare {
   /** Returns true if the connection's streams must be paused. `watch` notifies when that may have changed. */
   isFull(): boolean {
     if (this.#bytes + this.#expectedBytes >= this.#bytesMax) return true
-    if (this.#whole.hasRoom(this.#bytes, 0)) return false
+    if (this.#whole.hasCapacity(this.#bytes, 0)) return false
     this.#stopWaiting ??= this.#whole.wait(() => {
-      if (!this.#whole.hasRoom(this.#bytes, 0)) return false
+      if (!this.#whole.hasCapacity(this.#bytes, 0)) return false
       this.#stopWaiting = undefined
       this.#notify()
       return true
@@ -237,10 +237,10 @@ export class ConnectionShare {
   }
 
   /** Returns true if the connection may hold this many more bytes now. */
-  hasRoomFor(bytes: number): boolean {
+  hasCapacityFor(bytes: number): boolean {
     if (this.#isClosed) return false
     if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) return false
-    return this.#whole.hasRoom(this.#bytes, bytes)
+    return this.#whole.hasCapacity(this.#bytes, bytes)
   }
 
   /**
@@ -248,7 +248,7 @@ export class ConnectionShare {
    * `add`.
    */
   take(bytes: number): boolean {
-    if (!this.hasRoomFor(bytes)) return false
+    if (!this.hasCapacityFor(bytes)) return false
     this.add(bytes)
     return true
   }

@@ -20,12 +20,12 @@ import { systemCodeOf } from '../system/file-fault.ts'
 import { systemFileStore } from '../system/system-file-store.ts'
 
 /** Holds temporary files and locks. No key starts with a dot. */
-const ownFolder = '.sluice'
+const internalDirectory = '.sluice'
 /** A temporary file of this age was left behind by a process that crashed. */
 const draftMsMax = 3_600_000
 const lockPauseMs = 2
 
-export class FolderStore implements ObjectStore {
+export class DirectoryStore implements ObjectStore {
   readonly url: string
   readonly #root: string
   readonly #files = systemFileStore()
@@ -81,9 +81,13 @@ export class FolderStore implements ObjectStore {
   async remove(key: string): Promise<void> {
     await this.#try(`removing ${key}`, async () => fs.rm(this.#pathOf(key), { force: true }))
     // Remove empty parent directories, because a prefix without keys does not exist. A later write recreates them.
-    for (let folder = path.posix.dirname(key); folder !== '.'; folder = path.posix.dirname(folder))
+    for (
+      let directory = path.posix.dirname(key);
+      directory !== '.';
+      directory = path.posix.dirname(directory)
+    )
       if (
-        !(await fs.rmdir(this.#pathOf(folder)).then(
+        !(await fs.rmdir(this.#pathOf(directory)).then(
           () => true,
           () => false,
         ))
@@ -102,7 +106,7 @@ export class FolderStore implements ObjectStore {
   }
 
   async #write(key: string, slices: readonly Uint8Array[]): Promise<void> {
-    const drafts = path.join(this.#root, ownFolder, 'drafts')
+    const drafts = path.join(this.#root, internalDirectory, 'drafts')
     const [draft, target] = [path.join(drafts, randomUUID()), this.#pathOf(key)]
     await this.#files.makeDirectory(drafts)
     await this.#tidy(drafts)
@@ -122,17 +126,17 @@ export class FolderStore implements ObjectStore {
   }
 
   async #moveIntoPlace(draft: string, target: string): Promise<void> {
-    const folder = path.dirname(target)
+    const directory = path.dirname(target)
     // A concurrent `remove` may delete the empty directory before the rename.
     for (let triesLeft = 3; ; triesLeft--)
       try {
-        await this.#files.makeDirectory(folder)
+        await this.#files.makeDirectory(directory)
         await this.#files.rename(draft, target)
         break
       } catch (cause) {
         if (!isAbsent(cause) || triesLeft === 0) throw cause
       }
-    await this.#files.syncDirectory(folder)
+    await this.#files.syncDirectory(directory)
   }
 
   async #tidy(drafts: string): Promise<void> {
@@ -148,11 +152,11 @@ export class FolderStore implements ObjectStore {
   /** Keys are hashed onto 256 locks, so lock directories never need to be cleaned up. */
   async #lock(key: string, signal: AbortSignal): Promise<DirectoryLock> {
     const name = versionOf(Buffer.from(key)).slice(0, 2)
-    const folder = path.join(this.#root, ownFolder, 'locks', name)
-    await this.#files.makeDirectory(folder)
+    const directory = path.join(this.#root, internalDirectory, 'locks', name)
+    await this.#files.makeDirectory(directory)
     for (;;)
       try {
-        return await lockDirectory(folder)
+        return await lockDirectory(directory)
       } catch (cause) {
         if (!(cause instanceof StorageFault) || cause.code !== 'locked' || signal.aborted)
           throw cause

@@ -29,7 +29,7 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
     )
   keepFreedMemory() // Blocks of 4 MiB are allocated and freed constantly.
   if (url.startsWith('file:///') && URL.canParse(url) && !/[?#]|%2f/i.test(url)) {
-    const { FolderStore } = await import('./folder-store.ts')
+    const { DirectoryStore: FolderStore } = await import('./folder-store.ts')
     return new FolderStore(url, fileURLToPath(url))
   }
   const [, bucket, path = ''] = /^s3:\/\/([\w][\w.-]*)((?:\/[^/]+)*)\/?$/.exec(url) ?? []

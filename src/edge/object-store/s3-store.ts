@@ -143,7 +143,7 @@ export class S3Store implements ObjectStore {
         this.#client.listObjectsV2(input, { abortSignal }),
       )
       keys.push(...(page?.Contents ?? []).map((object) => object.Key))
-      keys.push(...(page?.CommonPrefixes ?? []).map((folder) => folder.Prefix))
+      keys.push(...(page?.CommonPrefixes ?? []).map((directory) => directory.Prefix))
       token = page?.NextContinuationToken
     } while (token !== undefined && token !== '')
     // Web consoles create an empty object for each directory name, which is dropped here.

@@ -6,7 +6,7 @@
 import { Worker } from 'node:worker_threads'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type CheckRequest, type Verdict } from '../../core/schema/question.ts'
-import { type SchemaJudge } from '../../engine/ports/schema-judge.ts'
+import { type SchemaChecker } from '../../engine/ports/schema-judge.ts'
 import { Gate, GateFullError } from '../../engine/runtime/gate.ts'
 
 const idleMs = 60_000
@@ -14,10 +14,10 @@ const waitingCountMax = 256
 const heapMegabytesMax = 512
 
 /** The thread sends `ready` once, and then one message per request. */
-export type JudgeMessage = 'ready' | Outcome<Verdict>
+export type CheckerMessage = 'ready' | Outcome<Verdict>
 
 /** `program` is the module that the thread runs. A request's timeout starts once the thread is ready. */
-export function threadJudge(program: URL, timeoutMs = 5000): SchemaJudge {
+export function threadSchemaChecker(program: URL, timeoutMs = 5000): SchemaChecker {
   const gate = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
   let worker: Worker | undefined
   let idle: NodeJS.Timeout | undefined
@@ -55,7 +55,7 @@ export function threadJudge(program: URL, timeoutMs = 5000): SchemaJudge {
   }
 }
 
-async function nextMessage(worker: Worker, limitMs: number): Promise<JudgeMessage> {
+async function nextMessage(worker: Worker, limitMs: number): Promise<CheckerMessage> {
   let timer: NodeJS.Timeout | undefined
   try {
     return await new Promise((resolve, reject) => {

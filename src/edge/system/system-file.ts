@@ -113,17 +113,17 @@ export class SystemFile implements File {
 function writesOf(slices: readonly Uint8Array[]): readonly (readonly Uint8Array[])[] {
   const writes: Uint8Array[][] = []
   let present: Uint8Array[] = []
-  let room = 0
+  let capacity = 0
   for (const slice of slices)
     for (let at = 0; at < slice.length;) {
-      if (room === 0 || present.length === slicesMax) {
+      if (capacity === 0 || present.length === slicesMax) {
         present = []
-        room = writeBytesMax
+        capacity = writeBytesMax
         writes.push(present)
       }
-      const piece = at === 0 && slice.length <= room ? slice : slice.subarray(at, at + room)
+      const piece = at === 0 && slice.length <= capacity ? slice : slice.subarray(at, at + capacity)
       present.push(piece)
-      room -= piece.length
+      capacity -= piece.length
       at += piece.length
     }
   return writes

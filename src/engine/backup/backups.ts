@@ -17,7 +17,7 @@ import { type BeforeGap, fillGap } from '../../core/tiered/fill-gap.ts'
 import { type Inventory } from '../../core/tiered/inventory.ts'
 import {
   deletedName,
-  groupsFolder,
+  groupsDirectory,
   inventoryKey,
   manifestName,
   partitionPrefix,
@@ -177,7 +177,7 @@ export class Backups {
     readonly positions: readonly StoredPosition[]
     readonly damaged: readonly BackupLoss[]
   }> {
-    const prefix = topicPrefix(backup) + groupsFolder
+    const prefix = topicPrefix(backup) + groupsDirectory
     const names = await this.#persistently(async () => this.#bucket.list(prefix))
     // A directory that was browsed or copied may also contain unrelated files.
     const own = names.filter((name) => /^\d+\.json$/.test(name))

@@ -2,7 +2,7 @@
 import { type ClusterId, type DirectoryId, type IncarnationId, type NodeId } from '../../base/id.ts'
 import { protocolVersions, type Hello } from '../../core/api/hello.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { type Standing } from './standing.ts'
+import { type RegistrationState } from './standing.ts'
 
 export interface BrokerIdentity {
   readonly clusterId: ClusterId
@@ -22,10 +22,10 @@ export function isPresentImage(image: MetadataImage, identity: BrokerIdentity): 
 /** The handshake with which the broker opens connections to other nodes. */
 export function brokerHello(
   identity: BrokerIdentity,
-  standing: Standing,
+  registrationState: RegistrationState,
   directoryIds: readonly DirectoryId[],
 ): Hello {
-  const brokerEpoch = standing.brokerEpoch()
+  const brokerEpoch = registrationState.brokerEpoch()
   return {
     clusterId: identity.clusterId,
     protocolMin: protocolVersions.min,

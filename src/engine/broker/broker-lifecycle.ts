@@ -23,7 +23,7 @@ import { type LogDirectories } from '../storage/log-directories.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
 import { type ControllerLink } from './controller-link.ts'
 import { type Replicas } from './replicas.ts'
-import { type Standing } from './standing.ts'
+import { type RegistrationState } from './standing.ts'
 
 export interface BrokerLifecycleDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
@@ -32,7 +32,7 @@ export interface BrokerLifecycleDeps {
   readonly endpoints: readonly Endpoint[]
   readonly directories: LogDirectories
   readonly replicas: Replicas
-  readonly standing: Standing
+  readonly registrationState: RegistrationState
   /** Dedicated to registration and heartbeats, so that large requests cannot delay them. */
   readonly link: ControllerLink
   /** Notified when the active controller may have changed. */
@@ -97,19 +97,20 @@ export class BrokerLifecycle {
    */
   async shutdown(timeoutMs: number): Promise<boolean> {
     this.#wantsShutdown = true
-    if (this.#deps.standing.state() === 'running') this.#deps.standing.become('stopping')
+    if (this.#deps.registrationState.state() === 'running')
+      this.#deps.registrationState.become('stopping')
     this.#hurry.notify()
-    if (this.#deps.standing.brokerEpoch() === undefined) return false
+    if (this.#deps.registrationState.brokerEpoch() === undefined) return false
     const { clock } = this.#deps.ports
     const timeout = { clock, ms: timeoutMs }
-    const { changed } = this.#deps.standing
+    const { changed } = this.#deps.registrationState
     await changed.until(() => this.#mayShutdown || this.#isForsaken, { timeout })
     return this.#mayShutdown
   }
 
   /** Returns true once this incarnation is registered with a new broker epoch. */
   async #register(signal: AbortSignal): Promise<boolean> {
-    const { ports, settings, identity, standing } = this.#deps
+    const { ports, settings, identity, registrationState } = this.#deps
     const backoff = new Backoff({ initialMs: 20, maxMs: 300 }, ports.entropy)
     // A crashed predecessor with this node ID is fenced at most this long after a controller becomes active.
     const sessionMs = settings['broker.session.timeout.ms'] + sessionMarginMs
@@ -133,7 +134,7 @@ export class BrokerLifecycle {
         continue
       }
       if ('brokerEpoch' in outcome) {
-        standing.registered(outcome.brokerEpoch)
+        registrationState.registered(outcome.brokerEpoch)
         ports.telemetry.log('info', 'broker-registered', {
           brokerId: identity.nodeId,
           brokerEpoch: outcome.brokerEpoch,
@@ -147,7 +148,7 @@ export class BrokerLifecycle {
       }
       ports.telemetry.log('warn', 'broker-registration-refused', { ...outcome })
       this.#rejected = outcome
-      standing.become('stopped')
+      registrationState.become('stopped')
       return false
     }
     return false
@@ -185,7 +186,7 @@ export class BrokerLifecycle {
 
   /** Sends heartbeats until the controller reports that this registration no longer exists. */
   async #beat(signal: AbortSignal): Promise<void> {
-    const { settings, ports, standing } = this.#deps
+    const { settings, ports, registrationState } = this.#deps
     let heardAtMs = ports.clock.nowMs()
     while (!signal.aborted) {
       // Updates could cancel heartbeats indefinitely, so an overdue heartbeat must run to completion.
@@ -194,23 +195,23 @@ export class BrokerLifecycle {
       const response = await this.#beatOnce(signal, isOverdue)
       if (response === 'woken') continue
       if (response === 'gone') {
-        standing.become('fenced')
+        registrationState.become('fenced')
         return
       }
       const nowMs = ports.clock.nowMs()
       if (response !== 'silent') {
         heardAtMs = nowMs
-        standing.extend(sentAtMs + settings['broker.session.timeout.ms'])
+        registrationState.extend(sentAtMs + settings['broker.session.timeout.ms'])
         this.#heard(response)
       } else if (this.#wantsShutdown && nowMs - heardAtMs > forsakenMs) {
         this.#isForsaken = true
-        standing.changed.notify()
+        registrationState.changed.notify()
       } else if (nowMs - heardAtMs > settings['broker.session.timeout.ms']) {
         // The session has expired, so the controller has fenced this broker.
-        standing.become('fenced')
+        registrationState.become('fenced')
       }
       if (response === 'silent') await this.#pause(silentPauseMs, signal)
-      else if (standing.state() !== 'running' || !response.isCaughtUp) {
+      else if (registrationState.state() !== 'running' || !response.isCaughtUp) {
         await this.#pause(eagerPauseMs, signal, { isBehind: !response.isCaughtUp })
       }
     }
@@ -225,10 +226,10 @@ export class BrokerLifecycle {
     signal: AbortSignal,
     isOverdue: boolean,
   ): Promise<BrokerHeartbeatResponse | 'gone' | 'silent' | 'woken'> {
-    const { identity, standing, replicas, directories, settings } = this.#deps
-    const brokerEpoch = standing.brokerEpoch()
+    const { identity, registrationState, replicas, directories, settings } = this.#deps
+    const brokerEpoch = registrationState.brokerEpoch()
     if (brokerEpoch === undefined) return 'gone'
-    const mayHold = standing.state() === 'running' && !this.#wantsShutdown && !isOverdue
+    const mayHold = registrationState.state() === 'running' && !this.#wantsShutdown && !isOverdue
     // Each response extends the session, so several must arrive per session timeout.
     const quarterMs = Math.floor(settings['broker.session.timeout.ms'] / 4)
     const holdMs = Math.min(settings['broker.heartbeat.interval.ms'], quarterMs)
@@ -290,13 +291,13 @@ export class BrokerLifecycle {
   }
 
   #heard(response: BrokerHeartbeatResponse): void {
-    const { standing } = this.#deps
+    const { registrationState } = this.#deps
     if (response.mayShutdown && this.#wantsShutdown && !this.#mayShutdown) {
       this.#mayShutdown = true
-      standing.changed.notify()
+      registrationState.changed.notify()
     }
-    if (this.#wantsShutdown) standing.become('stopping')
-    else standing.become(response.isFenced ? 'fenced' : 'running')
+    if (this.#wantsShutdown) registrationState.become('stopping')
+    else registrationState.become(response.isFenced ? 'fenced' : 'running')
   }
 
   /**
@@ -314,17 +315,17 @@ export class BrokerLifecycle {
     signal: AbortSignal,
     { isBehind = false }: { readonly isBehind?: boolean } = {},
   ): Promise<void> {
-    const { ports, controllerMoved, directories, replicas, standing } = this.#deps
+    const { ports, controllerMoved, directories, replicas, registrationState } = this.#deps
     const timeout = { clock: ports.clock, ms }
     const notifiers = [this.#hurry, controllerMoved, directories.stateChanged]
     // A lagging or fenced broker reports new metadata immediately, because it or the controller is waiting for that.
-    if (isBehind || standing.state() === 'fenced') notifiers.push(replicas.applied)
+    if (isBehind || registrationState.state() === 'fenced') notifiers.push(replicas.applied)
     await Notifier.any(notifiers, { signal, timeout })
   }
 }
 
 interface BrokerRegistered {
-  readonly brokerEpoch: NonNullable<ReturnType<Standing['brokerEpoch']>>
+  readonly brokerEpoch: NonNullable<ReturnType<RegistrationState['brokerEpoch']>>
 }
 
 const fatalCodes: ReadonlySet<ErrorCode> = new Set([

@@ -12,7 +12,7 @@ import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
 import { LogMoves } from '../partitions/log-moves.ts'
 import { Partitions } from '../partitions/partitions.ts'
-import { ProducerUpkeep } from '../partitions/producer-upkeep.ts'
+import { ProducerMaintenance } from '../partitions/producer-upkeep.ts'
 import { Purgatory } from '../partitions/purgatory.ts'
 import { Repacker } from '../partitions/repacker.ts'
 import { StorageFailures } from '../partitions/storage-failures.ts'
@@ -43,7 +43,7 @@ import { ProducerIds } from './producer-ids.ts'
 import { ReplicaLinks } from './replica-links.ts'
 import { ReplicaSessions } from './replica-sessions.ts'
 import { Replicas } from './replicas.ts'
-import { Standing } from './standing.ts'
+import { RegistrationState } from './standing.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
 import { makeSchedules, makeSchemaRegistry, makeTiers } from './wiring.ts'
 
@@ -92,7 +92,7 @@ interface Ground {
   readonly metadata: MetadataPublisher
   readonly background: Lifecycle
   readonly wheel: TimerWheel
-  readonly standing: Standing
+  readonly registrationState: RegistrationState
   readonly peers: Peers
   readonly partitions: Partitions
   readonly purgatory: Purgatory
@@ -113,7 +113,7 @@ interface Ground {
 interface Leading {
   readonly isr: IsrChanges
   readonly storage: StorageFailures
-  readonly upkeep: ProducerUpkeep
+  readonly producerMaintenance: ProducerMaintenance
   readonly appender: Appender
   readonly sessions: ReplicaSessions
 }
@@ -135,7 +135,7 @@ export function createBrokerDeps(options: OpenBroker): BrokerDeps {
   const { ports, identity, quorum } = options
   const ground = makeGround(options)
   const leading = makeLeading(options, ground)
-  const { adminLink, standing } = ground
+  const { adminLink, registrationState } = ground
   const schemas = makeSchemaRegistry({ ...ground, ...leading })
   const controllerMoved = quorum.leadershipChanged
   const enlistHere: Enlist = async (request, deadlineAtMs) => enlist(ground, request, deadlineAtMs)
@@ -152,7 +152,7 @@ export function createBrokerDeps(options: OpenBroker): BrokerDeps {
       clock: ports.clock,
       telemetry: ports.telemetry,
       link: adminLink,
-      standing,
+      registrationState,
       brokerId: identity.nodeId,
       controllerMoved,
     }),
@@ -166,14 +166,14 @@ export function createBrokerDeps(options: OpenBroker): BrokerDeps {
 function makeGround(options: OpenBroker): Ground {
   const { ports, settings, identity, directories, metadata, quorum } = options
   const { clock, telemetry, transport } = ports
-  const standing = new Standing()
+  const registrationState = new RegistrationState()
   const wheel = new TimerWheel({ clock, slotMs: wheelSlotMs })
   const purgatory = new Purgatory({ clock, wheel, countMax: waitingCountMax })
   const newLink = (): ControllerLink =>
     new ControllerLink({
       transport,
       controller: () => quorum.leadership().leaderEndpoint,
-      hello: () => helloOf({ identity, standing, directories }),
+      hello: () => helloOf({ identity, registrationState, directories }),
     })
   const peers = new Peers({
     metadata,
@@ -185,7 +185,7 @@ function makeGround(options: OpenBroker): Ground {
     peers,
     clock,
     localId: identity.nodeId,
-    hello: () => helloOf({ identity, standing, directories }),
+    hello: () => helloOf({ identity, registrationState, directories }),
   })
   const background = new Lifecycle(telemetry, options.onFailure)
   const viewer = { nodeId: identity.nodeId, settings }
@@ -195,7 +195,7 @@ function makeGround(options: OpenBroker): Ground {
     directories,
     metadata,
     wheel,
-    standing,
+    registrationState,
     purgatory,
     peers,
     viewer,
@@ -223,13 +223,22 @@ function makeGround(options: OpenBroker): Ground {
 }
 
 function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leading {
-  const { ports, identity, partitions, peers, announcer, purgatory, standing, background } = ground
+  const {
+    ports,
+    identity,
+    partitions,
+    peers,
+    announcer,
+    purgatory,
+    registrationState,
+    background,
+  } = ground
   const { clock, entropy, telemetry } = ports
   const isr = new IsrChanges({
     clock,
     entropy,
     telemetry,
-    standing,
+    registrationState,
     announcer,
     link: ground.isrLink,
     localId: identity.nodeId,
@@ -244,7 +253,7 @@ function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leadin
     isr,
     canLead: (id) => id !== identity.nodeId && peers.facts(id)?.isActive === true,
   })
-  const upkeep = new ProducerUpkeep({
+  const producerMaintenance = new ProducerMaintenance({
     ports,
     background,
     hosted: () => partitions.all(),
@@ -258,8 +267,8 @@ function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leadin
     announcer,
     purgatory,
     storage,
-    upkeep,
-    standing,
+    producerMaintenance,
+    registrationState,
     localId: identity.nodeId,
     readOnly: ({ topicId }) => rejectMirrorWrite(ground.metadata.current(), topicId),
   })
@@ -274,22 +283,23 @@ function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leadin
     throttle: ground.throttle,
   })
   announcer.addFollowers(sessions)
-  return { isr, storage, upkeep, appender, sessions }
+  return { isr, storage, producerMaintenance, appender, sessions }
 }
 
 function makeFollowing(
   { settings, storeCheck }: OpenBroker,
   ground: Ground,
-  { isr, storage, upkeep }: Leading,
+  { isr, storage, producerMaintenance }: Leading,
 ): ReplicationDeps {
-  const { ports, identity, partitions, peers, announcer, standing, directories, viewer } = ground
+  const { ports, identity, partitions, peers, announcer, registrationState, directories, viewer } =
+    ground
   const links = new ReplicaLinks({
     ports,
-    standing,
+    registrationState,
     peers,
     announcer,
     storage,
-    upkeep,
+    maintenance: producerMaintenance,
     background: ground.background,
     wheel: ground.wheel,
     purgatory: ground.purgatory,
@@ -302,7 +312,7 @@ function makeFollowing(
   announcer.addLeaders(links)
   const tiers = storeCheck && makeTiers({ ...ground, storage }, storeCheck)
   const remote = tiers ?? new MissingStore(() => ground.metadata.current(), viewer)
-  const replicas = new Replicas({ ...ground, isr, links, upkeep, tiers: remote })
+  const replicas = new Replicas({ ...ground, isr, links, producerMaintenance, tiers: remote })
   const moves = new LogMoves({
     clock: ports.clock,
     telemetry: ports.telemetry,
@@ -325,8 +335,8 @@ function makeFollowing(
 }
 
 function helloOf(
-  from: Pick<Ground, 'identity' | 'standing' | 'directories'>,
+  from: Pick<Ground, 'identity' | 'registrationState' | 'directories'>,
 ): ReturnType<typeof brokerHello> {
   const ids = from.directories.all().map(({ directoryId }) => directoryId)
-  return brokerHello(from.identity, from.standing, ids)
+  return brokerHello(from.identity, from.registrationState, ids)
 }

@@ -102,7 +102,7 @@ export class Broker {
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
     this.#deps = { ...deps, shares, mirrors, groups, transactions, transactionTimeoutMsMax }
     deps.peerLinks.setLocalHandler(async (...call) => this.handle(...call))
-    const { replicas, standing, heartbeatConnection, controllerMoved } = this.#deps
+    const { replicas, registrationState, heartbeatConnection, controllerMoved } = this.#deps
     this.#lifecycle = new BrokerLifecycle({
       ports,
       settings,
@@ -110,7 +110,7 @@ export class Broker {
       endpoints,
       directories,
       replicas,
-      standing,
+      registrationState,
       link: heartbeatConnection,
       controllerMoved,
     })
@@ -118,12 +118,19 @@ export class Broker {
 
   /** Starts the background tasks, such as metadata replay, registration and replication. */
   start(): void {
-    const { background, replicas, upkeep, isr, groups, transactions } = this.#deps
+    const {
+      background,
+      replicas,
+      producerMaintenance: maintenance,
+      isr,
+      groups,
+      transactions,
+    } = this.#deps
     background.spawn('replay-images', async (signal) => replicas.run(signal))
     background.spawn('broker-life', async (signal) => this.#lifecycle.run(signal))
     background.spawn('isr-changes', async (signal) => isr.run(signal))
     background.spawn('lag-check', async (signal) => this.#checkLag(signal))
-    background.spawn('producers', async (signal) => upkeep.run(signal))
+    background.spawn('producers', async (signal) => maintenance.run(signal))
     background.spawn('compaction', async (signal) => this.#compactions().run(signal))
     background.spawn('log-upkeep', async (signal) => this.#keepUpLogs(signal))
     background.spawn('strays', async (signal) => this.#removeStrays(signal))
@@ -163,14 +170,14 @@ export class Broker {
   }
 
   state(): BrokerState {
-    return this.#deps.standing.state()
+    return this.#deps.registrationState.state()
   }
 
   status(): BrokerStatus {
-    const { standing, partitions } = this.#deps
-    const epoch = standing.brokerEpoch()
+    const { registrationState, partitions } = this.#deps
+    const epoch = registrationState.brokerEpoch()
     return {
-      state: standing.state(),
+      state: registrationState.state(),
       ...(epoch !== undefined && { epoch }),
       ...partitions.counts(),
     }
@@ -198,8 +205,10 @@ export class Broker {
 
   /** Resolves once the broker is serving, or with the rejection that prevents it from ever serving. */
   async ready(): Promise<RegistrationRejected | undefined> {
-    const { standing } = this.#deps
-    await standing.changed.until(() => standing.isServing() || standing.state() === 'stopped')
+    const { registrationState } = this.#deps
+    await registrationState.changed.until(
+      () => registrationState.isServing() || registrationState.state() === 'stopped',
+    )
     return this.#lifecycle.refused()
   }
 
@@ -215,9 +224,9 @@ export class Broker {
 
   /** Stops immediately: completes all delayed requests and ends background tasks. The log directories stay open. */
   async close(): Promise<void> {
-    const { standing, sessions, background, partitions, wheel } = this.#deps
+    const { registrationState, sessions, background, partitions, wheel } = this.#deps
     const { heartbeatConnection, isrLink, adminLink, peerLinks } = this.#deps
-    standing.become('stopped')
+    registrationState.become('stopped')
     sessions.close()
     const links = [heartbeatConnection, isrLink, adminLink, peerLinks]
     await Promise.all(links.map(async (link) => link.close()))
@@ -227,8 +236,8 @@ export class Broker {
   }
 
   async #moveLogs(signal: AbortSignal): Promise<void> {
-    const { standing, moves } = this.#deps
-    if (await standing.changed.until(() => standing.isServing(), { signal }))
+    const { registrationState, moves } = this.#deps
+    if (await registrationState.changed.until(() => registrationState.isServing(), { signal }))
       await moves.run(signal)
   }
 
@@ -265,12 +274,12 @@ export class Broker {
    */
   async #forgetUnclean(signal: AbortSignal): Promise<void> {
     const { directories } = this.#options
-    const { standing, replicas } = this.#deps
+    const { registrationState, replicas } = this.#deps
     const reports = directories.reports()
     const uncleanLogs = reports.flatMap((report) => report.uncleanLogs)
     const holed = reports.filter(({ mayMissLogs }) => mayMissLogs)
     if (uncleanLogs.length === 0 && holed.length === 0) return
-    await standing.changed.until(() => standing.isServing(), { signal })
+    await registrationState.changed.until(() => registrationState.isServing(), { signal })
     const areBack = (): boolean =>
       uncleanLogs.every((log) => replicas.isVouchedFor(log)) &&
       holed.every(({ directoryId }) => replicas.areVouchedFor(directoryId))
@@ -304,8 +313,8 @@ export class Broker {
   }
 
   async #removeStrays(signal: AbortSignal): Promise<void> {
-    const { standing, replicas } = this.#deps
-    await standing.changed.until(() => standing.isServing(), { signal })
+    const { registrationState, replicas } = this.#deps
+    await registrationState.changed.until(() => registrationState.isServing(), { signal })
     await replicas.removeStrays(this.#options.settings['file.delete.delay.ms'], signal)
     if (!signal.aborted) await this.#deps.schedules.removeStrays(this.#options.directories.paths())
   }

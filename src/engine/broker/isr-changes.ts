@@ -23,14 +23,14 @@ import { Backoff } from '../runtime/retry.ts'
 import { type ControllerLink } from './controller-link.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type Standing } from './standing.ts'
+import { type RegistrationState } from './standing.ts'
 
 export interface AlterPartitionManagerDeps {
   readonly clock: Clock
   readonly entropy: Entropy
   readonly telemetry: Telemetry
   readonly link: ControllerLink
-  readonly standing: Standing
+  readonly registrationState: RegistrationState
   readonly localId: NodeId
   readonly lagMsMax: number
   readonly brokers: (id: NodeId) => BrokerFacts | undefined
@@ -109,7 +109,7 @@ export class IsrChanges {
     const backoff = new Backoff({ initialMs: 20, maxMs: 500 }, this.#deps.entropy)
     while (!signal.aborted) {
       const alterations = this.#gather()
-      const brokerEpoch = this.#deps.standing.brokerEpoch()
+      const brokerEpoch = this.#deps.registrationState.brokerEpoch()
       if (alterations.length === 0) {
         await this.#added.wait({ signal })
         continue
@@ -148,8 +148,8 @@ export class IsrChanges {
 
   /** Returns true if no change needs a retry. */
   async #send(alterations: readonly PartitionAlteration[], signal: AbortSignal): Promise<boolean> {
-    const { link, standing, localId } = this.#deps
-    const brokerEpoch = standing.brokerEpoch()
+    const { link, registrationState, localId } = this.#deps
+    const brokerEpoch = registrationState.brokerEpoch()
     if (brokerEpoch === undefined) return false
     const request = { brokerId: localId, brokerEpoch, partitions: alterations }
     try {

@@ -14,13 +14,13 @@ import { type Telemetry } from '../ports/telemetry.ts'
 import { type Notifier } from '../runtime/bell.ts'
 import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { type ControllerLink } from './controller-link.ts'
-import { type Standing } from './standing.ts'
+import { type RegistrationState } from './standing.ts'
 
 export interface ProducerIdManagerDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly link: ControllerLink
-  readonly standing: Standing
+  readonly registrationState: RegistrationState
   readonly brokerId: AllocateProducerIdsRequest['brokerId']
   readonly controllerMoved: Notifier
 }
@@ -70,8 +70,8 @@ export class ProducerIds {
   }
 
   async #sendRequest(): Promise<void> {
-    const { link, standing, brokerId, telemetry } = this.#deps
-    const brokerEpoch = standing.brokerEpoch()
+    const { link, registrationState, brokerId, telemetry } = this.#deps
+    const brokerEpoch = registrationState.brokerEpoch()
     if (brokerEpoch === undefined) return
     try {
       const request = { brokerId, brokerEpoch }

@@ -25,18 +25,18 @@ import { type PartitionLog } from '../storage/partition-log.ts'
 import { planFollowerAppends } from '../partitions/follower-append.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type ProducerUpkeep } from '../partitions/producer-upkeep.ts'
+import { type ProducerMaintenance } from '../partitions/producer-upkeep.ts'
 import { type Purgatory } from '../partitions/purgatory.ts'
 import { type StorageFailures } from '../partitions/storage-failures.ts'
 import { type ReplicationQuotaManager } from './copy-throttle.ts'
 import { type Peers } from './peers.ts'
-import { type Standing } from './standing.ts'
+import { type RegistrationState } from './standing.ts'
 
 /** The dependencies that all fetchers of a broker share. */
 export interface ReplicaFetcherDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry' | 'transport'>
   readonly localId: NodeId
-  readonly standing: Standing
+  readonly registrationState: RegistrationState
   readonly hello: () => Hello
   readonly wheel: TimerWheel
   readonly background: Lifecycle
@@ -44,7 +44,7 @@ export interface ReplicaFetcherDeps {
   readonly bytesMax: number
   readonly peers: Peers
   readonly storage: StorageFailures
-  readonly upkeep: ProducerUpkeep
+  readonly maintenance: ProducerMaintenance
   readonly purgatory: Purgatory
   readonly announcer: Announcer
   readonly throttle: ReplicationQuotaManager
@@ -162,7 +162,7 @@ export class ReplicaStream {
 
   #canFetch(): boolean {
     return (
-      this.#deps.standing.brokerEpoch() !== undefined &&
+      this.#deps.registrationState.brokerEpoch() !== undefined &&
       this.#deps.peers.endpoint(this.#name.leaderId) !== undefined
     )
   }
@@ -250,7 +250,7 @@ export class ReplicaStream {
   }
 
   #plan(): ReplicaFetchRequest | undefined {
-    const brokerEpoch = this.#deps.standing.brokerEpoch()
+    const brokerEpoch = this.#deps.registrationState.brokerEpoch()
     if (brokerEpoch === undefined) return undefined
     const planned = this.#session.plan((id) => {
       const hosted = this.#members.get(partitionKey(id))
@@ -357,7 +357,7 @@ export class ReplicaStream {
       if (hosted.followedEpoch() !== sent.leaderEpoch) return
     }
     if (!hosted.producers.isCurrent()) {
-      this.#deps.upkeep.load(hosted)
+      this.#deps.maintenance.load(hosted)
       this.#retryLater(hosted)
       return
     }

@@ -58,7 +58,7 @@ import { type Partitions } from '../partitions/partitions.ts'
 import { type IsrChanges } from './isr-changes.ts'
 import { LeaderlessLogs } from './leaderless-logs.ts'
 import { LogCreator, type LogPlan } from './log-creator.ts'
-import { type ProducerUpkeep } from '../partitions/producer-upkeep.ts'
+import { type ProducerMaintenance } from '../partitions/producer-upkeep.ts'
 import { type ReplicaLinks } from './replica-links.ts'
 
 export interface ReplicaManagerDeps {
@@ -72,7 +72,7 @@ export interface ReplicaManagerDeps {
   readonly announcer: Announcer
   readonly isr: IsrChanges
   readonly links: ReplicaLinks
-  readonly upkeep: ProducerUpkeep
+  readonly producerMaintenance: ProducerMaintenance
   readonly tiers: HostPartition['tiers']
 }
 
@@ -384,7 +384,7 @@ export class Replicas {
       clock,
       tiers: this.#deps.tiers,
     })
-    this.#deps.upkeep.load(hosted)
+    this.#deps.producerMaintenance.load(hosted)
     this.#partitions.add(hosted)
     this.#replayPartition(image, topic, hosted)
     this.#deps.announcer.flush()

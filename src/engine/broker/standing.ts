@@ -8,7 +8,7 @@ import { Notifier } from '../runtime/bell.ts'
 /** `starting` means not registered yet, and `stopped` means no longer serving. */
 export type BrokerState = 'starting' | 'fenced' | 'running' | 'stopping' | 'stopped'
 
-export class Standing {
+export class RegistrationState {
   /** Notified after each state change. */
   readonly changed = new Notifier()
   #state: BrokerState = 'starting'

@@ -30,7 +30,7 @@ import { type ControllerLink } from './controller-link.ts'
 import { type PeerLinks } from './peer-links.ts'
 import { type ProducerIds } from './producer-ids.ts'
 import { type Replicas } from './replicas.ts'
-import { type Standing } from './standing.ts'
+import { type RegistrationState } from './standing.ts'
 
 const timeoutMs = 10_000
 
@@ -41,7 +41,7 @@ interface TierGround extends Pick<
   readonly identity: BrokerIdentity
   readonly metadata: MetadataPublisher
   readonly partitions: Partitions
-  readonly standing: Standing
+  readonly registrationState: RegistrationState
   readonly announcer: Announcer
 }
 
@@ -56,7 +56,7 @@ export function makeTiers(ground: TierGround, check: StoreCheck): Tiers {
     clusterId: ground.identity.clusterId,
     image: () => ground.metadata.current(),
     hosted: () => ground.partitions.all(),
-    isServing: () => ground.standing.isServing(),
+    isServing: () => ground.registrationState.isServing(),
     moved: (hosted) => {
       announcer.moved(hosted)
       announcer.flush()

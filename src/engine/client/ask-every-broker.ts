@@ -15,7 +15,7 @@ import { type CallOptions } from './records.ts'
 import { type Deadline, leftMs } from './waiting.ts'
 
 /** After this time, the listing stops waiting for unresponsive brokers. */
-const patienceMs = 5000
+const retryWindowMs = 5000
 /** Timeout of one request to one broker. */
 const attemptMs = 2000
 const pauseMs = 200
@@ -50,7 +50,7 @@ export async function requestAllBrokers<A extends ListApi>(
 ): Promise<readonly Apis[A]['response'][]> {
   const { clock } = cluster.ports
   const { deadline, options } = call
-  const untilMs = clock.nowMs() + Math.min(patienceMs, leftMs(clock, deadline) / 2)
+  const untilMs = clock.nowMs() + Math.min(retryWindowMs, leftMs(clock, deadline) / 2)
   for (;;) {
     await cluster.refreshUntilReached(deadline)
     const brokers = cluster.cache.brokers.filter(({ isFenced }) => !isFenced)

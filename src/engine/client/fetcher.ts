@@ -234,9 +234,9 @@ export class Fetcher {
   async #fetchGroup(group: FetchGroup): Promise<void> {
     const { broker, isHot, readers } = group
     const generations = readers.map((reader) => reader.generation)
-    const patienceMs = this.#options.fetchWaitMsMax + suspectAfterMs
+    const suspectMs = this.#options.fetchWaitMsMax + suspectAfterMs
     const nowMs = this.#cluster.ports.clock.nowMs()
-    const suspectAtMs = nowMs + patienceMs
+    const suspectAtMs = nowMs + suspectMs
     const sinceMs = nowMs + this.#options.fetchWaitMsMax
     const request = { broker, isHot, readers, abort: new AbortController(), suspectAtMs, sinceMs }
     this.#inFlight.add(request)

@@ -5,7 +5,7 @@
  */
 import { partitionIndex } from '../../base/id.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
-import { scheduleIdOf, wishHeader, type Due } from '../../core/api/scheduled.ts'
+import { scheduleIdOf, encodeScheduleHeader, type Due } from '../../core/api/scheduled.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { type TopicQueues } from '../../core/client/accumulator.ts'
 import { partitionOfKey } from '../../core/client/murmur2.ts'
@@ -77,7 +77,7 @@ export class ScheduledRouter {
     const { key, value, headers: own, timestampMs } = record.input
     const partition = record.partition ?? this.#nextTurn() % partitionCount
     const metadataOffset = this.#cluster.cache.offsetOf(topic)
-    const headers = [wishHeader({ ...due, topic, partition, metadataOffset }), ...own]
+    const headers = [encodeScheduleHeader({ ...due, topic, partition, metadataOffset }), ...own]
     // All records for one target partition go to the same partition of `__scheduled`, so they are delivered in order of
     // due time.
     const scheduledPartitionCount = scheduled.partitionCount

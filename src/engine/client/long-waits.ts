@@ -8,7 +8,7 @@ import { type Telemetry } from '../ports/telemetry.ts'
 import { type SluiceError } from './errors.ts'
 
 /** How long an operation may keep failing before it is logged. */
-const patienceMs = 2000
+const warnAfterMs = 2000
 /** A reason is logged again if it recurs after being absent for this long. */
 const silenceMs = 60_000
 /** A failure older than this is not reported as the cause of a timeout. */
@@ -39,7 +39,7 @@ export class LongWaits {
   failed({ what, why, sinceMs }: FailedTry): void {
     const nowMs = this.#clock.nowMs()
     this.#latest = { why, atMs: nowMs }
-    if (nowMs - sinceMs < patienceMs) return
+    if (nowMs - sinceMs < warnAfterMs) return
     // Strips the partition prefix that brokers add and the system error suffix that sockets add, so that equal reasons
     // match.
     const reason = why.message

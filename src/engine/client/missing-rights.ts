@@ -10,7 +10,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 
 /** If the check takes longer, the operation proceeds without it. Brokers authorize each of its requests anyway. */
-const patienceMs = 3000
+const checkTimeoutMs = 3000
 
 /** Names of the topics, group and transactional ID that an operation uses. */
 export interface UsedResources {
@@ -60,7 +60,7 @@ export async function missingPermissions(
   used: UsedResources,
   signal: AbortSignal | undefined,
 ): Promise<SluiceError | undefined> {
-  const atMs = cluster.ports.clock.nowMs() + patienceMs
+  const atMs = cluster.ports.clock.nowMs() + checkTimeoutMs
   const deadline = { atMs, ...(signal && { signal }) }
   let response: CheckRightsResponse
   try {

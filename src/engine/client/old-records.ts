@@ -27,7 +27,7 @@ export class OldRecords {
   saw(topic: string, timestampMs: number, wallMs: number): void {
     if (wallMs - timestampMs < oldMs) return
     if (!this.#retentionMs.has(topic)) this.#lookUp(topic, timestampMs)
-    else this.#judge(topic, timestampMs, wallMs)
+    else this.#warnIfExpired(topic, timestampMs, wallMs)
   }
 
   /** Resolves when all pending lookups have finished and their warnings are logged. */
@@ -40,7 +40,7 @@ export class OldRecords {
     const before = this.#lookups
     this.#lookups = this.#retentionOf(topic).then(async (retentionMs) => {
       this.#retentionMs.set(topic, retentionMs)
-      this.#judge(topic, timestampMs, this.#cluster.ports.clock.wallMs())
+      this.#warnIfExpired(topic, timestampMs, this.#cluster.ports.clock.wallMs())
       await before
     })
   }
@@ -61,7 +61,7 @@ export class OldRecords {
     return retentionMs < 0 ? Infinity : retentionMs
   }
 
-  #judge(topic: string, timestampMs: number, wallMs: number): void {
+  #warnIfExpired(topic: string, timestampMs: number, wallMs: number): void {
     const retentionMs = this.#retentionMs.get(topic) ?? Infinity
     if (wallMs - timestampMs <= retentionMs) return
     this.#retentionMs.set(topic, Infinity) // warns only once

@@ -121,7 +121,7 @@ export class Producer {
       onKnown: this.#admit.bind(this),
     })
     this.#scheduledRouter = new ScheduledRouter(cluster, this.#lines, options)
-    this.#lifecycle.spawn('admit', async (signal) => this.#admitAsRoomComes(signal))
+    this.#lifecycle.spawn('admit', async (signal) => this.#admitLoop(signal))
   }
 
   /** True once `close` was called. */
@@ -469,7 +469,7 @@ export class Producer {
     }
   }
 
-  async #admitAsRoomComes(signal: AbortSignal): Promise<void> {
+  async #admitLoop(signal: AbortSignal): Promise<void> {
     const timeout = { clock: this.#cluster.ports.clock, ms: waitingSweepMs }
     while (!signal.aborted) {
       await this.#sender.progressed.wait(this.#waiting.count > 0 ? { signal, timeout } : { signal })

@@ -30,7 +30,7 @@ export interface ControllerLog {
   /** The log end offset. It is beyond the last proposal if a voter change was appended since. */
   readonly endOffset: () => Offset
   /** False while `propose` would be rejected because too much data is uncommitted. */
-  readonly hasRoom: () => boolean
+  readonly hasCapacity: () => boolean
   /**
    * Appends one atomic batch, or returns undefined if it is rejected. `committed` resolves to false if this node cannot
    * know the outcome.
@@ -46,7 +46,7 @@ export function metadataLog(quorum: ControllerLog, epoch: Epoch): LedLog {
   const isLed = (): boolean => quorum.activeSince()?.epoch === epoch
   const rejection = (): Rejection | undefined => {
     if (!isLed()) return notController(quorum)
-    if (quorum.hasRoom()) return undefined
+    if (quorum.hasCapacity()) return undefined
     return reject(
       'THROTTLED',
       'Too many changes are waiting for the metadata quorum: try again shortly.',

@@ -3,7 +3,7 @@
  * `core/mirror/history.ts` decides whether they have diverged.
  */
 import { offset } from '../../base/id.ts'
-import { judgeHistory, lastSourceEpoch } from '../../core/mirror/history.ts'
+import { checkHistory, lastSourceEpoch } from '../../core/mirror/history.ts'
 import { errorName } from '../../core/wire/as-client.ts'
 import { offsetForLeaderEpochApi } from '../../core/wire/schemas/log.ts'
 import { haltNote, type MirrorPartition, type Note, storeNotes } from './led-copy.ts'
@@ -46,7 +46,7 @@ export async function compareHistories(
     }
     const copy = led.noted()
     const history = { startOffset, epoch: epochEnd.leaderEpoch, epochEndOffset: epochEnd.endOffset }
-    const halt = judgeHistory(copy, end, history)
+    const halt = checkHistory(copy, end, history)
     if (halt !== undefined) notes.push(haltNote(led, halt))
     else {
       led.compared = { sourceEpoch: source.leaderEpoch, connection: over.connection }

@@ -13,7 +13,7 @@ import { assert } from '../../base/assert.ts'
 import { type Budget } from '../../base/budget.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
-import { nextOffsetOf, withStretches } from '../../core/mirror/history.ts'
+import { nextOffsetOf, withEpochRanges } from '../../core/mirror/history.ts'
 import { checkCopied, claimedEnd, type CopiedBatches } from '../../core/record/copied-batches.ts'
 import { encodeGap } from '../../core/record/producer-reset.ts'
 import { noTopicId } from '../../core/wire/apis/step.ts'
@@ -98,7 +98,7 @@ export class Fetcher {
       const due = this.#due()
       const waitMs = budget.waitMs(clock.nowMs())
       if (waitMs > 0) await sleep(clock, Math.min(waitMs, waitMsMax), signal)
-      else if (!due.some(hasRoom) || this.#waitingBytes >= waitingBytesMax) {
+      else if (!due.some(hasCapacity) || this.#waitingBytes >= waitingBytesMax) {
         const timeout = this.#partitions.length > 0 && { timeout: { clock, ms: waitMsMax / 2 } }
         await this.#changed.wait({ signal, ...timeout })
       } else await this.#tryRound(due, signal)
@@ -128,7 +128,9 @@ export class Fetcher {
     const unsure = due.filter((copy) => !isCompared(copy))
     if (unsure.length > 0 && !(await compareHistories(this.#deps, { link, connection }, unsure)))
       this.#deps.doubt()
-    const ready = due.filter((copy) => isCompared(copy) && hasRoom(copy) && copy.led.isCopying())
+    const ready = due.filter(
+      (copy) => isCompared(copy) && hasCapacity(copy) && copy.led.isCopying(),
+    )
     if (ready.length === 0) return
     const mayAppend = (copy: RequestedPartition): boolean =>
       !signal.aborted &&
@@ -139,7 +141,7 @@ export class Fetcher {
     const requested = this.#inTurn(ready, this.#roundCount++, ({ led }) =>
       led.hosted.log.endOffset(),
     )
-    const result = await this.#fetch(requested, due.every(hasRoom) ? waitMsMax : shortWaitMs)
+    const result = await this.#fetch(requested, due.every(hasCapacity) ? waitMsMax : shortWaitMs)
     const { throttleMs } = await this.#takeRow(result, mayAppend)
     const { clock } = this.#deps.ports
     if (throttleMs > 0) await sleep(clock, Math.min(throttleMs, silenceMsMax), signal)
@@ -176,7 +178,7 @@ export class Fetcher {
     throttleMs,
   }: FetchResult): readonly RequestedPartition[] | undefined {
     const isLimited = throttleMs > 0 || this.#deps.bytesPerSecond() < Infinity
-    const isFull = this.#waitingBytes + bytes >= waitingBytesMax || !requested.every(hasRoom)
+    const isFull = this.#waitingBytes + bytes >= waitingBytesMax || !requested.every(hasCapacity)
     if (isLimited || isFull || bytes === 0) return undefined
     const due = new Set(this.#due().map(({ led }) => led))
     if (due.size !== requested.length || !requested.every(({ led }) => due.has(led)))
@@ -261,7 +263,7 @@ export class Fetcher {
       if ('led' in checked) notes.push(checked)
       else if (this.#append({ requested, checked })) this.#followStart(led, fetched.logStartOffset)
       else {
-        notes.push({ led, copy: withStretches(led.noted(), checked.stretches, led.leaderEpoch) })
+        notes.push({ led, copy: withEpochRanges(led.noted(), checked.stretches, led.leaderEpoch) })
         deferred.push({ requested, checked })
       }
     }
@@ -289,7 +291,7 @@ export class Fetcher {
       const source = { endOffset: fetched.highWatermark, at: requestedAt }
       progress.heard(source, { highWatermark: hosted.state.highWatermark(), endOffset })
       const arrived = { ...checked, endOffset, now: progressTime(this.#deps) }
-      const halt = progress.judge(led.noted(), hosted.config(), arrived)
+      const halt = progress.checkCompaction(led.noted(), hosted.config(), arrived)
       if (halt !== undefined) return haltNote(led, halt)
       const next = led.nextOffset()
       // A source whose records were all deleted still has an end offset, and the next record belongs there.
@@ -306,13 +308,13 @@ export class Fetcher {
   }
 
   /** Returns false if the source epochs of the batches are not stored yet. */
-  #append({ requested, checked: { batches, stretches } }: Arrived): boolean {
+  #append({ requested, checked: { batches, stretches: ranges } }: Arrived): boolean {
     const { led } = requested
     const { appender, announcer, background, ports } = this.#deps
     const bytes = batches.length
     if (bytes === 0) return true
     const noted = led.noted()
-    if (withStretches(noted, stretches, led.leaderEpoch) !== noted) return false
+    if (withEpochRanges(noted, ranges, led.leaderEpoch) !== noted) return false
     assert(led.isCopying(), 'batches are appended only to a partition that is being mirrored')
     assert(
       led.compared?.connection === this.#connection() &&
@@ -358,6 +360,6 @@ export class Fetcher {
   }
 }
 
-function hasRoom({ led }: LocatedPartition): boolean {
+function hasCapacity({ led }: LocatedPartition): boolean {
   return led.hosted.state.highWatermark() >= led.commitsFirst
 }

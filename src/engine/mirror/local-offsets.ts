@@ -93,10 +93,11 @@ export class LocalOffsets {
     groupId: string,
     partitions: CommitOffsetsRequest['partitions'],
   ): Promise<ItemError | undefined> {
-    const { callBroker, standing, ports } = this.#deps
+    const { callBroker, registrationState, ports } = this.#deps
     const coordinator = this.#coordinatorOf(groupId)
     // A broker that was paused may not know that a topic is promoted, and that its groups have resumed.
-    if (coordinator === undefined || !standing.isCertain(ports.clock.nowMs())) return noCoordinator
+    if (coordinator === undefined || !registrationState.isCertain(ports.clock.nowMs()))
+      return noCoordinator
     const { nodeId, fence } = coordinator
     // An older coordinator cannot detect a late commit, so it only gets commits that move a group forward.
     const guard =

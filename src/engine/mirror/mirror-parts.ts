@@ -5,7 +5,7 @@ import { type Outcome } from '../../core/api/error-code.ts'
 import { type OffsetShard } from '../../core/api/mirrors.ts'
 import { type ConfigViewer } from '../../core/config/effective-config.ts'
 import { type Announcer } from '../partitions/announcer.ts'
-import { type Appender, type BrokerStanding } from '../partitions/appender.ts'
+import { type Appender, type BrokerLiveness } from '../partitions/appender.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
@@ -22,7 +22,7 @@ export interface MirrorDeps {
   /** Notified when the local partitions have applied their roles from a metadata image. */
   readonly applied: Notifier
   readonly background: Lifecycle
-  readonly standing: BrokerStanding
+  readonly registrationState: BrokerLiveness
   readonly partitions: Partitions
   readonly appender: Appender
   readonly announcer: Announcer

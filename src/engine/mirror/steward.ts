@@ -77,8 +77,8 @@ export class MirrorCoordinator {
   }
 
   #isInCharge(): boolean {
-    const { metadata, identity, standing } = this.#deps
-    return standing.isServing() && liveBrokers(metadata.current())[0] === identity.nodeId
+    const { metadata, identity, registrationState } = this.#deps
+    return registrationState.isServing() && liveBrokers(metadata.current())[0] === identity.nodeId
   }
 
   #sealed(): readonly MirroredTopicRecord[] {

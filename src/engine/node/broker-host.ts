@@ -13,7 +13,11 @@ import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { Lifecycle, type FailureHandler } from '../runtime/lifecycle.ts'
-import { awaitRoom, LogDirectories, type UnopenedDirectory } from '../storage/log-directories.ts'
+import {
+  awaitFreeSpace,
+  LogDirectories,
+  type UnopenedDirectory,
+} from '../storage/log-directories.ts'
 import { type DirectoryState } from '../storage/partition-log.ts'
 import { dataStorageSettings } from '../storage/storage-settings.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
@@ -152,7 +156,7 @@ export class BrokerHost {
     this.#unopened = this.#options.paths.map((path) => ({ ...opened, path }))
   }
 
-  #storageOf(paths: readonly string[]): Parameters<typeof awaitRoom>[0] {
+  #storageOf(paths: readonly string[]): Parameters<typeof awaitFreeSpace>[0] {
     const { ports, identity, settings } = this.#options
     const directoryCount = this.#options.paths.length
     return { ports, ...identity, paths, settings: dataStorageSettings(settings, directoryCount) }
@@ -182,7 +186,7 @@ export class BrokerHost {
   async #joinFull(signal: AbortSignal): Promise<void> {
     for (;;) {
       const full = this.#unopened.filter(({ state }) => state === 'full').map(({ path }) => path)
-      if (!(await awaitRoom(this.#storageOf(full), signal)) || this.#isStopping) return
+      if (!(await awaitFreeSpace(this.#storageOf(full), signal)) || this.#isStopping) return
       this.#options.ports.telemetry.log('info', 'broker-starts-again', { withRoomAgain: full })
       const broker = this.#broker
       const aborted = new Notifier().wait({ signal })

@@ -17,7 +17,7 @@ export interface NodePaths {
   readonly data: readonly string[]
 }
 
-const roomPauseMs = 1000
+const diskFullRetryMs = 1000
 
 /** The IDs that a node's directories are formatted with. */
 export interface NodeIdentity {
@@ -113,16 +113,16 @@ export async function checkDataDirectories(
  * Opens a directory, and retries for as long as its disk is full, because space may be freed when no operator is there
  * to restart the node. Rejects with `StartFailure('CLOSED')` if `signal` aborts first.
  */
-export async function withRoom<T>(
+export async function retryWhileDiskFull<T>(
   { clock, telemetry }: Pick<Ports, 'clock' | 'telemetry'>,
   path: string,
   {
     open,
-    makeRoom,
+    freeSpace,
     signal,
   }: {
     readonly open: () => Promise<T>
-    readonly makeRoom: () => Promise<void>
+    readonly freeSpace: () => Promise<void>
     readonly signal: AbortSignal | undefined
   },
 ): Promise<T> {
@@ -132,8 +132,8 @@ export async function withRoom<T>(
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'no-space') throw cause
       if (!isLogged) telemetry.log('error', 'node-waits-for-room', { path, cause })
-      await makeRoom()
-      await sleep(clock, roomPauseMs, signal)
+      await freeSpace()
+      await sleep(clock, diskFullRetryMs, signal)
       if (signal?.aborted === true) {
         const message = `The node was stopped while it was waiting for free space in ${path}.`
         throw new StartFailure('CLOSED', message)

@@ -141,11 +141,11 @@ export class NodeAuthenticator implements Authenticator {
   }
 
   #beginScram(mechanism: ScramMechanism): SaslExchange {
-    let talk: { readonly server: ScramServer; readonly known: KnownUser } | undefined
+    let session: { readonly server: ScramServer; readonly known: KnownUser } | undefined
     return {
       evaluate: async (bytes) => {
-        if (talk !== undefined) {
-          const { server, known } = talk
+        if (session !== undefined) {
+          const { server, known } = session
           const response = server.finish(bytes, known.credentials)
           return response === undefined ? this.#wrong(known.name) : done(known.name, response)
         }
@@ -158,7 +158,7 @@ export class NodeAuthenticator implements Authenticator {
         const nonce = toBase64(passwords.random(nonceBytes))
         const salting = known.credentials[0]
         const server = new ScramServer(passwords, { mechanism, first, salting, nonce })
-        talk = { server, known }
+        session = { server, known }
         return { ok: true, value: { bytes: server.challenge() } }
       },
     }

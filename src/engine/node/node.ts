@@ -39,7 +39,7 @@ import {
   faultsAsFailures,
   pathsOf,
   protectMetadata,
-  withRoom,
+  retryWhileDiskFull,
   type NodeIdentity,
 } from './directories.ts'
 import { planListeners, type Role, rolesOf } from './listener-plan.ts'
@@ -330,9 +330,9 @@ export class Node {
     const paths = pathsOf(settings)
     const common = { ports, ...this.#identity }
     this.#metadataDirectory = await faultsAsFailures(paths.metadata, async () =>
-      withRoom(ports, paths.metadata, {
+      retryWhileDiskFull(ports, paths.metadata, {
         // The metadata directory has no ballast, but may share its disk with a log directory.
-        makeRoom: async () => {
+        freeSpace: async () => {
           const storage = { ...ports, settings: dataStorageSettings(settings) }
           for (const path of paths.data) await releaseBallastIfFull({ ...storage, path })
         },

@@ -21,7 +21,7 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type LedLog, type Proposed } from '../term/led-log.ts'
 import { type Announcer } from './announcer.ts'
 import { type HostedPartition } from './hosted-partition.ts'
-import { type ProducerUpkeep } from './producer-upkeep.ts'
+import { type ProducerMaintenance } from './producer-upkeep.ts'
 import { type Purgatory } from './purgatory.ts'
 import { type StorageFailures } from './storage-failures.ts'
 
@@ -29,7 +29,7 @@ import { type StorageFailures } from './storage-failures.ts'
 const confirmMsMax = 5000
 
 /** The part of the broker's registration state that appends depend on. */
-export interface BrokerStanding {
+export interface BrokerLiveness {
   /** False while the broker is fenced. It is no longer a leader then, even if its image does not show that yet. */
   readonly isServing: () => boolean
   /** False if the broker may have left an ISR without knowing it, for example after a process pause. */
@@ -43,8 +43,8 @@ export interface AppenderDeps {
   readonly announcer: Announcer
   readonly purgatory: Purgatory
   readonly storage: StorageFailures
-  readonly upkeep: ProducerUpkeep
-  readonly standing: BrokerStanding
+  readonly producerMaintenance: ProducerMaintenance
+  readonly registrationState: BrokerLiveness
   /** Returns a rejection for a partition that accepts only imported batches. By default every partition is writable. */
   readonly readOnly?: (hosted: HostedPartition) => Rejection | undefined
 }
@@ -80,8 +80,8 @@ export class Appender {
 
   /** Like `checkAppend`, for `appendImported` and `finishImport`. */
   checkImport(hosted: HostedPartition): Rejection | undefined {
-    const isLed = hosted.state.leader() !== undefined && this.#deps.standing.isServing()
-    const isReady = hosted.hasRoom() && !hosted.isHeld() && hosted.producers.isCurrent()
+    const isLed = hosted.state.leader() !== undefined && this.#deps.registrationState.isServing()
+    const isReady = hosted.hasSpace() && !hosted.isHeld() && hosted.producers.isCurrent()
     return isLed && isReady ? undefined : this.#why(hosted, isLed)
   }
 
@@ -159,7 +159,7 @@ export class Appender {
   leadership(hosted: HostedPartition): LedLog | undefined {
     const leader = hosted.state.leader()
     if (leader === undefined) return undefined
-    const { standing, clock } = this.#deps
+    const { registrationState, clock } = this.#deps
     // If the log is reopened in the same epoch, it may contain records whose writes appeared to fail. The state machine
     // has not seen them, and an unexpected log end offset reveals that.
     let endOffset = hosted.log.endOffset()
@@ -168,7 +168,8 @@ export class Appender {
     const log: LedLog = {
       epoch: leader.registration().leaderEpoch,
       isLed,
-      isCertain: () => standing.isCertain(clock.nowMs()) && hosted.log.home().state() !== 'offline',
+      isCertain: () =>
+        registrationState.isCertain(clock.nowMs()) && hosted.log.home().state() !== 'offline',
       confirm: async (deadlineAtMs) => this.#confirm(hosted, leader, deadlineAtMs),
       rejection: () => (isLed() ? this.#checkProposal(hosted, leader) : notLed(hosted)),
       propose: ({ records }) => {
@@ -214,17 +215,17 @@ export class Appender {
   }
 
   #why(hosted: HostedPartition, isLed: boolean): Rejection {
-    const { localId, upkeep } = this.#deps
+    const { localId, producerMaintenance: maintenance } = this.#deps
     const name = `${hosted.topicName}-${hosted.partition}`
     if (!isLed) return reject('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
-    if (!hosted.hasRoom())
+    if (!hosted.hasSpace())
       return reject(
         'STORAGE_FULL',
         `${name}: the disk of ${hosted.log.home().path} on broker ${localId} is full, or below its reserve (log.dir.reserve.bytes): delete records or free disk space, and writes resume automatically`,
       )
     if (hosted.isHeld())
       return reject('NOT_READY', `${name} is changing its log directory: try again`)
-    upkeep.load(hosted)
+    maintenance.load(hosted)
     return reject('NOT_READY', `${name} is still loading its producer state`)
   }
 
@@ -234,7 +235,7 @@ export class Appender {
       const name = `${hosted.topicName}-${hosted.partition}`
       return reject('COORDINATOR_NOT_AVAILABLE', `${name} has ${isrCount} in-sync replicas`)
     }
-    if (!this.#deps.purgatory.hasRoom('append'))
+    if (!this.#deps.purgatory.hasCapacity('append'))
       return reject(
         'THROTTLED',
         'too many requests are pending on this broker; nothing was appended',
@@ -268,12 +269,12 @@ export class Appender {
   }
 
   async #becomeDurable(hosted: HostedPartition, durable: Promise<Offset>): Promise<void> {
-    const { storage, upkeep, announcer } = this.#deps
+    const { storage, producerMaintenance: maintenance, announcer } = this.#deps
     try {
       await durable
     } catch (cause) {
       storage.failed(hosted, cause)
-      upkeep.load(hosted)
+      maintenance.load(hosted)
       return
     }
     const leader = hosted.state.leader()

@@ -138,7 +138,7 @@ export class Compactions {
     const { ports } = this.#deps
     const config = hosted.config()
     const generation = hosted.producers.generation()
-    if (!(await hasRoom(home, hosted.log, config['segment.bytes']))) return false
+    if (!(await hasDiskSpace(home, hosted.log, config['segment.bytes']))) return false
     const ends = await hosted.committedEnds(signal)
     // If the producer state was invalidated meanwhile, it no longer lists the aborted transactions.
     if (ends === undefined || hosted.producers.generation() !== generation) return false
@@ -204,7 +204,11 @@ function isBehind({ replayedTo }: HostedPartition, { upTo }: CompactionPlan): bo
 }
 
 /** Whether the new segments fit on the disk beside the old ones. Recovery cannot run on a completely full disk. */
-async function hasRoom(home: LogHome, log: PartitionLog, segmentBytes: number): Promise<boolean> {
+async function hasDiskSpace(
+  home: LogHome,
+  log: PartitionLog,
+  segmentBytes: number,
+): Promise<boolean> {
   const disk = await home.space().catch((cause: unknown) => {
     if (cause instanceof StorageFault) return undefined
     throw cause

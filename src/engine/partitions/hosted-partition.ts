@@ -157,7 +157,7 @@ export class HostedPartition {
   }
 
   /** True while the log directory has space for produced records. */
-  hasRoom(): boolean {
+  hasSpace(): boolean {
     const state = this.log.home().state()
     return state !== 'low' && state !== 'full'
   }

@@ -21,7 +21,7 @@ export interface ProducerMaintenanceDeps {
 const snapshotEveryMs = 1000
 const expireEvery = 10
 
-export class ProducerUpkeep {
+export class ProducerMaintenance {
   readonly #deps: ProducerMaintenanceDeps
   readonly #loading = new Set<HostedPartition>()
 

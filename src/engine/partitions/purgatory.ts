@@ -75,7 +75,7 @@ export class Purgatory {
   }
 
   /** False at the limit for this kind of operation. Callers must check it before starting any work. */
-  hasRoom(kind: 'append' | 'look'): boolean {
+  hasCapacity(kind: 'append' | 'look'): boolean {
     return this.#counts[kind] < this.#countMax
   }
 

@@ -51,7 +51,7 @@ export interface RepackFor {
   /** On the monotonic clock. */
   readonly deadlineAtMs: number
   /** Applies backpressure: resolves when the partition is ready for the next entry. */
-  readonly hasRoom?: () => Promise<void>
+  readonly awaitCapacity?: () => Promise<void>
 }
 
 /** One batch of an entry, with its name for error messages. */
@@ -124,7 +124,7 @@ export class Repacker {
     work: () => Promise<T>,
   ): Promise<T | undefined> {
     await before?.catch(() => undefined) // Its own caller handles that failure.
-    if (partition.hasRoom !== undefined) await partition.hasRoom()
+    if (partition.awaitCapacity !== undefined) await partition.awaitCapacity()
     return this.#clock.nowMs() < partition.deadlineAtMs ? work() : undefined
   }
 

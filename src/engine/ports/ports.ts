@@ -14,7 +14,7 @@ import { type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
 import { type Tokens } from './tokens.ts'
 import { type Listeners, type Transport } from './transport.ts'
-import { type SchemaJudge } from './schema-judge.ts'
+import { type SchemaChecker } from './schema-judge.ts'
 
 export interface Ports {
   readonly clock: Clock
@@ -32,7 +32,7 @@ export interface Ports {
   /** If absent, everything runs in one thread. */
   readonly threads?: Threads
   /** If absent, the node cannot lead the schema registry. */
-  readonly schemaJudge?: SchemaJudge
+  readonly schemaChecker?: SchemaChecker
   /** If absent, clients cannot authenticate. */
   readonly passwords?: Passwords
   /** If absent, there is no audit log. */

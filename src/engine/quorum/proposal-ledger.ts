@@ -30,7 +30,7 @@ export class ProposalLedger {
   #open: Open[] = []
   #bytes = 0
 
-  hasRoom(): boolean {
+  hasCapacity(): boolean {
     return this.#bytes < bytesMax
   }
 

@@ -254,8 +254,8 @@ export class Quorum {
   }
 
   /** False while `propose` would be rejected because too much data is uncommitted. */
-  hasRoom(): boolean {
-    return this.#proposals.hasRoom()
+  hasCapacity(): boolean {
+    return this.#proposals.hasCapacity()
   }
 
   /**
@@ -268,7 +268,7 @@ export class Quorum {
   }): Proposed | undefined {
     const { epoch, records } = batch
     const { raft } = this.#incarnation
-    if (!raft.leads(epoch) || records.length === 0 || !this.#proposals.hasRoom()) {
+    if (!raft.leads(epoch) || records.length === 0 || !this.#proposals.hasCapacity()) {
       return undefined
     }
     const baseOffset = this.endOffset()

@@ -38,7 +38,7 @@ export interface SnapshotFilesDeps {
 }
 
 /** The name of the snapshot directory inside a metadata directory. */
-export const snapshotFolder = 'snapshots'
+export const snapshotDirectoryName = 'snapshots'
 
 /** Parses a snapshot file name. Returns undefined for any other name. */
 export function snapshotIdOf(name: string): SnapshotId | undefined {
@@ -117,7 +117,7 @@ export class SnapshotFiles {
   /** Opens or creates the snapshot directory, and removes partial files left by a crash. */
   static async open(deps: SnapshotFilesDeps, metadataDirectory: string): Promise<SnapshotFiles> {
     const { files } = deps
-    const path = `${metadataDirectory}/${snapshotFolder}`
+    const path = `${metadataDirectory}/${snapshotDirectoryName}`
     await files.makeDirectory(path)
     for (const name of await files.list(path)) {
       if (name.endsWith(unfinished)) await files.remove(`${path}/${name}`)
@@ -126,8 +126,8 @@ export class SnapshotFiles {
   }
 
   /** Opens an existing snapshot directory without changing it, for read-only tools. */
-  static at(deps: SnapshotFilesDeps, folder: string): SnapshotFiles {
-    return new SnapshotFiles(deps, folder)
+  static at(deps: SnapshotFilesDeps, directory: string): SnapshotFiles {
+    return new SnapshotFiles(deps, directory)
   }
 
   /** Lists all snapshots, oldest first. */

@@ -18,11 +18,11 @@ interface ClockLead {
 }
 
 const memoryMs = 3_600_000
-const stretchMs = 60_000
+const bucketMs = 60_000
 
 export class SteadyTime {
   readonly #clock: Clock
-  readonly #stretches: ClockLead[] = []
+  readonly #buckets: ClockLead[] = []
   #leastMs = Infinity
   #mostMs = -Infinity
 
@@ -49,12 +49,12 @@ export class SteadyTime {
   #look(): number {
     const nowMs = this.#clock.nowMs()
     const aheadMs = this.#clock.wallMs() - nowMs
-    const last = this.#stretches.at(-1)
-    if (last === undefined || nowMs >= last.fromMs + stretchMs) {
-      this.#stretches.push({ fromMs: nowMs, leastMs: aheadMs, mostMs: aheadMs })
-      while ((this.#stretches[0]?.fromMs ?? nowMs) < nowMs - memoryMs) this.#stretches.shift()
-      this.#leastMs = Math.min(...this.#stretches.map(({ leastMs }) => leastMs))
-      this.#mostMs = Math.max(...this.#stretches.map(({ mostMs }) => mostMs))
+    const last = this.#buckets.at(-1)
+    if (last === undefined || nowMs >= last.fromMs + bucketMs) {
+      this.#buckets.push({ fromMs: nowMs, leastMs: aheadMs, mostMs: aheadMs })
+      while ((this.#buckets[0]?.fromMs ?? nowMs) < nowMs - memoryMs) this.#buckets.shift()
+      this.#leastMs = Math.min(...this.#buckets.map(({ leastMs }) => leastMs))
+      this.#mostMs = Math.max(...this.#buckets.map(({ mostMs }) => mostMs))
       return nowMs
     }
     last.leastMs = Math.min(last.leastMs, aheadMs)

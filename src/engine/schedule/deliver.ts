@@ -42,7 +42,7 @@ const recordCodes: readonly ErrorCode[] = [
 
 const requestTimeoutMs = 10_000
 /** A delivery that takes longer than this is logged once. */
-const patienceMs = 10_000
+const warnAfterMs = 10_000
 
 /** Returns undefined if `signal` aborts first. */
 export async function deliver(
@@ -58,7 +58,7 @@ export async function deliver(
   const leader: LeaderLookup = () =>
     deps.metadata.current().topics.get(topicId)?.partitions.at(partition)?.leader
   const retries = deps.leaderCalls.retries(leader, { signal })
-  let warnAtMs = clock.nowMs() + patienceMs
+  let warnAtMs = clock.nowMs() + warnAfterMs
   let mayHaveArrived = cargo.isInherited
   while (!signal.aborted) {
     const image = deps.metadata.current()

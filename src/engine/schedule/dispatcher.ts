@@ -26,7 +26,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { type LedLog } from '../term/led-log.ts'
 import { deliver, type DeliveryResult } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
-import { newJudge, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
+import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
 
 export interface DispatcherOptions {
   readonly deps: ScheduleDeps
@@ -135,7 +135,7 @@ export class Dispatcher {
       return pauseMs
     }
     const now = this.#options.now()
-    const round = new Round(this.index.schedule, newJudge(this.#options.deps), now)
+    const round = new Round(this.index.schedule, newEntryValidator(this.#options.deps), now)
     for (const { shipment: delivery, entries, end } of this.#sendings.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.

@@ -3,7 +3,7 @@ import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type ConfigViewer } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { Judge } from '../../core/schedule/judge.ts'
+import { EntryValidator } from '../../core/schedule/judge.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
@@ -32,6 +32,6 @@ export interface ScheduleLog extends ReplicaLog {
 }
 
 /** Creates a validator for the latest metadata image. */
-export function newJudge({ metadata, viewer, authorizer }: ScheduleDeps): Judge {
-  return new Judge({ image: metadata.current(), viewer, authorizer })
+export function newEntryValidator({ metadata, viewer, authorizer }: ScheduleDeps): EntryValidator {
+  return new EntryValidator({ image: metadata.current(), viewer, authorizer })
 }

@@ -19,7 +19,7 @@ import { ScheduleIndex } from './schedule-index.ts'
 import { type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
 
 /** The subdirectory of a log directory that holds the indexes, each named after its partition number. */
-export const indexFolder = 'scheduled'
+export const indexDirectoryName = 'scheduled'
 
 /** The longest idle time between clock reads. On the leader, it also limits how late a clock step is detected. */
 const leaderRestMs = 1000
@@ -197,7 +197,7 @@ export class ScheduleReplica {
   }
 
   #path(): string {
-    return `${this.log.directory()}/${indexFolder}/${this.log.partition}`
+    return `${this.log.directory()}/${indexDirectoryName}/${this.log.partition}`
   }
 
   #wake(): void {

@@ -19,8 +19,8 @@ import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
 import { notLed, type Dispatcher } from './dispatcher.ts'
 import { countsOf, listEntries } from './listing.ts'
-import { newJudge, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
-import { ignoreFault, indexFolder, ScheduleReplica } from './schedule-replica.ts'
+import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
+import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-replica.ts'
 
 /**
  * Producers wait while the index lags the log by more than this many records, because rounds are replayed after that
@@ -56,7 +56,7 @@ export class Schedules {
    * Applies backpressure. Resolves when the backlog is small enough, when `admit` would reject anyway, or at the
    * deadline.
    */
-  async hasRoom(partition: PartitionIndex, deadlineAtMs: number): Promise<void> {
+  async waitForCapacity(partition: PartitionIndex, deadlineAtMs: number): Promise<void> {
     const replica = this.#replicas.get(partition)
     await replica?.caughtUp(replica.log.endOffset() - backlogCountMax, deadlineAtMs)
   }
@@ -71,7 +71,7 @@ export class Schedules {
     const dispatcher = replica.dispatcher()
     if (!dispatcher.ok) return dispatcher
     const logState = { now: replica.now(), endOffset: replica.log.endOffset() }
-    return admit(batches, { judge: newJudge(this.#deps), sender, ...logState })
+    return admit(batches, { validator: newEntryValidator(this.#deps), sender, ...logState })
   }
 
   async list(
@@ -106,12 +106,12 @@ export class Schedules {
     const { metadata, ports } = this.#deps
     if (!metadata.current().topicIds.has(scheduledTopic)) return
     for (const directory of directories) {
-      const folder = `${directory}/${indexFolder}`
-      for (const name of (await ports.files.list(folder).catch(ignoreFault)) ?? []) {
+      const indexRoot = `${directory}/${indexDirectoryName}`
+      for (const name of (await ports.files.list(indexRoot).catch(ignoreFault)) ?? []) {
         const isUsed = [...this.#replicas.values()].some(
           ({ log }) => String(log.partition) === name && log.directory() === directory,
         )
-        if (!isUsed) await ports.files.remove(`${folder}/${name}`).catch(ignoreFault)
+        if (!isUsed) await ports.files.remove(`${indexRoot}/${name}`).catch(ignoreFault)
       }
     }
   }

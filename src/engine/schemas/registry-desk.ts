@@ -35,7 +35,7 @@ import {
 import { type Registry } from '../../core/schema/registry/registry.ts'
 import { decided } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
-import { type SchemaJudge } from '../ports/schema-judge.ts'
+import { type SchemaChecker } from '../ports/schema-judge.ts'
 import { Gate, GateFullError } from '../runtime/gate.ts'
 import { type CoordinatorShard } from '../term/seat.ts'
 
@@ -44,7 +44,7 @@ export type RegistryShard = CoordinatorShard<Registry, RegistryRecord>
 export interface RegistryServiceDeps {
   readonly shard: RegistryShard
   readonly clock: Clock
-  readonly judge: SchemaJudge
+  readonly checker: SchemaChecker
   readonly life: () => string
   /** Returns an error if the registry must reject all changes now, regardless of its modes. */
   readonly whyReadOnly: () => Rejection | undefined
@@ -108,7 +108,7 @@ export class RegistryShardService {
     request: Sent,
     caller: RequestDeadline,
   ): Promise<Outcome<SubjectVersion>> {
-    const { shard, judge } = this.#deps
+    const { shard, checker } = this.#deps
     // If any subject already has this schema, its ID is reused, so the forms of all versions are needed.
     const learned = await this.#learnForms((registry) => registry.allVersions(), caller)
     if (!learned.ok) return learned
@@ -124,7 +124,7 @@ export class RegistryShardService {
       caller,
     )
     if (!plan.ok) return plan
-    const verdict = await judge(plan.value.checkRequest)
+    const verdict = await checker(plan.value.checkRequest)
     if (!verdict.ok) return verdict
     const { problems } = verdict.value
     if (problems.length > 0) {
@@ -171,7 +171,7 @@ export class RegistryShardService {
     const { compatibility, checkRequest } = plan.value
     // Registering a schema that the subject already has returns its existing version, regardless of later versions.
     if (found !== undefined && version === undefined) return done({ compatibility, problems: [] })
-    return mapped(await this.#deps.judge(checkRequest), ({ problems }) => ({
+    return mapped(await this.#deps.checker(checkRequest), ({ problems }) => ({
       compatibility,
       problems,
     }))
@@ -200,7 +200,7 @@ export class RegistryShardService {
     }, caller)
     if (!exact.ok || exact.value.found?.isDeleted === false) return exact
     const given = exact.value.candidate.schema
-    const identified = await this.#deps.judge({ type: 'identify', schema: given })
+    const identified = await this.#deps.checker({ type: 'identify', schema: given })
     if (!identified.ok) return identified
     const schema = { ...given, text: identified.value.texts[0] ?? given.text }
     for (const forms of identified.value.forms) this.#forms.set(schema, forms)
@@ -222,7 +222,7 @@ export class RegistryShardService {
       let length = 0
       const first = lacking.findLastIndex(({ text }) => (length += text.length) >= schemaBytesMax)
       const stored = lacking.splice(Math.max(0, first))
-      const verdict = await this.#deps.judge({ type: 'forms', stored })
+      const verdict = await this.#deps.checker({ type: 'forms', stored })
       if (!verdict.ok) return verdict
       for (const [index, forms] of verdict.value.forms.entries()) {
         const schema = stored[index]
@@ -272,7 +272,7 @@ export class RegistryShardService {
     const { imports } = source.value
     if (!asDescriptors || schema.type !== 'PROTOBUF') return done({ schema, imports })
     return mapped(
-      await this.#deps.judge({ type: 'descriptors', schema: source.value, name }),
+      await this.#deps.checker({ type: 'descriptors', schema: source.value, name }),
       ({ texts }) => ({
         schema: { ...schema, text: texts.at(-1) ?? '' },
         imports: imports.map((one, index) => ({ ...one, text: texts[index] ?? '' })),

@@ -35,7 +35,7 @@ type RegistryOutcome<A extends RegistryApi> = Outcome<Apis[A]['response']>
 type RequestLimits = Pick<RequestContext, 'deadlineAtMs' | 'signal'>
 
 export interface SchemaRegistryDeps {
-  readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'schemaJudge'>
+  readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'schemaChecker'>
   readonly clusterId: string
   readonly localId: NodeId
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
@@ -163,8 +163,8 @@ export class SchemaRegistry {
   #desk(): Outcome<RegistryShardService> {
     const { ports, metadata, clusterId } = this.#deps
     const [shard] = this.#machines().seats()
-    const judge = ports.schemaJudge
-    if (judge === undefined)
+    const checker = ports.schemaChecker
+    if (checker === undefined)
       return reject('SCHEMA_OPERATION_NOT_PERMITTED', 'This node cannot check schemas.')
     if (shard === undefined)
       return reject(
@@ -188,7 +188,7 @@ export class SchemaRegistry {
     }
     const service =
       this.#services.get(shard) ??
-      new RegistryShardService({ shard, judge, life, whyReadOnly, clock: ports.clock })
+      new RegistryShardService({ shard, checker, life, whyReadOnly, clock: ports.clock })
     this.#services.set(shard, service)
     return { ok: true, value: service }
   }

@@ -66,21 +66,21 @@ export interface ArrivingLog {
 /** These faults indicate a configuration error rather than a failing disk, so the node does not start. */
 const mistakes: ReadonlySet<StorageFault['code']> = new Set(['not-found', 'denied', 'locked'])
 
-const roomPauseMs = 1000
-const roomPauseMaxMs = 30_000
+const spaceRetryMs = 1000
+const spaceRetryMaxMs = 30_000
 
 /**
  * Waits until one of the directories, all of whose disks were full, can be opened. That directory is closed again,
  * because the caller then reopens all of them. Returns false if `signal` aborts first, or if every directory fails for
  * another reason.
  */
-export async function awaitRoom(
+export async function awaitFreeSpace(
   options: OpenLogDirectories,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { clock, files } = options.ports
   const left = new Set(options.paths)
-  for (let pauseMs = roomPauseMs; left.size > 0;) {
+  for (let pauseMs = spaceRetryMs; left.size > 0;) {
     await sleep(clock, pauseMs, signal)
     if (signal.aborted) return false
     for (const path of left) {
@@ -90,7 +90,7 @@ export async function awaitRoom(
       const opened = await openOne({ ...options, path, stateChanged: new Notifier() })
       const fault = opened instanceof LogDirectory ? await opened.close() : opened.fault
       if (fault === undefined) return true
-      if (fault.code === 'no-space') pauseMs = Math.min(pauseMs * 2, roomPauseMaxMs)
+      if (fault.code === 'no-space') pauseMs = Math.min(pauseMs * 2, spaceRetryMaxMs)
       else left.delete(path)
     }
   }

@@ -119,7 +119,7 @@ export class LogDirectory {
       throw new StorageFault('not-found', `${options.path} is not formatted`)
     const { ports, path, settings, stateChanged: changed = new Notifier() } = options
     const disk = new DirectorySpace({ ...ports, path, settings, changed })
-    await disk.makeRoomToOpen()
+    await disk.freeSpaceToOpen()
     const lock = await files.lock(path)
     try {
       return new LogDirectory(options, lock, disk, await recover(options, disk))
@@ -385,7 +385,8 @@ export class LogDirectory {
     const { path } = this.#options
     const willReopen = code === 'no-space'
     telemetry.log('error', 'directory-takes-no-writes', { path, cause, willReopen })
-    if (willReopen) this.#lifecycle.spawn('reopen', async (signal) => this.#reopenWhenRoomy(signal))
+    if (willReopen)
+      this.#lifecycle.spawn('reopen', async (signal) => this.#reopenWhenSpaceFrees(signal))
     else {
       this.#marking = markFailed(files, path, this.#marker).catch((fault: unknown) => {
         telemetry.log('error', 'directory-failure-not-marked', { path, cause: fault })
@@ -398,7 +399,7 @@ export class LogDirectory {
    * Handles a full disk: closes everything and recovers the directory as soon as there is free space, releasing the
    * ballast file to create some. No file is open from the first attempt on, so reads wait for up to `readsWaitMaxMs`.
    */
-  async #reopenWhenRoomy(signal: AbortSignal): Promise<void> {
+  async #reopenWhenSpaceFrees(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.ports
     const over = new Notifier()
     const losses: Losses = { logIds: new Set(), isTableHoled: false } // Accumulated over all attempts.
@@ -406,7 +407,7 @@ export class LogDirectory {
     for (let isOver = false; !isOver; mayTryAtOnce = false) {
       if (!mayTryAtOnce) await sleep(clock, reopenPauseMs, signal)
       if (signal.aborted) break
-      if (!(await this.#disk.hasRoomToOpen())) continue
+      if (!(await this.#disk.hasSpaceToOpen())) continue
       this.reopening ??= over.wait({ timeout: { clock, ms: readsWaitMaxMs } })
       isOver = await this.#reopen(losses)
     }

@@ -9,7 +9,7 @@ import { SluiceError } from '../client/errors.ts'
 import { type KeyValueStore } from '../ports/key-value-store.ts'
 import { keepAlive } from '../runtime/background.ts'
 import { type AppRunner } from './app-runner.ts'
-import { claimStateFolder, stateFolderOf } from './state-folder.ts'
+import { lockStateDirectory, stateDirectoryOf } from './state-folder.ts'
 import { type StoreView, viewOf } from './store-view.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
 import { StreamsWorker } from './streams-worker.ts'
@@ -99,7 +99,7 @@ export class AppTasks implements AppRunner {
     const cluster = client.connection()
     const deadline = { atMs: cluster.ports.clock.nowMs() + prepareMsMax, signal }
     await cluster.refreshUntilReached(deadline)
-    const folder = await this.#claimFolder()
+    const directory = await this.#lockStateDirectory()
     try {
       const { applicationId, onError } = options
       const deadLetter = typeof onError === 'object' ? nameOf(onError.deadLetter) : undefined
@@ -109,7 +109,7 @@ export class AppTasks implements AppRunner {
         ? { ...plan, schemas: await holdSchemas(topology, { ...parts, ...plan }) }
         : plan
     } catch (cause) {
-      await folder?.close()
+      await directory?.close()
       throw cause
     }
     const isPaused = (): boolean => this.#isPaused
@@ -125,16 +125,16 @@ export class AppTasks implements AppRunner {
       })
       .finally(async () => {
         this.#plan?.schemas?.release()
-        return folder?.close()
+        return directory?.close()
       })
     await worker.changed.until(() => ending !== undefined || worker.areTasksRunning(), { signal })
     if (ending !== undefined) throw ending.cause
   }
 
-  async #claimFolder(): Promise<KeyValueStore | undefined> {
+  async #lockStateDirectory(): Promise<KeyValueStore | undefined> {
     const { client, options } = this.#deps
     const { ports, cache } = client.connection()
-    const stores = stateFolderOf(ports.stores, options)
-    return stores && claimStateFolder(stores, stores.folder, cache.clusterId ?? '')
+    const stores = stateDirectoryOf(ports.stores, options)
+    return stores && lockStateDirectory(stores, stores.directory, cache.clusterId ?? '')
   }
 }

@@ -13,7 +13,7 @@ import { bytesRecordOf } from './partition-input.ts'
 import { type StreamsOptions, type FailedRecord } from './streams-options.ts'
 
 /** Consults `onError` about a failed record and applies its decision. Throws if the application must stop. */
-export function judgeFailure(
+export function handleFailure(
   { error, record }: { readonly error: unknown; readonly record: FailedRecord | undefined },
   by: {
     readonly applicationId: string

@@ -44,8 +44,8 @@ export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): 
         throw new RowTooLargeError(message, { key, value })
       }
       rows.put(key, value)
-      const hasRoom = bytes + headerBytes <= recordBytesMax
-      const row = { topic, partition, key, value, headers: hasRoom ? headers : noHeaders }
+      const headersFit = bytes + headerBytes <= recordBytesMax
+      const row = { topic, partition, key, value, headers: headersFit ? headers : noHeaders }
       outputs.addRow(row, stage)
       onRow?.()
     },

@@ -12,32 +12,32 @@ import { type RowMemory } from './disk-state.ts'
 const clusterKey = utf8('cluster')
 
 /** Where an application's task databases are, how to open them, and the memory budget for their rows. */
-export interface StateFolder extends KeyValueStores {
-  readonly folder: string
+export interface StateDirectory extends KeyValueStores {
+  readonly directory: string
   readonly memory: RowMemory
 }
 
-interface FolderOptions {
+interface DirectoryOptions {
   readonly stateDir: string
   readonly applicationId: string
   readonly cachedBytesMax: number
 }
 
 /** Returns undefined if the stores are in memory. */
-export function stateFolderOf(
+export function stateDirectoryOf(
   stores: KeyValueStores | undefined,
-  { stateDir, applicationId, cachedBytesMax }: FolderOptions,
-): StateFolder | undefined {
+  { stateDir, applicationId, cachedBytesMax }: DirectoryOptions,
+): StateDirectory | undefined {
   if (stores === undefined || stateDir === '') return undefined
   const memory = { bytesMax: cachedBytesMax, taskCount: 0 }
-  return { open: stores.open, folder: `${stateDir}/${applicationId}`, memory }
+  return { open: stores.open, directory: `${stateDir}/${applicationId}`, memory }
 }
 
 /**
  * Locks the directory until the result is closed. Throws `INVALID_ARGUMENT` if another process holds the lock, or if
  * the directory belongs to another cluster.
  */
-export async function claimStateFolder(
+export async function lockStateDirectory(
   stores: Pick<KeyValueStores, 'open'>,
   path: string,
   clusterId: string,

@@ -220,8 +220,8 @@ async function openState(
   const known = Array.from(changelogs, ([store, topic]) => {
     return [store, { topicId: topic.id, endOffset: ends.get(store) ?? 0 }] as const
   })
-  const { folder, memory } = stores
-  return openDiskState(stores, `${folder}/${id}`, {
+  const { directory, memory } = stores
+  return openDiskState(stores, `${directory}/${id}`, {
     changelogs: new Map(known),
     memory,
     clock,

@@ -32,13 +32,16 @@ export class StorePositions {
 
   /** Reads the checkpoints that an earlier run left on disk. Call this before any task starts. */
   async load(
-    { open, folder }: { readonly open: KeyValueStores['open']; readonly folder: string },
+    { open, directory }: { readonly open: KeyValueStores['open']; readonly directory: string },
     wallMs: () => number,
   ): Promise<void> {
     await mapBounded(openCountMax, this.#tasks, async ({ id, changelogs }, index) => {
       if (changelogs.size === 0) return
       const topics = new Map(Array.from(changelogs, ([store, { id: topicId }]) => [store, topicId]))
-      const offset = await storedOffset({ open }, `${folder}/${id}`, { changelogs: topics, wallMs })
+      const offset = await storedOffset({ open }, `${directory}/${id}`, {
+        changelogs: topics,
+        wallMs,
+      })
       if (offset !== undefined) this.#offsets.set(index, offset)
     })
   }

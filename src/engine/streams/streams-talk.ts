@@ -15,7 +15,7 @@ import { type CoordinatorCallOptions, type CoordinatorCalls } from '../client/co
 import {
   type HeartbeatResult,
   type MemberReport,
-  type MemberTalk,
+  type MemberProtocol,
 } from '../client/group/membership.ts'
 import { type ReportedOffsets } from './store-positions.ts'
 import { type PlannedTask } from './planned-tasks.ts'
@@ -50,7 +50,7 @@ export interface ProcessOptions {
   readonly offsets: () => ReportedOffsets
 }
 
-export class StreamsTalk implements MemberTalk {
+export class StreamsProtocol implements MemberProtocol {
   readonly #calls: CoordinatorCalls
   readonly #holder: TaskHolder
   readonly #options: ProcessOptions

@@ -26,7 +26,7 @@ import { Outputs } from './outputs.ts'
 import { PlainWriter } from './plain-writer.ts'
 import { RunningTask } from './running-task.ts'
 import { Standbys } from './standbys.ts'
-import { type StateFolder, stateFolderOf } from './state-folder.ts'
+import { type StateDirectory, stateDirectoryOf } from './state-folder.ts'
 import { StoreRestorer } from './store-copy.ts'
 import { serveQuery, type StoreHolder } from './store-rows.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
@@ -88,7 +88,7 @@ export class StreamsWorker {
   readonly #starting = new Map<number, AbortController>()
   readonly #standbys: Standbys
   readonly #positions: StorePositions
-  readonly #stores: StateFolder | undefined
+  readonly #stores: StateDirectory | undefined
   /** The warm-up tasks that have been reported to the coordinator as caught up. */
   readonly #announced = new Set<number>()
   readonly #mail: TaskMail
@@ -112,7 +112,7 @@ export class StreamsWorker {
     })
     const { applicationId, standbyReplicas } = options
     this.#positions = new StorePositions(plan.tasks)
-    this.#stores = stateFolderOf(cluster.ports.stores, options)
+    this.#stores = stateDirectoryOf(cluster.ports.stores, options)
     const own = {
       applicationId,
       tasksTopic: plan.tasksTopic,

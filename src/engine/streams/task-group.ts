@@ -17,7 +17,7 @@ import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type CommitDeps, Commits } from '../client/group/commits.ts'
 import { type GroupPartition } from '../client/group/group-partition.ts'
-import { ConsumerTalk, type MemberHost } from '../client/group/consumer-talk.ts'
+import { ConsumerProtocol, type MemberHost } from '../client/group/consumer-talk.ts'
 import { Membership } from '../client/group/membership.ts'
 import { readStableOffsets } from '../client/group/stable-offsets.ts'
 import { TransactionalOffsets } from '../client/group/transactional-offsets.ts'
@@ -26,7 +26,7 @@ import { Notifier } from '../runtime/bell.ts'
 import { inputOffsetsOf } from './changelog-checks.ts'
 import {
   type ProcessOptions,
-  StreamsTalk,
+  StreamsProtocol,
   type TaskHolder,
   type TaskShare,
 } from './streams-talk.ts'
@@ -101,8 +101,8 @@ export class TaskGroup implements TaskHolder {
     this.#membership = new Membership(
       cluster,
       [
-        new StreamsTalk(this.#calls, this, { ...options, rebalanceTimeoutMs }),
-        new ConsumerTalk(this.#calls, this.#partitionHost(), consumer),
+        new StreamsProtocol(this.#calls, this, { ...options, rebalanceTimeoutMs }),
+        new ConsumerProtocol(this.#calls, this.#partitionHost(), consumer),
       ],
       { groupId: applicationId, instanceId: undefined },
     )

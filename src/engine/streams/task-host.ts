@@ -5,9 +5,9 @@ import { type Admin } from '../client/admin.ts'
 import { type Reading } from '../client/reading.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { judgeFailure } from './failures.ts'
+import { handleFailure } from './failures.ts'
 import { type Outputs } from './outputs.ts'
-import { type StateFolder } from './state-folder.ts'
+import { type StateDirectory } from './state-folder.ts'
 import {
   type FailedRecord,
   type ProcessStreamsOptions,
@@ -28,7 +28,7 @@ export interface TaskHost {
   readonly restoring: Reading
   readonly outputs: Outputs
   /** Undefined if the stores are in memory. */
-  readonly stores: StateFolder | undefined
+  readonly stores: StateDirectory | undefined
   readonly globals: Task | undefined
   /** The maximum number of deserialized rows that each store caches. */
   readonly rowsMax: number
@@ -78,7 +78,7 @@ export function taskHostOf(
     },
     failed: (error, record) => {
       const by = { applicationId, onError, telemetry, outputs: shared.outputs, clock }
-      judgeFailure({ error, record }, by)
+      handleFailure({ error, record }, by)
     },
   }
 }

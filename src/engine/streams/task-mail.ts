@@ -19,7 +19,7 @@ import { type TaskTopic } from './planned-tasks.ts'
 
 /** The timeout of one attempt, and the overall timeout of a query. */
 const attemptMs = 1500
-const patienceMs = 10_000
+const timeoutMs = 10_000
 /** The maximum number of response characters per record. */
 const pieceLengthMax = 200_000
 
@@ -88,7 +88,7 @@ export class TaskMail {
     const { clock, entropy } = cluster.ports
     const { signal } = lifecycle
     const { reader } = this.#inputs.get(this.#own) ?? this.#open(this.#own)
-    const endAtMs = clock.nowMs() + patienceMs
+    const endAtMs = clock.nowMs() + timeoutMs
     await reading.fetcher.arrived.until(() => reader.position !== undefined, { signal })
     while (clock.nowMs() < endAtMs && !signal.aborted) {
       const id = entropy.uuid()

@@ -69,11 +69,11 @@ export class DeletedTopics {
   /** Manifests are deleted first, so that none references a missing object. The deletion marker is deleted last. */
   async #removeAll(prefix: string): Promise<void> {
     const { bucket } = this.#deps
-    const folders = (await bucket.list(prefix)).filter((name) => name.endsWith('/'))
-    for (const folder of folders) await bucket.remove(prefix + folder + manifestName)
-    for (const folder of folders)
-      await mapBounded(removalsTogetherMax, await bucket.list(prefix + folder), async (name) =>
-        bucket.remove(prefix + folder + name),
+    const directories = (await bucket.list(prefix)).filter((name) => name.endsWith('/'))
+    for (const directory of directories) await bucket.remove(prefix + directory + manifestName)
+    for (const directory of directories)
+      await mapBounded(removalsTogetherMax, await bucket.list(prefix + directory), async (name) =>
+        bucket.remove(prefix + directory + name),
       )
     await bucket.remove(prefix + deletedName)
   }

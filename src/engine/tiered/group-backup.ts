@@ -6,7 +6,7 @@
 import { equalBytes } from '../../base/bytes.ts'
 import { type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { encodePositions, type StoredPosition } from '../../core/tiered/documents.ts'
-import { groupsFolder, topicPrefix } from '../../core/tiered/keys.ts'
+import { groupsDirectory, topicPrefix } from '../../core/tiered/keys.ts'
 import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
 import { type TierDeps } from './tier-parts.ts'
 
@@ -53,7 +53,7 @@ export class GroupBackup {
         }
         const bytes = encodePositions(ofTopic)
         if (!isRefreshed && equalBytes(bytes, written.get(topicId) ?? new Uint8Array())) continue
-        const key = `${topicPrefix({ clusterId, topicId })}${groupsFolder}${shard}.json`
+        const key = `${topicPrefix({ clusterId, topicId })}${groupsDirectory}${shard}.json`
         await bucket.put(key, [bytes])
         written.set(topicId, bytes)
       }

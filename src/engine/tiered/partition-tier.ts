@@ -22,7 +22,7 @@ import { DeposedError, ManifestStore } from './manifest-keeper.ts'
 import { OldReader } from './old-reader.ts'
 import { StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-parts.ts'
-import { TierUpkeep } from './tier-upkeep.ts'
+import { TierMaintenance } from './tier-upkeep.ts'
 import { type SearchedManifest, WholeTimes } from './whole-times.ts'
 
 /** Why the last maintenance run failed, and since when runs have been failing (monotonic clock). */
@@ -42,7 +42,7 @@ export class PartitionTier implements OldRecords {
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
   readonly #manifests: ManifestStore
-  readonly #upkeep: TierUpkeep
+  readonly #maintenance: TierMaintenance
   readonly #reader: OldReader
   readonly #backoff: Backoff
   #policy: TierPolicy | undefined
@@ -69,7 +69,13 @@ export class PartitionTier implements OldRecords {
     this.#hosted = hosted
     this.#stored = stored
     this.#manifests = manifests
-    this.#upkeep = new TierUpkeep({ ...deps, partition: hosted, stored, manifests, arrived })
+    this.#maintenance = new TierMaintenance({
+      ...deps,
+      partition: hosted,
+      stored,
+      manifests,
+      arrived,
+    })
     this.#reader = new OldReader(deps, stored, arrived)
     const intervalMs = deps.viewer.settings['remote.log.manager.task.interval.ms']
     this.#backoff = new Backoff(
@@ -163,7 +169,7 @@ export class PartitionTier implements OldRecords {
       if (cause instanceof ObjectStoreFault) return cause.message
       throw cause
     } finally {
-      this.#upkeep.sweeper.suspect()
+      this.#maintenance.sweeper.suspect()
     }
   }
 
@@ -188,7 +194,7 @@ export class PartitionTier implements OldRecords {
     const leader = this.#hosted.state.leader()
     const isDue = leader !== this.#leader || ports.clock.nowMs() >= this.#dueAtMs
     if (this.#isInTurn || !isDue || !isServing()) return
-    if (leader !== this.#leader) this.#upkeep.sweeper.suspect()
+    if (leader !== this.#leader) this.#maintenance.sweeper.suspect()
     this.#leader = leader
     this.#isInTurn = true
     background.spawn('object-store', async (signal) => {
@@ -203,8 +209,8 @@ export class PartitionTier implements OldRecords {
     const { viewer, storage } = this.#deps
     try {
       for (let hasMore = true; hasMore && this.#policy !== undefined && !signal.aborted;) {
-        if (leader === undefined && this.isInUse()) await this.#upkeep.follow()
-        hasMore = leader !== undefined && (await this.#upkeep.lead(leader, this.#policy))
+        if (leader === undefined && this.isInUse()) await this.#maintenance.follow()
+        hasMore = leader !== undefined && (await this.#maintenance.lead(leader, this.#policy))
         this.#problem = undefined
         this.#backoff.reset()
       }
@@ -216,7 +222,7 @@ export class PartitionTier implements OldRecords {
         if (cause.code === 'corrupt') this.#failed(cause.message)
       } else if (cause instanceof ObjectStoreFault) this.#failed(cause.message)
       else if (!(cause instanceof DeposedError)) throw cause
-      this.#upkeep.sweeper.suspect()
+      this.#maintenance.sweeper.suspect()
       return this.#backoff.nextMs()
     }
   }

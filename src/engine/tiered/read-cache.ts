@@ -72,7 +72,7 @@ export class ReadCache<T> {
     const nowMs = this.#ports.clock.nowMs()
     const entry = this.#entries.get(wanted.key)
     if (entry === undefined) {
-      if (this.#makeRoom(wanted, nowMs)) this.#add(wanted)
+      if (this.#reserve(wanted, nowMs)) this.#add(wanted)
       return {}
     }
     this.#entries.delete(wanted.key)
@@ -103,15 +103,15 @@ export class ReadCache<T> {
     this.#pushOut(0, this.#ports.clock.nowMs() - idleMsMax)
   }
 
-  #makeRoom({ bytes, isAhead }: Wanted<T>, nowMs: number): boolean {
+  #reserve({ bytes, isAhead }: Wanted<T>, nowMs: number): boolean {
     let keptBytes = 0
     for (const entry of this.#entries.values())
       if (entry.keptUntilMs > nowMs) keptBytes += entry.bytes
-    const hasRoom = isAhead
+    const fits = isAhead
       ? keptBytes + bytes <= this.#bytesMax / 2
       : keptBytes === 0 || keptBytes + bytes <= this.#bytesMax
-    if (hasRoom) this.#pushOut(this.#bytesMax - bytes, nowMs)
-    return hasRoom
+    if (fits) this.#pushOut(this.#bytesMax - bytes, nowMs)
+    return fits
   }
 
   /** Evicts entries whose grace period ended by `atMs`, until at most `bytesLeft` bytes remain. */

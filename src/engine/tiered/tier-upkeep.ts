@@ -43,7 +43,7 @@ export interface TierMaintenanceDeps extends TierDeps {
   readonly arrived: () => void
 }
 
-export class TierUpkeep {
+export class TierMaintenance {
   readonly sweeper: Sweeper
   readonly #deps: TierMaintenanceDeps
   readonly #uploader: Uploader

@@ -29,7 +29,7 @@ export interface TrackedRecord {
 }
 
 /** The kinds of record whose timing can be checked, given the clocks and faults of the seed. */
-export interface TimesJudged {
+export interface TimingChecks {
   readonly early: readonly TrackedRecord['kind'][]
   readonly late: readonly TrackedRecord['kind'][]
 }
@@ -39,13 +39,13 @@ const lateMsMax = 100
 const roundingMs = 2
 
 export class ScheduledChecker {
-  readonly #judged: TimesJudged
+  readonly #timing: TimingChecks
   /** In send order. */
   readonly #records = new Map<string, TrackedRecord>()
   readonly #violations: Violation[] = []
 
-  constructor(judged: TimesJudged) {
-    this.#judged = judged
+  constructor(timing: TimingChecks) {
+    this.#timing = timing
   }
 
   /** Registers a record that is about to be sent. The sender updates the returned object as it learns more. */
@@ -76,9 +76,9 @@ export class ScheduledChecker {
     facts.deliveries.set(location, at.offset)
     if (facts.deliveries.size > 1 && facts.mayRepeat !== true)
       this.#break('twice', `${name} is in ${[...facts.deliveries.keys()].join(' and in ')}`)
-    if (this.#judged.early.includes(facts.kind) && at.nowMs < facts.earliestMs - roundingMs)
+    if (this.#timing.early.includes(facts.kind) && at.nowMs < facts.earliestMs - roundingMs)
       this.#break('early', `${name} was delivered ${facts.earliestMs - at.nowMs} ms early`)
-    if (this.#judged.late.includes(facts.kind) && at.nowMs > facts.latestMs + lateMsMax)
+    if (this.#timing.late.includes(facts.kind) && at.nowMs > facts.latestMs + lateMsMax)
       this.#break('late', `${name} was delivered ${at.nowMs - facts.latestMs} ms late`)
   }
 

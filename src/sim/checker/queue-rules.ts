@@ -69,7 +69,7 @@ export class QueueRules {
     const past = this.#pastOf(event.recordName)
     switch (event.type) {
       case 'delivered':
-        this.#judge(past, event)
+        this.#checkDelivery(past, event)
         past.deliveries.push(event)
         return
       case 'said':
@@ -113,7 +113,7 @@ export class QueueRules {
     return this.#violations
   }
 
-  #judge(past: RecordPast, now: Delivered): void {
+  #checkDelivery(past: RecordPast, now: Delivered): void {
     const what = `${now.member} received ${now.recordName} as delivery ${now.deliveryCount} at ${now.atMs}`
     if (now.sentAtMs > past.closedAtMs)
       this.#violate('Q1', `${what}, although it was finished at ${past.closedAtMs}`)

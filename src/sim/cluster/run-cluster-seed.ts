@@ -47,7 +47,7 @@ export interface ClusterScenario<S extends ClusterShape> {
    * Whether the quorum and replication checkers run after each event. Default: true. A scenario with many partitions
    * that only checks its own workload runs twice as fast without them, and other scenarios cover these invariants.
    */
-  readonly judgesNodes?: boolean
+  readonly checksNodes?: boolean
 }
 
 interface ClusterRun extends WorkloadContext {
@@ -73,10 +73,10 @@ async function runOne<S extends ClusterShape>(
 ): Promise<Omit<SeedResult, 'seed'>> {
   const violations: Violation[] = []
   const run = prepare(scenario, scheduler, (violation) => violations.push(violation))
-  const { judgesNodes = true } = scenario
+  const { checksNodes = true } = scenario
   await runUntilBroken(scheduler, violations, {
     look: () => {
-      if (judgesNodes) run.watch.look(run.cluster)
+      if (checksNodes) run.watch.look(run.cluster)
       else run.watch.findImage(run.cluster)
     },
     live: async () => live(run),

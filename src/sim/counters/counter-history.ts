@@ -5,11 +5,11 @@
  * arrived before its request was sent.
  */
 import { type Violation } from '../checker/history.ts'
-import { type CounterResult, type CounterWish } from './counter-machine.ts'
+import { type CounterResult, type CounterOperation } from './counter-machine.ts'
 
 /** A request to a counter, and its outcome. */
 interface CounterRequest {
-  readonly wish: CounterWish
+  readonly operation: CounterOperation
   readonly sentAt: number
   /** ID of the preceding change. Set once the state machine has decided on the request. */
   after?: string
@@ -40,8 +40,8 @@ export class CounterHistory {
   }
 
   /** Records a new request. `id` is unique. */
-  sent(id: string, wish: CounterWish): void {
-    this.#requests.set(id, { wish, sentAt: this.#tick() })
+  sent(id: string, operation: CounterOperation): void {
+    this.#requests.set(id, { operation, sentAt: this.#tick() })
   }
 
   /** Records the state machine's decision on a request. The resulting records may still be lost. */
@@ -59,19 +59,19 @@ export class CounterHistory {
   }
 
   /** Checks all responses. `newest` is the ID of the very last change, which must have been acknowledged. */
-  judge(newest: string): readonly Violation[] {
+  check(newest: string): readonly Violation[] {
     const chain = this.#chainTo(newest)
     const positions = new Map(chain.map((id, index) => [id, index + 1]))
     positions.set('', 0)
     const found: string[] = []
     const ordered: OrderedRequest[] = []
     for (const [id, request] of this.#requests) {
-      const { response, isRejected, wish } = request
+      const { response, isRejected, operation } = request
       if (isRejected === true && positions.has(id))
         found.push(`${id} was rejected, but took effect`)
       if (response === undefined) continue
-      const position = positions.get(wish.type === 'read' ? response.after : id)
-      if (position === undefined) found.push(`${id} (${wish.type}) is not in the true history`)
+      const position = positions.get(operation.type === 'read' ? response.after : id)
+      if (position === undefined) found.push(`${id} (${operation.type}) is not in the true history`)
       else ordered.push({ ...request, id, position })
     }
     found.push(...this.#miscounted(chain, ordered), ...staleResponses(ordered))
@@ -96,14 +96,14 @@ export class CounterHistory {
     const counts = new Map<string, number>()
     const wrong: string[] = []
     for (let position = 0; position <= chain.length; position++) {
-      const change = this.#requests.get(chain[position - 1] ?? '')?.wish
+      const change = this.#requests.get(chain[position - 1] ?? '')?.operation
       if (change !== undefined)
         counts.set(change.name, change.type === 'add' ? (counts.get(change.name) ?? 0) + 1 : 0)
-      for (const { id, wish, response } of responsesAt.get(position) ?? []) {
-        const count = counts.get(wish.name) ?? 0
+      for (const { id, operation, response } of responsesAt.get(position) ?? []) {
+        const count = counts.get(operation.name) ?? 0
         if (response?.count === count) continue
         wrong.push(
-          `${id} (${wish.type} ${wish.name}) returned ${response?.count ?? '?'}, expected ${count}`,
+          `${id} (${operation.type} ${operation.name}) returned ${response?.count ?? '?'}, expected ${count}`,
         )
       }
     }
@@ -130,17 +130,19 @@ function staleResponses(ordered: readonly OrderedRequest[]): readonly string[] {
   const wrong: string[] = []
   let newest = 0
   let next = 0
-  for (const { id, wish, sentAt, position } of ordered.toSorted((a, b) => a.sentAt - b.sentAt)) {
+  for (const { id, operation, sentAt, position } of ordered.toSorted(
+    (a, b) => a.sentAt - b.sentAt,
+  )) {
     for (
       let one = byResponseTime[next];
       one !== undefined && (one.respondedAt ?? 0) < sentAt;
       one = byResponseTime[++next]
     )
       newest = Math.max(newest, one.position)
-    const least = wish.type === 'read' ? newest : newest + 1
+    const least = operation.type === 'read' ? newest : newest + 1
     if (position < least)
       wrong.push(
-        `${id} (${wish.type}) saw ${position} changes, after a response had shown ${newest}`,
+        `${id} (${operation.type}) saw ${position} changes, after a response had shown ${newest}`,
       )
   }
   return wrong

@@ -12,7 +12,7 @@ export type CounterRecord =
   | { readonly type: 'last'; readonly change: string }
 
 /** An operation on a counter. `read` changes nothing. */
-export interface CounterWish {
+export interface CounterOperation {
   readonly type: 'add' | 'remove' | 'read'
   readonly name: string
 }
@@ -40,7 +40,7 @@ export class Counters implements Machine<CounterRecord> {
   }
 
   /** Decides on an operation. `change` is the ID to give the change. */
-  decide({ type, name }: CounterWish, change: string): Decision<CounterRecord, CounterResult> {
+  decide({ type, name }: CounterOperation, change: string): Decision<CounterRecord, CounterResult> {
     const before = this.#counts.get(name) ?? 0
     const after = this.#last
     if (type === 'read') return decided([], { count: before, after })

@@ -11,7 +11,12 @@ import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Coordinator } from '../../engine/term/coordinator.ts'
 import { type CoordinatorShard } from '../../engine/term/seat.ts'
 import { type CounterHistory } from './counter-history.ts'
-import { counterCodec, Counters, type CounterRecord, type CounterWish } from './counter-machine.ts'
+import {
+  counterCodec,
+  Counters,
+  type CounterRecord,
+  type CounterOperation,
+} from './counter-machine.ts'
 
 /** The topic whose partitions hold the counters. */
 export const counterTopic = 'counters'
@@ -55,7 +60,7 @@ export class CounterWork {
       const shard = this.seat(partition)
       const burst = 1 + random.below(burstMax)
       for (let count = 0; shard !== undefined && count < burst; count++)
-        this.#start(shard, this.#anyWish())
+        this.#start(shard, this.#drawOperation())
       await sleep(clock, random.next() * pauseMsMax)
     }
   }
@@ -74,15 +79,15 @@ export class CounterWork {
   }
 
   /** Sends a request. Resolves with its ID on success, and otherwise with undefined. */
-  async request(shard: CounterShard, wish: CounterWish): Promise<string | undefined> {
+  async request(shard: CounterShard, operation: CounterOperation): Promise<string | undefined> {
     const { name, clock, random, histories } = this.#deps
     const history = histories[shard.partition]
     const id = `${name}.${this.#count++}`
-    history?.sent(id, wish)
+    history?.sent(id, operation)
     const deadlineAtMs = clock.nowMs() + 50 + random.below(timeoutMsMax)
     const outcome = await shard.execute(
       (counters) => {
-        const decision = counters.decide(wish, id)
+        const decision = counters.decide(operation, id)
         if (decision.ok) history?.decided(id, decision.reply(offset(0)).after)
         return decision
       },
@@ -94,11 +99,11 @@ export class CounterWork {
   }
 
   /** Sends a request without waiting for it. It stays unanswered only if the process ends. */
-  #start(shard: CounterShard, wish: CounterWish): void {
-    this.request(shard, wish).catch(this.#deps.failed)
+  #start(shard: CounterShard, operation: CounterOperation): void {
+    this.request(shard, operation).catch(this.#deps.failed)
   }
 
-  #anyWish(): CounterWish {
+  #drawOperation(): CounterOperation {
     const { random } = this.#deps
     const name = `c${random.below(nameCount)}`
     const draw = random.below(10)

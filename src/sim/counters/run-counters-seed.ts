@@ -160,7 +160,7 @@ async function live(run: CountersRun): Promise<readonly Violation[]> {
   for (const [partition, history] of histories.entries()) {
     const newest = await lastChange(run, partition)
     if (newest === undefined) return [late(`no node responds for ${counterTopic}-${partition}`)]
-    violations.push(...history.judge(newest))
+    violations.push(...history.check(newest))
   }
   return violations
 }

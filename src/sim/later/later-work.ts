@@ -12,7 +12,7 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { type Producer } from '../../engine/client/producer.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
-import { ScheduledChecker, type TrackedRecord, type TimesJudged } from '../checker/later-rules.ts'
+import { ScheduledChecker, type TrackedRecord, type TimingChecks } from '../checker/later-rules.ts'
 import { checkFinalState, partitionsOf } from '../cluster/final-state.ts'
 import { type Guests } from '../cluster/guests.ts'
 import { SideWork } from '../cluster/side-work.ts'
@@ -31,7 +31,7 @@ export interface ScheduledPlan {
   readonly pauseMsMax: number
   /** If set, `__scheduled` is compacted continuously, with this `delete.retention.ms`. */
   readonly tombstoneMs?: number
-  readonly judged: TimesJudged
+  readonly timing: TimingChecks
 }
 
 const lookAgainMs = 50
@@ -63,7 +63,7 @@ export class ScheduledWorkload implements Guests {
     this.topics = [plan.jobs]
     this.#context = context
     this.#plan = plan
-    this.#rules = new ScheduledChecker(plan.judged)
+    this.#rules = new ScheduledChecker(plan.timing)
     this.#client = new ClusterClient(ports, { bootstrap, requestTimeoutMs: 3000 })
     this.#wallMs = ports.clock.wallMs
   }

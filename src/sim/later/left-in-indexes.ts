@@ -4,7 +4,7 @@
  */
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { keyTypes } from '../../core/schedule/records.ts'
-import { indexFolder } from '../../engine/schedule/schedule-replica.ts'
+import { indexDirectoryName } from '../../engine/schedule/schedule-replica.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 
 const waitingKinds = ['entry', 'held', 'lane'] as const
@@ -14,7 +14,7 @@ export function leftInIndexes(cluster: SimCluster): string | undefined {
   for (const node of cluster.nodes)
     for (const { topicName, partition, log } of cluster.partsOf(node)?.hosted() ?? []) {
       if (topicName !== scheduledTopic) continue
-      const path = `${log.home().path}/${indexFolder}/${partition}`
+      const path = `${log.home().path}/${indexDirectoryName}/${partition}`
       const found = node.machine.disk.find(path)
       const rows = found?.type === 'database' ? found.database.rows : []
       const kind = waitingKinds.find((each) =>

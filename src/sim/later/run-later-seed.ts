@@ -3,7 +3,7 @@
  * retried under the faults of the cluster scenario.
  */
 import { type Random } from '../../base/random.ts'
-import { type TimesJudged } from '../checker/later-rules.ts'
+import { type TimingChecks } from '../checker/later-rules.ts'
 import { keepingShape, type ClusterShape, type FaultKind } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
 import { ScheduledWorkload, type ScheduledPlan } from './later-work.ts'
@@ -45,7 +45,7 @@ function scheduledShape(random: Random): ScheduledShape {
       waitMsMax: [100, 1000, 4000][own.below(3)] ?? 1000,
       pauseMsMax: 30 + own.below(200),
       ...(isCompacted && { tombstoneMs: own.below(500) }),
-      judged: timesJudged(shape, { isCalm, isSkewed: wallSkewMsMax > 0 }),
+      timing: timingChecks(shape, { isCalm, isSkewed: wallSkewMsMax > 0 }),
     },
   }
 }
@@ -66,10 +66,10 @@ function calmShape(drawn: ClusterShape): ClusterShape {
   }
 }
 
-function timesJudged(
+function timingChecks(
   { clockPauseMs, faultKinds }: ClusterShape,
   { isCalm, isSkewed }: { readonly isCalm: boolean; readonly isSkewed: boolean },
-): TimesJudged {
+): TimingChecks {
   const both = ['at', 'delay'] as const
   const jumps = clockPauseMs !== undefined
   // A restarted node has only its wall clock to rely on.

@@ -73,7 +73,7 @@ export async function checkMirrorLog(
 }
 
 /** Checks M2. Call it before any client writes to the promoted partition. */
-export function judgeProducers({
+export function checkProducerState({
   producers,
   topicName,
   partition,

@@ -21,7 +21,7 @@ import { type Violation } from '../checker/history.ts'
 import { type Guests } from '../cluster/guests.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { type SimProcess } from '../sim-process.ts'
-import { hasFoundRot, checkMirrorLog, judgeProducers, replicasOf } from './copy-rules.ts'
+import { hasFoundRot, checkMirrorLog, checkProducerState, replicasOf } from './copy-rules.ts'
 import { SimKafka, simKafkaAddress } from './sim-kafka.ts'
 import { type SourcePlan, SourceWork } from './source-work.ts'
 
@@ -63,7 +63,7 @@ export class MirrorWork implements Guests {
       watch.highWatermarkOf(topic, partition)
     const source = { kafka, random, count, copiedTo, wallMs: () => cluster.clock.wallMs() }
     this.#orders = new SourceWork(source, plan, 'orders')
-    this.#switch = new SourceWork(source, { ...plan, misdeeds: [] }, 'switch')
+    this.#switch = new SourceWork(source, { ...plan, faults: [] }, 'switch')
     this.#writing = [this.#orders, this.#switch]
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
@@ -111,7 +111,7 @@ export class MirrorWork implements Guests {
       mirrors.start({ from: simKafkaAddress, topics: '.*', syncMs: 500, ...limit }),
     )
     const [, switched] = await Promise.all([this.#disturb(), this.#switchOver()])
-    await this.#judgePromoted(this.#switch, switched)
+    await this.#checkPromoted(this.#switch, switched)
     this.#orders.endAll()
     const stopped = await this.#awaitCaughtUp()
     if (stopped) await this.#restart()
@@ -122,7 +122,7 @@ export class MirrorWork implements Guests {
     await this.#sleep(1000)
     this.#orders.changeLate()
     const { topics } = await this.#insist('the last promotion', async () => mirrors.promote())
-    await this.#judgePromoted(this.#orders, topics[0])
+    await this.#checkPromoted(this.#orders, topics[0])
     this.#waitsFor = undefined
   }
 
@@ -197,14 +197,14 @@ export class MirrorWork implements Guests {
     await this.#until('the recreated mirror topic', () => idOf() !== undefined && idOf() !== before)
   }
 
-  async #judgePromoted(work: SourceWork, status: MirroredTopicStatus | undefined): Promise<void> {
+  async #checkPromoted(work: SourceWork, status: MirroredTopicStatus | undefined): Promise<void> {
     const { name, topic } = work
     const isWhole = work !== this.#switch || !this.#plan.isNow
     const { partitions = [], areGroupsBehind = false } = status ?? {}
     if (isWhole && (areGroupsBehind || partitions.length !== topic.logs.length))
       this.#broken('M1', `${name} was promoted as ${JSON.stringify(status)}`)
     await this.#replicated(name, partitions.length)
-    if (isWhole || status?.report !== undefined) await this.#judgeConfig(work)
+    if (isWhole || status?.report !== undefined) await this.#checkConfig(work)
     const producer = this.#client.producer()
     for (const { partition, endOffset = 0, openTransactionCount } of partitions) {
       const log = topic.logs[partition]
@@ -212,10 +212,10 @@ export class MirrorWork implements Guests {
       if (openTransactionCount > 0) this.#context.count('aborted by promotions')
       for (const hosted of replicasOf(this.#context.cluster, name, partition))
         this.#violations.push(
-          ...judgeProducers(hosted),
+          ...checkProducerState(hosted),
           ...(await checkMirrorLog(hosted, log, { endOffset, isWhole })),
         )
-      if (!areGroupsBehind) await this.#judgeGroups(name, { partition, endOffset })
+      if (!areGroupsBehind) await this.#checkGroups(name, { partition, endOffset })
       const sent = await this.#insist('a record', async () =>
         producer.send(name, { partition, value: 'new' }),
       )
@@ -225,7 +225,7 @@ export class MirrorWork implements Guests {
     await producer.close()
   }
 
-  async #judgeConfig({ name, topic }: SourceWork): Promise<void> {
+  async #checkConfig({ name, topic }: SourceWork): Promise<void> {
     const { watch } = this.#context
     const isPromoted = (): boolean => {
       const id = watch.image()?.topicIds.get(name)
@@ -241,7 +241,7 @@ export class MirrorWork implements Guests {
       )
   }
 
-  async #judgeGroups(
+  async #checkGroups(
     topic: string,
     { partition, endOffset }: { readonly partition: number; readonly endOffset: number },
   ): Promise<void> {

@@ -6,7 +6,7 @@ import { type Random } from '../../base/random.ts'
 import { keepingShape, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
 import { type MirrorPlan, MirrorWork } from './mirror-work.ts'
-import { misdeeds } from './source-work.ts'
+import { sourceFaults } from './source-work.ts'
 
 interface MirrorShape extends ClusterShape {
   readonly mirror: MirrorPlan
@@ -30,7 +30,7 @@ function mirrorShape(random: Random): MirrorShape {
     mirror: {
       isOld,
       // Without topic IDs, a recreated topic can be indistinguishable from the old one.
-      misdeeds: misdeeds.filter((misdeed) => own.chance(0.4) && !(isOld && misdeed === 'recreate')),
+      faults: sourceFaults.filter((fault) => own.chance(0.4) && !(isOld && fault === 'recreate')),
       pauseMsMax: 20 + own.below(150),
       switchAfterMs: own.below(shape.faultsMs),
       isNow: own.chance(0.5),

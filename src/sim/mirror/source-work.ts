@@ -8,11 +8,11 @@ import { type SimKafka } from './sim-kafka.ts'
 import { type SourceLog } from './source-log.ts'
 
 /** Source faults after which mirroring may, or must, stop. */
-export const misdeeds = ['lose-tail', 'drop-early', 'recreate'] as const
+export const sourceFaults = ['lose-tail', 'drop-early', 'recreate'] as const
 
 export interface SourcePlan {
   readonly isOld: boolean
-  readonly misdeeds: readonly (typeof misdeeds)[number][]
+  readonly faults: readonly (typeof sourceFaults)[number][]
   readonly pauseMsMax: number
 }
 
@@ -126,12 +126,12 @@ export class SourceWork {
 
   #misbehave(log: SourceLog): void {
     const { kafka, random, count } = this.#context
-    const misdeed = this.#plan.misdeeds[random.below(Math.max(1, this.#plan.misdeeds.length))]
-    if (misdeed === undefined) return
-    count(misdeed)
+    const fault = this.#plan.faults[random.below(Math.max(1, this.#plan.faults.length))]
+    if (fault === undefined) return
+    count(fault)
     this.mayStop.add(log)
-    if (misdeed === 'lose-tail') log.elect(1 + random.below(2), 1 + random.below(6))
-    else if (misdeed === 'drop-early') {
+    if (fault === 'lose-tail') log.elect(1 + random.below(2), 1 + random.below(6))
+    else if (fault === 'drop-early') {
       this.#write(log)
       if (log.servedTo > 0) this.mustStop.add(log)
       log.dropTo(log.endOffset)

@@ -2,7 +2,7 @@
 import { type Random } from '../../base/random.ts'
 
 /** Recurring actions. Their names are part of the random seeds, so renaming one changes every history. */
-export const deeds = [
+export const actions = [
   'clients',
   'crash',
   'stall',
@@ -15,7 +15,7 @@ export const deeds = [
   'damage snapshot',
 ] as const
 
-export type Deed = (typeof deeds)[number]
+export type Action = (typeof actions)[number]
 
 /** The faults and rates of one run. Probabilities are per message. */
 export interface RaftPlan {
@@ -30,7 +30,7 @@ export interface RaftPlan {
   /** Probability that a message takes ten times as long, so that others overtake it. */
   readonly stragglerRate: number
   readonly syncMsMax: number
-  readonly perSecond: Readonly<Record<Deed, number>>
+  readonly perSecond: Readonly<Record<Action, number>>
   readonly batchesPerFetchMax: number
   /** Probability that a voter loses power just after granting a vote. */
   readonly crashAfterVoteRate: number

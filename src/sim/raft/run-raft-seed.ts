@@ -14,7 +14,7 @@ import { RaftCorruption } from './raft-damage.ts'
 import { RaftMembers } from './raft-members.ts'
 import { type NodeWorld, type SimRaftNode, type SimResponse } from './raft-node.ts'
 import { RaftOperator } from './raft-operator.ts'
-import { type Deed, deeds, drawPlan, healed, type RaftPlan } from './raft-plan.ts'
+import { type Action, actions, drawPlan, healed, type RaftPlan } from './raft-plan.ts'
 import { type SimBatch } from './sim-batch.ts'
 
 interface SimEvent {
@@ -118,7 +118,7 @@ class RaftWorld {
 
   run(): SeedResult {
     for (const node of this.#members.all()) node.start()
-    for (const deed of deeds) this.#every(deed)
+    for (const action of actions) this.#every(action)
     if (this.#plan.losesSynced) {
       const atMs = this.#faults.next() * this.#plan.faultMs
       this.#at(atMs, { work: this.#corruption.loseSynced.bind(this.#corruption) })
@@ -128,7 +128,7 @@ class RaftWorld {
     if (this.#plan.healsMajorityFirst) this.#healMajority()
     const acknowledgedBefore = this.#acknowledged.length
     this.#runUntil(this.#endMs)
-    this.#judgeEnd(acknowledgedBefore)
+    this.#checkEnd(acknowledgedBefore)
     return {
       seed: this.#seed,
       eventCount: this.#eventNumber,
@@ -224,16 +224,16 @@ class RaftWorld {
   }
 
   /** Schedules one kind of action as a Poisson process, which stops when its rate drops to zero. */
-  #every(deed: Deed): void {
-    const random = seededRandom(`raft ${this.#seed} ${deed}`)
+  #every(action: Action): void {
+    const random = seededRandom(`raft ${this.#seed} ${action}`)
     const rate = (): number =>
-      deed === 'clients' && this.#isQuiet() ? 0 : this.#plan.perSecond[deed]
+      action === 'clients' && this.#isQuiet() ? 0 : this.#plan.perSecond[action]
     const next = (): void => {
       const perMs = rate() / 1000
       if (perMs <= 0) return
       this.#at(this.#nowMs - Math.log(1 - random.next()) / perMs, {
         work: () => {
-          if (rate() > 0) this.#perform(deed)
+          if (rate() > 0) this.#perform(action)
           next()
         },
       })
@@ -241,16 +241,16 @@ class RaftWorld {
     next()
   }
 
-  #perform(deed: Deed): void {
-    if (deed === 'clients') this.#propose()
-    else if (deed === 'crash') this.#crash()
-    else if (deed === 'stall') this.#stall()
-    else if (deed === 'cut') this.#partition()
-    else if (deed === 'halt') this.#halt()
-    else if (deed === 'resign') this.#resign()
-    else if (deed === 'change voters') this.#operator.changeVoters()
-    else if (deed === 'take snapshot') this.#takeSnapshot()
-    else if (deed === 'damage snapshot') this.#corruption.corruptSnapshot(this.#plan.losesState)
+  #perform(action: Action): void {
+    if (action === 'clients') this.#propose()
+    else if (action === 'crash') this.#crash()
+    else if (action === 'stall') this.#stall()
+    else if (action === 'cut') this.#partition()
+    else if (action === 'halt') this.#halt()
+    else if (action === 'resign') this.#resign()
+    else if (action === 'change voters') this.#operator.changeVoters()
+    else if (action === 'take snapshot') this.#takeSnapshot()
+    else if (action === 'damage snapshot') this.#corruption.corruptSnapshot(this.#plan.losesState)
     else if (this.#operator.loseDisk()) this.#count('disks lost')
   }
 
@@ -497,7 +497,7 @@ class RaftWorld {
     this.#partitions.isolate(node, this.#members.all(), untilMs)
   }
 
-  #judgeEnd(acknowledgedBefore: number): void {
+  #checkEnd(acknowledgedBefore: number): void {
     if (this.#checker.violations.length > 0) return
     if (this.#acknowledged.length === acknowledgedBefore) {
       this.#checker.broken('liveness', 'nothing was acknowledged after healing')

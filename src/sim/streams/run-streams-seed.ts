@@ -17,7 +17,7 @@ export const runStreamsSeed = clusterScenario({
   name: 'streams',
   shapeOf: streamsShape,
   guests: (context, shape) => new StreamsWork(context, shape.streams),
-  judgesNodes: false,
+  checksNodes: false,
 })
 
 /** Sessions are short, so that they expire during a run. */

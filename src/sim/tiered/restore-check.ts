@@ -15,7 +15,7 @@ import { crc32c } from '../../base/crc32c.ts'
 import { partitionIndex } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
-import { groupsFolder } from '../../core/tiered/keys.ts'
+import { groupsDirectory } from '../../core/tiered/keys.ts'
 import { Backups, type TopicBackup } from '../../engine/backup/backups.ts'
 import { type NotRestored, topicDifferences } from '../../engine/backup/not-restored.ts'
 import { type RestoredTopic, restoreTopic } from '../../engine/backup/restore.ts'
@@ -118,7 +118,7 @@ export class RestoreCheck {
     for (let waitedMs = 0; waitedMs < timeoutMs; waitedMs += pollMs) {
       const found = [...objectStore.objects].find(
         ([key, bytes]) =>
-          key.includes(`${topicId}/${groupsFolder}`) && textOf(bytes).includes(group),
+          key.includes(`${topicId}/${groupsDirectory}`) && textOf(bytes).includes(group),
       )
       if (found !== undefined) {
         this.#copy.objects.set(...found)

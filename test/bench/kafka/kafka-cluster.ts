@@ -15,12 +15,12 @@ import { fetchKafka, type Jars, kafkaVersion } from './fetch.ts'
 
 const heap = '1g'
 const readyLimitMs = 180_000
-const stopPatienceMs = 15_000
+const stopTimeoutMs = 15_000
 /**
  * The shutdown timeout before a restart, the same as for Sluice. The last node waits for a quorum that is gone, and is
  * killed when the timeout expires.
  */
-const restartPatienceMs = 20_000
+const restartStopTimeoutMs = 20_000
 const formatLimitSeconds = 60
 const clusterId = 'MkU3OEVBNTcwNTJENDM2Qg'
 /** The JVM options of Kafka's start scripts. */
@@ -63,7 +63,7 @@ export class KafkaCluster {
     const dir = await mkdtemp(join(tmpdir(), 'sluice-bench-kafka-'))
     const children: ChildProcess[] = []
     const close = remember(async () => {
-      await Promise.all(children.map(async (child) => stopChild(child, stopPatienceMs)))
+      await Promise.all(children.map(async (child) => stopChild(child, stopTimeoutMs)))
       await rm(dir, { recursive: true, force: true })
     })
     try {
@@ -92,7 +92,7 @@ export class KafkaCluster {
   /** Shuts down all nodes concurrently and gracefully. Their files are kept. */
   async stop(): Promise<void> {
     const { children } = this.#running
-    await Promise.all(children.map(async (child) => stopChild(child, restartPatienceMs)))
+    await Promise.all(children.map(async (child) => stopChild(child, restartStopTimeoutMs)))
   }
 
   /** Restarts the stopped nodes and waits until they are ready. */

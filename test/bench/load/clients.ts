@@ -109,7 +109,7 @@ async function write(tested: Tested, work: 'send' | 'batch', recordCount: number
 }
 
 /** Measures elapsed time and CPU time since its construction. */
-class Stretch {
+class Stopwatch {
   readonly #startedAtMs = performance.now()
   readonly #used = process.cpuUsage()
 
@@ -123,13 +123,13 @@ class Stretch {
 /** Measures from the first record, to exclude the time to join the group. */
 async function read(tested: Tested, recordCount: number): Promise<ClientResult> {
   let count = 0
-  let stretch: Stretch | undefined
+  let stopwatch: Stopwatch | undefined
   await tested.read(`bench-${process.pid}`, (more) => {
-    stretch ??= new Stretch()
+    stopwatch ??= new Stopwatch()
     count += more
     return count >= recordCount
   })
-  return (stretch ?? new Stretch()).end(count)
+  return (stopwatch ?? new Stopwatch()).end(count)
 }
 
 async function run(spec: ClientSpec): Promise<ClientResult> {
@@ -137,9 +137,9 @@ async function run(spec: ClientSpec): Promise<ClientResult> {
   const tested = await openClient[spec.client](spec)
   if (work === 'consume') return read(tested, recordCount)
   await write(tested, work, warmUpCount)
-  const stretch = new Stretch()
+  const stopwatch = new Stopwatch()
   await write(tested, work, recordCount)
-  return stretch.end(recordCount)
+  return stopwatch.end(recordCount)
 }
 
 const result = await run(JSON.parse(process.argv[2] ?? '') as ClientSpec)

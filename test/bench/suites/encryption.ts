@@ -22,9 +22,9 @@ const goal = 0.8
 type Way = Pick<LoadSpec, 'bootstrap' | 'ca'>
 
 export const encryption: Suite = async ({ isQuick }) => {
-  const folder = await mkdtemp(join(tmpdir(), 'sluice-bench-'))
-  const remove = remember(async () => rm(folder, { recursive: true, force: true }))
-  const { set, plain, secure } = await twoListeners(folder)
+  const directory = await mkdtemp(join(tmpdir(), 'sluice-bench-'))
+  const remove = remember(async () => rm(directory, { recursive: true, force: true }))
+  const { set, plain, secure } = await twoListeners(directory)
   const running = await startTemporaryCluster({ nodeCount: 1, set })
   const stop = remember(async () => running[Symbol.asyncDispose]())
   const brokerPids = running.status.nodes.flatMap(({ pid }) => pid ?? [])
@@ -64,7 +64,7 @@ export const encryption: Suite = async ({ isQuick }) => {
 }
 
 async function twoListeners(
-  folder: string,
+  directory: string,
 ): Promise<{ readonly set: readonly string[]; readonly plain: Way; readonly secure: Way }> {
   const times = { nowMs: Date.now(), validMs: 86_400_000 }
   const authority = makeAuthority({ name: 'bench', ...times })
@@ -73,7 +73,7 @@ async function twoListeners(
     hosts: ['127.0.0.1'],
     ...times,
   })
-  const file = join(folder, 'node.pem')
+  const file = join(directory, 'node.pem')
   await writeFile(file, certificate + key)
   const [node] = await planNodes({ nodeCount: 1, isSplit: false, ports: 'auto' })
   const { grpc, quorum, http: spare } = node?.ports ?? {}

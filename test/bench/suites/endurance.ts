@@ -48,7 +48,9 @@ const topics: readonly {
 export function endurance(minutes: number): Suite {
   return async ({ isQuick }) => {
     const durationMs = (isQuick ? quickMinutes : minutes) * 60_000
-    const rows: Row[] = [...(await withProbe(async () => upkeep(durationMs), !isQuick))]
+    const rows: Row[] = [
+      ...(await withProbe(async () => brokerWithMaintenance(durationMs), !isQuick)),
+    ]
     for (const choice of ['uniform', 'zipf'] as const) {
       rows.push(...(await withProbe(async () => manyLogs(choice, durationMs), !isQuick)))
     }
@@ -129,7 +131,7 @@ async function manyLogs(choice: AppendLoad['choice'], durationMs: number): Promi
   ]
 }
 
-async function upkeep(durationMs: number): Promise<readonly Row[]> {
+async function brokerWithMaintenance(durationMs: number): Promise<readonly Row[]> {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap, status } = running
   await using client = new Client({ bootstrap })

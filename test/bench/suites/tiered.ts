@@ -20,18 +20,18 @@ const tieredConfig = { 'remote.storage.enable': 'true' }
 
 /** Runs on a local directory, and on SeaweedFS if it is installed. */
 export const tiered: Suite = async ({ isQuick }) => {
-  const folder = await mkdtemp(join(tmpdir(), 'sluice-store-'))
+  const directory = await mkdtemp(join(tmpdir(), 'sluice-store-'))
   const rows: Row[] = []
   try {
     rows.push(
       ...(await measure(
         'folder',
-        [`remote.log.storage.url=${pathToFileURL(folder).href}`],
+        [`remote.log.storage.url=${pathToFileURL(directory).href}`],
         isQuick,
       )),
     )
   } finally {
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
   }
   if (!hasS3Server()) return rows
   await using server = await startS3Server()

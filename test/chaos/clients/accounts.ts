@@ -65,7 +65,7 @@ export class Accounts {
     await this.close()
     const entries = await readCommitted(this.#client, this.#topic, until)
     this.open()
-    return judgeAccounts(entries, this.#outcomes)
+    return checkAccounts(entries, this.#outcomes)
   }
 
   async #work(clerk: string): Promise<void> {
@@ -101,7 +101,7 @@ export class Accounts {
 }
 
 /** Checks the committed entries, each of the form `<transfer ID> <amount>`, against the producers' outcomes. */
-export function judgeAccounts(
+export function checkAccounts(
   entries: readonly string[],
   outcomes: ReadonlyMap<string, Outcome>,
 ): readonly Violation[] {

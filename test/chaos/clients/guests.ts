@@ -11,7 +11,7 @@ import { workTopic } from '../roles.ts'
 import { type Until, untilDone } from '../until.ts'
 import { Accounts } from './accounts.ts'
 import { readCommitted, type TextTopic } from './committed-read.ts'
-import { judgeGroup } from './judge-group.ts'
+import { checkGroup } from './judge-group.ts'
 import { Members } from './members.ts'
 import { QueueWorkers } from './queue-workers.ts'
 import { quietClient } from './quiet-client.ts'
@@ -118,7 +118,7 @@ export class Guests {
     this.#copyCount = copied.length
     return [
       ...(await this.audit(until)),
-      ...judgeGroup(this.#readers.events),
+      ...checkGroup(this.#readers.events),
       ...checkCopies(copied, positions),
       ...(await this.#wordCount.finish(until)),
       ...((await this.#queue?.finish(ends, until)) ?? []),
@@ -133,7 +133,7 @@ export class Guests {
   }
 
   /** Describes groups, transactions and recent member failures, as evidence for a stalled run. */
-  async standing(): Promise<unknown> {
+  async describeState(): Promise<unknown> {
     const { groups, transactions } = this.#client.admin
     const textOf = (cause: unknown): string => String(cause)
     const listed = await transactions.list({}, lookOptions).catch(textOf)

@@ -40,7 +40,7 @@ interface Progress {
 }
 
 /** Checks `G4`, that committed records are not redelivered, and `L8`, that no record is skipped. */
-export function judgeGroup(events: readonly MemberEvent[]): readonly Violation[] {
+export function checkGroup(events: readonly MemberEvent[]): readonly Violation[] {
   const violations: Violation[] = []
   const partitions = new Map<number, Progress>()
   for (const event of events.toSorted((left, right) => left.atMs - right.atMs)) {

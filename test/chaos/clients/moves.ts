@@ -1,7 +1,7 @@
 /** Reassigns partitions of the work topic to other brokers during a chaos run, as an operator would. */
 import { type Random } from '../../../src/base/random.ts'
 import { type Client } from '../../../src/app/sdk/client.ts'
-import { standing, workTopic } from '../roles.ts'
+import { describeRoles, workTopic } from '../roles.ts'
 import { type Until } from '../until.ts'
 
 const replicaCount = 3
@@ -33,8 +33,8 @@ export async function beginMove(
     .slice(0, replicaCount)
     .map(({ id }) => id)
   return until(`the reassignment of partition ${partition} starts`, beginMsMax, async () => {
-    const wish = { topic: workTopic, partition, replicas }
-    const [moved] = await admin.reassignments.start([wish], { timeoutMs })
+    const request = { topic: workTopic, partition, replicas }
+    const [moved] = await admin.reassignments.start([request], { timeoutMs })
     return moved?.error === undefined ? { partition, replicas } : undefined
   })
 }
@@ -47,7 +47,7 @@ export async function endMove(
 ): Promise<string> {
   const replicaList = replicas.join(', ')
   return until(`partition ${partition} is reassigned to ${replicaList}`, limitMs, async () => {
-    const now = (await standing(client, until)).partitions[partition]?.replicas
+    const now = (await describeRoles(client, until)).partitions[partition]?.replicas
     return now?.join(', ') === replicaList
       ? `partition ${partition} reassigned to ${replicaList}`
       : undefined

@@ -64,7 +64,7 @@ export class QueueWorkers {
     })
     // A terminated thread has delivered all its messages.
     await this.#members.close()
-    return judgeQueue(this.#members.events, this.#looks)
+    return checkQueue(this.#members.events, this.#looks)
   }
 
   async close(): Promise<void> {
@@ -94,7 +94,7 @@ export class QueueWorkers {
 }
 
 /** Checks `Q1`, that a start offset never decreases, and `Q2`, that every record below it was processed. */
-export function judgeQueue(
+export function checkQueue(
   events: readonly MemberEvent[],
   looks: readonly DoneTo[],
 ): readonly Violation[] {

@@ -69,10 +69,10 @@ export class WordCount {
     } catch (cause) {
       if (!(cause instanceof LateError)) throw cause
       const message = `the word count made no progress for ${finishMsMax / 1000} s: ${counts.length} of ${words.length} words are counted`
-      return [{ rule: 'liveness', message }, ...judgeCounts(counts, words, { isWhole: false })]
+      return [{ rule: 'liveness', message }, ...checkCounts(counts, words, { isWhole: false })]
     }
     this.#wordCount = words.length
-    return judgeCounts(counts, words, { isWhole: true })
+    return checkCounts(counts, words, { isWhole: true })
   }
 
   async close(): Promise<void> {
@@ -94,7 +94,7 @@ export class WordCount {
  * Checks `T4`: no count is duplicated or skipped, and each final count equals the word's number of occurrences.
  * `counts` are values such as `p0 17`. Those of one word must be in the order in which they were written.
  */
-export function judgeCounts(
+export function checkCounts(
   counts: readonly string[],
   words: readonly string[],
   { isWhole }: { readonly isWhole: boolean },

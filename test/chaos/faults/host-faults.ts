@@ -11,11 +11,11 @@ const jumpSeenMsMax = 60_000
 
 /** Fills a broker's disk. */
 export const fullDisk: Fault = async (stage, { ids }) => {
-  const room = await Promise.all(ids.map(async (id) => stage.fillDisk(id)))
+  const releases = await Promise.all(ids.map(async (id) => stage.fillDisk(id)))
   return {
     isSilencing: false,
     heal: async () => {
-      await Promise.all(room.map(async (giveBack) => giveBack()))
+      await Promise.all(releases.map(async (giveBack) => giveBack()))
       return `the disk of ${ids.join(', ')} was full`
     },
   }

@@ -39,10 +39,10 @@ const startMsMax = 600_000
 const stopSecondsMax = 40
 const pauseTriesMax = 5
 const data = '/data'
-const clockFolder = '/clock'
-const lockFolder = '/certificates'
+const clockDirectory = '/clock'
+const certificateDirectory = '/certificates'
 /** Contains the container's entry script, which selects the version to run. */
-const versionFolder = '/version'
+const versionDirectory = '/version'
 /** The last release is mounted inside the image's checkout, so that it resolves the same packages. */
 const roots = { this: '/sluice', released: '/sluice/released' }
 
@@ -239,12 +239,12 @@ class ContainerStage implements Stage {
     return this.#starvation.totalMs([...this.#namespaces.values()].map(({ pid }) => pid))
   }
 
-  async keepLogs(folder: string): Promise<void> {
+  async keepLogs(directory: string): Promise<void> {
     for (const [id, { name }] of this.#planned) {
       const { stdout, stderr } = await run('docker', ['logs', '--tail', '20000', name], {
         maxBuffer: 1 << 28,
       })
-      await writeFile(join(folder, `node-${id}.log`), stderr + stdout)
+      await writeFile(join(directory, `node-${id}.log`), stderr + stdout)
     }
   }
 
@@ -286,7 +286,7 @@ class ContainerStage implements Stage {
     const settings: Readonly<Record<string, string>> = {
       ...stageSettings,
       ...this.#around.storeSettings,
-      ...this.lock?.settings(lockFolder),
+      ...this.lock?.settings(certificateDirectory),
       'node.id': String(node.id),
       'process.roles': roles.join(','),
       listeners: listeners.join(','),
@@ -314,7 +314,7 @@ class ContainerStage implements Stage {
       .withStartupTimeout(startMsMax)
       .withWaitStrategy(Wait.forLogMessage('Formatted'))
     if (options.released !== undefined)
-      container.withEntrypoint(['node', `${versionFolder}/start.mjs`])
+      container.withEntrypoint(['node', `${versionDirectory}/start.mjs`])
     const started = await container.start()
     this.#containers.set(node.id, this.#docker.getContainer(started.getId()))
     if (this.network instanceof Proxies) {
@@ -359,15 +359,15 @@ class ContainerStage implements Stage {
       await mkdir(this.#clockOf(id), { mode: 0o755 })
       await setClockFile(join(this.#clockOf(id), 'now'), 0)
       binds.push({ source: clockLibrary, target: '/faketime.so', mode: 'ro' })
-      binds.push({ source: this.#clockOf(id), target: clockFolder })
-      variables = clockVariables('/faketime.so', `${clockFolder}/now`)
+      binds.push({ source: this.#clockOf(id), target: clockDirectory })
+      variables = clockVariables('/faketime.so', `${clockDirectory}/now`)
     }
     if (this.lock !== undefined)
-      binds.push({ source: this.lock.folder, target: lockFolder, mode: 'ro' })
+      binds.push({ source: this.lock.directory, target: certificateDirectory, mode: 'ro' })
     if (options.released !== undefined) {
       await mkdir(this.#versionOf(id), { mode: 0o755 })
       await this.setVersion(id, 'this')
-      binds.push({ source: this.#versionOf(id), target: versionFolder, mode: 'ro' })
+      binds.push({ source: this.#versionOf(id), target: versionDirectory, mode: 'ro' })
       binds.push({ source: options.released.root, target: roots.released, mode: 'ro' })
     }
     return { binds, variables }

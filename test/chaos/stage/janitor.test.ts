@@ -8,10 +8,10 @@ import { expect, test } from 'vitest'
 import { until } from '../until.ts'
 
 test('after a kill, a later janitor finishes before the janitor that was started first', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'sluice-janitor-'))
-  const [made, said] = [join(folder, 'made'), join(folder, 'said')]
+  const directory = mkdtempSync(join(tmpdir(), 'sluice-janitor-'))
+  const [made, said] = [join(directory, 'made'), join(directory, 'said')]
   const program = (name: string, begin: string, end: string): string => {
-    const path = join(folder, name)
+    const path = join(directory, name)
     const script = `trap '${end}; exit' TERM\n${begin}\nwhile :; do sleep 0.1; done\n`
     writeFileSync(path, `#!/bin/sh\n${script}`, { mode: 0o755 })
     return JSON.stringify({ type: 'program', path })
@@ -34,5 +34,5 @@ test('after a kill, a later janitor finishes before the janitor that was started
     Promise.resolve(existsSync(said) || undefined),
   )
   expect(readFileSync(said, 'utf8')).toBe('1\n')
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })

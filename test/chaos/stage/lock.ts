@@ -24,22 +24,22 @@ export function needsLock(kinds: ReadonlySet<FaultKind>): boolean {
 
 export class Lock {
   /** The directory with the nodes' certificate and CA files. */
-  readonly folder: string
+  readonly directory: string
   readonly #hosts: readonly string[]
   /** The validity period is wider than any clock jump. */
   readonly #times = { nowMs: Date.now() - 100 * dayMs, validMs: 200 * dayMs }
   #authorities = ['first', 'second'].map((name) => makeAuthority({ name, ...this.#times }))
 
-  private constructor(folder: string, hosts: readonly string[]) {
-    this.folder = folder
+  private constructor(directory: string, hosts: readonly string[]) {
+    this.directory = directory
     this.#hosts = ['127.0.0.1', ...hosts]
   }
 
   /** `hosts` are the names and addresses at which nodes connect to each other. */
   static async open(parent: string, hosts: readonly string[]): Promise<Lock> {
     const lock = new Lock(join(parent, 'certificates'), hosts)
-    await mkdir(lock.folder, { mode: 0o755 })
-    await writeFile(join(lock.folder, 'ca.pem'), lock.trusted())
+    await mkdir(lock.directory, { mode: 0o755 })
+    await writeFile(join(lock.directory, 'ca.pem'), lock.trusted())
     await lock.renew()
     return lock
   }
@@ -50,11 +50,11 @@ export class Lock {
   }
 
   /** The settings of a node that sees the certificate files in the given directory. */
-  settings(folder: string): Readonly<Record<string, string>> {
+  settings(directory: string): Readonly<Record<string, string>> {
     return {
       'listener.security.protocol.map': 'CLIENT:SASL_SSL,HOST:SASL_SSL,CONTROLLER:SASL_SSL',
-      'ssl.keystore.location': join(folder, 'node.pem'),
-      'ssl.truststore.location': join(folder, 'ca.pem'),
+      'ssl.keystore.location': join(directory, 'node.pem'),
+      'ssl.truststore.location': join(directory, 'ca.pem'),
       'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="${password}";`,
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users': 'User:admin',
@@ -75,7 +75,7 @@ export class Lock {
       hosts: this.#hosts,
       ...this.#times,
     })
-    const file = join(this.folder, 'node.pem')
+    const file = join(this.directory, 'node.pem')
     await writeFile(`${file}.new`, certificate + key)
     await rename(`${file}.new`, file)
     return new X509Certificate(certificate).fingerprint256

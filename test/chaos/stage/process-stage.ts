@@ -70,7 +70,7 @@ export async function openProcessStage(options: StageOptions, janitor: Janitor):
   const set = Object.entries({
     ...stageSettings,
     ...(await options.store?.openAt(host)),
-    ...lock?.settings(lock.folder),
+    ...lock?.settings(lock.directory),
   }).map(([key, value]) => `${key}=${value}`)
   const state = await formatCluster({ dir, nodes: advertised, set })
   await writeState(dir, state)
@@ -230,9 +230,9 @@ class ProcessStage implements Stage {
     return this.#starvation.totalMs([...this.#processes.values()].map(({ pid }) => pid))
   }
 
-  async keepLogs(folder: string): Promise<void> {
+  async keepLogs(directory: string): Promise<void> {
     for (const { id } of this.nodes)
-      await cp(logFileOf(this.#nodeDir(id)), join(folder, `node-${id}.log`))
+      await cp(logFileOf(this.#nodeDir(id)), join(directory, `node-${id}.log`))
   }
 
   /** The janitor removes the processes and files. */

@@ -50,7 +50,7 @@ export interface Stage {
   /** The total time that the cluster has waited for a CPU, which is significant on a busy host. */
   readonly starvedMs: () => Promise<number>
   /** Saves the recent logs of all nodes to a directory, after a failure. */
-  readonly keepLogs: (folder: string) => Promise<void>
+  readonly keepLogs: (directory: string) => Promise<void>
   /** Closes the proxies. The janitor removes everything else. */
   readonly close: () => Promise<void>
 }

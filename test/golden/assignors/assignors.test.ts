@@ -36,7 +36,7 @@ interface AssignorCase {
   readonly kept?: number
 }
 
-const folder =
+const directory =
   process.env['ASSIGNOR_CASES'] ?? new URL('cases', import.meta.url).pathname.replace(/\/$/, '')
 
 const assignors: Readonly<Record<string, (input: AssignorInput) => Assignment>> = {
@@ -71,7 +71,7 @@ function listed(share: Share | undefined): string[] {
 }
 
 /** Returns each member's partition count, the number of partitions that kept their owner, and any rule violations. */
-function judge(given: AssignorCase, shares: Readonly<Record<string, Share>>): unknown {
+function summarize(given: AssignorCase, shares: Readonly<Record<string, Share>>): unknown {
   const faults: string[] = []
   const seen = new Set<string>()
   let kept = 0
@@ -92,11 +92,11 @@ function judge(given: AssignorCase, shares: Readonly<Record<string, Share>>): un
   return { faults, sizes: sizes.sort((left, right) => left - right), kept }
 }
 
-const files = readdirSync(join(folder, 'assignors')).filter((name) => name.endsWith('.json'))
+const files = readdirSync(join(directory, 'assignors')).filter((name) => name.endsWith('.json'))
 
 for (const file of files) {
   const cases = JSON.parse(
-    readFileSync(join(folder, 'assignors', file), 'utf8'),
+    readFileSync(join(directory, 'assignors', file), 'utf8'),
   ) as readonly AssignorCase[]
   for (const given of cases) {
     test(`${basename(file)}: ${given.name}`, () => {
@@ -106,7 +106,7 @@ for (const file of files) {
       if (given.sizes === undefined) expect(shares, file).toEqual(given.expected)
       else {
         const verdict = { faults: [], sizes: given.sizes, kept: given.kept }
-        expect(judge(given, shares), file).toEqual(verdict)
+        expect(summarize(given, shares), file).toEqual(verdict)
       }
     })
   }
@@ -122,7 +122,7 @@ interface PartitionCases {
 }
 
 test('keys and group IDs map to the same partitions as in Kafka', () => {
-  const text = readFileSync(join(folder, 'partitions.json'), 'utf8')
+  const text = readFileSync(join(directory, 'partitions.json'), 'utf8')
   const { keys, groups } = JSON.parse(text) as PartitionCases
   for (const { key, murmur2: hash, partitions } of keys) {
     const bytes = new Uint8Array(Buffer.from(key, 'hex'))

@@ -134,7 +134,7 @@ export class Clerk {
   /** Sends a heartbeat from the current registration. The broker is caught up unless `applied` says otherwise. */
   heartbeat(
     id: number,
-    wish: {
+    intent: {
       readonly fence?: boolean
       readonly shutdown?: boolean
       readonly applied?: Offset
@@ -145,12 +145,12 @@ export class Clerk {
     return this.request('broker-heartbeat', {
       brokerId: nodeId(id),
       brokerEpoch: this.image().brokers.get(nodeId(id))?.epoch ?? brokerEpoch(0),
-      metadataOffset: wish.applied ?? this.image().offset,
-      wantsFence: wish.fence === true,
-      wantsShutdown: wish.shutdown === true,
+      metadataOffset: intent.applied ?? this.image().offset,
+      wantsFence: intent.fence === true,
+      wantsShutdown: intent.shutdown === true,
       waitMsMax: 0,
-      offlineDirectoryIds: (wish.offline ?? []).map((name) => directoryId(idOf(name))),
-      movedReplicas: wish.moved ?? [],
+      offlineDirectoryIds: (intent.offline ?? []).map((name) => directoryId(idOf(name))),
+      movedReplicas: intent.moved ?? [],
     })
   }
 
@@ -211,7 +211,11 @@ export class Clerk {
   alter(
     topic: string,
     partition: number,
-    wish: { readonly isr?: readonly number[]; readonly resigns?: boolean; readonly hasAll?: true },
+    intent: {
+      readonly isr?: readonly number[]
+      readonly resigns?: boolean
+      readonly hasAll?: true
+    },
   ): Outcome<Apis['alter-partition']['response']> {
     const present = this.partition(topic, partition)
     const leader = present.leader ?? nodeId(0)
@@ -225,12 +229,12 @@ export class Clerk {
           partition: partitionIndex(partition),
           leaderEpoch: present.leaderEpoch,
           partitionEpoch: present.partitionEpoch,
-          newIsr: (wish.isr ?? []).map((id) => ({
+          newIsr: (intent.isr ?? []).map((id) => ({
             brokerId: nodeId(id),
             brokerEpoch: brokerEpoch(epochOf(nodeId(id))),
           })),
-          resigns: wish.resigns === true,
-          ...(wish.hasAll && { hasAll: true }),
+          resigns: intent.resigns === true,
+          ...(intent.hasAll && { hasAll: true }),
         },
       ],
     })
@@ -242,9 +246,9 @@ export class Clerk {
     partition: number,
     replicas?: readonly number[],
   ): Outcome<Apis['alter-reassignments']['response']> {
-    const wish = { topic, partition: partitionIndex(partition) }
+    const intent = { topic, partition: partitionIndex(partition) }
     const target = replicas === undefined ? {} : { replicas: replicas.map(nodeId) }
-    return this.request('alter-reassignments', { partitions: [{ ...wish, ...target }] })
+    return this.request('alter-reassignments', { partitions: [{ ...intent, ...target }] })
   }
 
   /** Sets or deletes one config. */

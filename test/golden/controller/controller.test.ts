@@ -10,7 +10,7 @@ import { type Outcome } from '../../../src/core/api/error-code.ts'
 import { Clerk } from './clerk.ts'
 import { printPartition, printRecord } from './print.ts'
 
-const folder = new URL('.', import.meta.url)
+const directory = new URL('.', import.meta.url)
 
 function play(script: string): string {
   const clerk = new Clerk()
@@ -141,9 +141,9 @@ function itemsOf(value: unknown): readonly Item[] | undefined {
   return Object.values(value).find((field): field is readonly Item[] => Array.isArray(field))
 }
 
-for (const file of readdirSync(folder).filter((name) => name.endsWith('.txt'))) {
+for (const file of readdirSync(directory).filter((name) => name.endsWith('.txt'))) {
   test(`golden controller/${file}`, () => {
-    const path = new URL(file, folder)
+    const path = new URL(file, directory)
     const want = readFileSync(path, 'utf8')
     const got = play(want)
     if (process.env['REWRITE'] === '1') writeFileSync(path, got)

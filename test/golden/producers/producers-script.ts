@@ -141,8 +141,8 @@ export class ProducersScript {
   #show(id: string): readonly string[] {
     const entries = this.#replica(id).producers.entries(this.#nowMs)
     if (entries.length === 0) return [`${id} knows nobody`]
-    return entries.map(({ producerId, producerEpoch, idleMs, stretches }) => {
-      const runs = stretches.map(
+    return entries.map(({ producerId, producerEpoch, idleMs, ranges }) => {
+      const runs = ranges.map(
         ({ firstSequence, recordCount, baseOffset }) =>
           `${firstSequence}+${recordCount} at ${baseOffset}`,
       )

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { ProducersScript } from './producers-script.ts'
 
-const folder = new URL('.', import.meta.url)
+const directory = new URL('.', import.meta.url)
 
 function play(text: string): string {
   const script = new ProducersScript()
@@ -17,9 +17,9 @@ function play(text: string): string {
   return played.join('\n')
 }
 
-for (const file of readdirSync(folder).filter((name) => name.endsWith('.txt')))
+for (const file of readdirSync(directory).filter((name) => name.endsWith('.txt')))
   test(`golden producers/${file}`, () => {
-    const path = new URL(file, folder)
+    const path = new URL(file, directory)
     const want = readFileSync(path, 'utf8')
     const got = play(want)
     if (process.env['REWRITE'] === '1') writeFileSync(path, got)

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { Trio, type Replica } from '../../unit/core/replica/trio.ts'
 
-const folder = new URL('.', import.meta.url)
+const directory = new URL('.', import.meta.url)
 
 function play(script: string): string {
   const trio = new Trio()
@@ -80,9 +80,9 @@ function show({ id, isUp, log, partition }: Replica): string {
   return `${id} ${isUp ? role : 'down'} | ${end} | epochs ${epochs}`
 }
 
-for (const file of readdirSync(folder).filter((name) => name.endsWith('.txt'))) {
+for (const file of readdirSync(directory).filter((name) => name.endsWith('.txt'))) {
   test(`golden replica/${file}`, () => {
-    const path = new URL(file, folder)
+    const path = new URL(file, directory)
     const want = readFileSync(path, 'utf8')
     const got = play(want)
     if (process.env['REWRITE'] === '1') writeFileSync(path, got)

@@ -11,11 +11,11 @@ import { differenceOf, runCase, type StreamsCase } from './run-case.ts'
 /** The Kafka Streams quirks that Sluice does not reproduce. `src/core/topology/README.md` explains each one. */
 const otherwise = ['emit-interval', 'stream-join', 'lost-on-close', 'sliding-twice', 'zero-group']
 
-const folder = process.env['STREAMS_CASES']
+const directory = process.env['STREAMS_CASES']
 const same: string[] = []
 const different: string[] = []
 
-for (const { file, text } of casesOf(folder)) {
+for (const { file, text } of casesOf(directory)) {
   const given = JSON.parse(text) as StreamsCase
   test(`${file}: ${given.about}`, () => {
     const difference = differenceOf(given, runCase(given))

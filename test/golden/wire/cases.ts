@@ -13,7 +13,7 @@ import { type Codec, scalarCodecs } from '../../../src/core/wire/scalars.ts'
 import { type Field, type Fields } from '../../../src/core/wire/schema.ts'
 import { WireWriter } from '../../../src/core/wire/writer.ts'
 
-const folder = process.env['WIRE_CASES'] ?? join(import.meta.dirname, 'kafka')
+const directory = process.env['WIRE_CASES'] ?? join(import.meta.dirname, 'kafka')
 
 /** An encoded message and its expected contents. */
 export interface Case {
@@ -28,12 +28,12 @@ type Json = Readonly<Record<string, unknown>>
 
 /** Parses a case file. */
 export function casesIn(name: string): unknown {
-  return JSON.parse(readFileSync(join(folder, name), 'utf8'))
+  return JSON.parse(readFileSync(join(directory, name), 'utf8'))
 }
 
 /** Lists the case files in a subdirectory. */
 export function filesIn(name: string): readonly string[] {
-  return readdirSync(join(folder, name)).map((file) => join(name, file))
+  return readdirSync(join(directory, name)).map((file) => join(name, file))
 }
 
 export function fromHex(hex: string): Uint8Array {

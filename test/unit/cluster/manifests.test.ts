@@ -67,10 +67,10 @@ test('the compose files and the Kubernetes manifest use only existing settings a
 test.runIf(spawnSync('systemd-analyze', ['--version']).status === 0)(
   'systemd accepts the unit file',
   () => {
-    const folder = mkdtempSync(join(tmpdir(), 'sluice-unit-'))
+    const directory = mkdtempSync(join(tmpdir(), 'sluice-unit-'))
     try {
       const unit = readFileSync('cluster/systemd/sluice.service', 'utf8')
-      const file = join(folder, 'sluice.service')
+      const file = join(directory, 'sluice.service')
       writeFileSync(file, unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`))
       const { status, stderr } = spawnSync('systemd-analyze', ['verify', file], {
         encoding: 'utf8',
@@ -80,7 +80,7 @@ test.runIf(spawnSync('systemd-analyze', ['--version']).status === 0)(
         about: [],
       })
     } finally {
-      rmSync(folder, { recursive: true, force: true })
+      rmSync(directory, { recursive: true, force: true })
     }
   },
 )

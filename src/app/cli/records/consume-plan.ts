@@ -39,7 +39,7 @@ export interface ConsumePlan {
 }
 
 /** How long to wait for a partition's leader before the other partitions are read without it. */
-const patienceMsMax = 5000
+const leaderWaitMsMax = 5000
 
 /** Parses the range options. Throws `CommandError` for an invalid value. */
 export function wantedRange(options: RangeOptions, shell: Shell): WantedRange {
@@ -65,7 +65,7 @@ export async function planConsume(
   const { topic, signal, options, position, isFollowed, isolation } = range
   // With --follow, do not wait for leaders. With a short --timeout, wait for at most half of it.
   const limitMs = isFollowed ? 0 : (shell.options.timeoutMs ?? Infinity) / 2
-  const wanted = { text: options.partition, patienceMs: Math.min(patienceMsMax, limitMs), signal }
+  const wanted = { text: options.partition, timeoutMs: Math.min(leaderWaitMsMax, limitMs), signal }
   const remarks = new Set<string>()
   const { starts, ends, leaderless } = await withLeaders(async () => {
     const { led, leaderless } = await partitionsToRead(client, topic, wanted)

@@ -36,15 +36,15 @@ export async function partitionsToRead(
   topic: string,
   {
     text,
-    patienceMs,
+    timeoutMs,
     signal,
   }: {
     readonly text: string | undefined
-    readonly patienceMs: number
+    readonly timeoutMs: number
     readonly signal: AbortSignal
   },
 ): Promise<{ readonly led: readonly number[]; readonly leaderless: readonly number[] }> {
-  const untilMs = performance.now() + patienceMs
+  const untilMs = performance.now() + timeoutMs
   for (;;) {
     const { partitions } = await client.admin.describeTopic(topic, { signal })
     const wanted = partitionsOf(text, { topic, count: partitions.length })

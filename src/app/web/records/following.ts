@@ -75,7 +75,7 @@ class Follower {
   readonly #positions: Map<number, number>
   #leftOutCount = 0
   /** A token bucket of records. It refills at `countMax` per second and holds at most `countMax`. */
-  #room = { count: 0, atMs: -Infinity }
+  #tokens = { count: 0, atMs: -Infinity }
 
   constructor(followed: Followed, starts: readonly OffsetRange[]) {
     this.#followed = followed
@@ -107,7 +107,7 @@ class Follower {
     const atMs = search.reach.shared.started.ports.clock.nowMs()
     const count = Math.min(
       search.countMax,
-      this.#room.count + ((atMs - this.#room.atMs) * search.countMax) / 1000,
+      this.#tokens.count + ((atMs - this.#tokens.atMs) * search.countMax) / 1000,
     )
     const order = isSample ? 'newest' : 'oldest'
     const step =
@@ -119,7 +119,7 @@ class Follower {
             ranges,
             lookBounds,
           )
-    this.#room = { count: count - step.records.length, atMs }
+    this.#tokens = { count: count - step.records.length, atMs }
     if (isSample) this.#leftOutCount += offsetCountOf(step.left)
     for (const { partition, from, to } of isSample ? ranges : step.left)
       this.#positions.set(partition, isSample ? to : from)

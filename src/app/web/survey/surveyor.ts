@@ -22,7 +22,7 @@ import { type ClusterStatus } from './surveyed.ts'
 const freshMsMin = 1500
 const restShare = 5
 /** How long a caller waits for a new poll before it gets the previous result. */
-const patienceMs = 400
+const waitMsMax = 400
 /** A result older than this is never returned. */
 const staleMs = 2 * pollIntervalMsMin
 
@@ -92,11 +92,11 @@ export class StatusPoller {
       return last
     // On a large cluster the poll would not finish in time, and would delay the other requests of a page that is
     // loading.
-    if (this.#tookMs > patienceMs / 2) {
+    if (this.#tookMs > waitMsMax / 2) {
       this.#takeSoon()
       return last
     }
-    return Promise.race([this.#take(), sleep(this.#clock, patienceMs).then(() => last)])
+    return Promise.race([this.#take(), sleep(this.#clock, waitMsMax).then(() => last)])
   }
 
   /** The topics that the group consumed in the last poll. */
@@ -136,7 +136,7 @@ export class StatusPoller {
     if (this.#isDue || this.#running !== undefined) return
     this.#isDue = true
     this.#lifecycle.spawn('survey-soon', async (signal) => {
-      await sleep(this.#clock, patienceMs, signal)
+      await sleep(this.#clock, waitMsMax, signal)
       if (!signal.aborted) await this.#takeQuietly()
       this.#isDue = false
     })

@@ -119,13 +119,13 @@ function noteOfflineDirectories(
 function stepFence(
   draft: Draft,
   broker: BrokerRegistration,
-  wish: { readonly wantsFence: boolean; readonly isCaughtUp: boolean },
+  intent: { readonly wantsFence: boolean; readonly isCaughtUp: boolean },
 ): void {
-  if (wish.wantsFence) {
+  if (intent.wantsFence) {
     if (!broker.isFenced) fence(draft, broker)
     return
   }
-  if (!broker.isFenced || !wish.isCaughtUp) return
+  if (!broker.isFenced || !intent.isCaughtUp) return
   draft.add([
     {
       type: 'broker-registration-change',

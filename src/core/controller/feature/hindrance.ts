@@ -33,17 +33,17 @@ const firstFetchMsMax = 5000
 /** Returns a rejection that names every node that does not support the level, or undefined if all do. */
 export function findHindrance(
   { image, viewer }: ClusterView,
-  wish: WantedLevel,
+  requested: WantedLevel,
   facts: Pick<SoftFacts, 'controllers'>,
 ): Rejection | undefined {
-  const brokers = brokersInTheWay(image, wish)
+  const brokers = brokersInTheWay(image, requested)
   // Only `metadata.version` affects controllers.
   const others =
-    wish.name === metadataVersionFeature
+    requested.name === metadataVersionFeature
       ? facts.controllers().filter(({ nodeId }) => nodeId !== viewer.nodeId)
       : []
   const controllers = others
-    .flatMap((controller) => controllerInTheWay(image, wish, controller))
+    .flatMap((controller) => controllerInTheWay(image, requested, controller))
     .filter(({ id }) => !brokers.some((broker) => broker.id === id))
   const all = [...brokers, ...controllers]
   if (all.length === 0) return undefined
@@ -53,7 +53,7 @@ export function findHindrance(
   return reject(
     isNew ? 'NOT_READY' : 'INVALID_REQUEST',
     [
-      `Not every node supports ${wish.name} at level ${wish.level}: ${all.map(({ why }) => why).join(', ')}.`,
+      `Not every node supports ${requested.name} at level ${requested.level}: ${all.map(({ why }) => why).join(', ')}.`,
       `Run the same version as controller ${viewer.nodeId} on those nodes${commands.length === 0 ? '.' : otherwise}`,
       ...commands.map((command) => `  ${command}`),
     ].join('\n'),

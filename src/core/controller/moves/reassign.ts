@@ -35,19 +35,19 @@ const requestPartitionCountMax = 10_000
 /** Decides on each partition independently. A new target replaces a reassignment in progress. */
 export function decideAlterReassignments(
   view: ClusterView,
-  { partitions: wishes, keepsReplicaCount = false }: AlterReassignmentsRequest,
+  { partitions: reassignments, keepsReplicaCount = false }: AlterReassignmentsRequest,
 ): Decision<AlterReassignmentsResponse> {
-  const rejection = validateRequest(view.image, wishes.length)
+  const rejection = validateRequest(view.image, reassignments.length)
   if (rejection !== undefined) return rejection
   const directories = new DirectoryPlacement(view.image)
   const seen = new Set<string>()
   const records: PartitionChangeRecord[] = []
-  const partitions = wishes.map((wish): AlteredMove => {
-    const { topic, partition } = wish
+  const partitions = reassignments.map((reassignment): AlteredMove => {
+    const { topic, partition } = reassignment
     const name = `${topic}-${partition}`
     const outcome = seen.has(name)
       ? reject('INVALID_REQUEST', `${name} is listed twice. Specify one target per partition.`)
-      : assignmentFor(view.image, wish, { directories, keepsReplicaCount })
+      : assignmentFor(view.image, reassignment, { directories, keepsReplicaCount })
     seen.add(name)
     if ('code' in outcome)
       return { topic, partition, error: { code: outcome.code, message: outcome.message } }
@@ -105,21 +105,21 @@ interface Planned {
 
 function assignmentFor(
   image: MetadataImage,
-  wish: RequestedReassignment,
+  reassignment: RequestedReassignment,
   by: { readonly directories: DirectoryPlacement; readonly keepsReplicaCount: boolean },
 ): Planned | Rejection {
-  const name = `${wish.topic}-${wish.partition}`
-  const place = findPartition(image, wish)
+  const name = `${reassignment.topic}-${reassignment.partition}`
+  const place = findPartition(image, reassignment)
   if (place === undefined)
     return reject('UNKNOWN_TOPIC_OR_PARTITION', `There is no partition ${name}.`)
   const partition = registrationAt(place)
-  if (wish.replicas === undefined && !isMoving(partition))
+  if (reassignment.replicas === undefined && !isMoving(partition))
     return reject(
       'NO_REASSIGNMENT_IN_PROGRESS',
       `${name} has no reassignment in progress to cancel.`,
     )
   const original = originalReplicas(partition)
-  const target = wish.replicas ?? original
+  const target = reassignment.replicas ?? original
   if (by.keepsReplicaCount && target.length !== original.length)
     return reject(
       'INVALID_REPLICATION_FACTOR',
@@ -131,13 +131,13 @@ function assignmentFor(
 
 function rejectTarget(
   image: MetadataImage,
-  wish: {
+  reassignment: {
     readonly name: string
     readonly partition: PartitionRegistration
     readonly target: readonly NodeId[]
   },
 ): Rejection | undefined {
-  const { name, partition, target } = wish
+  const { name, partition, target } = reassignment
   const wrong = (why: string): Rejection =>
     reject(
       'INVALID_REPLICA_ASSIGNMENT',

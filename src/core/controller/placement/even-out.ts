@@ -33,8 +33,8 @@ export interface EvenOut {
 }
 
 /** Returns the partitions whose assignment changes, or undefined if there are too few brokers for some partition. */
-export function planEvenOut(wish: EvenOut): readonly PlacedReplicas[] | undefined {
-  const layout = new Layout(wish)
+export function planEvenOut(input: EvenOut): readonly PlacedReplicas[] | undefined {
+  const layout = new Layout(input)
   if (!layout.leaveOthers()) return undefined
   layout.leaveNeighbours()
   layout.evenReplicas()
@@ -43,8 +43,8 @@ export function planEvenOut(wish: EvenOut): readonly PlacedReplicas[] | undefine
 }
 
 /** Like `planBalance`, but only moves the replicas of unlisted brokers. */
-export function planLeave(wish: EvenOut): readonly PlacedReplicas[] | undefined {
-  const layout = new Layout(wish)
+export function planLeave(input: EvenOut): readonly PlacedReplicas[] | undefined {
+  const layout = new Layout(input)
   return layout.leaveOthers() ? layout.changed() : undefined
 }
 

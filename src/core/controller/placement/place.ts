@@ -35,10 +35,10 @@ export interface PlacementSpec {
  */
 export function placeReplicas(
   brokers: readonly PlacementBroker[],
-  wish: PlacementSpec,
+  spec: PlacementSpec,
 ): readonly (readonly NodeId[])[] {
-  assert(wish.replicationFactor <= countMachines(brokers), 'more replicas than hosts')
-  const order = shuffled(brokers, wish.seed)
+  assert(spec.replicationFactor <= countMachines(brokers), 'more replicas than hosts')
+  const order = shuffled(brokers, spec.seed)
   const loads = new Map(order.map(({ id }) => [id, new Load()]))
   const loadOf = (id: NodeId): Load => {
     const load = loads.get(id) ?? new Load()
@@ -52,9 +52,9 @@ export function placeReplicas(
       loadOf(id).add(id === leader ? undefined : leader)
     })
   }
-  wish.existing.forEach(note)
-  return Array.from({ length: wish.partitionCount }, () => {
-    const replicas = placeOne(order, wish.replicationFactor, { loadOf, ranks })
+  spec.existing.forEach(note)
+  return Array.from({ length: spec.partitionCount }, () => {
+    const replicas = placeOne(order, spec.replicationFactor, { loadOf, ranks })
     note(replicas)
     return replicas
   })

@@ -14,7 +14,7 @@ import { placeReplicas } from '../placement/place.ts'
 import { isActive } from '../replication/eligibility.ts'
 
 /** The new partitions of one topic. */
-export interface AssignmentWish {
+export interface AssignmentSpec {
   readonly topicName: string
   readonly partitionCount: number
   readonly replicationFactor: number
@@ -29,16 +29,16 @@ export type AssignmentPlan =
   | Rejection
 
 /** Places the replicas, or validates a manual assignment. */
-export function planAssignment(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
-  return wish.assignments === undefined
-    ? placeAutomatically(image, wish)
-    : checked(image, wish, wish.assignments)
+export function planAssignment(image: MetadataImage, spec: AssignmentSpec): AssignmentPlan {
+  return spec.assignments === undefined
+    ? placeAutomatically(image, spec)
+    : checked(image, spec, spec.assignments)
 }
 
-function placeAutomatically(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
+function placeAutomatically(image: MetadataImage, spec: AssignmentSpec): AssignmentPlan {
   const brokers = brokersToPlaceOn(image)
   const isDraining = [...image.brokers.keys()].some((id) => isCordoned(image, id))
-  const { replicationFactor } = wish
+  const { replicationFactor } = spec
   if (
     !Number.isSafeInteger(replicationFactor) ||
     replicationFactor < 1 ||
@@ -46,13 +46,13 @@ function placeAutomatically(image: MetadataImage, wish: AssignmentWish): Assignm
   ) {
     return reject(
       'INVALID_REPLICATION_FACTOR',
-      `Replication factor ${replicationFactor} of topic ${wish.topicName} is not possible: ${counted(brokers.length)} registered${isDraining ? ' and not being drained' : ''}${onMachines(brokers)}.`,
+      `Replication factor ${replicationFactor} of topic ${spec.topicName} is not possible: ${counted(brokers.length)} registered${isDraining ? ' and not being drained' : ''}${onMachines(brokers)}.`,
     )
   }
   if (!brokers.some(isActive)) {
     return reject(
       'INVALID_REPLICATION_FACTOR',
-      `No unfenced broker is available for topic ${wish.topicName}. Wait for a broker to be unfenced.`,
+      `No unfenced broker is available for topic ${spec.topicName}. Wait for a broker to be unfenced.`,
     )
   }
   const candidates = brokers
@@ -63,7 +63,7 @@ function placeAutomatically(image: MetadataImage, wish: AssignmentWish): Assignm
       isActive: isActive(broker),
     }))
     .toSorted((left, right) => left.id - right.id)
-  return { ok: true, replicas: placeReplicas(candidates, wish) }
+  return { ok: true, replicas: placeReplicas(candidates, spec) }
 }
 
 /** The registered brokers that may receive new replicas. */
@@ -89,20 +89,20 @@ function canStore(broker: BrokerRegistration): boolean {
 
 function checked(
   image: MetadataImage,
-  wish: AssignmentWish,
+  spec: AssignmentSpec,
   assignments: readonly (readonly NodeId[])[],
 ): AssignmentPlan {
   const wrong = (why: string): Rejection =>
-    reject('INVALID_REPLICA_ASSIGNMENT', `The assignment of topic ${wish.topicName} ${why}.`)
-  if (assignments.length !== wish.partitionCount) {
+    reject('INVALID_REPLICA_ASSIGNMENT', `The assignment of topic ${spec.topicName} ${why}.`)
+  if (assignments.length !== spec.partitionCount) {
     return wrong(
-      `lists ${assignments.length} partitions, but ${wish.partitionCount} are being created`,
+      `lists ${assignments.length} partitions, but ${spec.partitionCount} are being created`,
     )
   }
   for (const [index, replicas] of assignments.entries()) {
     const which = `for its new partition ${index}`
-    if (replicas.length !== wish.replicationFactor || replicas.length === 0) {
-      return wrong(`lists ${replicas.length} replicas ${which}, not ${wish.replicationFactor}`)
+    if (replicas.length !== spec.replicationFactor || replicas.length === 0) {
+      return wrong(`lists ${replicas.length} replicas ${which}, not ${spec.replicationFactor}`)
     }
     if (new Set(replicas).size < replicas.length) return wrong(`lists a broker twice ${which}`)
     const brokers = replicas.map((id) => image.brokers.get(id))

@@ -130,8 +130,8 @@ function shareOut(
   const open = tasks.filter((task) => !held.has(task))
   setQuotas(holders, { lagOf, isOfKind, taskCount: tasks.length, open })
   for (const holder of holders) holder.count += holder.tasks.filter(isOfKind).length
-  const hasRoom = ({ count, quota }: AssignedMember): boolean => count < quota
-  const receivers = holders.filter(hasRoom)
+  const isUnderQuota = ({ count, quota }: AssignedMember): boolean => count < quota
+  const receivers = holders.filter(isUnderQuota)
   if (receivers.length === 0) return
   const lags = new Map(
     tasks.map((task) => [task, receivers.map(({ member }) => lagOf(member.id, task))]),
@@ -145,7 +145,7 @@ function shareOut(
   // Place first the tasks whose lag differs most between the candidates.
   const gain = (task: SourcedTask): number => Math.max(...(lags.get(task) ?? [])) - leastLag(task)
   for (const task of open.sort((one, other) => gain(other) - gain(one))) {
-    const receiver = least(receivers.filter(hasRoom), ({ member, count, quota }) => [
+    const receiver = least(receivers.filter(isUnderQuota), ({ member, count, quota }) => [
       lagOf(member.id, task),
       count - quota,
     ])

@@ -37,7 +37,7 @@ export class Candidate implements Role {
       this.#endsAtMs = Math.min(this.#endsAtMs, nowMs + pauseMs)
     }
     if (nowMs >= this.#endsAtMs) {
-      this.#state.patience.grow()
+      this.#state.timeouts.grow()
       return { to: 'prospective' }
     }
     if (!this.#isLost) this.#round.sendRequests(nowMs)

@@ -66,7 +66,7 @@ export class Follower implements Role {
     if (response.api === 'fetch-snapshot') this.#takePiece(response)
     if (response.error !== undefined) return this.#handleError(response.error, nowMs)
     if (response.api === 'quorum-fetch') this.#take(response)
-    this.#state.patience.heldFor(nowMs - this.#sinceMs)
+    this.#state.timeouts.heldFor(nowMs - this.#sinceMs)
     this.#silentAtMs = nowMs + this.#timeoutMs()
     this.#failureCount = 0
     this.#connectFailureCount = 0

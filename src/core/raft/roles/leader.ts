@@ -95,10 +95,10 @@ export class Leader implements Role {
 
   act(nowMs: number): Next {
     if (nowMs >= this.#quorumUntilMs()) {
-      if (this.#state.highWatermark() <= this.epochStartOffset) this.#state.patience.grow()
+      if (this.#state.highWatermark() <= this.epochStartOffset) this.#state.timeouts.grow()
       return this.resign()
     }
-    this.#state.patience.heldFor(nowMs - this.#electedAtMs)
+    this.#state.timeouts.heldFor(nowMs - this.#electedAtMs)
     this.#commit()
     this.#completeChange()
     const isOutside = !this.#state.isVoter() && this.#state.isVoterSetCommitted()

@@ -70,7 +70,7 @@ export class Prospective implements Role {
 
   #giveUp(nowMs: number): Next {
     if (this.#formerLeader !== undefined) {
-      this.#state.patience.grow()
+      this.#state.timeouts.grow()
       return { to: 'follower', leader: this.#formerLeader }
     }
     const electionMs = this.#state.times().electionTimeoutMs

@@ -23,7 +23,7 @@ import { RecordCursor } from '../../record/batch-reader.ts'
 import { type Holder, type SharePartition, type ShareRules, sizeOf } from './share-partition.ts'
 
 /** The remaining record and byte limits of one request, across all of its partitions. */
-export interface HandOutRoom {
+export interface FetchBudget {
   readonly holder: Holder
   readonly takesWholeBatches: boolean
   leftCount: number
@@ -41,11 +41,11 @@ export class HandOut {
   /** The offset after the last examined batch. */
   position = 0
   readonly #share: SharePartition
-  readonly #room: HandOutRoom
+  readonly #budget: FetchBudget
 
-  constructor(share: SharePartition, room: HandOutRoom) {
+  constructor(share: SharePartition, budget: FetchBudget) {
     this.#share = share
-    this.#room = room
+    this.#budget = budget
   }
 
   /** Acquires the available records of batches that were read from offset `from`. Aborted batches arrive empty. */
@@ -53,15 +53,15 @@ export class HandOut {
     this.position = from
     for (const slice of slices) {
       forEachBatch(slice, (at, length) => {
-        if (hasRoom(this.#room)) this.#addBatch(slice.subarray(at, at + length), rules)
+        if (hasBudget(this.#budget)) this.#addBatch(slice.subarray(at, at + length), rules)
       })
     }
   }
 
   #addBatch(batch: Uint8Array, rules: ShareRules): void {
-    const room = this.#room
-    if (room.hasBatch === true && batch.length > room.leftBytes) {
-      room.leftBytes = 0
+    const budget = this.#budget
+    if (budget.hasBatch === true && batch.length > budget.leftBytes) {
+      budget.leftBytes = 0
       return
     }
     const [first, last] = [baseOffset(batch, 0), lastOffset(batch, 0)]
@@ -71,20 +71,20 @@ export class HandOut {
       this.#share.pass({ first: offset(this.position), last: offset(emptyTo) })
     this.position = last + 1
     if (isEmpty) return
-    const countMax = room.takesWholeBatches ? Infinity : room.leftCount
-    const taken = this.#share.take({ first, last }, { holder: room.holder, countMax }, rules)
+    const countMax = budget.takesWholeBatches ? Infinity : budget.leftCount
+    const taken = this.#share.take({ first, last }, { holder: budget.holder, countMax }, rules)
     const [lowest, highest] = [taken[0]?.first, taken.at(-1)?.last]
     if (lowest === undefined || highest === undefined) return
     for (const range of taken) this.#note(range)
     const isPart = (highest - lowest + 1) * 2 <= last - first + 1
     const sent = isPart ? sliceBatch(batch, lowest, highest) : batch
     this.records.push(sent)
-    room.leftBytes -= sent.length
-    room.hasBatch = true
+    budget.leftBytes -= sent.length
+    budget.hasBatch = true
   }
 
   #note(range: AcquiredRange): void {
-    this.#room.leftCount -= sizeOf(range)
+    this.#budget.leftCount -= sizeOf(range)
     const before = this.acquired.at(-1)
     if (before?.deliveryCount === range.deliveryCount && before.last + 1 === range.first)
       this.acquired[this.acquired.length - 1] = { ...before, last: range.last }
@@ -93,7 +93,7 @@ export class HandOut {
 }
 
 /** Whether the request may receive another batch. */
-export function hasRoom({ leftCount, leftBytes }: HandOutRoom): boolean {
+export function hasBudget({ leftCount, leftBytes }: FetchBudget): boolean {
   return leftCount > 0 && leftBytes > 0
 }
 

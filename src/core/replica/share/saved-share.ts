@@ -12,7 +12,7 @@ const phases = ['free', 'held', 'rejected', 'exhausted'] as const
 export type Phase = (typeof phases)[number]
 
 /** Consecutive in-flight offsets that share one state. */
-export interface SavedStretch {
+export interface SavedRange {
   readonly first: number
   readonly last: number
   readonly deliveryCount: number
@@ -30,11 +30,11 @@ export interface SavedShare {
   /** The wall-clock time from which redelivery delays are measured. */
   readonly savedAtMs: number
   /** The in-flight ranges, in ascending order. */
-  readonly open: readonly SavedStretch[]
+  readonly open: readonly SavedRange[]
 }
 
 const version = 0
-const stretchBytesMin = 6
+const rangeBytesMin = 6
 
 /** The state of a group that starts at `startOffset`. */
 export function shareFrom(startOffset: number): SavedShare {
@@ -70,7 +70,7 @@ export function decodeShare(bytes: Uint8Array): SavedShare {
   const [endOffset, deadCount, savedAtMs] = [number(), number(), number()]
   const workers = Array.from({ length: from.count(1) }, () => from.text())
   let next = 0
-  const open = Array.from({ length: from.count(stretchBytesMin) }, (): SavedStretch => {
+  const open = Array.from({ length: from.count(rangeBytesMin) }, (): SavedRange => {
     const first = next + number()
     const last = first + number()
     const [deliveryCount, phase] = [number(), phases[from.int8()]]

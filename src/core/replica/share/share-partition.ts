@@ -18,7 +18,7 @@ import {
   type OffsetRange,
   releaseWaitMsMax,
 } from '../../api/share-groups.ts'
-import { type Phase, type SavedShare, type SavedStretch } from './saved-share.ts'
+import { type Phase, type SavedShare, type SavedRange } from './saved-share.ts'
 
 /** The member that holds a lock, as described by one of its requests. */
 export interface Holder {
@@ -46,7 +46,7 @@ export interface SetAside extends AcquiredRange {
   readonly phase: 'rejected' | 'exhausted'
 }
 
-interface Stretch {
+interface InFlightRange {
   first: number
   last: number
   deliveryCount: number
@@ -57,7 +57,7 @@ interface Stretch {
 }
 
 export class SharePartition {
-  #open: Stretch[]
+  #open: InFlightRange[]
   #openCount = 0
   #cursor: number
   #deadCount: number
@@ -79,7 +79,7 @@ export class SharePartition {
     this.#deadCount = saved.deadCount
     this.#open = saved.open
       .filter(({ first }) => first < this.#cursor)
-      .map(({ first, last, deliveryCount, phase, waitMs, workerId }): Stretch => {
+      .map(({ first, last, deliveryCount, phase, waitMs, workerId }): InFlightRange => {
         const range = { first, last: Math.min(last, this.#cursor - 1), deliveryCount }
         if (workerId !== '') {
           const holder = { memberId: workerId, isWorker: true, lockMs: waitMs, line: 0 }
@@ -88,7 +88,7 @@ export class SharePartition {
         const untilMs = nowMs + waitMs - passedMs
         return { ...range, phase: phase === 'held' ? 'free' : phase, holder: undefined, untilMs }
       })
-    for (const stretch of this.#open) this.#openCount += sizeOf(stretch)
+    for (const inFlight of this.#open) this.#openCount += sizeOf(inFlight)
     if (this.#cursor < saved.endOffset) this.#version += 1
   }
 
@@ -99,8 +99,8 @@ export class SharePartition {
   /** The first offset at or after `from` that could be acquired. It may be beyond the end of the log. */
   next(from: number, { nowMs, openCountMax }: ShareRules): number | undefined {
     for (let index = this.#indexOf(from); index < this.#open.length; index++) {
-      const stretch = this.#open[index]
-      if (stretch !== undefined && isDue(stretch, nowMs)) return Math.max(stretch.first, from)
+      const inFlight = this.#open[index]
+      if (inFlight !== undefined && isDue(inFlight, nowMs)) return Math.max(inFlight.first, from)
     }
     return this.#openCount < openCountMax && this.#cursor >= from ? this.#cursor : undefined
   }
@@ -115,14 +115,14 @@ export class SharePartition {
     const lock = { phase: 'held', holder, untilMs: rules.nowMs + holder.lockMs } as const
     const taken: AcquiredRange[] = []
     let leftCount = taker.countMax
-    for (const stretch of this.#within(batch)) {
+    for (const inFlight of this.#within(batch)) {
       if (leftCount === 0) break
-      if (!isDue(stretch, rules.nowMs)) continue
-      this.#splitAt(stretch.first + Math.min(leftCount, sizeOf(stretch)))
-      Object.assign(stretch, lock)
-      stretch.deliveryCount += 1
-      leftCount -= sizeOf(stretch)
-      taken.push(acquiredOf(stretch))
+      if (!isDue(inFlight, rules.nowMs)) continue
+      this.#splitAt(inFlight.first + Math.min(leftCount, sizeOf(inFlight)))
+      Object.assign(inFlight, lock)
+      inFlight.deliveryCount += 1
+      leftCount -= sizeOf(inFlight)
+      taken.push(acquiredOf(inFlight))
     }
     const first = this.#cursor
     const count = Math.min(leftCount, rules.openCountMax - this.#openCount, batch.last + 1 - first)
@@ -155,13 +155,13 @@ export class SharePartition {
     // offset.
     const doneBefore = isWorkDone ? this.#cursor : isFinal ? this.#startOffset() : 0
     let next: number = word.first
-    this.#edit(word, (stretch) => {
-      lose(Math.max(next, doneBefore), stretch.first - 1)
-      next = stretch.last + 1
-      const isMeant = (word.deliveryCount ?? stretch.deliveryCount) === stretch.deliveryCount
-      const isHeld = stretch.holder?.memberId === holder.memberId && isMeant
-      if (isHeld || isWorkDone) return this.#follow(stretch, { word, holder, rules })
-      lose(stretch.first, stretch.last)
+    this.#edit(word, (inFlight) => {
+      lose(Math.max(next, doneBefore), inFlight.first - 1)
+      next = inFlight.last + 1
+      const isMeant = (word.deliveryCount ?? inFlight.deliveryCount) === inFlight.deliveryCount
+      const isHeld = inFlight.holder?.memberId === holder.memberId && isMeant
+      if (isHeld || isWorkDone) return this.#follow(inFlight, { word, holder, rules })
+      lose(inFlight.first, inFlight.last)
       return true
     })
     lose(Math.max(next, doneBefore), word.last)
@@ -170,24 +170,24 @@ export class SharePartition {
 
   /** Releases the records whose locks have expired. */
   expire(rules: ShareRules): void {
-    this.#keep((stretch) => {
-      const isOver = stretch.holder !== undefined && stretch.untilMs <= rules.nowMs
-      return !isOver || this.#fail(stretch, 0, rules)
+    this.#keep((inFlight) => {
+      const isOver = inFlight.holder !== undefined && inFlight.untilMs <= rules.nowMs
+      return !isOver || this.#fail(inFlight, 0, rules)
     })
   }
 
   /** Releases all records of a member. A worker acknowledges every record it started, so its others cost no attempt. */
   leave(memberId: string, rules: ShareRules): void {
-    this.#keep((stretch) => {
-      if (stretch.holder?.memberId !== memberId) return true
-      return stretch.holder.isWorker ? this.#takeBack(stretch) : this.#fail(stretch, 0, rules)
+    this.#keep((inFlight) => {
+      if (inFlight.holder?.memberId !== memberId) return true
+      return inFlight.holder.isWorker ? this.#takeBack(inFlight) : this.#fail(inFlight, 0, rules)
     })
   }
 
   /** Makes the locks that were acquired or last renewed over a closed connection expire by `atMs`. */
   hurry(line: number, atMs: number): void {
-    for (const stretch of this.#open)
-      if (stretch.holder?.line === line) stretch.untilMs = Math.min(stretch.untilMs, atMs)
+    for (const inFlight of this.#open)
+      if (inFlight.holder?.line === line) inFlight.untilMs = Math.min(inFlight.untilMs, atMs)
   }
 
   /** When the next lock expires or pending redelivery delay ends, or Infinity if there is neither. */
@@ -200,9 +200,9 @@ export class SharePartition {
 
   /** The first range that is waiting to be dead-lettered. */
   nextSetAside(): SetAside | undefined {
-    for (const stretch of this.#open) {
-      const { phase } = stretch
-      if (phase === 'rejected' || phase === 'exhausted') return { ...acquiredOf(stretch), phase }
+    for (const inFlight of this.#open) {
+      const { phase } = inFlight
+      if (phase === 'rejected' || phase === 'exhausted') return { ...acquiredOf(inFlight), phase }
     }
     return undefined
   }
@@ -221,7 +221,7 @@ export class SharePartition {
   saved(nowMs: number, wallMs: number): SavedShare {
     this.#assertInvariants()
     const open = this.#open.map(
-      ({ first, last, deliveryCount, phase, holder, untilMs }): SavedStretch => {
+      ({ first, last, deliveryCount, phase, holder, untilMs }): SavedRange => {
         const isWorker = holder?.isWorker === true
         const leftMs = phase === 'free' ? Math.max(0, Math.ceil(untilMs - nowMs)) : 0
         const [waitMs, workerId] = isWorker ? [holder.lockMs, holder.memberId] : [leftMs, '']
@@ -235,21 +235,21 @@ export class SharePartition {
   /** Runs once per save, which visits every range anyway. `decodeShare` rejects a stored state that would fail here. */
   #assertInvariants(): void {
     let [next, count] = [0, 0]
-    for (const stretch of this.#open) {
+    for (const inFlight of this.#open) {
       assert(
-        next <= stretch.first && stretch.first <= stretch.last,
+        next <= inFlight.first && inFlight.first <= inFlight.last,
         'open offsets overlap or are out of order',
       )
       assert(
-        (stretch.phase === 'held') === (stretch.holder !== undefined),
+        (inFlight.phase === 'held') === (inFlight.holder !== undefined),
         'an offset has a holder without being held, or the reverse',
       )
       assert(
-        stretch.phase !== 'held' || stretch.deliveryCount > 0,
+        inFlight.phase !== 'held' || inFlight.deliveryCount > 0,
         'a held offset has no delivery counted',
       )
-      next = stretch.last + 1
-      count += sizeOf(stretch)
+      next = inFlight.last + 1
+      count += sizeOf(inFlight)
     }
     assert(next <= this.#cursor, 'an open offset was never delivered')
     assert(count === this.#openCount, 'the count of open offsets is wrong')
@@ -257,7 +257,7 @@ export class SharePartition {
 
   /** Applies an acknowledgement to a range. Like the next three methods, returns whether the range stays in flight. */
   #follow(
-    stretch: Stretch,
+    inFlight: InFlightRange,
     said: { readonly word: Acknowledgement; readonly holder: Holder; readonly rules: ShareRules },
   ): boolean {
     const { word, holder, rules } = said
@@ -265,45 +265,49 @@ export class SharePartition {
       case 'accept':
         return false
       case 'reject':
-        return this.#setAside(stretch, 'rejected', rules.hasDeadLetters && !holder.isWorker)
+        return this.#setAside(inFlight, 'rejected', rules.hasDeadLetters && !holder.isWorker)
       case 'release':
-        return this.#fail(stretch, word.waitMs ?? rules.releaseWaitMs(stretch.deliveryCount), rules)
+        return this.#fail(
+          inFlight,
+          word.waitMs ?? rules.releaseWaitMs(inFlight.deliveryCount),
+          rules,
+        )
       case 'return':
-        return this.#takeBack(stretch)
+        return this.#takeBack(inFlight)
       case 'renew':
-        stretch.holder = holder
-        stretch.untilMs = rules.nowMs + holder.lockMs
+        inFlight.holder = holder
+        inFlight.untilMs = rules.nowMs + holder.lockMs
         return true
     }
   }
 
-  #fail(stretch: Stretch, waitMs: number, rules: ShareRules): boolean {
-    const isLast = stretch.deliveryCount >= rules.deliveryCountMax
-    if (isLast && stretch.holder?.isWorker !== true) {
+  #fail(inFlight: InFlightRange, waitMs: number, rules: ShareRules): boolean {
+    const isLast = inFlight.deliveryCount >= rules.deliveryCountMax
+    if (isLast && inFlight.holder?.isWorker !== true) {
       if (!rules.hasDeadLetters)
-        this.#exhausted.push({ ...acquiredOf(stretch), phase: 'exhausted' })
-      return this.#setAside(stretch, 'exhausted', rules.hasDeadLetters)
+        this.#exhausted.push({ ...acquiredOf(inFlight), phase: 'exhausted' })
+      return this.#setAside(inFlight, 'exhausted', rules.hasDeadLetters)
     }
-    this.#unlock(stretch, 'free', rules.nowMs + Math.min(waitMs, releaseWaitMsMax))
+    this.#unlock(inFlight, 'free', rules.nowMs + Math.min(waitMs, releaseWaitMsMax))
     return true
   }
 
-  #takeBack(stretch: Stretch): boolean {
-    stretch.deliveryCount -= 1
-    this.#unlock(stretch, 'free', -Infinity)
+  #takeBack(inFlight: InFlightRange): boolean {
+    inFlight.deliveryCount -= 1
+    this.#unlock(inFlight, 'free', -Infinity)
     return true
   }
 
-  #setAside(stretch: Stretch, phase: SetAside['phase'], needsDeadLetter: boolean): boolean {
-    this.#deadCount += sizeOf(stretch)
-    this.#unlock(stretch, phase, -Infinity)
+  #setAside(inFlight: InFlightRange, phase: SetAside['phase'], needsDeadLetter: boolean): boolean {
+    this.#deadCount += sizeOf(inFlight)
+    this.#unlock(inFlight, phase, -Infinity)
     return needsDeadLetter
   }
 
-  #unlock(stretch: Stretch, phase: Phase, untilMs: number): void {
-    stretch.phase = phase
-    stretch.holder = undefined
-    stretch.untilMs = untilMs
+  #unlock(inFlight: InFlightRange, phase: Phase, untilMs: number): void {
+    inFlight.phase = phase
+    inFlight.holder = undefined
+    inFlight.untilMs = untilMs
     this.#version += 1
   }
 
@@ -312,7 +316,7 @@ export class SharePartition {
   }
 
   /** Adds offsets at the cursor. Offsets acquired by one request merge into one range, even across batches. */
-  #append(fresh: Stretch): void {
+  #append(fresh: InFlightRange): void {
     const before = this.#open.at(-1)
     const isSame =
       before !== undefined &&
@@ -326,26 +330,26 @@ export class SharePartition {
   }
 
   /** Calls `retain` for each in-flight range within `range`, and completes those for which it returns false. */
-  #edit(range: OffsetRange, stays: (stretch: Stretch) => boolean): void {
+  #edit(range: OffsetRange, stays: (inFlight: InFlightRange) => boolean): void {
     const within = this.#within(range)
-    const kept = within.filter((stretch) => stays(stretch) || this.#close(stretch))
+    const kept = within.filter((inFlight) => stays(inFlight) || this.#close(inFlight))
     if (kept.length < within.length)
       this.#open.splice(this.#indexOf(range.first), within.length, ...kept)
   }
 
   /** Like `#updateRange`, for all in-flight ranges. */
-  #keep(stays: (stretch: Stretch) => boolean): void {
-    this.#open = this.#open.filter((stretch) => stays(stretch) || this.#close(stretch))
+  #keep(stays: (inFlight: InFlightRange) => boolean): void {
+    this.#open = this.#open.filter((inFlight) => stays(inFlight) || this.#close(inFlight))
   }
 
-  #close(stretch: Stretch): false {
-    this.#openCount -= sizeOf(stretch)
+  #close(inFlight: InFlightRange): false {
+    this.#openCount -= sizeOf(inFlight)
     this.#version += 1
     return false
   }
 
   /** Returns the in-flight ranges within a range, after splitting those that cross its boundaries. */
-  #within({ first, last }: OffsetRange): readonly Stretch[] {
+  #within({ first, last }: OffsetRange): readonly InFlightRange[] {
     this.#splitAt(first)
     this.#splitAt(last + 1)
     return this.#open.slice(this.#indexOf(first), this.#indexOf(last + 1))
@@ -353,10 +357,10 @@ export class SharePartition {
 
   #splitAt(at: number): void {
     const index = this.#indexOf(at)
-    const stretch = this.#open[index]
-    if (stretch === undefined || stretch.first >= at) return
-    this.#open.splice(index + 1, 0, { ...stretch, first: at })
-    stretch.last = at - 1
+    const inFlight = this.#open[index]
+    if (inFlight === undefined || inFlight.first >= at) return
+    this.#open.splice(index + 1, 0, { ...inFlight, first: at })
+    inFlight.last = at - 1
   }
 
   /** The index of the first in-flight range that ends at or after `at`. */
@@ -371,7 +375,7 @@ export class SharePartition {
   }
 }
 
-function isDue({ phase, untilMs }: Stretch, nowMs: number): boolean {
+function isDue({ phase, untilMs }: InFlightRange, nowMs: number): boolean {
   return phase === 'free' && untilMs <= nowMs
 }
 
@@ -379,6 +383,6 @@ export function sizeOf({ first, last }: { readonly first: number; readonly last:
   return last - first + 1
 }
 
-function acquiredOf({ first, last, deliveryCount }: Stretch): AcquiredRange {
+function acquiredOf({ first, last, deliveryCount }: InFlightRange): AcquiredRange {
   return { first: offset(first), last: offset(last), deliveryCount }
 }

@@ -28,10 +28,15 @@ import { type TablePlan, type TableView } from './table.ts'
  * referenced no other row before, so there is no earlier result to delete.
  */
 type Instruction = 'answer' | 'answer-if-found' | 'leave' | 'leave-and-answer'
-const wishes: readonly Instruction[] = ['answer', 'answer-if-found', 'leave', 'leave-and-answer']
+const instructions: readonly Instruction[] = [
+  'answer',
+  'answer-if-found',
+  'leave',
+  'leave-and-answer',
+]
 
 export interface Subscription<K> {
-  readonly wish: Instruction
+  readonly instruction: Instruction
   readonly key: K
   readonly partition: number
   /** A hash of the left row's value. Undefined if the row was deleted. */
@@ -73,8 +78,8 @@ export function subscribe<K, V, KO>(
       const next = namedBy(copyOf(value), key)
       const last = namedBy(old, key)
       const version = versionOf(shape.value, value)
-      const send = (to: KO | undefined, wish: Instruction): void => {
-        const subscription = { wish, key: copyOf(key), partition, version }
+      const send = (to: KO | undefined, instruction: Instruction): void => {
+        const subscription = { instruction, key: copyOf(key), partition, version }
         forward({ key: to, value: subscription, timestampMs, headers })
       }
       const isMoved =
@@ -101,7 +106,7 @@ export class Subscriptions<K, KO> {
 
   update(to: KO, subscription: Subscription<K>): void {
     const text = this.#prefix(to) + textFromBytes(bytesOf(this.#key, subscription.key))
-    if (subscription.wish.startsWith('leave')) this.#rows.delete(text)
+    if (subscription.instruction.startsWith('leave')) this.#rows.delete(text)
     else this.#rows.set(text, { ...subscription, key: copyOf(subscription.key) })
   }
 
@@ -155,11 +160,12 @@ export function receiveSubscriptions<K, KO, VO>(
     const known = context.open(store)
     const { get } = partners.open(context)
     return ({ key: to, value: subscription, timestampMs, headers }) => {
-      const { wish, key, partition, version } = subscription
+      const { instruction, key, partition, version } = subscription
       if (to !== undefined) known.update(to, subscription)
       const partner = to === undefined ? undefined : get(to)
-      if (wish === 'leave' || (wish === 'answer-if-found' && partner === undefined)) return
-      const value = wish === 'leave-and-answer' ? undefined : partner?.value
+      if (instruction === 'leave' || (instruction === 'answer-if-found' && partner === undefined))
+        return
+      const value = instruction === 'leave-and-answer' ? undefined : partner?.value
       const timeMs = Math.max(timestampMs, partner?.timestampMs ?? 0)
       context.forward({
         key,
@@ -220,17 +226,17 @@ function versionOf<V>(serde: Serde<V>, value: V | undefined): number | undefined
 export function subscriptionSerde<K>(key: Serde<K>): Serde<Subscription<K>> {
   const serde: Serde<Subscription<K>> = {
     serialize: (subscription) => {
-      const writer = new ByteWriter(32).uint8(wishes.indexOf(subscription.wish))
+      const writer = new ByteWriter(32).uint8(instructions.indexOf(subscription.instruction))
       writer.int32(subscription.partition).varint(subscription.version ?? -1)
       return writer.bytes(bytesOf(key, subscription.key)).finish()
     },
     deserialize: (bytes) => {
       const reader = new ByteReader(bytes ?? new Uint8Array(0))
-      const wish = wishes[reader.uint8()] ?? 'leave'
+      const instruction = instructions[reader.uint8()] ?? 'leave'
       const partition = reader.int32()
       const version = reader.varint()
       return {
-        wish,
+        instruction,
         partition,
         version: version < 0 ? undefined : version,
         key: key.deserialize(reader.bytes(reader.remaining)),

@@ -12,10 +12,10 @@ import { errorFields, kafkaApi, possiblePartition } from './step.ts'
 export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsApi, {
   needs: ['alter-reassignments'],
   plan: ({ topics, allowReplicationFactorChange: mayChange, timeoutMs }) => {
-    const wishes = topics.flatMap(({ name: topic, partitions }) =>
+    const items = topics.flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partitionIndex: index, replicas }) => ({ topic, index, replicas })),
     )
-    const mapping = byItem(wishes, ({ topic, index, replicas }) => {
+    const mapping = byItem(items, ({ topic, index, replicas }) => {
       const partition = possiblePartition(index)
       if (partition === undefined) {
         const message = `there is no partition ${topic}-${index}`

@@ -46,7 +46,7 @@ type FetchBounds = Pick<
   'waitMsMax' | 'bytesMax' | 'recordCountMax' | 'takesWholeBatches'
 >
 
-const noWish: FetchBounds = { waitMsMax: 0, bytesMax: 0, recordCountMax: 0 }
+const acknowledgeOnly: FetchBounds = { waitMsMax: 0, bytesMax: 0, recordCountMax: 0 }
 const recordLimitMode = 1
 /** No leader hint is returned. Clients find the leader through a metadata refresh. */
 const currentLeader = { leaderId: -1, leaderEpoch: -1 }
@@ -54,7 +54,7 @@ const currentLeader = { leaderId: -1, leaderEpoch: -1 }
 export const shareFetch = kafkaApi(shareFetchApi, {
   needs: ['share-fetch'],
   plan: (request, surroundings) => {
-    const wish = {
+    const limits = {
       waitMsMax: Math.max(0, request.maxWaitMs),
       bytesMax: Math.min(Math.max(0, request.maxBytes), surroundings.responseBytesMax),
       recordCountMax:
@@ -64,7 +64,7 @@ export const shareFetch = kafkaApi(shareFetchApi, {
     const forgotten = request.forgottenTopicsData.flatMap(({ topicId, partitions }) =>
       partitions.map((partitionIndex) => ({ topicId, partitionIndex })),
     )
-    return exchange(request, { surroundings, wish, forgotten }, (result) => ({
+    return exchange(request, { surroundings, limits, forgotten }, (result) => ({
       partitionIndex: result.partitionIndex,
       ...result.fetched,
       acknowledgeErrorCode: result.acknowledged.errorCode,
@@ -104,7 +104,7 @@ function exchange<P>(
   request: AcknowledgeMessage,
   how: {
     readonly surroundings: Surroundings
-    readonly wish?: FetchBounds
+    readonly limits?: FetchBounds
     readonly forgotten?: readonly ShareTopicPartition[]
   },
   fieldsOf: (result: PartitionResult) => P,
@@ -124,18 +124,18 @@ function exchange<P>(
     entry: entryOf(requestPartition, how.surroundings),
   }))
   const partitions = items.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
-  const wish = how.wish ?? noWish
+  const limits = how.limits ?? acknowledgeOnly
   return {
     operation: 'share-fetch',
     request: {
       groupId: request.groupId ?? '',
       memberId: request.memberId ?? '',
-      ...wish,
+      ...limits,
       ...(partitions.length < items.length && { waitMsMax: 0 }),
       ...(request.shareSessionEpoch === closingEpoch && { isLeaving: true }),
       partitions,
     },
-    timeoutMs: wish.waitMsMax + 30_000,
+    timeoutMs: limits.waitMsMax + 30_000,
     next: (outcome) => {
       if (!outcome.ok && !isRetriable(outcome.code)) return respond(errorFields(outcome))
       const { lockMs = 0, partitions: news = [] } = outcome.ok ? outcome.value : {}
@@ -157,7 +157,7 @@ function exchange<P>(
  */
 function partitionsOf(
   { groupId, memberId, shareSessionEpoch, topics }: AcknowledgeMessage,
-  { surroundings, wish, forgotten = [] }: Parameters<typeof exchange>[1],
+  { surroundings, limits, forgotten = [] }: Parameters<typeof exchange>[1],
 ): readonly RequestPartition[] | SessionError {
   const named = topics.flatMap(({ topicId, partitions }) =>
     partitions.map(({ partitionIndex, acknowledgementBatches: batches }) => {
@@ -165,7 +165,7 @@ function partitionsOf(
     }),
   )
   if (shareSessionEpoch === openingEpoch) {
-    if (wish === undefined)
+    if (limits === undefined)
       return { errorCode: 123, errorMessage: 'Only a ShareFetch request can open a share session.' }
     if (named.some(({ batches }) => batches.length > 0))
       return {
@@ -174,10 +174,10 @@ function partitionsOf(
       }
   }
   const claim = { groupId: groupId ?? '', memberId: memberId ?? '', shareSessionEpoch }
-  const read = surroundings.shareSessions.step(claim, { added: wish ? named : [], forgotten })
+  const read = surroundings.shareSessions.step(claim, { added: limits ? named : [], forgotten })
   if ('errorCode' in read) return read
   const requestPartitions = new Map<string, RequestPartition>()
-  for (const requestPartition of wish === undefined || wish.recordCountMax === 0 ? [] : read)
+  for (const requestPartition of limits === undefined || limits.recordCountMax === 0 ? [] : read)
     requestPartitions.set(partitionKey(requestPartition), {
       ...requestPartition,
       batches: [],
@@ -186,7 +186,7 @@ function partitionsOf(
   for (const requestPartition of named) {
     const { batches = [], isWanted = false } =
       requestPartitions.get(partitionKey(requestPartition)) ?? {}
-    if (requestPartition.batches.length > 0 || wish === undefined)
+    if (requestPartition.batches.length > 0 || limits === undefined)
       requestPartitions.set(partitionKey(requestPartition), {
         ...requestPartition,
         batches: [...batches, ...requestPartition.batches],

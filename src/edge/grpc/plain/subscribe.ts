@@ -31,7 +31,7 @@ const fetchBytesMax = 256 * 1024
 const smallBatchBytesMax = 1024 * 1024
 const fetchWaitMs = 500
 /** How long a partition may be without a leader before the subscription ends. */
-const patienceMs = 30_000
+const leaderTimeoutMs = 30_000
 
 /** The destination of a subscription's records. */
 export interface RecordSink {
@@ -59,7 +59,7 @@ export async function subscribe(
   request: wire.SubscribeRequest,
   sink: RecordSink,
 ): Promise<Rejection | undefined> {
-  const found = await options.leaders.topic(request.topic, options.contextOf(patienceMs))
+  const found = await options.leaders.topic(request.topic, options.contextOf(leaderTimeoutMs))
   if (!found.ok) return found
   const topic = found.value
   const all = Array.from({ length: topic.partitionCount }, (_, index) => index)
@@ -168,7 +168,7 @@ class SubscribedPartition {
       question: query,
     }
     const call = { api: 'list-offsets', request: { partitions: [entry] } } as const
-    const outcome = await leaders.send(topicPartition, call, contextOf(patienceMs))
+    const outcome = await leaders.send(topicPartition, call, contextOf(leaderTimeoutMs))
     if (!outcome.ok) return outcome
     const result = outcome.value.partitions[0]
     return { ok: true, value: result?.offset ?? result?.highWatermark ?? offset(0) }
@@ -191,7 +191,7 @@ class SubscribedPartition {
     const outcome = await leaders.send(
       topicPartition,
       { api: 'fetch', request: wanted },
-      contextOf(patienceMs),
+      contextOf(leaderTimeoutMs),
     )
     return outcome.ok ? { ok: true, value: outcome.value.partitions[0] } : outcome
   }

@@ -26,7 +26,7 @@ export async function deleteRecords(
 ): Promise<Outcome<DeleteRecordsResponse>> {
   const { clock } = deps.ports
   const deadlineAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
-  if (!deps.purgatory.hasRoom('look'))
+  if (!deps.purgatory.hasCapacity('look'))
     return reject('THROTTLED', 'too many requests are pending on this broker')
   const partitions = await Promise.all(
     request.partitions.map(async (entry) => {

@@ -25,7 +25,7 @@ import { type OldQuery, type OldRead } from '../../partitions/old-records.ts'
 import { notHosted } from './not-hosted.ts'
 
 /** A response with less than this fraction of its byte limit left counts as full, since few batches would fit. */
-const roomShareMin = 1 / 8
+const freeFractionMin = 1 / 8
 /** The most partitions that one request reads concurrently. Matches the read concurrency of a log directory. */
 const readsTogetherMax = 8
 
@@ -35,7 +35,7 @@ export async function fetch(
   context: RequestContext,
 ): Promise<Outcome<FetchResponse>> {
   const deadlineAtMs = Math.min(context.deadlineAtMs, deps.ports.clock.nowMs() + request.waitMsMax)
-  const mayWait = deps.purgatory.hasRoom('look')
+  const mayWait = deps.purgatory.hasCapacity('look')
   for (;;) {
     const seen = seenNow(deps, request)
     const arrivals = deps.tiers && arrivalsNow(deps, request)
@@ -151,14 +151,14 @@ async function readAll(
 ): Promise<readonly PartitionFetched[]> {
   const fetchBytesMax = dynamicSetting(deps.metadata.current(), deps.viewer, 'fetch.max.bytes')
   const bytesMax = Math.min(request.bytesMax, fetchBytesMax)
-  const room: ResponseBudget = { bytesMax, bytesLeft: bytesMax }
+  const budget: ResponseBudget = { bytesMax, bytesLeft: bytesMax }
   const fetched: PartitionFetched[] = []
   let looks: FirstLook[] = []
   let wanted = { count: 0, bytes: 0 }
   for (const entry of request.partitions) {
-    const surelyFits = wanted.bytes + entry.bytesMax <= room.bytesLeft
+    const surelyFits = wanted.bytes + entry.bytesMax <= budget.bytesLeft
     if (wanted.count === readsTogetherMax || (wanted.count > 0 && !surelyFits)) {
-      for (const one of await readTogether(deps, request, { looks, room })) fetched.push(one)
+      for (const one of await readTogether(deps, request, { looks, budget })) fetched.push(one)
       looks = []
       wanted = { count: 0, bytes: 0 }
     }
@@ -169,7 +169,7 @@ async function readAll(
     wanted.count += 1
     wanted.bytes += entry.bytesMax
   }
-  for (const one of await readTogether(deps, request, { looks, room })) fetched.push(one)
+  for (const one of await readTogether(deps, request, { looks, budget })) fetched.push(one)
   return fetched
 }
 
@@ -222,14 +222,14 @@ function resignIfUnsure(deps: BrokerDeps, hosted: HostedPartition, entry: Partit
 async function readTogether(
   deps: BrokerDeps,
   request: FetchRequest,
-  { looks, room }: { readonly looks: readonly FirstLook[]; readonly room: ResponseBudget },
+  { looks, budget }: { readonly looks: readonly FirstLook[]; readonly budget: ResponseBudget },
 ): Promise<readonly PartitionFetched[]> {
-  const hasRoom = room.bytesLeft >= room.bytesMax * roomShareMin
+  const hasBudget = budget.bytesLeft >= budget.bytesMax * freeFractionMin
   const reads = await Promise.all(
     looks.map(async ({ entry, hosted, upTo }) =>
-      hosted === undefined || upTo === undefined || !hasRoom
+      hosted === undefined || upTo === undefined || !hasBudget
         ? undefined
-        : readOne(deps, hosted, { entry, upTo, bytesMax: room.bytesLeft }),
+        : readOne(deps, hosted, { entry, upTo, bytesMax: budget.bytesLeft }),
     ),
   )
   return looks.flatMap(({ entry, hosted, error, upTo, aborted }, index) => {
@@ -240,8 +240,8 @@ async function readTogether(
     const isOld = 'aborted' in read
     // While remote records are loading, report the offsets so that the consumer knows that it is behind.
     if (read.slices.length === 0) return isOld ? fetchedOf(entry, { hosted }) : []
-    const fits = room.bytesLeft === room.bytesMax || read.bytes <= room.bytesLeft
-    if (fits) room.bytesLeft -= read.bytes
+    const fits = budget.bytesLeft === budget.bytesMax || read.bytes <= budget.bytesLeft
+    if (fits) budget.bytesLeft -= read.bytes
     const records = fits ? read.slices : []
     return fetchedOf(entry, {
       hosted,
@@ -317,7 +317,7 @@ function validate(
       code: verdict,
       message: `${name} is not led by this broker in the requested leader epoch`,
     }
-  if (!deps.standing.isServing()) {
+  if (!deps.registrationState.isServing()) {
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `broker ${deps.identity.nodeId} is fenced` }
   }
   const [start, end] = [hosted.firstOffset(), hosted.log.endOffset()]

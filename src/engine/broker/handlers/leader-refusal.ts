@@ -6,13 +6,13 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 
 /** Returns an error code unless this broker is the unfenced leader, in `leaderEpoch` if one is given. */
 export function checkLeadership(
-  { standing }: Pick<BrokerDeps, 'standing'>,
+  { registrationState }: Pick<BrokerDeps, 'registrationState'>,
   hosted: HostedPartition,
   leaderEpoch?: Epoch,
 ): ErrorCode | undefined {
   const verdict = hosted.state.checkEpoch(leaderEpoch)
   if (verdict !== 'right') return verdict
-  return standing.isServing() ? undefined : 'NOT_LEADER_OR_FOLLOWER'
+  return registrationState.isServing() ? undefined : 'NOT_LEADER_OR_FOLLOWER'
 }
 
 /** False while a new leader's high watermark may be lower than one that clients have already seen (KIP-207). */

@@ -67,7 +67,7 @@ export async function produce(
   request: ProduceRequest,
   context: RequestContext,
 ): Promise<Outcome<ProduceResponse>> {
-  if (!deps.purgatory.hasRoom('append')) {
+  if (!deps.purgatory.hasCapacity('append')) {
     return reject('THROTTLED', 'too many requests are pending on this broker; nothing was appended')
   }
   const { acks, transactionalId, addsPartitions = false } = request
@@ -130,8 +130,9 @@ function repackFor({ deps, deadlineAtMs }: ProduceRun, hosted: HostedPartition):
   if (!isScheduled(hosted)) return { key, validate, config: () => hosted.config(), deadlineAtMs }
   // Scheduled records are decoded one by one, and only then receive their keys (`core/schedule/admit.ts`).
   const opened = { 'compression.type': 'uncompressed', 'cleanup.policy': 'delete' } as const
-  const hasRoom = async (): Promise<void> => deps.schedules.hasRoom(hosted.partition, deadlineAtMs)
-  return { key, config: () => ({ ...hosted.config(), ...opened }), deadlineAtMs, hasRoom }
+  const awaitCapacity = async (): Promise<void> =>
+    deps.schedules.waitForCapacity(hosted.partition, deadlineAtMs)
+  return { key, config: () => ({ ...hosted.config(), ...opened }), deadlineAtMs, awaitCapacity }
 }
 
 function isScheduled(hosted: HostedPartition): boolean {
@@ -220,7 +221,7 @@ function appendEntry(
   if (!sound.ok) return itemError(sound.code, `${nameOf(hosted)}: ${sound.message}`)
   if (hosted.log.endOffset() + sound.recordCount > Number.MAX_SAFE_INTEGER)
     return itemError('INVALID_RECORD', `${nameOf(hosted)} has no offsets left: use another topic`)
-  const known = judgeProducer(deps, { hosted, leader, records: entry.records })
+  const known = checkSequence(deps, { hosted, leader, records: entry.records })
   if (known !== 'new') return known
   const unsafe = whyNotKept(hosted, leader, acks)
   if (unsafe !== undefined) return unsafe
@@ -240,7 +241,7 @@ function whyNotKept(hosted: HostedPartition, leader: Leader, acks: Acks): ItemEr
 }
 
 /** Validates the producer's sequence numbers. Returns `new`, the original offsets of a duplicate, or an error. */
-function judgeProducer(
+function checkSequence(
   { verifier }: BrokerDeps,
   { hosted, leader, records }: RecordsToAppend,
 ): Appended | ItemError | 'new' {

@@ -29,7 +29,7 @@ export async function restoreRecords(
   const leader = hosted.state.leader()
   if (rejection !== undefined || leader === undefined)
     return rejection ?? reject('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
-  if (!purgatory.hasRoom('append'))
+  if (!purgatory.hasCapacity('append'))
     return reject('THROTTLED', 'too many requests are pending on this broker')
   if (!leader.hasEnoughInSync())
     return reject('NOT_ENOUGH_REPLICAS', `${name} has too few in-sync replicas`)

@@ -14,7 +14,7 @@ import { type SaveShareStateRequest } from '../../../core/api/share-groups.ts'
 import { type GroupConfig, releaseWaitMs } from '../../../core/config/group-settings.ts'
 import { batchBytes, verifyBatch } from '../../../core/record/batch-header.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
-import { HandOut, type HandOutRoom, hasRoom } from '../../../core/replica/share/hand-out.ts'
+import { HandOut, type FetchBudget, hasBudget } from '../../../core/replica/share/hand-out.ts'
 import { decodeShare, encodeShare } from '../../../core/replica/share/saved-share.ts'
 import {
   type SetAside,
@@ -161,19 +161,23 @@ export class LedShare {
 
   /** Acquires the available records. The caller must wait until the change is saved before it responds. */
   async handOut(
-    room: HandOutRoom,
+    budget: FetchBudget,
     isolation: Isolation,
     context: RequestContext,
   ): Promise<{ readonly given: HandOut; readonly error?: ItemError }> {
     return this.#turns.run(async () => {
-      const given = new HandOut(this.state, room)
+      const given = new HandOut(this.state, budget)
       const versionBefore = this.state.version
       let error: ItemError | undefined
-      for (let count = 0; count < readCountMax && hasRoom(room) && error === undefined; count++) {
+      for (
+        let count = 0;
+        count < readCountMax && hasBudget(budget) && error === undefined;
+        count++
+      ) {
         const from = this.#next(given.position, isolation)
         if (from === undefined || context.signal?.aborted === true) break
-        const wantedBytes = Math.ceil(room.leftCount * this.#recordBytes * 1.25)
-        const bytesMax = Math.min(room.leftBytes, wantedBytes)
+        const wantedBytes = Math.ceil(budget.leftCount * this.#recordBytes * 1.25)
+        const bytesMax = Math.min(budget.leftBytes, wantedBytes)
         const read = await this.read({ from, bytesMax, isolation }, context)
         if (read === undefined || !this.isLed()) break
         error = read.error

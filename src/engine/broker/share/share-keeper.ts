@@ -95,7 +95,7 @@ export class ShareCoordinator {
    * it is missing in two consecutive sweeps and the broker is unfenced.
    */
   async run(signal: AbortSignal): Promise<void> {
-    const { ports, metadata, standing } = this.#deps
+    const { ports, metadata, registrationState } = this.#deps
     let missedBefore = new Set<TopicId>()
     for (;;) {
       await sleep(ports.clock, sweepPauseMs, signal)
@@ -104,7 +104,7 @@ export class ShareCoordinator {
       const isGone = (id: TopicId): boolean => {
         if (metadata.current().topics.has(id)) return false
         missed.add(id)
-        return missedBefore.has(id) && standing.isServing()
+        return missedBefore.has(id) && registrationState.isServing()
       }
       for (const shard of this.#coordinator.seats()) {
         const deadlineAtMs = ports.clock.nowMs() + sweepTimeoutMs

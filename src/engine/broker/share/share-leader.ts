@@ -20,7 +20,7 @@ import {
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { type GroupConfig } from '../../../core/config/group-settings.ts'
 import { partitionKey } from '../../../core/replica/fetch-plan.ts'
-import { type HandOut, type HandOutRoom, hasRoom } from '../../../core/replica/share/hand-out.ts'
+import { type HandOut, type FetchBudget, hasBudget } from '../../../core/replica/share/hand-out.ts'
 import { type Holder } from '../../../core/replica/share/share-partition.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
@@ -119,7 +119,7 @@ export class ShareLeader {
     const { clock } = ports
     const untilMs = Math.min(context.deadlineAtMs - saveMarginMs, clock.nowMs() + request.waitMsMax)
     const bytesMax = dynamicSetting(metadata.current(), viewer, 'fetch.max.bytes')
-    const room: HandOutRoom = {
+    const budget: FetchBudget = {
       holder,
       takesWholeBatches: request.takesWholeBatches === true,
       leftCount: request.recordCountMax,
@@ -138,10 +138,10 @@ export class ShareLeader {
       if (hasRecords()) await group.afterSave()
       const seenCount = ringCount()
       for (const visit of wanted)
-        if (hasRoom(room) && visit.share?.hasRecords(isolation) === true)
-          await takeFrom(visit, { room, isolation, context })
+        if (hasBudget(budget) && visit.share?.hasRecords(isolation) === true)
+          await takeFrom(visit, { budget, isolation, context })
       const hasNews =
-        room.leftCount < request.recordCountMax ||
+        budget.leftCount < request.recordCountMax ||
         wanted.some(({ error }) => error !== undefined) ||
         shares.some((share) => !share.isLed())
       const leftMs = untilMs - clock.nowMs()
@@ -228,11 +228,11 @@ function validateAcks(
 
 async function takeFrom(
   visit: Visit,
-  how: Pick<ShareCall, 'isolation' | 'context'> & { readonly room: HandOutRoom },
+  how: Pick<ShareCall, 'isolation' | 'context'> & { readonly budget: FetchBudget },
 ): Promise<void> {
   const { share } = visit
   if (share === undefined) return
-  const { given, error } = await share.handOut(how.room, how.isolation, how.context)
+  const { given, error } = await share.handOut(how.budget, how.isolation, how.context)
   if (given.acquired.length === 0) {
     visit.error = error
     return

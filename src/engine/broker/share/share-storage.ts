@@ -17,7 +17,7 @@ import { knowsPresent } from '../handlers/not-hosted.ts'
 type ShareCoordinatorApi = 'claim-share-state' | 'save-share-state' | 'reset-share-state'
 
 /** How long a request is retried. This covers an election, and ends before the client's own request times out. */
-const patienceMs = 4000
+const timeoutMs = 4000
 
 /** Returns the share coordinator's response, or `COORDINATOR_NOT_AVAILABLE`. `newCall` runs once per attempt. */
 export async function callShareCoordinator<A extends ShareCoordinatorApi>(
@@ -26,7 +26,7 @@ export async function callShareCoordinator<A extends ShareCoordinatorApi>(
   newCall: () => { readonly api: A; readonly request: Apis[A]['request'] },
   untilMs = Infinity,
 ): Promise<Outcome<Apis[A]['response']>> {
-  const deadlineAtMs = Math.min(untilMs, deps.ports.clock.nowMs() + patienceMs)
+  const deadlineAtMs = Math.min(untilMs, deps.ports.clock.nowMs() + timeoutMs)
   const coordinator: LeaderLookup = () => {
     const partitions = coordinatorTopic(deps, 'share group')?.partitions
     return partitions?.[coordinatorPartition(groupId, partitions.length)]?.leader

@@ -31,7 +31,7 @@ interface DueCommit {
 type CommitErrors = Map<GroupPartition, SluiceError>
 
 /** How long a commit with a stale member epoch waits for a heartbeat to bring the new one. */
-export const epochPatienceMs = 1000
+export const epochWaitMs = 1000
 
 /** Commits the offsets of one member. */
 export class Commits {
@@ -151,7 +151,7 @@ export class Commits {
       if (isBehind)
         calls.reportRetry(`committing for group ${calls.key}`, outcome, atMs - timeoutMs)
       membership.reportSoon()
-      await membership.changed.wait({ timeout: { clock: ports.clock, ms: epochPatienceMs } })
+      await membership.changed.wait({ timeout: { clock: ports.clock, ms: epochWaitMs } })
     }
   }
 

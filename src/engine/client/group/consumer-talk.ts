@@ -5,10 +5,10 @@
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 import { type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { type CoordinatorCallOptions, type CoordinatorCalls } from '../coordinator-calls.ts'
-import { type HeartbeatResult, type MemberReport, type MemberTalk } from './membership.ts'
+import { type HeartbeatResult, type MemberReport, type MemberProtocol } from './membership.ts'
 
 /** The subscription that a consumer sends to its coordinator. */
-export interface ConsumerTalkOptions {
+export interface ConsumerProtocolOptions {
   readonly topicNames: readonly string[]
   readonly assignor: string | undefined
   /** How long it may take to let go of partitions. */
@@ -25,12 +25,12 @@ export interface MemberHost {
   readonly lost: (why: Rejection) => void
 }
 
-export class ConsumerTalk implements MemberTalk {
+export class ConsumerProtocol implements MemberProtocol {
   readonly #calls: CoordinatorCalls
   readonly #host: MemberHost
-  #options: ConsumerTalkOptions
+  #options: ConsumerProtocolOptions
 
-  constructor(calls: CoordinatorCalls, host: MemberHost, options: ConsumerTalkOptions) {
+  constructor(calls: CoordinatorCalls, host: MemberHost, options: ConsumerProtocolOptions) {
     this.#calls = calls
     this.#host = host
     this.#options = options

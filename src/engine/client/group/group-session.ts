@@ -27,7 +27,7 @@ import { CoordinatorCalls } from '../coordinator-calls.ts'
 import { type GroupConsumerOptions, type GroupEvent } from './group-options.ts'
 import { GroupPartition } from './group-partition.ts'
 import { TransactionalOffsets } from './transactional-offsets.ts'
-import { ConsumerTalk, type MemberHost } from './consumer-talk.ts'
+import { ConsumerProtocol, type MemberHost } from './consumer-talk.ts'
 import { Membership } from './membership.ts'
 import { readStableOffsets } from './stable-offsets.ts'
 import { causeOfStall, learnEnds, Stalls } from './stalls.ts'
@@ -69,7 +69,7 @@ export class GroupSession implements MemberHost {
   #member:
     | {
         readonly membership: Membership
-        readonly talk: ConsumerTalk
+        readonly protocol: ConsumerProtocol
         readonly stop: AbortController
       }
     | undefined
@@ -140,7 +140,7 @@ export class GroupSession implements MemberHost {
       before.length === topicNames.length && topicNames.every((name) => before.includes(name))
     if (this.#member === undefined) this.#join()
     else if (!isSame) {
-      this.#member.talk.subscribe(topicNames)
+      this.#member.protocol.subscribe(topicNames)
       this.#member.membership.reportAll()
       this.#reconcile() // no loop could consume the fetched records of an unsubscribed topic,
       this.#arrange() // including those of partitions that a rejected commit has marked as lost
@@ -244,20 +244,20 @@ export class GroupSession implements MemberHost {
   #join(): void {
     const { group: groupId, instanceId, assignor, rebalanceTimeoutMs } = this.#options
     const stop = new AbortController()
-    const talk = new ConsumerTalk(this.#calls, this, {
+    const protocol = new ConsumerProtocol(this.#calls, this, {
       topicNames: this.#topicNames,
       assignor: assignor === 'uniform' ? undefined : assignor,
       // The coordinator waits a little longer than the handlers, to leave time for the final commit.
       rebalanceTimeoutMs: rebalanceTimeoutMs + 2 * stopGraceMs + 10_000,
     })
-    const membership = new Membership(this.#cluster, [talk], {
+    const membership = new Membership(this.#cluster, [protocol], {
       groupId,
       instanceId: instanceId === '' ? undefined : instanceId,
       kept: ({ message }) => {
         this.#keptOut(message)
       },
     })
-    this.#member = { membership, talk, stop }
+    this.#member = { membership, protocol, stop }
     this.#lifecycle.spawn('group-member', async () => {
       try {
         await membership.run(stop.signal)
@@ -451,9 +451,11 @@ export class GroupSession implements MemberHost {
     if (this.marksWork && !partition.isIdle()) {
       const { clock } = this.#cluster.ports
       const within = (ms: number) => ({ timeout: { clock, ms } })
-      const patience = within(this.#options.rebalanceTimeoutMs)
+      const rebalanceWait = within(this.#options.rebalanceTimeoutMs)
       // Until `close`, the record at which a loop was left may be worked on in a transaction.
-      await (this.isClosed ? partition.waitIdleOrExited(patience) : partition.waitIdle(patience))
+      await (this.isClosed
+        ? partition.waitIdleOrExited(rebalanceWait)
+        : partition.waitIdle(rebalanceWait))
       if (!partition.isIdle()) {
         partition.stop()
         await partition.waitIdle(within(stopGraceMs))

@@ -29,7 +29,7 @@ export class Lanes {
   }
 
   /** Waits until another task could start immediately, and waiting tasks retain less than `bytesMax()`. */
-  async hasRoom(bytesMax: () => number): Promise<void> {
+  async waitForCapacity(bytesMax: () => number): Promise<void> {
     await this.#ended.until(
       () => this.#busyCount < this.#busyCountMax && this.#heldBytes < bytesMax(),
     )

@@ -40,7 +40,7 @@ export interface HeartbeatResult extends Pick<
 }
 
 /** A group protocol, together with what the member owns under it. */
-export interface MemberTalk {
+export interface MemberProtocol {
   /** Everything that the member owns, serialized for comparison. It is sent to the coordinator when it changes. */
   readonly ownedText: () => string
   /** Sends a heartbeat. It includes what the member owns if `isOwnedNew`, and all other optional fields if `isFull`. */
@@ -67,7 +67,7 @@ export interface MemberOptions {
 const newsWaitMs = 4000
 
 /** How long a heartbeat tries to reach a coordinator before a new one is built. */
-const heartbeatPatienceMs = 30_000
+const heartbeatTimeoutMs = 30_000
 /** Delay before a static member retries while another member still has its instance ID. */
 const instanceIdRetryMs = 1000
 /** Delay before a retry after a join was rejected as if the member had already been removed. */
@@ -79,11 +79,11 @@ export class Membership {
   readonly changed = new Notifier()
   readonly #ports: ClientPorts
   readonly #waits: ClusterView['waits']
-  readonly #talks: readonly MemberTalk[]
+  readonly #protocols: readonly MemberProtocol[]
   /** The member ID. */
   readonly id: string
   readonly #options: MemberOptions
-  #talkIndex = 0
+  #protocolIndex = 0
   /** Number of protocol rejections since the last successful heartbeat. */
   #rejectedCount = 0
   /** Since when joins have been rejected. */
@@ -112,12 +112,12 @@ export class Membership {
   /** A member that supports several protocols tries them in the given order. */
   constructor(
     { ports, waits }: Pick<ClusterView, 'ports' | 'waits'>,
-    talks: readonly [MemberTalk, ...MemberTalk[]],
+    protocols: readonly [MemberProtocol, ...MemberProtocol[]],
     options: MemberOptions,
   ) {
     this.#ports = ports
     this.#waits = waits
-    this.#talks = talks
+    this.#protocols = protocols
     this.#options = options
     this.id = ports.entropy.uuid()
   }
@@ -202,11 +202,11 @@ export class Membership {
       reportNumber: ++this.#reportCount,
     }
     const deadline = { atMs: this.#ports.clock.nowMs() + timeoutMs }
-    await this.#talk().report(report, { isFull: false, isOwnedNew: false }, deadline)
+    await this.#protocol().report(report, { isFull: false, isOwnedNew: false }, deadline)
   }
 
-  #talk(): MemberTalk {
-    return present(this.#talks[this.#talkIndex], 'a protocol of the member')
+  #protocol(): MemberProtocol {
+    return present(this.#protocols[this.#protocolIndex], 'a protocol of the member')
   }
 
   #identity(): { readonly memberId: string; readonly instanceId?: string } {
@@ -219,7 +219,7 @@ export class Membership {
     const { groupId, instanceId } = this.#options
     // A static member outlives its process, so its connection is not used to detect failure.
     const waitMsMax = instanceId === undefined ? newsWaitMs : 0
-    const talk = this.#talk()
+    const protocol = this.#protocol()
     const number = ++this.#reportCount
     const waiting = new AbortController()
     const stop = (): void => {
@@ -227,7 +227,7 @@ export class Membership {
     }
     signal.addEventListener('abort', stop, { once: true })
     if (waitMsMax > 0) this.#waiting = waiting
-    const ownedText = talk.ownedText()
+    const ownedText = protocol.ownedText()
     const what = {
       isFull: this.#acknowledgedOwned === undefined,
       isOwnedNew: ownedText !== this.#acknowledgedOwned,
@@ -243,7 +243,7 @@ export class Membership {
     }
     this.#acknowledgedOwned = undefined // if the response is lost, the coordinator's view is unknown
     const sentAtMs = this.#ports.clock.nowMs()
-    const atMs = sentAtMs + heartbeatPatienceMs
+    const atMs = sentAtMs + heartbeatTimeoutMs
     try {
       // A plain retry would get a response without the changes that the lost response carried.
       const until = {
@@ -252,7 +252,7 @@ export class Membership {
         endsWhenUnsure: true,
         tryFailed: this.#markDisconnected,
       }
-      const outcome = await talk.report(report, what, until)
+      const outcome = await protocol.report(report, what, until)
       if (!outcome.ok) return this.#onRejection(outcome)
       if (outcome.value.repeatFor !== undefined) {
         this.#coordinatorEpoch = outcome.value.repeatFor
@@ -292,13 +292,13 @@ export class Membership {
     const isForeign = code === 'INCONSISTENT_GROUP_PROTOCOL' || code === 'UNSUPPORTED_VERSION'
     if (isForeign) this.#rejectedCount += 1
     // The first protocol is tried again after the others, since the group may have changed its protocol meanwhile.
-    const isLeft = isForeign && this.#rejectedCount <= 2 * (this.#talks.length - 1)
+    const isLeft = isForeign && this.#rejectedCount <= 2 * (this.#protocols.length - 1)
     if (!isOut && !isLeft) throw new SluiceError(code, message)
     const pauseMs = isOut && this.#epoch === joiningEpoch ? this.#onJoinRejected(why) : 0
-    if (isOut || this.#epoch !== joiningEpoch) this.#talk().lost(why)
+    if (isOut || this.#epoch !== joiningEpoch) this.#protocol().lost(why)
     this.#sureUntilMs = Infinity // the member now owns nothing that it could lose
     this.#epoch = joiningEpoch
-    if (isForeign) this.#talkIndex = (this.#talkIndex + 1) % this.#talks.length
+    if (isForeign) this.#protocolIndex = (this.#protocolIndex + 1) % this.#protocols.length
     return pauseMs
   }
 

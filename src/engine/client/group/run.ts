@@ -84,11 +84,11 @@ export class HandlerRun<K, V> {
     this.#ending.abort()
     ending.release()
     const { clock, handlerMsMax } = this.#deps
-    const patience = clock.after(handlerMsMax, () => {
+    const stopTimer = clock.after(handlerMsMax, () => {
       this.#stopping.abort()
     })
     await Promise.all(this.#loops.values())
-    patience.cancel()
+    stopTimer.cancel()
     if (!this.#session.isClosed) await this.#session.commits.flush()
     if (this.#failure !== undefined) throw this.#failure
   }
@@ -162,7 +162,7 @@ export class HandlerRun<K, V> {
     const bytesMax = (): number =>
       Math.max(waitingBytesMin, this.#deps.waitingBytesMax / this.#loops.size)
     for (;;) {
-      await lanes.hasRoom(bytesMax)
+      await lanes.waitForCapacity(bytesMax)
       if (!isCurrent()) return
       const record = records.nextRecord()
       if (record === undefined) break

@@ -6,7 +6,7 @@ import { type Offset } from '../../../base/id.ts'
 import { type TransactionOf } from '../../../core/api/transactions.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import { before, type Deadline } from '../waiting.ts'
-import { type CommitDeps, type Commits, epochPatienceMs } from './commits.ts'
+import { type CommitDeps, type Commits, epochWaitMs } from './commits.ts'
 import { type GroupPartition } from './group-partition.ts'
 
 export interface TransactionalDeps extends Omit<CommitDeps, 'timeoutMs'> {
@@ -88,7 +88,7 @@ export class TransactionalOffsets {
       const isBehind = error.code === 'STALE_MEMBER_EPOCH' && ports.clock.nowMs() < deadline.atMs
       if (!isBehind) throw errorOfRejection({ ok: false, ...error })
       host.reportSoon()
-      await host.changed.wait({ timeout: { clock: ports.clock, ms: epochPatienceMs } })
+      await host.changed.wait({ timeout: { clock: ports.clock, ms: epochWaitMs } })
     }
   }
 

@@ -118,7 +118,7 @@ export class TransactionalRun<K, V> {
         if (failure instanceof FinalError) throw failure.cause
         if (failure instanceof DeadLetterTooLarge) continue
         if (isFencedPermanently(failure)) throw failure
-        const pauseMs = this.#judge(failure, progress, producer.transactionTimeoutMs)
+        const pauseMs = this.#onTransactionFailure(failure, progress, producer.transactionTimeoutMs)
         await sleep(ports.clock, pauseMs, signal)
       } finally {
         this.#fit(progress)
@@ -232,7 +232,11 @@ export class TransactionalRun<K, V> {
    * Attributes the failure of a transaction to a record or to the cluster, and returns the delay before the next one.
    * Throws if the run must stop.
    */
-  #judge(cause: unknown, progress: TransactionProgress<K, V>, timeoutMs: number): number {
+  #onTransactionFailure(
+    cause: unknown,
+    progress: TransactionProgress<K, V>,
+    timeoutMs: number,
+  ): number {
     const { ports, waits } = this.#deps
     const { count, last, startedAtMs, partition } = progress
     const tookMs = ports.clock.nowMs() - startedAtMs

@@ -118,7 +118,7 @@ interface Opening {
   /** Called each time a schema registry lookup fails to get a response. */
   readonly stalled: () => void
   /** No further batch is opened once this many bytes are decompressed. */
-  readonly roomBytes: number
+  readonly budgetBytes: number
 }
 
 /** Extracts the acquired records from their batches. Rejects if a batch cannot be read. */
@@ -129,7 +129,7 @@ export async function openDelivery<K, V>(
     readonly acquired: readonly AcquiredRange[]
     readonly records: readonly Uint8Array[]
   },
-  { signal, stalled, roomBytes }: Opening,
+  { signal, stalled, budgetBytes }: Opening,
 ): Promise<Delivery<K, V>> {
   const { ports } = cluster
   const { acquired } = response
@@ -144,7 +144,7 @@ export async function openDelivery<K, V>(
   let at = 0
   let inflatedBytes = 0
   for (const stored of reader.ahead(Infinity)) {
-    if (inflatedBytes >= roomBytes) {
+    if (inflatedBytes >= budgetBytes) {
       const { before, after } = splitAt(acquired, stored.baseOffset)
       return { jobs, gaps: gapsOf(before, jobs), unopened: after, inflatedBytes }
     }

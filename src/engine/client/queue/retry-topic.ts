@@ -69,10 +69,10 @@ export function originalOf<K, V>(
  */
 export async function prepareRetryTopic(
   cluster: ClusterView,
-  wish: { readonly name: string; readonly isNeeded: boolean; readonly source: TopicDescription },
+  spec: { readonly name: string; readonly isNeeded: boolean; readonly source: TopicDescription },
   deadline: Deadline,
 ): Promise<boolean> {
-  const { name, isNeeded, source } = wish
+  const { name, isNeeded, source } = spec
   const lookup = { topics: [name], createsNothing: true } as const
   const { topics } = await requestAnyBroker(cluster, 'metadata', lookup, { deadline })
   const isThere = topics[0]?.id !== undefined

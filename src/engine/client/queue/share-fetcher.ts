@@ -41,7 +41,7 @@ export interface ShareFetcherDeps<K, V> {
   readonly fail: (cause: unknown) => void
 }
 
-type FetchWish = Pick<
+type FetchSpec = Pick<
   ShareFetchRequest,
   'partitions' | 'recordCountMax' | 'waitMsMax' | 'isLeaving'
 >
@@ -131,9 +131,9 @@ export class ShareFetcher<K, V> {
   async leave(): Promise<void> {
     this.#next?.timer.cancel()
     await Promise.all([this.#fetches.close(), this.#acknowledgements.close()])
-    const wish = { partitions: [], recordCountMax: 0, waitMsMax: 0, isLeaving: true } as const
+    const spec = { partitions: [], recordCountMax: 0, waitMsMax: 0, isLeaving: true } as const
     const leaving = Array.from(this.#byLeader().keys(), async (leader) =>
-      this.#request(leader, wish, { timeoutMs: leaveMs }),
+      this.#request(leader, spec, { timeoutMs: leaveMs }),
     )
     await Promise.all(leaving)
   }
@@ -235,13 +235,13 @@ export class ShareFetcher<K, V> {
     targets: readonly SharedPartition<K, V>[],
     {
       signal,
-      ...room
-    }: Pick<FetchWish, 'recordCountMax' | 'waitMsMax'> & { readonly signal: AbortSignal },
+      ...limits
+    }: Pick<FetchSpec, 'recordCountMax' | 'waitMsMax'> & { readonly signal: AbortSignal },
   ): Promise<void> {
     this.#fetching.add(leader)
     try {
-      const wish = { partitions: targets.map((one) => entryOf(one, [])), ...room }
-      const outcome = await this.#request(leader, wish, {
+      const spec = { partitions: targets.map((one) => entryOf(one, [])), ...limits }
+      const outcome = await this.#request(leader, spec, {
         timeoutMs: waitMsMax + responseTimeoutMs,
         signal,
       })
@@ -278,14 +278,14 @@ export class ShareFetcher<K, V> {
       unopened.clear()
       this.lookSoon()
     }
-    let roomBytes = inflatedBytesMax
+    let budgetBytes = inflatedBytesMax
     for (const [partition, response] of unopened) {
-      const opening = { signal, stalled, roomBytes }
+      const opening = { signal, stalled, budgetBytes }
       const delivery = await openDelivery(cluster, partition.source, response, opening)
       if (!unopened.delete(partition)) return
       // Otherwise an earlier partition in the response could use up the budget every time.
-      if (roomBytes <= 0) partition.isPassedOver = true
-      roomBytes -= delivery.inflatedBytes
+      if (budgetBytes <= 0) partition.isPassedOver = true
+      budgetBytes -= delivery.inflatedBytes
       for (const range of delivery.unopened) partition.say({ ...range, type: 'return' })
       for (const gap of delivery.gaps) partition.say({ ...gap, type: 'accept' })
       arrived(this.#hold(partition, delivery.jobs))
@@ -313,8 +313,8 @@ export class ShareFetcher<K, V> {
     for (const partition of targets) partition.isAcknowledging = true
     const sent = targets.map((partition) => ({ partition, words: partition.takeWords() }))
     const partitions = sent.map(({ partition, words }) => entryOf(partition, words))
-    const wish = { partitions, recordCountMax: 0, waitMsMax: 0 }
-    const outcome = await this.#request(leader, wish, { timeoutMs: responseTimeoutMs, signal })
+    const spec = { partitions, recordCountMax: 0, waitMsMax: 0 }
+    const outcome = await this.#request(leader, spec, { timeoutMs: responseTimeoutMs, signal })
     if (signal.aborted) return
     const responses = byKey(outcome)
     for (const { partition, words } of sent) {
@@ -343,12 +343,12 @@ export class ShareFetcher<K, V> {
 
   async #request(
     leader: NodeId,
-    wish: FetchWish,
+    spec: FetchSpec,
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
   ): Promise<Outcome<ShareFetchResponse>> {
     const { cluster, member } = this.#deps
     // The broker reserves this much memory for the response.
-    const request = { ...member, ...wish, bytesMax: wish.recordCountMax > 0 ? bytesMax : 0 }
+    const request = { ...member, ...spec, bytesMax: spec.recordCountMax > 0 ? bytesMax : 0 }
     try {
       return await cluster.request(leader, 'share-fetch', request, options)
     } catch (cause) {

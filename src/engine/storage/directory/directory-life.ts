@@ -104,8 +104,8 @@ export class DirectoryIncarnation {
   /** Registers a log that exists in the table. */
   addLog(log: Omit<TableLog, 'isDamaged'>): OpenLog {
     const commit = present(this.#commits.get(log.row.flush), 'a journal for a log')
-    const sharedRoom = this.#writers.of(log.row.topicId)
-    const state = logStateOf({ ...log, pool: this.#pool, sharedRoom, life: this.#found })
+    const sharedAllocator = this.#writers.of(log.row.topicId)
+    const state = logStateOf({ ...log, pool: this.#pool, sharedAllocator, life: this.#found })
     const open = new OpenLog(state, commit, this.#logParts)
     this.#states.add(state)
     this.#byName.set(nameOf(state), open)

@@ -144,7 +144,7 @@ export class DirectorySpace {
   }
 
   /** Called before the directory is opened, because another program may have filled the disk meanwhile. */
-  async makeRoomToOpen(): Promise<void> {
+  async freeSpaceToOpen(): Promise<void> {
     if (await releaseBallastIfFull(this.#deps))
       this.#borrowedBytes = this.#deps.settings.ballastBytes
   }
@@ -153,7 +153,7 @@ export class DirectorySpace {
    * True if there is enough free space for recovery. Checking first matters, because a failed attempt leaves no files
    * open for readers.
    */
-  async hasRoomToOpen(): Promise<boolean> {
+  async hasSpaceToOpen(): Promise<boolean> {
     const space = await this.#spaceIfKnown()
     return space !== undefined && space.freeBytes > bytesToOpen(this.#deps.settings)
   }

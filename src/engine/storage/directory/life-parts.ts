@@ -25,5 +25,5 @@ export interface IncarnationDeps {
   readonly files: SegmentFiles
   readonly disk: DirectorySpace
   /** Notified when appends that wait for space in the journal or in a segment file should retry. */
-  readonly room: Notifier
+  readonly capacityFreed: Notifier
 }

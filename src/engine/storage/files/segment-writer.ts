@@ -12,7 +12,7 @@ import { type LogRow } from '../table/rows.ts'
 import { segmentHeaderBytes, type Reservation, type SegmentOwner } from './segment-files.ts'
 
 /** Allocates space in the files that a log shares with other logs of its topic. */
-export interface SharedRoom {
+export interface SharedAllocator {
   /**
    * Reserves space after all earlier reservations, for bytes that the caller writes immediately. Returns undefined if
    * no file is ready.
@@ -41,7 +41,7 @@ interface Segment {
 }
 
 /** Describes the bytes that need space. */
-export interface WantedRoom {
+export interface SpaceRequest {
   readonly bytes: number
   /** Their maximum timestamp. */
   readonly newestMs: number
@@ -75,7 +75,7 @@ export class SegmentWriter {
    * Reserves space in the segment's dedicated file. Returns undefined if no file is ready, in which case the caller
    * prepares one or writes elsewhere.
    */
-  reserve(wanted: WantedRoom): Reservation | undefined {
+  reserve(wanted: SpaceRequest): Reservation | undefined {
     if (this.segmentNow(wanted) === undefined) return undefined
     const current = this.#current
     if (current?.file !== 'open') return undefined
@@ -93,7 +93,7 @@ export class SegmentWriter {
    * Assigns bytes that go to a shared file to a segment and returns its ID. Starts a new segment if the current one is
    * full.
    */
-  async segmentFor(wanted: WantedRoom): Promise<number> {
+  async segmentFor(wanted: SpaceRequest): Promise<number> {
     for (;;) {
       const segmentId = this.segmentNow(wanted)
       if (segmentId === undefined) await this.#begin()
@@ -108,7 +108,7 @@ export class SegmentWriter {
    * Like `segmentFor`, but synchronous, and the caller counts the bytes with `fill`. Returns undefined if a new segment
    * must be started first.
    */
-  segmentNow(wanted: WantedRoom): number | undefined {
+  segmentNow(wanted: SpaceRequest): number | undefined {
     if (this.#current === undefined || !this.#fits(this.#current, wanted)) {
       if (this.#next === undefined) return undefined
       this.#current = this.#next
@@ -118,7 +118,7 @@ export class SegmentWriter {
   }
 
   /** Adds bytes to the segment that `readySegment` returned. */
-  fill(wanted: WantedRoom): void {
+  fill(wanted: SpaceRequest): void {
     const segment = this.#current
     if (segment === undefined) return
     segment.bytes += wanted.bytes
@@ -127,14 +127,14 @@ export class SegmentWriter {
   }
 
   /** Starts the next segment in the background. With `request`, also prepares a dedicated file with space for it. */
-  prepareSoon(wanted?: WantedRoom): void {
+  prepareSoon(wanted?: SpaceRequest): void {
     if (this.#isPreparing) return
     this.#isPreparing = true
-    const { lifecycle, guard, room } = this.#deps
+    const { lifecycle, guard, capacityFreed } = this.#deps
     lifecycle.spawn('prepare-segment', async () => {
       await guard.run(async () => (wanted === undefined ? this.#begin() : this.#prepare(wanted)))
       this.#isPreparing = false
-      room.notify()
+      capacityFreed.notify()
     })
   }
 
@@ -159,7 +159,7 @@ export class SegmentWriter {
     return { ...segmentOf(fileId, 'closed'), ...this.#log.fillOf(fileId) }
   }
 
-  #fits(segment: Segment, { bytes, newestMs }: WantedRoom): boolean {
+  #fits(segment: Segment, { bytes, newestMs }: SpaceRequest): boolean {
     if (this.#isUnbounded || segment.bytes === 0) return true
     const { segmentBytes, segmentMs } = this.#log.policy
     const { firstMs = newestMs, begunAtMs = Infinity } = segment
@@ -174,10 +174,10 @@ export class SegmentWriter {
   }
 
   /** Ensures that `#current`, or else `#next`, is a segment with an open file and space for the request. */
-  async #prepare(wanted: WantedRoom): Promise<void> {
+  async #prepare(wanted: SpaceRequest): Promise<void> {
     const current = this.#current
-    const isRoomy = current !== undefined && this.#fits(current, wanted)
-    const ready = isRoomy ? current : this.#next
+    const fitsCurrent = current !== undefined && this.#fits(current, wanted)
+    const ready = fitsCurrent ? current : this.#next
     if (ready !== undefined && (await this.#openFile(ready))) return
     const abandonCount = this.#abandonCount
     const segment = segmentOf(await this.#deps.mark.takeId('file'), 'none')

@@ -8,7 +8,7 @@ import { put } from '../table/log-table.ts'
 import { sharedRow } from '../table/rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { sharedOwner, type Reservation, type SegmentHandle } from './segment-files.ts'
-import { type SharedRoom } from './segment-writer.ts'
+import { type SharedAllocator } from './segment-writer.ts'
 import { type SharedSpace } from './shared-space.ts'
 
 export interface SharedWriterDeps extends TableDeps {
@@ -21,7 +21,7 @@ interface Output {
   position: number
 }
 
-export class SharedWriter implements SharedRoom {
+export class SharedWriter implements SharedAllocator {
   readonly #deps: SharedWriterDeps
   readonly #preparing: Coalescer
   #mayGoOn: boolean
@@ -57,12 +57,12 @@ export class SharedWriter implements SharedRoom {
    */
   reserve(bytes: number): Reservation | undefined {
     const { shared, settings } = this.#deps
-    if (!this.#hasRoom()) this.#roll()
+    if (!this.#hasSpace()) this.#roll()
     const current = this.#current
     const isNearlyFull = current === undefined || current.position > settings.sharedFileBytes * 0.75
     if (this.#next === undefined && isNearlyFull)
       this.#deps.lifecycle.spawn('prepare-shared', async () => this.#preparing.run())
-    if (current === undefined || !this.#hasRoom()) return undefined
+    if (current === undefined || !this.#hasSpace()) return undefined
     const { handle, position } = current
     current.position += bytes
     shared.take(handle.fileId, bytes)
@@ -82,7 +82,7 @@ export class SharedWriter implements SharedRoom {
     table.enqueue({ rows: [] })
   }
 
-  #hasRoom(): boolean {
+  #hasSpace(): boolean {
     const { sharedFileBytes } = this.#deps.settings
     return this.#current !== undefined && this.#current.position < sharedFileBytes
   }

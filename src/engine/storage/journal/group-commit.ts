@@ -51,7 +51,7 @@ interface Direct {
   readonly handle: SegmentHandle
 }
 
-interface SegmentRoom extends Reservation {
+interface SegmentReservation extends Reservation {
   readonly segmentId: number
 }
 
@@ -115,17 +115,17 @@ export class GroupCommit {
       item.reject(cause)
       item.log.finish()
     }
-    this.#deps.room.notify()
+    this.#deps.capacityFreed.notify()
   }
 
   /** Throws if the directory does not accept writes, which rejects the promise that the caller is constructing. */
   #submit(item: WaitingWrite): void {
-    const { guard, lifecycle, room } = this.#deps
+    const { guard, lifecycle, capacityFreed } = this.#deps
     guard.assertWritable()
     item.log.begin()
     this.#waiting.push(item)
     if (this.#isRunning) {
-      room.notify()
+      capacityFreed.notify()
       return
     }
     this.#isRunning = true
@@ -137,7 +137,7 @@ export class GroupCommit {
       await Promise.resolve() // Let all appends of this tick join the same group.
       while (this.#waiting.length > 0 && !signal.aborted) {
         const group = this.#form()
-        if (group === undefined) await this.#deps.room.wait({ signal })
+        if (group === undefined) await this.#deps.capacityFreed.wait({ signal })
         else await this.#write(group)
       }
     } finally {
@@ -253,11 +253,11 @@ export class GroupCommit {
     if (this.#deps.checkpointer.isSettling(log)) return undefined
     if (log.held.some(({ entry }) => entry === undefined)) return undefined
     const entryCount = budget.entryCount + items.length + log.held.length
-    if (!this.ring.hasRoom(tableBytes(entryCount) + budget.bodiesBytes)) return undefined
+    if (!this.ring.hasSpace(tableBytes(entryCount) + budget.bodiesBytes)) return undefined
     const entries: TailEntry[] = []
     for (const { entry } of [...log.held, ...items])
       if (entry !== undefined && !entry.isGone) entries.push(entry)
-    const room = this.#roomFor(log, entries)
+    const room = this.#reserveFor(log, entries)
     if (room === undefined) return undefined
     budget.entryCount = entryCount
     const { handle, segmentId, position } = room
@@ -269,7 +269,7 @@ export class GroupCommit {
    * Reserves space in the log's dedicated file if that is ready and the write reaches `ownFileBytesMin` or the
    * journal's group limit. Otherwise reserves space in a shared file.
    */
-  #roomFor(log: LogState, entries: readonly TailEntry[]): SegmentRoom | undefined {
+  #reserveFor(log: LogState, entries: readonly TailEntry[]): SegmentReservation | undefined {
     const { writer } = log
     const bytes = entries.reduce((sum, entry) => sum + entry.bytes.length, 0)
     const wanted = { bytes, newestMs: newestOf(entries) }
@@ -283,7 +283,7 @@ export class GroupCommit {
       writer.prepareSoon()
       return undefined
     }
-    const place = log.sharedRoom.reserve(bytes)
+    const place = log.sharedAllocator.reserve(bytes)
     if (place === undefined) return undefined
     writer.fill(wanted)
     return { ...place, segmentId }
@@ -300,7 +300,7 @@ export class GroupCommit {
       }
       const bodiesBytes = budget.bodiesBytes + length
       const isFull = bodiesBytes > budget.bodiesMax
-      if (isFull || !this.ring.hasRoom(tableBytes(budget.entryCount + 1) + bodiesBytes))
+      if (isFull || !this.ring.hasSpace(tableBytes(budget.entryCount + 1) + bodiesBytes))
         return index
       budget.entryCount += 1
       budget.bodiesBytes = bodiesBytes

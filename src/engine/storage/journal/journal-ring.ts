@@ -176,7 +176,7 @@ export class JournalRing {
   }
 
   /** True if a group of this size fits now. Starts preparing a new file once the current one is half full. */
-  hasRoom(bytes: number): boolean {
+  hasSpace(bytes: number): boolean {
     const newest = this.#newest()
     const isHalfFull = newest.position + bytes > newest.file.capacity / 2
     if (isHalfFull && this.#free.length === 0 && !this.#isPreparing) {
@@ -278,7 +278,7 @@ export class JournalRing {
   }
 
   async #retire(): Promise<void> {
-    while (await this.#retireOldest()) this.#deps.room.notify()
+    while (await this.#retireOldest()) this.#deps.capacityFreed.notify()
   }
 
   /** Retires the oldest generations that hold no entries. Returns false if the oldest is still needed. */
@@ -326,7 +326,7 @@ export class JournalRing {
       await this.#addFree({ path, file, capacity })
     })
     this.#isPreparing = false
-    this.#deps.room.notify()
+    this.#deps.capacityFreed.notify()
   }
 
   async #addFree(file: RingFile): Promise<void> {

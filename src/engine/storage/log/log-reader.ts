@@ -104,16 +104,16 @@ export class LogReader {
       // For a sequential reader, read a full 1 MiB however small its requests are. The next ones then hit the cache.
       const bytesMax = this.#recent.endAt(log, from) ? extentBytesMax : query.bytesMax
       const extents = await this.#extentsFor(log, { from, bytesMax })
-      const stretches = stretchesOf(log, extents, { from, bytesMax })
-      const [bytes, ...following] = await this.#bytesOfAll(log, stretches, { layout, provesBodies })
+      const spans = contiguousSpans(log, extents, { from, bytesMax })
+      const [bytes, ...following] = await this.#bytesOfAll(log, spans, { layout, provesBodies })
       // Retention advanced the start past `from` during the read. The bytes are still valid, so return them.
       const isStale = from < log.start
       if (isStale && bytes !== undefined) return sliceRead(bytes, query, end)
       if (layout !== log.layout || isStale) continue
       if (bytes !== undefined) {
         const read = sliceRead(bytes, query, end)
-        for (const [index, stretch] of [bytes, ...following].entries())
-          this.#keep(log, stretches[index], { bytes: stretch, limit })
+        for (const [index, span] of [bytes, ...following].entries())
+          this.#keep(log, spans[index], { bytes: span, limit })
         return read
       }
       // The table may have changed since these extents were looked up.
@@ -145,7 +145,7 @@ export class LogReader {
     const known = log.damaged.find(({ first, next }) => first <= at && at < next)
     if (known !== undefined) return checked([], known.next, true)
     const found = await this.#extentsAt(log, at, extentsPerSeek)
-    const [extents = []] = stretchesOf(log, found, { from: at, bytesMax })
+    const [extents = []] = contiguousSpans(log, found, { from: at, bytesMax })
     const last = extents.at(-1)
     try {
       if (last === undefined) {
@@ -284,14 +284,14 @@ export class LogReader {
 }
 
 /** Groups the extents starting at `from` into physically contiguous spans, up to the query's size limit. */
-function stretchesOf(
+function contiguousSpans(
   log: LogState,
   found: readonly Extent[],
   { from, bytesMax }: LogQuery,
 ): readonly (readonly Extent[])[] {
   const [first] = found
   if (first === undefined || first.first > from) return []
-  const stretches: Extent[][] = []
+  const spans: Extent[][] = []
   let bytes = 0
   let last: Extent | undefined
   for (const extent of found) {
@@ -300,12 +300,12 @@ function stretchesOf(
     if (last !== undefined && log.isCorruptAt(extent.first)) break
     const isNeighbour =
       last?.fileId === extent.fileId && last.position + last.length === extent.position
-    if (isNeighbour) stretches.at(-1)?.push(extent)
-    else stretches.push([extent])
+    if (isNeighbour) spans.at(-1)?.push(extent)
+    else spans.push([extent])
     bytes += extent.length
     last = extent
   }
-  return stretches
+  return spans
 }
 
 /** True if the fault means that a segment file, or part of it, is missing or unreadable. */

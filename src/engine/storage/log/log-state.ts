@@ -20,7 +20,7 @@ import { offset, type Offset, type PartitionIndex, type TopicId } from '../../..
 import { EpochHistory } from '../../../core/record/epoch-history.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { type IncarnationDeps } from '../directory/life-parts.ts'
-import { SegmentWriter, type SegmentFill, type SharedRoom } from '../files/segment-writer.ts'
+import { SegmentWriter, type SegmentFill, type SharedAllocator } from '../files/segment-writer.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type LogPolicy, plainPolicy } from '../log-policy.ts'
 import { type ProducersSnapshot, type SegmentView } from '../log-query.ts'
@@ -35,7 +35,7 @@ import { type ChunkPool, LogTail, type TailEntry } from './tail.ts'
  * A log that writes directly is not checkpointed until the journal holds 16 × `settleBytes` of it, because its next
  * direct write will absorb those bytes.
  */
-const patience = 16
+const directCheckpointFactor = 16
 
 /**
  * The lifecycle of a log:
@@ -72,7 +72,7 @@ export interface LogDeps {
   /** Extents whose bytes are known to be corrupt. */
   readonly quarantined: readonly CorruptRange[]
   readonly pool: ChunkPool
-  readonly sharedRoom: SharedRoom
+  readonly sharedAllocator: SharedAllocator
   readonly life: IncarnationDeps
 }
 
@@ -99,7 +99,7 @@ class OwnState {
   readonly epochs: EpochHistory
   readonly producers: ProducersSnapshots
   readonly writer: SegmentWriter
-  readonly sharedRoom: SharedRoom
+  readonly sharedAllocator: SharedAllocator
   /** Notified when an operation in flight completes, and when appends may resume. */
   readonly changed = new Notifier()
   phase: LogPhase = 'replaying'
@@ -141,7 +141,7 @@ class OwnState {
     producers,
     quarantined,
     pool,
-    sharedRoom,
+    sharedAllocator,
     life: incarnation,
   }: LogDeps) {
     this.logId = row.logId
@@ -160,7 +160,7 @@ class OwnState {
     this.placedEnd = table.end
     this.epochs.truncateStart(this.start, this.end)
     for (const range of quarantined) this.addCorruptRange(range)
-    this.sharedRoom = sharedRoom
+    this.sharedAllocator = sharedAllocator
     this.writer = new SegmentWriter(this, table.segments.at(-1)?.fileId, incarnation)
   }
 
@@ -311,7 +311,9 @@ class OwnState {
 
   /** True if the journal holds enough of this log for a checkpoint. See `directCheckpointFactor`. */
   isCheckpointDue(settleBytes: number): boolean {
-    return this.heldBytes >= (this.goesStraight ? patience * settleBytes : settleBytes)
+    return (
+      this.heldBytes >= (this.goesStraight ? directCheckpointFactor * settleBytes : settleBytes)
+    )
   }
 
   /** Records an entry that is committed to the journal. */

@@ -30,7 +30,7 @@ export interface RingImage {
 }
 
 /** The information from which `readRing` decides which groups are valid. */
-export interface JudgeRing {
+export interface RingContext {
   readonly mark: RingMark
   /** True after a clean shutdown, when nothing in the files is needed. */
   readonly wasClean: boolean
@@ -56,7 +56,7 @@ export async function readRing(
     /** True to open the files for writing. */
     readonly isOurs: boolean
   },
-  judge: JudgeRing,
+  context: RingContext,
 ): Promise<RingImage> {
   const { mode, directory } = where
   const names = (await files.list(directory)).filter((name) => name.startsWith(`${mode}-`))
@@ -71,18 +71,18 @@ export async function readRing(
     found.push({ path, file, capacity: await file.size() })
   }
   const fileCount = numbers.reduce((most, number) => Math.max(most, number), 0)
-  const { floor } = judge.mark
+  const { floor } = context.mark
   const seed = ringSeed(where.directoryId, mode)
-  const read = judge.wasClean
+  const read = context.wasClean
     ? []
     : await mapBounded(filesAtOnce, found, async (file) => scanGroups(file, floor, seed))
   const groups = read.flat()
   const lastGeneration = groups.reduce((most, { life }) => Math.max(most, life), 0)
   // Discarded groups remain in their files, so their numbers must also end up below the floor.
   const lastFound = groups.reduce((most, { number }) => Math.max(most, number), 0)
-  const chosen = await choose(chain(groups), judge)
+  const chosen = await choose(chain(groups), context)
   const last = chosen.groups.at(-1)
-  const { mark, wasClean } = judge
+  const { mark, wasClean } = context
   const lastGroup = last?.number ?? Math.max(mark.floor - 1, wasClean ? mark.acknowledged : 0)
   const usedBy = new Map<RingFile, RecoveredRing['lives'][number]>()
   for (const { file, life, number } of chosen.groups)
@@ -95,7 +95,7 @@ export async function readRing(
       freeFiles: found.filter((file) => !usedBy.has(file)),
       lastLife: lastGeneration,
       lastGroup,
-      nextGroup: Math.max(lastGroup, lastFound, judge.lastCheckpointed) + 1,
+      nextGroup: Math.max(lastGroup, lastFound, context.lastCheckpointed) + 1,
       lastCrc: last?.crc ?? 0,
       fileCount,
     },
@@ -141,25 +141,26 @@ function chain(groups: readonly FoundGroup[]): readonly FoundGroup[] {
 
 async function choose(
   groups: readonly FoundGroup[],
-  judge: JudgeRing,
+  context: RingContext,
 ): Promise<Pick<RingImage, 'groups' | 'isHoled'>> {
-  if (judge.wasClean) return { groups: [], isHoled: false }
-  const { floor, acknowledged } = judge.mark
+  if (context.wasClean) return { groups: [], isHoled: false }
+  const { floor, acknowledged } = context.mark
   const kept: FoundGroup[] = []
   let expected = floor
   let isHoled = false
   for (const group of groups) {
-    if (judge.trustsOnlyMark && group.number > acknowledged)
+    if (context.trustsOnlyMark && group.number > acknowledged)
       return { groups: kept, isHoled: isHoled || expected <= acknowledged }
     const previous = kept.at(-1)
     // The numbers of discarded groups are not reused, so a new generation records which group it follows.
     const isNext = group.number === expected || group.keptThrough === expected - 1
     const isMissing = !isNext || (previous !== undefined && previous.crc !== group.previousCrc)
-    if (isMissing && judge.mayHaveHoles && expected > acknowledged) return { groups: kept, isHoled }
+    if (isMissing && context.mayHaveHoles && expected > acknowledged)
+      return { groups: kept, isHoled }
     isHoled ||= isMissing
     // Replay verifies the bodies of acknowledged groups, and truncates a log where they are corrupt.
-    const isProven = group.number <= acknowledged || isFollowed(groups, group, judge)
-    if (!isProven && !(await isComplete(group, judge))) return { groups: kept, isHoled }
+    const isProven = group.number <= acknowledged || isFollowed(groups, group, context)
+    if (!isProven && !(await isComplete(group, context))) return { groups: kept, isHoled }
     kept.push(group)
     expected = group.number + 1
   }
@@ -167,11 +168,15 @@ async function choose(
 }
 
 /** Verifies all parts of a group: its bodies in the journal, and the segment file ranges that it references. */
-async function isComplete(group: FoundGroup, judge: JudgeRing): Promise<boolean> {
-  return (await bodiesOfAreSound(group)) && (await judge.rangesAreSound(group))
+async function isComplete(group: FoundGroup, context: RingContext): Promise<boolean> {
+  return (await bodiesOfAreSound(group)) && (await context.rangesAreSound(group))
 }
 
 /** True if a later group proves that this one completed. A group starts only after the previous one is durable. */
-function isFollowed(groups: readonly FoundGroup[], group: FoundGroup, judge: JudgeRing): boolean {
-  return !judge.mayHaveHoles && (groups.at(-1)?.number ?? 0) > group.number
+function isFollowed(
+  groups: readonly FoundGroup[],
+  group: FoundGroup,
+  context: RingContext,
+): boolean {
+  return !context.mayHaveHoles && (groups.at(-1)?.number ?? 0) > group.number
 }

@@ -101,7 +101,7 @@ export async function recover(
       fileStore,
       files,
       disk,
-      room: new Notifier(),
+      capacityFreed: new Notifier(),
     }
     const image = await readTable(store, { path, lastNumberMin: mark.state().tableNumber })
     const foundFiles = await files.list()
@@ -237,7 +237,7 @@ async function bringBack(
 ): Promise<void> {
   const { image, rings, deps, losses } = opening
   const { mark, telemetry } = deps
-  const logs = image.logs.map((log) => ({ ...log, row: judged(log, opening) }))
+  const logs = image.logs.map((log) => ({ ...log, row: rowWithUncleanFlag(log, opening) }))
   // Persist the unclean flags before anything is permanently truncated, so that a later crash cannot lose them.
   const unclean = logs.filter(({ row }, index) => row !== image.logs[index]?.row)
   logCorruption(opening, unclean.length)
@@ -286,7 +286,7 @@ function logCorruption(
 }
 
 /** Returns a log's row, marked unclean if the table, the journal or the marker file gives a reason. */
-function judged({ row, isDamaged }: TableLog, opening: OpeningDirectory): LogRow {
+function rowWithUncleanFlag({ row, isDamaged }: TableLog, opening: OpeningDirectory): LogRow {
   const { image, rings, isOtherBoot, hasFailed } = opening
   const isHoled = rings.some((ring) => ring.mode === row.flush && ring.isHoled)
   if (isDamaged || image.isHoled || hasFailed || isHoled) return { ...row, unclean: 'corrupt' }

@@ -25,7 +25,7 @@ const roundBytesMax = 1024 * 1024
  */
 const roundWorth = 16
 /** The maximum time to wait for a full round. */
-const patienceMs = 100
+const lingerMs = 100
 /** More logs in one round would block the event loop. */
 const roundLogsMax = 256
 
@@ -116,7 +116,7 @@ export class Checkpointer {
       if (this.#queue.size === 0) await this.#arrival.wait({ signal })
       else if (this.#hasRound()) await this.#runNextRound()
       else {
-        await this.#due.wait({ signal, timeout: { clock, ms: patienceMs } })
+        await this.#due.wait({ signal, timeout: { clock, ms: lingerMs } })
         if (!this.#hasRound()) this.#isUrgent = this.#queue.size > 0
       }
   }
@@ -170,7 +170,7 @@ export class Checkpointer {
 
   #holdsLess(bytes: number): void {
     this.#uncheckpointedBytes -= bytes
-    this.#deps.room.notify()
+    this.#deps.capacityFreed.notify()
   }
 
   async #runNextRound(): Promise<void> {

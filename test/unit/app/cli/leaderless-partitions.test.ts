@@ -10,6 +10,6 @@ test('waiting for a leader stops when the signal aborts, as on a timeout or Ctrl
     return Promise.resolve({ partitions: [{ leader: undefined }] })
   }
   const client = { admin: { describeTopic } } as unknown as Client
-  const reading = { text: undefined, patienceMs: Infinity, signal: over.signal }
+  const reading = { text: undefined, timeoutMs: Infinity, signal: over.signal }
   await expect(partitionsToRead(client, 'solo', reading)).rejects.toThrow('aborted')
 })

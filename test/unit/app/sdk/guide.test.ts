@@ -96,7 +96,7 @@ test('the TypeScript examples of the manual and the assertions about SDK types c
     ...[...vitestPages, ...typeCheckedPages].flatMap(snippetsOf),
   ]
   await asFiles(programs, async ([path = '']) => {
-    const folder = dirname(path)
+    const directory = dirname(path)
     const files = typeAssertionFiles.map((file) => join(root, file))
     const config = { extends: '../../tsconfig.json', files, include: ['*.ts'], exclude: [] }
     const compilerOptions = {
@@ -105,13 +105,13 @@ test('the TypeScript examples of the manual and the assertions about SDK types c
       skipLibCheck: true,
       declaration: false,
     }
-    writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ ...config, compilerOptions }))
+    writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify({ ...config, compilerOptions }))
     const compiler = join(root, 'node_modules/typescript-7/bin/tsc')
     const { stdout } = await run(process.execPath, [
       compiler,
       '--singleThreaded',
       '-p',
-      folder,
+      directory,
     ]).catch((ended: unknown) => ended as { readonly stdout: string })
     expect(stdout).toBe('')
   })

@@ -39,15 +39,15 @@ const ranksOf = (replicas: readonly number[]): number =>
   new Set(replicas.map((id) => Math.floor(id / 1000))).size
 const named = (all: readonly (readonly number[])[]) =>
   all.map((replicas, partition) => ({ topic: 't', partition, replicas }))
-const wish = { partitionCount: 24, replicationFactor: 3, existing: [], seed: 's' }
+const spec = { partitionCount: 24, replicationFactor: 3, existing: [], seed: 's' }
 
 test('placement, balancing and draining never put two replicas on one host', () => {
   const counts = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 4, maxLength: 6 })
   fc.assert(
     fc.property(counts, fc.string(), (each, seed) => {
       const brokers = brokersOf(each)
-      const placed = placeReplicas(brokers, { ...wish, seed })
-      const onFirsts = named(placeReplicas(brokersOf(each.map(() => 1)), { ...wish, seed }))
+      const placed = placeReplicas(brokers, { ...spec, seed })
+      const onFirsts = named(placeReplicas(brokersOf(each.map(() => 1)), { ...spec, seed }))
       const evened = planEvenOut({ brokers, partitions: onFirsts })
       const left = planLeave({
         brokers: brokers.filter(({ id }) => id % 1000 !== 1),
@@ -62,7 +62,7 @@ test('placement, balancing and draining never put two replicas on one host', () 
 })
 
 test('on identical hosts all brokers get equal load, and each partition stays at one rank', () => {
-  const placed = placeReplicas(brokersOf([4, 4, 4]), wish)
+  const placed = placeReplicas(brokersOf([4, 4, 4]), spec)
   expect(new Set(placed.map(ranksOf))).toEqual(new Set([1]))
   for (const { id } of brokersOf([4, 4, 4])) {
     expect(placed.filter(([leader]) => leader === id)).toHaveLength(2)
@@ -72,13 +72,13 @@ test('on identical hosts all brokers get equal load, and each partition stays at
 
 test('the leaders of a small topic are on different hosts', () => {
   for (const seed of ['a', 'b', 'c', 'd']) {
-    const placed = placeReplicas(brokersOf([4, 4, 4]), { ...wish, partitionCount: 3, seed })
+    const placed = placeReplicas(brokersOf([4, 4, 4]), { ...spec, partitionCount: 3, seed })
     expect(machinesOf(placed.flatMap(([leader]) => leader ?? []))).toBe(3)
   }
 })
 
 test('brokers added to every host get their share, with each partition at one rank', () => {
-  const partitions = named(placeReplicas(brokersOf([1, 1, 1]), wish))
+  const partitions = named(placeReplicas(brokersOf([1, 1, 1]), spec))
   const moves = planEvenOut({ brokers: brokersOf([2, 2, 2]), partitions }) ?? []
   expect(moves.filter(({ replicas }) => replicas.some((id) => id > 1000))).toHaveLength(12)
   expect(new Set(moves.map(({ replicas }) => ranksOf(replicas)))).toEqual(new Set([1]))

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { type MirrorPartitionState } from '../../../../src/core/api/mirrors.ts'
 import {
-  judgeHistory,
+  checkHistory,
   lastSourceEpoch,
-  withStretches,
+  withEpochRanges,
 } from '../../../../src/core/mirror/history.ts'
 
 const begun: MirrorPartitionState = {
@@ -19,14 +19,14 @@ const begun: MirrorPartitionState = {
 function noted(
   copy: MirrorPartitionState,
   leaderEpoch: number,
-  ...stretches: readonly (readonly [number, number, number])[]
+  ...ranges: readonly (readonly [number, number, number])[]
 ): MirrorPartitionState {
-  const fetched = stretches.map(([at, start, end]) => ({
+  const fetched = ranges.map(([at, start, end]) => ({
     epoch: at,
     startOffset: offset(start),
     endOffset: offset(end),
   }))
-  return withStretches(copy, fetched, epoch(leaderEpoch))
+  return withEpochRanges(copy, fetched, epoch(leaderEpoch))
 }
 
 function end(endOffset: number, leaderEpoch: number): Parameters<typeof lastSourceEpoch>[1] {
@@ -67,7 +67,7 @@ test.each([
     /offsets 120 to 120/,
   ],
 ])('checks the history against a source that %s', (_, source, why) => {
-  expect(judgeHistory(copy, end(120, 1), source)?.message).toEqual(
+  expect(checkHistory(copy, end(120, 1), source)?.message).toEqual(
     why && expect.stringMatching(why),
   )
 })

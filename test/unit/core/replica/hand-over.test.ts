@@ -73,7 +73,7 @@ test('there is no transfer while too few followers are online, and a returning o
 test('there is no transfer while an ISR expansion is pending', () => {
   const stage = alone()
   stage.acknowledge(2, 10)
-  expect(stage.wishes()).toEqual([1, 2])
+  expect(stage.proposeIsr()).toEqual([1, 2])
   expect(handsOverAfter(stage)).toBe(false)
 })
 

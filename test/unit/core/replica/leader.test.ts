@@ -63,7 +63,7 @@ test('a replica proposed for the ISR counts before the controller responds', () 
   stage.append(10)
   stage.acknowledge(2, 10)
   stage.acknowledge(3, 10)
-  expect(stage.wishes()).toEqual([1, 2, 3])
+  expect(stage.proposeIsr()).toEqual([1, 2, 3])
   stage.append(5)
   stage.acknowledge(2, 15)
   expect(stage.partition.highWatermark()).toBe(10)
@@ -76,7 +76,7 @@ test('a member proposed for removal counts until the metadata shows the removal'
   stage.append(10)
   stage.acknowledge(2, 10)
   stage.leader().suspect(nodeId(3))
-  expect(stage.wishes()).toEqual([1, 2])
+  expect(stage.proposeIsr()).toEqual([1, 2])
   expect(stage.partition.highWatermark()).toBe(0)
   stage.image({ isr: [1, 2], partitionEpoch: 2 })
   expect(stage.partition.highWatermark()).toBe(10)
@@ -87,7 +87,7 @@ test('a rejected proposal no longer counts towards the maximal ISR', () => {
   stage.append(10)
   stage.acknowledge(2, 10)
   stage.acknowledge(3, 10)
-  stage.wishes()
+  stage.proposeIsr()
   stage.append(5)
   stage.acknowledge(2, 15)
   stage.leader().proposalRefused(present(stage.leader().proposal(), 'the pending proposal'))
@@ -99,9 +99,9 @@ test('only one ISR change is in flight at a time', () => {
   const stage = leading([1])
   stage.append(10)
   stage.acknowledge(2, 10)
-  expect(stage.wishes()).toEqual([1, 2])
+  expect(stage.proposeIsr()).toEqual([1, 2])
   stage.acknowledge(3, 10)
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
 })
 
 test('a replica joins only when its durable offset reaches the high watermark', () => {
@@ -109,9 +109,9 @@ test('a replica joins only when its durable offset reaches the high watermark', 
   stage.append(10)
   stage.acknowledge(2, 10)
   stage.acknowledge(3, 9)
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
   stage.acknowledge(3, 10)
-  expect(stage.wishes()).toEqual([1, 2, 3])
+  expect(stage.proposeIsr()).toEqual([1, 2, 3])
 })
 
 test('a replica joins only when its durable offset reaches the start of the leader epoch', () => {
@@ -121,9 +121,9 @@ test('a replica joins only when its durable offset reaches the start of the lead
   stage.image({ isr: [1], leaderEpoch: 2 })
   stage.acknowledge(2, 9)
   expect(stage.partition.highWatermark()).toBe(0)
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
   stage.acknowledge(2, 10)
-  expect(stage.wishes()).toEqual([1, 2])
+  expect(stage.proposeIsr()).toEqual([1, 2])
 })
 
 test('a replica joins only when its log start offset has reached the leader’s', () => {
@@ -132,9 +132,9 @@ test('a replica joins only when its log start offset has reached the leader’s'
   stage.acknowledge(2, 10)
   stage.log.startAt(5)
   stage.acknowledge(3, 10, firstBrokerEpoch(3), 4)
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
   stage.acknowledge(3, 10, firstBrokerEpoch(3), 5)
-  expect(stage.wishes()).toEqual([1, 2, 3])
+  expect(stage.proposeIsr()).toEqual([1, 2, 3])
 })
 
 test('the low watermark waits for both ISR and ELR members', () => {
@@ -158,7 +158,7 @@ test('a replica may rebuild its log only when it is in neither the maximal ISR n
   stage.acknowledge(2, 10)
   expect(mayRebuild()).toBe(true)
   stage.acknowledge(3, 10)
-  expect(stage.wishes()).toEqual([1, 2, 3])
+  expect(stage.proposeIsr()).toEqual([1, 2, 3])
   stage.acknowledge(3, 4) // Its disk has lost records.
   expect(mayRebuild()).toBe(false)
   stage.image({ isr: [1, 2, 3], partitionEpoch: 2 })
@@ -182,12 +182,12 @@ test('a corrupt ELR member loses its eligibility and may rebuild, even before th
   const mayRebuild = (): boolean => stage.leader().mayRebuild(nodeId(2), offset(0))
   expect(stage.partition.highWatermark()).toBe(0)
   expect(mayRebuild()).toBe(false)
-  expect(stage.wishes()).toEqual([1])
+  expect(stage.proposeIsr()).toEqual([1])
   expect(stage.leader().proposal()?.lacking).toBe(2)
   stage.image({ isr: [1], leaderEpoch: 2, partitionEpoch: 2 })
   expect(mayRebuild()).toBe(true)
   stage.acknowledge(2, 10)
-  expect(stage.wishes()).toEqual([1, 2])
+  expect(stage.proposeIsr()).toEqual([1, 2])
   expect(mayRebuild()).toBe(false)
 })
 
@@ -197,11 +197,11 @@ test('a corrupt member leaves the ISR immediately, and rejoins only when it repo
   stage.acknowledge(2, 10)
   stage.acknowledge(3, 10)
   stage.reportCorruption(3)
-  expect(stage.wishes()).toEqual([1, 2])
+  expect(stage.proposeIsr()).toEqual([1, 2])
   stage.image({ isr: [1, 2], partitionEpoch: 2 })
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
   stage.acknowledge(3, 10)
-  expect(stage.wishes()).toEqual([1, 2, 3])
+  expect(stage.proposeIsr()).toEqual([1, 2, 3])
 })
 
 test('a fenced broker, or one with a different broker epoch, is not proposed for the ISR', () => {
@@ -209,9 +209,9 @@ test('a fenced broker, or one with a different broker epoch, is not proposed for
   stage.acknowledge(2, 0)
   stage.acknowledge(3, 0)
   stage.facts.set(nodeId(3), factsOf(3, { isActive: false }))
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
   stage.facts.set(nodeId(3), factsOf(3, { epoch: brokerEpoch(999) }))
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
 })
 
 test('a replica in an offline directory is not proposed for the ISR and does not block others', () => {
@@ -219,7 +219,7 @@ test('a replica in an offline directory is not proposed for the ISR and does not
   stage.acknowledge(2, 0)
   stage.acknowledge(3, 0)
   stage.facts.set(nodeId(2), factsOf(2, { directoryIds: [] }))
-  expect(stage.wishes()).toEqual([1, 3])
+  expect(stage.proposeIsr()).toEqual([1, 3])
 })
 
 test('a lagging follower is not proposed for the ISR although it has reached a stalled high watermark', () => {
@@ -227,7 +227,7 @@ test('a lagging follower is not proposed for the ISR although it has reached a s
   stage.acknowledge(2, 0)
   stage.append(10)
   stage.nowMs = 10_001
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
 })
 
 test('a follower’s new incarnation starts without a durable offset', () => {
@@ -262,9 +262,9 @@ test('a follower that lags for replica.lag.time.max.ms is proposed for removal',
   stage.append(10)
   stage.acknowledge(2, 10)
   stage.nowMs = 15_000
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
   stage.nowMs = 15_001
-  expect(stage.wishes()).toEqual([1, 2])
+  expect(stage.proposeIsr()).toEqual([1, 2])
 })
 
 test('a follower that is always one fetch behind stays in the ISR', () => {
@@ -273,7 +273,7 @@ test('a follower that is always one fetch behind stays in the ISR', () => {
     stage.nowMs += 1_000
     stage.append(10)
     stage.acknowledge(2, 10 * (round - 1))
-    expect(stage.wishes()).toBeUndefined()
+    expect(stage.proposeIsr()).toBeUndefined()
   }
 })
 
@@ -282,21 +282,21 @@ test('a silent follower of an idle partition stays in the ISR', () => {
   stage.append(10)
   stage.acknowledge(2, 10)
   stage.nowMs = 1_000_000
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
 })
 
 test('a fetch clears the suspicion of a follower', () => {
   const stage = leading([1, 2])
   stage.leader().suspect(nodeId(2))
   stage.acknowledge(2, 0)
-  expect(stage.wishes()).toBeUndefined()
+  expect(stage.proposeIsr()).toBeUndefined()
 })
 
 test('a proposal carries the broker epoch from each member’s fetches', () => {
   const stage = leading([1, 2])
   stage.acknowledge(2, 0, brokerEpoch(700))
   stage.acknowledge(3, 0)
-  stage.wishes()
+  stage.proposeIsr()
   expect(stage.leader().proposal()?.newIsr).toEqual([
     { brokerId: 1, brokerEpoch: firstBrokerEpoch(1) },
     { brokerId: 2, brokerEpoch: 700 },
@@ -320,7 +320,7 @@ test('a read needs every follower in the maximal ISR to confirm its round or a l
   expect([first, second].map((round) => confirmations.isConfirmed(round))).toEqual([true, false])
   stage.acknowledge(2, 0)
   stage.acknowledge(3, 0)
-  expect(stage.wishes()).toEqual([1, 2, 3])
+  expect(stage.proposeIsr()).toEqual([1, 2, 3])
   confirmations.confirm(nodeId(2), second)
   expect(confirmations.isConfirmed(second)).toBe(false)
   confirmations.confirm(nodeId(3), second)

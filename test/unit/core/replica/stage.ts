@@ -165,7 +165,7 @@ export class Stage {
   }
 
   /** Runs the leader's ISR decision and returns the proposed ISR. */
-  wishes(): readonly number[] | undefined {
+  proposeIsr(): readonly number[] | undefined {
     const proposal = this.leader().decideIsr({
       brokers: (id) => this.facts.get(id),
       nowMs: this.nowMs,

@@ -1,7 +1,7 @@
 /** Tests the schema checker by example: each format's compatibility rules, schema equality, and invalid schemas. */
 import { describe, expect, test } from 'vitest'
 import { type SchemaImport, type SchemaType } from '../../../../src/core/api/schemas.ts'
-import { judge } from '../../../../src/core/schema/judge.ts'
+import { checkSchema } from '../../../../src/core/schema/judge.ts'
 
 const textOf = (schema: unknown): string =>
   typeof schema === 'string' ? schema : JSON.stringify(schema)
@@ -18,7 +18,7 @@ function verdict(
   const source = { type, text: textOf(writer), imports }
   const earlier =
     writer === undefined ? [] : [{ version: 1, source, isRead: true, isReader: false }]
-  const outcome = judge({
+  const outcome = checkSchema({
     type: 'compare',
     schema: { type, text: textOf(reader), imports },
     earlier,
@@ -325,7 +325,7 @@ describe('Protobuf', () => {
       ],
     })
     const earlier = [{ version: 4, source: source('int64'), isRead: false, isReader: true }]
-    expect(judge({ type: 'compare', schema: source('double'), earlier })).toMatchObject({
+    expect(checkSchema({ type: 'compare', schema: source('double'), earlier })).toMatchObject({
       value: {
         problems: [
           expect.stringMatching(/^Version 4 cannot read records of the new schema: Money.cents/),
@@ -340,7 +340,7 @@ describe('schema equality: always, only with normalize, or never', () => {
     message Order { message Item { string unit_name = 1 [json_name = "unit"]; } enum Kind { A = 0; B = -1; }
       repeated Item items = 1; map<string, Kind> kinds = 2; optional int64 total = 3; oneof pay { string card = 4; bool cash = 5; }
       google.protobuf.Timestamp at = 6 [deprecated = true]; }`
-  const descriptor = judge({
+  const descriptor = checkSchema({
     type: 'descriptors',
     schema: { type: 'PROTOBUF', text: file, imports: [] },
     name: 'order.proto',
@@ -424,7 +424,7 @@ describe('schema equality: always, only with normalize, or never', () => {
     ],
   ])('%s, %s', (...[type, , one, other, when]) => {
     const [left, right] = [one, other].map((schema) => {
-      const outcome = judge({ type: 'identify', schema: { type, text: textOf(schema) } })
+      const outcome = checkSchema({ type: 'identify', schema: { type, text: textOf(schema) } })
       if (!outcome.ok) throw new Error(outcome.message)
       return outcome.value.forms[0]
     })

@@ -24,7 +24,7 @@ function connection() {
     more: object = {},
     partitions: readonly object[] = [],
   ) => {
-    const wish = {
+    const limits = {
       maxWaitMs: 500,
       maxBytes: 1000,
       maxRecords: 5,
@@ -37,7 +37,7 @@ function connection() {
       shareSessionEpoch,
       topics: [],
       forgottenTopicsData: [],
-      ...wish,
+      ...limits,
       ...more,
     }
     const steps = planned(api, request, { ok: true, value: { lockMs: 30_000, partitions } }, facts)

@@ -53,7 +53,7 @@ export const surroundings: GrpcTransportOptions = {
  * The timeout for `vi.waitFor`. Its default is one second, and on a busy host a process may not be scheduled for that
  * long.
  */
-export const patienceMs = 20_000
+export const waitTimeoutMs = 20_000
 
 /** Handlers by operation. All other operations are rejected. */
 export type Handlers = {

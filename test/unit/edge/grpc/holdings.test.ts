@@ -25,7 +25,7 @@ import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import {
   clientHello,
   connect,
-  patienceMs,
+  waitTimeoutMs,
   producedAt,
   produceOf,
   serve,
@@ -172,7 +172,7 @@ test('the stall timer of a frame restarts when the frame gets its memory', async
   stream.write(Buffer.from([0, 0, 12, 0, 0, 1])) // One byte of a 768 KiB frame.
   await vi.waitFor(() => {
     expect(due).toHaveLength(1)
-  }, patienceMs)
+  }, waitTimeoutMs)
   nowMs = 5000
   full.close()
   expect(holdings.bytes).toBe(768 * kib - 1)
@@ -184,7 +184,7 @@ test('the stall timer of a frame restarts when the frame gets its memory', async
   due.shift()?.()
   await vi.waitFor(() => {
     expect(closedCount).toBe(1)
-  }, patienceMs)
+  }, waitTimeoutMs)
   session.destroy()
   server.close()
 })
@@ -285,7 +285,7 @@ test('incomplete frames on a hundred streams use little memory and block no othe
   await vi.waitFor(() => {
     // The large window of a busy produce stream.
     expect(session.remoteSettings.initialWindowSize).toBe(2 * mib)
-  }, patienceMs)
+  }, waitTimeoutMs)
   for (let count = 0; count < 100; count++) begin(session, mib, mib - 1)
   const { port } = listener.endpoint
   expect(await atRest(() => session.socket.bytesWritten, port)).toBeGreaterThan(mib)
@@ -356,7 +356,7 @@ test('a frame that waited for memory is received in full once memory is availabl
   const one = first.request('produce', produceOf(900 * kib), soon)
   await vi.waitFor(() => {
     expect(sizes).toHaveLength(1)
-  }, patienceMs)
+  }, waitTimeoutMs)
   const two = second.request('produce', produceOf(950 * kib), soon)
   const small = await first.request('produce', produceOf(1000), soon)
   expect([small, sizes]).toEqual([producedAt(2), [900 * kib, 1000]])
@@ -393,7 +393,7 @@ test('a Publish request counts against the pool until it completes', async () =>
   const published = publish(plain, 900 * kib)
   await vi.waitFor(() => {
     expect(requestCount).toBe(1)
-  }, patienceMs)
+  }, waitTimeoutMs)
   const [first, second] = [connect(port), connect(port)]
   const large = first.request('produce', produceOf(950 * kib), soon)
   for (let size = 1000; size < 1010; size++) await second.request('produce', produceOf(size), soon)

@@ -22,7 +22,7 @@ import {
   cluster,
   connect,
   handlerOf,
-  patienceMs,
+  waitTimeoutMs,
   producedAt,
   produceOf,
   serve,
@@ -185,7 +185,7 @@ test('the handshake timeout closes a silent connection but not an active one', a
   await channel.request('produce', produceOf(1), soon)
   const peer = channel.peer()
   const socket = connectSocket(listener.endpoint.port, '127.0.0.1')
-  await vi.waitUntil(() => handshakeEnds.size > 0, patienceMs)
+  await vi.waitUntil(() => handshakeEnds.size > 0, waitTimeoutMs)
   for (const end of handshakeEnds) end()
   await closeOf(socket)
   expect(await channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
@@ -211,7 +211,7 @@ test('a stream whose requests hang is paused, so further requests queue at the c
   )
   await vi.waitFor(() => {
     expect(bytes).toBeGreaterThan(4 * mib)
-  }, patienceMs)
+  }, waitTimeoutMs)
   // The stream counts as paused once it reads nothing during two hundred requests on another connection.
   const other = connect(listener.endpoint.port)
   for (let seenBytes = 0; seenBytes !== bytes;) {

@@ -148,9 +148,9 @@ test('the generated types are up to date with the .proto files', () => {
 })
 
 test('every service, message, field, enum and value in the .proto files has a comment', () => {
-  const folder = new URL('../../../../proto/sluice/v1', import.meta.url).pathname
-  for (const name of readdirSync(folder)) {
-    const lines = readFileSync(join(folder, name), 'utf8').split('\n')
+  const directory = new URL('../../../../proto/sluice/v1', import.meta.url).pathname
+  for (const name of readdirSync(directory)) {
+    const lines = readFileSync(join(directory, name), 'utf8').split('\n')
     const bare = lines.filter((line, index) => {
       const declares = /^\s*(service|message|enum|rpc)\s|^\s+[\w.<>, ]+ = \d+;/.test(line)
       return declares && !/^\s*\/\//.test(lines[index - 1] ?? '')

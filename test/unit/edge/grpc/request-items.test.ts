@@ -18,7 +18,15 @@ import {
   shapeValue,
   varint,
 } from '../../../limits/large-requests.ts'
-import { clientHello, connect, deferred, patienceMs, producedAt, serve, topic } from './fixture.ts'
+import {
+  clientHello,
+  connect,
+  deferred,
+  waitTimeoutMs,
+  producedAt,
+  serve,
+  topic,
+} from './fixture.ts'
 
 interface Method {
   readonly requestType: string
@@ -214,20 +222,20 @@ test('large requests are throttled while the item budget is used up, and small o
   const produce = async (length: number) => {
     const entry = { topicId: topic, partition: partitionIndex(0), records: new Uint8Array(0) }
     const request = { acks: 'all', partitions: Array.from({ length }, () => entry) } as const
-    return other.request('produce', request, { timeoutMs: patienceMs })
+    return other.request('produce', request, { timeoutMs: waitTimeoutMs })
   }
   const producerIds = Array.from({ length: requestItemCountMax }, () => 1)
-  const first = channel.request('list-transactions', { producerIds }, { timeoutMs: patienceMs })
+  const first = channel.request('list-transactions', { producerIds }, { timeoutMs: waitTimeoutMs })
   await vi.waitFor(() => {
     expect(largeCount).toBe(1)
-  }, patienceMs)
+  }, waitTimeoutMs)
   expect(await produce(2000)).toMatchObject({ code: 'THROTTLED' })
   expect(await produce(1)).toMatchObject({ ok: true })
   done.resolve(undefined)
   await first
   await vi.waitFor(async () => {
     expect(await produce(2000)).toMatchObject({ ok: true })
-  }, patienceMs)
+  }, waitTimeoutMs)
   await Promise.all([channel.close(), other.close()])
   await busy.close({ graceMs: 0 })
 })

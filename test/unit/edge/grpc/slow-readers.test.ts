@@ -8,7 +8,7 @@ import { helloFrame, requestFrame } from '../../../../src/edge/grpc/codec/frame.
 import { responseStallMsMax } from '../../../../src/edge/grpc/limits.ts'
 import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
-import { clientHello, patienceMs, serve, surroundings, topic } from './fixture.ts'
+import { clientHello, waitTimeoutMs, serve, surroundings, topic } from './fixture.ts'
 
 const mib = 1024 * 1024
 const partition = {
@@ -86,7 +86,7 @@ test.each(cases)(
     reader.send(1)
     await vi.waitFor(() => {
       expect(read).toBeGreaterThan(mib)
-    }, patienceMs)
+    }, waitTimeoutMs)
     skip(responseStallMsMax / 2)
     await new Promise((resolve) => session.ping(resolve))
     expect(deaf.stream.closed).toBe(false)
@@ -94,11 +94,11 @@ test.each(cases)(
     deaf.stream.resume() // Node reports the reset only after the buffered data is read.
     await vi.waitFor(() => {
       expect(deaf.stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
-    }, patienceMs)
+    }, waitTimeoutMs)
     reader.send(2)
     await vi.waitFor(() => {
       expect(read).toBeGreaterThan(2 * mib)
-    }, patienceMs)
+    }, waitTimeoutMs)
     session.destroy()
     await listener.close({ graceMs: 0 })
   },

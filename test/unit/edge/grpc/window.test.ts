@@ -13,7 +13,7 @@ import { expect, test, vi } from 'vitest'
 import { helloFrame, requestFrame } from '../../../../src/edge/grpc/codec/frame.ts'
 import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import { windowAnnouncer } from '../../../../src/edge/grpc/window.ts'
-import { clientHello, connect, patienceMs, produceOf, serve } from './fixture.ts'
+import { clientHello, connect, waitTimeoutMs, produceOf, serve } from './fixture.ts'
 
 const mib = 1024 * 1024
 
@@ -25,7 +25,7 @@ test('the stream window is 64 KiB, and grows to 4 MiB once the connection sends 
   expect(session.remoteSettings.maxConcurrentStreams).toBe(128)
   await vi.waitFor(() => {
     expect(session.state.remoteWindowSize).toBe(4 * mib)
-  }, patienceMs)
+  }, waitTimeoutMs)
   produceLarge(session)
   await once(session, 'remoteSettings')
   expect(session.remoteSettings.initialWindowSize).toBe(4 * mib)
@@ -46,11 +46,11 @@ test('all windows shrink as producers are added, and grow again when producers l
   }
   await vi.waitFor(() => {
     expect(windows()).toEqual([mib / 2])
-  }, patienceMs)
+  }, waitTimeoutMs)
   for (const session of sessions.splice(8)) session.destroy()
   await vi.waitFor(() => {
     expect(windows()).toEqual([2 * mib])
-  }, patienceMs)
+  }, waitTimeoutMs)
   for (const session of sessions) session.destroy()
   await listener.close({ graceMs: 0 })
 })
@@ -91,7 +91,7 @@ test('a client channel has 4 MiB stream and connection windows', async () => {
   expect(session.remoteSettings.initialWindowSize).toBe(4 * mib)
   await vi.waitFor(() => {
     expect(session.state.remoteWindowSize).toBe(4 * mib)
-  }, patienceMs)
+  }, waitTimeoutMs)
   await channel.close()
   await request
   session.destroy()

@@ -10,7 +10,7 @@ test('responses are assembled intact for any chunk size', () => {
     const arriving = new ResponseAssembler((response) => responses.push(response))
     for (let at = 0; at < bytes.length; at += size) arriving.push(bytes.subarray(at, at + size))
     expect(responses.map((response) => [...response])).toEqual([[1, 2, 3, 4], [5]])
-    expect(arriving.room()).toHaveLength(1)
+    expect(arriving.freeSpace()).toHaveLength(1)
   }
 })
 

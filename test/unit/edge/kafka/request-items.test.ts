@@ -11,7 +11,7 @@ import { produceApi } from '../../../../src/core/wire/schemas/log.ts'
 import { decodeRequest } from '../../../../src/edge/kafka/decode-request.ts'
 import { ServedApis } from '../../../../src/edge/kafka/served-apis.ts'
 import { kafkaFrame, kafkaLists, kafkaRequest } from '../../../limits/large-requests.ts'
-import { deferred, patienceMs, serve } from '../grpc/fixture.ts'
+import { deferred, waitTimeoutMs, serve } from '../grpc/fixture.ts'
 import { KafkaPeer } from './kafka-peer.ts'
 
 const topics = { idOf: () => undefined, nameOf: () => undefined }
@@ -123,7 +123,7 @@ test('a large request waits for the item budget with those behind it, and other 
   first.send(listGroupsApi, 4, 1, states(requestItemCountMax))
   await vi.waitFor(() => {
     expect(startedCount).toBe(1)
-  }, patienceMs)
+  }, waitTimeoutMs)
   second.send(listGroupsApi, 4, 2, states(2000))
   second.send(listGroupsApi, 4, 3, states(0))
   for (const number of [4, 5]) {

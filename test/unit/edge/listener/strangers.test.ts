@@ -133,7 +133,7 @@ test("a connection over its address's rate quota is closed after a delay, withou
 })
 
 /** Creates a tracker on a manual clock, and records the peers that it closes. */
-function room(): {
+function createTracker(): {
   readonly pending: PendingConnections
   readonly ended: string[]
   readonly add: (peer: string) => void
@@ -166,7 +166,7 @@ function room(): {
 }
 
 test('a client must authenticate before a deadline, which calls without authentication extend', () => {
-  const { pending, ended, add, pass } = room()
+  const { pending, ended, add, pass } = createTracker()
   for (const peer of ['a:1', 'a:2', '::1:3']) add(peer)
   pending.remove('a:1')
   pass(authenticationTimeoutMs - 1)
@@ -178,7 +178,7 @@ test('a client must authenticate before a deadline, which calls without authenti
 })
 
 test('at the limit, the address with the most pending connections loses its oldest one', () => {
-  const { pending, ended, add } = room()
+  const { pending, ended, add } = createTracker()
   add('rare:1')
   for (let port = 1; port < pendingConnectionCountMax; port++) add(`busy:${port}`)
   expect(ended).toEqual([])

@@ -1,9 +1,9 @@
 /** The worker thread in which a node checks schemas. */
 import { expect, test } from 'vitest'
-import { threadJudge } from '../../../../src/edge/system/schema-thread.ts'
+import { threadSchemaChecker } from '../../../../src/edge/system/schema-thread.ts'
 
 test('a runaway check is terminated without blocking the event loop, and the next check succeeds', async () => {
-  const judge = threadJudge(
+  const checker = threadSchemaChecker(
     new URL('../../../../src/app/server/schema-thread.ts', import.meta.url),
     2000,
   )
@@ -18,11 +18,11 @@ test('a runaway check is terminated without blocking the event loop, and the nex
       isReader: false,
     },
   ]
-  expect(await judge({ type: 'compare', schema, earlier })).toMatchObject({
+  expect(await checker({ type: 'compare', schema, earlier })).toMatchObject({
     code: 'INVALID_SCHEMA',
     message: 'The schema could not be checked: that takes more than 2000 ms.',
   })
   expect(
-    await judge({ type: 'identify', schema: { type: 'AVRO', text: ' "int" ' } }),
+    await checker({ type: 'identify', schema: { type: 'AVRO', text: ' "int" ' } }),
   ).toMatchObject({ value: { texts: ['"int"'] } })
 })

@@ -6,21 +6,24 @@ import { afterAll, expect, test } from 'vitest'
 import { type Issued, makeAuthority, makeCertificate } from '../../../../src/edge/tls/issue.ts'
 import { Authority } from '../../../processes/certificates.ts'
 
-const folder = new Authority()
+const workspace = new Authority()
 const wanted = { name: 'nöde 1', nowMs: Date.now(), validMs: 86_400_000 }
 const ours = makeAuthority({ ...wanted, name: 'ours', validMs: 100 * 365 * 86_400_000 })
 
 afterAll(() => {
-  folder[Symbol.dispose]()
+  workspace[Symbol.dispose]()
 })
 
 function openssl(...args: readonly string[]): string {
-  return execFileSync('openssl', args, { cwd: folder.dir, encoding: 'utf8', stdio: 'pipe' })
+  return execFileSync('openssl', args, { cwd: workspace.dir, encoding: 'utf8', stdio: 'pipe' })
 }
 
 function verify(by: Issued, hosts: readonly string[], ...checks: readonly string[]): string {
-  writeFileSync(join(folder.dir, 'by.pem'), by.certificate)
-  writeFileSync(join(folder.dir, 'it.pem'), makeCertificate(by, { ...wanted, hosts }).certificate)
+  writeFileSync(join(workspace.dir, 'by.pem'), by.certificate)
+  writeFileSync(
+    join(workspace.dir, 'it.pem'),
+    makeCertificate(by, { ...wanted, hosts }).certificate,
+  )
   return openssl('verify', '-CAfile', 'by.pem', ...checks, 'it.pem')
 }
 
@@ -47,7 +50,7 @@ test('a CA created by OpenSSL can also issue certificates', () => {
   const made = ['-keyout', 'rsa.key', '-out', 'rsa.pem', '-subj', '/O=Example/CN=theirs']
   openssl('req', '-x509', '-newkey', 'rsa:2048', '-nodes', ...made)
   const [certificate = '', key = ''] = ['rsa.pem', 'rsa.key'].map((name) =>
-    readFileSync(join(folder.dir, name), 'utf8'),
+    readFileSync(join(workspace.dir, name), 'utf8'),
   )
   expect(verify({ certificate, key }, [])).toContain('OK')
   expect(() => verify({ certificate, key: ours.key }, [])).toThrow('the key does not match it')

@@ -152,8 +152,14 @@ test('a replica that is reassigned back to a broker gets a new log in a healthy 
         [1, 2],
         [1, 2, 3],
       ]) {
-        const wish = { topic: 't', partition: partitionIndex(0), replicas: replicas.map(nodeId) }
-        const outcome = await stage.request(1, 'alter-reassignments', { partitions: [wish] })
+        const reassignment = {
+          topic: 't',
+          partition: partitionIndex(0),
+          replicas: replicas.map(nodeId),
+        }
+        const outcome = await stage.request(1, 'alter-reassignments', {
+          partitions: [reassignment],
+        })
         expect(outcome).toMatchObject({ ok: true })
         await stage.until(
           () => stage.replica(1, 't')?.state.registration()?.isr.length === replicas.length,

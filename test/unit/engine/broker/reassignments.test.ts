@@ -14,8 +14,8 @@ async function startReassignment(
   on: number,
   replicas: readonly number[],
 ): Promise<void> {
-  const wish = { topic: 't', partition: partitionIndex(0), replicas: replicas.map(nodeId) }
-  const outcome = await stage.request(on, 'alter-reassignments', { partitions: [wish] })
+  const reassignment = { topic: 't', partition: partitionIndex(0), replicas: replicas.map(nodeId) }
+  const outcome = await stage.request(on, 'alter-reassignments', { partitions: [reassignment] })
   expect(outcome).toMatchObject({ ok: true })
 }
 

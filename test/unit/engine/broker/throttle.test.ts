@@ -27,8 +27,8 @@ async function fill(
 }
 
 async function start(stage: BrokerStage, replicas: readonly number[]): Promise<void> {
-  const wish = { topic: 't', partition: partitionIndex(0), replicas: replicas.map(nodeId) }
-  const outcome = await stage.request(2, 'alter-reassignments', { partitions: [wish] })
+  const reassignment = { topic: 't', partition: partitionIndex(0), replicas: replicas.map(nodeId) }
+  const outcome = await stage.request(2, 'alter-reassignments', { partitions: [reassignment] })
   expect(outcome).toMatchObject({ ok: true })
 }
 

@@ -103,7 +103,7 @@ test.each([0, 100, 300, 500])(
  * Returns a client whose clock is `stalledMs()` ahead of the cluster's, and whose requests pass through the
  * interceptor.
  */
-function standingStill(cluster: TestCluster, stoodStillMs: () => number, between: Between): Client {
+function stalledClient(cluster: TestCluster, stoodStillMs: () => number, between: Between): Client {
   const parts = cluster.parts()
   const { clock, transport, ...ports } = parts.clientPorts()
   const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
@@ -127,7 +127,7 @@ test.each(['partition', 'key'] as const)(
     )
     await producer.flush()
     let stoodStillMs = 0
-    await using client = standingStill(
+    await using client = stalledClient(
       cluster,
       () => stoodStillMs,
       async (api, forward) => {
@@ -164,7 +164,7 @@ test('a record that arrives while others wait for a heartbeat response waits too
   const producer = cluster.client().producer()
   for (const value of ['x', 'y']) await producer.send('t', { partition: 0, value })
   const line = { stoodStillMs: 0, isHeld: false, isBack: new Notifier() }
-  await using client = standingStill(
+  await using client = stalledClient(
     cluster,
     () => line.stoodStillMs,
     async (api, forward) => {

@@ -3,13 +3,13 @@
  * coordinator.
  */
 import { expect, test } from 'vitest'
-import { Membership, type MemberTalk } from '../../../../src/engine/client/group/membership.ts'
+import { Membership, type MemberProtocol } from '../../../../src/engine/client/group/membership.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 
-const talk: MemberTalk = {
+const talk: MemberProtocol = {
   ownedText: () => '',
   report: async () => new Promise(() => undefined),
   lost: () => undefined,

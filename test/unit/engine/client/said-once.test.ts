@@ -32,8 +32,8 @@ async function nextOfGroup(client: Client): Promise<unknown> {
 
 /** Codes after which the client retries until the request succeeds. */
 const passing = errorCodes.filter((code) => {
-  const isJudged = ['CORRUPT_MESSAGE', 'UNKNOWN_TOPIC_OR_PARTITION'].includes(code)
-  return isRetriable(code) && outcomeOf(code) === 'refused' && !isJudged
+  const isHandledSpecially = ['CORRUPT_MESSAGE', 'UNKNOWN_TOPIC_OR_PARTITION'].includes(code)
+  return isRetriable(code) && outcomeOf(code) === 'refused' && !isHandledSpecially
 })
 
 test.each(Object.entries(waits))(

@@ -58,7 +58,7 @@ export class SoloLog implements ControllerLog {
 
   readonly replicas = (): undefined => undefined
 
-  readonly hasRoom = (): boolean => !this.isFull
+  readonly hasCapacity = (): boolean => !this.isFull
 
   readonly propose: ControllerLog['propose'] = (batch) => {
     if (this.#since === undefined || batch.epoch !== this.#epoch || this.isFull) return undefined

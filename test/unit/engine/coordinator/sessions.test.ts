@@ -21,8 +21,8 @@ async function join(
   memberId: string,
   reportNumber: number,
 ): Promise<unknown> {
-  const wishes = { topicNames: ['shared'], owned: [], rebalanceTimeoutMs: 60_000 }
-  const request = { groupId: 'g', memberId, memberEpoch: 0, reportNumber, ...wishes }
+  const subscription = { topicNames: ['shared'], owned: [], rebalanceTimeoutMs: 60_000 }
+  const request = { groupId: 'g', memberId, memberEpoch: 0, reportNumber, ...subscription }
   const outcome = await stage.request(coordinator, 'consumer-group-heartbeat', request)
   if (!outcome.ok) return outcome.code
   return outcome.value.assignment?.flatMap(({ partitions }) => partitions)

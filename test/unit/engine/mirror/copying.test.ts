@@ -96,7 +96,7 @@ test('a mirror topic rejects produces, transactions, record deletion and new par
   })
 })
 
-const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp])[] = [
+const sourceFaults: readonly (readonly [string, (stage: MirrorStage) => void, RegExp])[] = [
   [
     'lost its tail and grew beyond the mirror',
     (stage) => {
@@ -132,9 +132,9 @@ const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp
   ],
 ]
 
-test.each(misdeeds)(
+test.each(sourceFaults)(
   'a source that %s stops the partition with that reason, also under a new leader, until it is restarted',
-  async (_, misdeed, why) => {
+  async (_, injectFault, why) => {
     await besideKafka(3, async (stage) => {
       stage.fill(stage.log(), 5)
       stage.log().elect(1)
@@ -144,7 +144,7 @@ test.each(misdeeds)(
       await stage.reaches('caught-up')
       const leader = stage.brokers.node(await stage.brokers.leaderOf('orders'))
       stage.brokers.cluster.stop(leader, 'power-loss')
-      misdeed(stage)
+      injectFault(stage)
       stage.brokers.cluster.start(leader)
       const stopped = await stage.eventually(async () => {
         const found = await stage.reaches('stopped')

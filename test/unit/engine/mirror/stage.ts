@@ -100,10 +100,10 @@ export class MirrorStage {
     const replicas = replicasOf(this.brokers.cluster, topic, partition)
     const whole = { endOffset: log.endOffset, isWhole: true }
     const ends = replicas.filter((hosted) => hosted.log.endOffset() < log.endOffset)
-    const judged = await Promise.all(
+    const violations = await Promise.all(
       replicas.map(async (hosted) => checkMirrorLog(hosted, log, whole)),
     )
-    return [...judged.flat(), ...ends.map(({ log: own }) => `ends at ${own.endOffset()}`)]
+    return [...violations.flat(), ...ends.map(({ log: own }) => `ends at ${own.endOffset()}`)]
   }
 
   /** Returns the offsets and values that a `read_committed` consumer gets from a single-partition topic. */

@@ -18,6 +18,6 @@ test('delayed fetches do not use up the capacity for delayed produces', () => {
   })
   const poll = { partitions: [], deadlineAtMs: Infinity, look: () => false, late: () => undefined }
   for (let count = 0; count < 2; count++) purgatory.parkLook(poll)
-  expect(purgatory.hasRoom('look')).toBe(false)
-  expect(purgatory.hasRoom('append')).toBe(true)
+  expect(purgatory.hasCapacity('look')).toBe(false)
+  expect(purgatory.hasCapacity('append')).toBe(true)
 })

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { clusterId, nodeId } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
-import { awaitRoom } from '../../../../src/engine/storage/log-directories.ts'
+import { awaitFreeSpace } from '../../../../src/engine/storage/log-directories.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import { appendTo, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
 
@@ -58,7 +58,7 @@ test('the wait for free space continues if a directory has space to open but not
     faults.inject({ on: 'write', code: 'no-space', afterCount })
     const { signal } = new AbortController()
     const startMs = ports.clock.nowMs()
-    expect(await awaitRoom({ ...options, paths: [path] }, signal)).toBe(true)
+    expect(await awaitFreeSpace({ ...options, paths: [path] }, signal)).toBe(true)
     expect(ports.clock.nowMs() - startMs).toBeGreaterThan(2000)
   })
 })

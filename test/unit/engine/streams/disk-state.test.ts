@@ -23,7 +23,7 @@ const id = topicId('AAAAAAAAAAAAAAAAAAAAAA')
 const at = (offset: number) => new Map([[store, offset]])
 
 /** Creates a directory for one task's database. Its disk fails after `batchesLeft` more batches. */
-async function newFolder() {
+async function newDirectory() {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-disk-state-'))
   const path = join(parent, 'task')
   const disk = { batchesLeft: Infinity, rowCount: 0, events: [] as string[] }
@@ -68,7 +68,7 @@ async function all(state: TaskState): Promise<ReadonlyMap<string, string | undef
 test.each([3000, 12_000, 1e9])(
   'with %d bytes of memory, the rows match a Map model, including after failed writes',
   async (bytesMax) => {
-    await using folder = await newFolder()
+    await using directory = await newDirectory()
     const random = seededRandom(bytesMax)
     const changelog: (readonly [string, string | undefined])[] = []
     const committed = () =>
@@ -89,13 +89,13 @@ test.each([3000, 12_000, 1e9])(
       expect(state.isFull()).toBe(false)
     }
     for (let incarnation = 0; incarnation < 8; incarnation++) {
-      folder.disk.batchesLeft = Infinity
-      const state = await folder.open(changelog.length, bytesMax)
+      directory.disk.batchesLeft = Infinity
+      const state = await directory.open(changelog.length, bytesMax)
       for (const [key, value] of changelog.slice(state.checkpoint(store))) put(state, key, value)
       await state.save(at(changelog.length))
       await state.prepare()
       expect(await all(state)).toEqual(committed())
-      folder.disk.batchesLeft = random.below(40)
+      directory.disk.batchesLeft = random.below(40)
       const living = async (): Promise<never> => {
         for (;;) await work(state)
       }
@@ -106,35 +106,35 @@ test.each([3000, 12_000, 1e9])(
 )
 
 test('a row that changes in every commit is written once per checkpoint', async () => {
-  await using folder = await newFolder()
-  const state = await folder.open(0)
+  await using directory = await newDirectory()
+  const state = await directory.open(0)
   await state.prepare()
   for (let commit = 1; commit <= 30; commit++) {
     put(state, 'a', String(commit))
     await state.save(commit === 30 ? at(30) : undefined)
   }
-  expect(folder.disk.rowCount).toBe(1)
+  expect(directory.disk.rowCount).toBe(1)
   await state.close()
 })
 
 test('the rows of a large checkpoint are written incrementally, and the rest when the task closes', async () => {
-  await using folder = await newFolder()
+  await using directory = await newDirectory()
   const count = 140_000
-  const state = await folder.open(0)
+  const state = await directory.open(0)
   await state.prepare()
   for (let key = 0; key < count; key++) put(state, String(key), 'x')
   await state.save(at(count))
-  expect(folder.disk.rowCount).toBeLessThan(count / 2)
+  expect(directory.disk.rowCount).toBeLessThan(count / 2)
   await state.close()
-  expect(folder.disk.rowCount).toBe(count)
-  const again = await folder.open(count)
+  expect(directory.disk.rowCount).toBe(count)
+  const again = await directory.open(count)
   expect(again.checkpoint(store)).toBe(count)
   await again.close()
 })
 
 test('a range deletion removes rows from both the cache and the database', async () => {
-  await using folder = await newFolder()
-  const state = await folder.open(0)
+  await using directory = await newDirectory()
+  const state = await directory.open(0)
   await state.prepare()
   for (const [key, ends] of [['a', at(1)], ['b']] as const) {
     put(state, key, 'old')
@@ -151,25 +151,25 @@ test('a range deletion removes rows from both the cache and the database', async
 })
 
 test('rows and checkpoints from earlier versions are readable', async () => {
-  await using folder = await newFolder()
-  const old = await levelStores().open(folder.path, { create: true })
+  await using directory = await newDirectory()
+  const old = await levelStores().open(directory.path, { create: true })
   const rows = { '\0s': JSON.stringify({ topicId: id, offset: 7, savedAtMs: 0 }), '\x01s\0a': 'x' }
   for (const [key, value] of Object.entries(rows))
     await old.batch([{ type: 'put', key: utf8(key), value: utf8(value) }], { sync: false })
   await old.close()
-  const state = await folder.open(7)
+  const state = await directory.open(7)
   expect([state.checkpoint(store), get(state, 'a')]).toEqual([7, 'x'])
   await state.close()
 })
 
 test('a checkpoint beyond the changelog end is permanently discarded with its rows', async () => {
-  await using folder = await newFolder()
-  const state = await folder.open(0)
+  await using directory = await newDirectory()
+  const state = await directory.open(0)
   put(state, 'a', 'x')
   await state.save(at(10))
   await state.close()
   for (const endOffset of [5, 20]) {
-    const again = await folder.open(endOffset)
+    const again = await directory.open(endOffset)
     expect([again.checkpoint(store), get(again, 'a')]).toEqual([undefined, undefined])
     await again.close()
   }
@@ -179,19 +179,19 @@ test.each([
   ['.ldb', ['streams-stores-damaged']],
   ['CURRENT', []],
 ])('a database that has lost its %s file is recreated empty', async (ending, events) => {
-  await using folder = await newFolder()
+  await using directory = await newDirectory()
   // Each open moves the rows from LevelDB's log to a table file.
   for (const [offset, key] of ['a', 'b'].entries()) {
-    const state = await folder.open(offset)
+    const state = await directory.open(offset)
     put(state, key, 'x')
     await state.save(at(offset + 1))
     await state.close()
   }
-  const lost = (await readdir(folder.path)).filter((name) => name.endsWith(ending))
+  const lost = (await readdir(directory.path)).filter((name) => name.endsWith(ending))
   expect(lost).toHaveLength(1)
-  await rm(join(folder.path, lost[0] ?? ''))
-  const state = await folder.open(2)
+  await rm(join(directory.path, lost[0] ?? ''))
+  const state = await directory.open(2)
   expect([state.checkpoint(store), get(state, 'b')]).toEqual([undefined, undefined])
-  expect(folder.disk.events).toEqual(events)
+  expect(directory.disk.events).toEqual(events)
   await state.close()
 })

@@ -17,7 +17,7 @@ import { type StreamsOptions } from '../../../../src/engine/streams/streams-opti
 import { startCluster, transportBehind } from '../client/start-cluster.ts'
 
 const events = topic('events', { key: serde.string, value: serde.nullable(serde.string) })
-const inFolder = { stateDir: '/state' }
+const onDisk = { stateDir: '/state' }
 
 /** Starts a cluster with the input topic, and returns functions that write to it and start applications. */
 async function stage(brokerCount = 1) {
@@ -79,7 +79,7 @@ test('a process starts even if no task is left for it', async () => {
   expect([first.taskIds(), second.taskIds()]).toEqual([['0_0'], []])
 })
 
-test.each([{}, inFolder])('a restart does not restore an expired window: %o', async (where) => {
+test.each([{}, onDisk])('a restart does not restore an expired window: %o', async (where) => {
   await using running = await stage()
   const first = await running.start(countsBy('window'), where)
   await running.send(['a', 'x', 0], ['a', 'x', 1])
@@ -98,7 +98,7 @@ test.each(['window', 'session'] as const)(
     const apps: StreamsApp[] = []
     for (const index of [0, 1]) {
       const client = clientWith(running.cluster, (database) => databases.set(index, database))
-      apps.push(await running.start(countsBy(window), { ...inFolder, standbyReplicas: 1 }, client))
+      apps.push(await running.start(countsBy(window), { ...onDisk, standbyReplicas: 1 }, client))
     }
     for (let round = 0; round < 6; round++) {
       const times = Array.from({ length: 10 }, (_, index) => 100 * round + 10 * index)
@@ -117,8 +117,8 @@ test.each(['window', 'session'] as const)(
 
 test.each([
   { when: 'before', where: {} },
-  { when: 'before', where: inFolder },
-  { when: 'after', where: inFolder },
+  { when: 'before', where: onDisk },
+  { when: 'after', where: onDisk },
 ])(
   'a standby that stalls for a day and resumes $when it gets the task keeps no deleted row: $where',
   async ({ when, where }) => {
@@ -168,10 +168,10 @@ test.each([
 
 test('a query does not return a deleted row that is still in the database', async () => {
   await using running = await stage()
-  const first = await running.start(table(), inFolder)
+  const first = await running.start(table(), onDisk)
   await running.send(['a', '1'], ['b', '2'], ['c', '3'])
   await first.close()
-  await using app = await running.start(table(), inFolder)
+  await using app = await running.start(table(), onDisk)
   await running.send(['b', undefined], ['d', ''])
   expect(await app.store('rows').get('b')).toBeUndefined()
   expect((await app.store('rows').range('a', 'd')).map(({ key }) => key)).toEqual(['a', 'c', 'd'])
@@ -244,7 +244,7 @@ test.each([
 
 test('changes that exceed cachedBytesMax trigger an early commit', async () => {
   await using running = await stage()
-  const options = { ...inFolder, cachedRowsMax: 2, cachedBytesMax: 2048, commitIntervalMs: 60_000 }
+  const options = { ...onDisk, cachedRowsMax: 2, cachedBytesMax: 2048, commitIntervalMs: 60_000 }
   await using app = await running.start(table(), options)
   await running.send(['a', 'x'.repeat(3000)], ['b', 'y'])
   expect(await valuesOf(app)).toContain('x'.repeat(3000))
@@ -258,7 +258,7 @@ test('a disk read fault stops the application without skipping a record', async 
   const client = clientWith(running.cluster, (database) => Object.assign(database, { getNow }))
   const builder = new StreamsBuilder()
   builder.stream(events).groupByKey().count({ store: 'rows' })
-  const app = await running.start(builder.build(), { ...inFolder, onError: 'skip' }, client)
+  const app = await running.start(builder.build(), { ...onDisk, onError: 'skip' }, client)
   const ending = app.finished.catch((cause: unknown) => String(cause))
   await running.send(['a', 'x'])
   await app.close().catch(() => undefined)
@@ -281,7 +281,7 @@ test('a query whose database closes mid-scan is retried and stops no process', a
     }
     Object.assign(database, { cursor: closing })
   })
-  await using owner = await running.start(table(), inFolder, client)
+  await using owner = await running.start(table(), onDisk, client)
   await using other = await running.start(table(), {})
   await running.send(['a', '1'])
   expect(owner.taskIds()).toEqual(['0_0'])
@@ -293,7 +293,7 @@ test('a query whose database closes mid-scan is retried and stops no process', a
 
 test('an application resumes when its input and changelog start after its last position', async () => {
   await using running = await stage()
-  const first = await running.start(countsBy('window'), inFolder)
+  const first = await running.start(countsBy('window'), onDisk)
   await running.send(['a', 'x', 0])
   await first.close()
   const elsewhere = await running.start(countsBy('window'), {})
@@ -302,7 +302,7 @@ test('an application resumes when its input and changelog start after its last p
   await running.send(['c', 'x', 200])
   for (const name of ['events', 'app-rows-changelog'])
     await running.client.admin.deleteRecords(name, [{ partition: 0, before: 'end' }])
-  await using again = await running.start(countsBy('window'), inFolder)
+  await using again = await running.start(countsBy('window'), onDisk)
   await running.send(['d', 'x', 300], ['d', 'x', 301])
   expect(await valuesOf(again)).toEqual([2])
 })
@@ -338,7 +338,7 @@ test('a store iterator skips keys that the processor deletes during iteration', 
     },
     { stores: [rows] },
   )
-  await using app = await running.start(builder.build(), { ...inFolder, cachedRowsMax: 2 })
+  await using app = await running.start(builder.build(), { ...onDisk, cachedRowsMax: 2 })
   await running.send(['fill', 'x'])
   await running.send(['sweep', 'x'])
   expect(met).toEqual(Array.from({ length: 100 }, (_, index) => 2 * index))

@@ -7,7 +7,7 @@ import { partitionIndex } from '../../../../src/base/id.ts'
 import {
   counterCodec,
   Counters,
-  type CounterWish,
+  type CounterOperation,
 } from '../../../../src/sim/counters/counter-machine.ts'
 import { type BrokerStage, onBrokers } from '../broker/stage.ts'
 
@@ -19,7 +19,7 @@ interface Play {
   readonly ids: readonly [number, number, number]
   readonly controller: number
   /** Returns the count that a broker reports, or its error code. */
-  readonly ask: (id: number, type: CounterWish['type']) => Promise<number | string>
+  readonly ask: (id: number, type: CounterOperation['type']) => Promise<number | string>
   readonly cut: (id: number, others: readonly number[], how?: 'cut' | 'heal') => void
 }
 

@@ -10,7 +10,7 @@ import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import {
   counterCodec,
   Counters,
-  type CounterWish,
+  type CounterOperation,
 } from '../../../../src/sim/counters/counter-machine.ts'
 import { type BrokerStage, onBrokers } from '../broker/stage.ts'
 
@@ -28,7 +28,7 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
   )
   const replica = (id: number) => present(stage.replica(id, 'counters'), 'a replica')
   const shardOf = (id: number) => present(machines.get(id), 'a coordinator').seat(partitionIndex(0))
-  const request = async (id: number, type: CounterWish['type']): Promise<number | string> => {
+  const request = async (id: number, type: CounterOperation['type']): Promise<number | string> => {
     const shard = shardOf(id)
     const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
     const how = { deadlineAtMs: stage.nowMs() + 1000, mayBeOld: true } as const
@@ -48,7 +48,7 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
     disk.capacityBytes = disk.usedBytes()
     disk.slowness = 1
   }
-  const makeRoom = async (id: number): Promise<void> => {
+  const freeSpace = async (id: number): Promise<void> => {
     stage.node(id).machine.disk.capacityBytes = Infinity
     await stage.until(() => replica(id).isWritable())
   }
@@ -56,7 +56,7 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
   await stage.until(() => shardOf(first).ok)
   expect(await request(first, 'add')).toBe(1)
   await stage.sleep(1000)
-  return { replica, seatOf: shardOf, ask: request, fillDuringAppend, makeRoom }
+  return { replica, seatOf: shardOf, ask: request, fillDuringAppend, makeRoom: freeSpace }
 }
 
 test('a coordinator serves nothing from restored records until they are committed', async () => {

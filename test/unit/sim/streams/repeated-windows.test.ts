@@ -34,14 +34,14 @@ function difference(
   const driver = new TopologyTestDriver(topologyOf(operators))
   for (const record of processed) driver.pipe(lefts, record)
   const written = driver.read(resultTopics.windows)
-  return judged(
+  return checkResults(
     operators,
     input,
     written.map(({ key = '', value = '' }) => [key, value]),
   )
 }
 
-function judged(
+function checkResults(
   operators: OperatorPlan,
   input: readonly TextRecord[],
   written: readonly (readonly [window: string, names: string])[],
@@ -62,7 +62,7 @@ test("a reprocessed late record may extend a session, which replaces the batch's
   const input = [other, late, next]
   expect(difference(session, input, [...input, ...input])).toBeUndefined()
   const [theOther, longer] = [['b 30 30', 'other '] as const, ['a 17 26', 'next late '] as const]
-  expect(judged(session, input, [theOther, ['a 26 26', 'next '], longer])).toBe(
+  expect(checkResults(session, input, [theOther, ['a 26 26', 'next '], longer])).toBe(
     "window 'a 26 26' still exists, but was merged into 'a 17 26'",
   )
 })
@@ -70,10 +70,12 @@ test("a reprocessed late record may extend a session, which replaces the batch's
 test('an on-time record may neither create a window that the batch lacks nor be missing', () => {
   const input = [other, next]
   const theOther = ['b 30 30', 'other '] as const
-  expect(judged(session, input, [theOther, ['a 20 26', 'next ']])).toBe(
+  expect(checkResults(session, input, [theOther, ['a 20 26', 'next ']])).toBe(
     "window 'a 20 26' is next, expected nothing",
   )
-  expect(judged(session, input, [theOther])).toBe("window 'a 26 26' is nothing, expected next")
+  expect(checkResults(session, input, [theOther])).toBe(
+    "window 'a 26 26' is nothing, expected next",
+  )
 })
 
 test('any reprocessing passes the check, and a lost record fails it', () => {

@@ -222,9 +222,9 @@ async function printBatch(batch: BytesBatch, reading: Reading, countMax: number)
 }
 
 async function write(pieces: readonly Uint8Array[]): Promise<void> {
-  const hasRoom = process.stdout.write(Buffer.concat(pieces))
+  const isBelowLimit = process.stdout.write(Buffer.concat(pieces))
   // Either way the event loop gets a turn, so that a signal can stop the command between two writes.
-  await (hasRoom ? nextTurn() : once(process.stdout, 'drain'))
+  await (isBelowLimit ? nextTurn() : once(process.stdout, 'drain'))
 }
 
 /** The exclusive end offset of the batch's partition. A partition that was added during --follow has no end. */

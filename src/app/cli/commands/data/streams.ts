@@ -144,8 +144,8 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
   const shell = Shell.of(command)
   const { stateDir, dryRun = false } = options
   const target = resetTargetOf(options, '--')
-  const folder = stateDir === undefined ? undefined : join(stateDir, id)
-  const hasFolder = folder !== undefined && (await isState(folder))
+  const directory = stateDir === undefined ? undefined : join(stateDir, id)
+  const hasDirectory = directory !== undefined && (await isState(directory))
   const { topics, offsets, subjects } = await withClient(shell, async (client) => {
     const found = await find(client, id)
     requireStopped(id, found.group)
@@ -158,7 +158,7 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     const subjects = await resetSubjects(client, found.topics, dryRun)
     return { topics: found.topics, offsets: resets.flat(), subjects }
   })
-  if (hasFolder && !dryRun) await rm(folder, { recursive: true })
+  if (hasDirectory && !dryRun) await rm(directory, { recursive: true })
   const rows = [
     ...offsets.map(({ topic, partition, from, to }) => [
       `${topic}-${partition}`,
@@ -166,7 +166,7 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     ]),
     ...topics.map((topic) => [topic, 'delete']),
     ...subjects.map((subject) => [`subject ${subject}`, 'delete']),
-    ...(hasFolder ? [[folder, 'delete']] : []),
+    ...(hasDirectory ? [[directory, 'delete']] : []),
   ]
   const json = {
     applicationId: id,
@@ -174,7 +174,7 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     offsets,
     deletedTopics: topics,
     ...(subjects.length > 0 && { deletedSubjects: subjects }),
-    deletedFolder: hasFolder ? folder : null,
+    deletedFolder: hasDirectory ? directory : null,
   }
   await shell.printTable(json, { head: ['RESOURCE', 'ACTION'], rows })
   if (dryRun) shell.note('Nothing was changed. Omit --dry-run to apply the changes.')
@@ -222,14 +222,14 @@ function requireStopped(id: string, { members }: GroupDetail): void {
  * Returns true for a state directory and false if it does not exist. Throws if it contains anything else, which must
  * not be deleted.
  */
-async function isState(folder: string): Promise<boolean> {
-  const names = await readdir(folder).catch((cause: unknown) => {
+async function isState(directory: string): Promise<boolean> {
+  const names = await readdir(directory).catch((cause: unknown) => {
     if (describeFailure(cause).code === 'ENOENT' || String(cause).includes('ENOENT'))
       return undefined
     throw cause
   })
   const unexpected = names?.find((name) => !/^(\d+_\d+|owner)$/.test(name))
   if (unexpected === undefined) return names !== undefined
-  const message = `${folder} contains ${unexpected}, which is not a state store. Check that --state-dir is the application's state directory.`
+  const message = `${directory} contains ${unexpected}, which is not a state store. Check that --state-dir is the application's state directory.`
   throw new CommandError('USAGE', message)
 }

@@ -94,11 +94,18 @@ async function verify(shell: Shell, path: string, metadata?: string): Promise<vo
   }
   const verified = await verifyLogDirectory(path, progress, metadata)
   shell.endProgress()
-  const { logCount, extentCount, bytes, journalGroupCount, findings, furtherFolders } = verified
+  const {
+    logCount,
+    extentCount,
+    bytes,
+    journalGroupCount,
+    findings,
+    furtherFolders: furtherDirectories,
+  } = verified
   const lines = findings.map(({ what, name, problem }) => `${what} ${name}: ${problem}`)
   const outcome = findings.length === 0 ? 'no problems found' : `problems found: ${findings.length}`
   const looked = `${logCount} logs, ${extentCount} extents, ${bytes} bytes, ${journalGroupCount} groups in the journal`
-  const further = furtherFolders.length === 0 ? '' : `, with ${furtherFolders.join(', ')}`
+  const further = furtherDirectories.length === 0 ? '' : `, with ${furtherDirectories.join(', ')}`
   const sum = `${looked}${further}: ${outcome}`
   shell.printResult(verified, [...lines, sum].join('\n'))
   if (findings.length > 0) process.exitCode = exitStatus.failed

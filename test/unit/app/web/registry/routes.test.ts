@@ -16,7 +16,7 @@ const { routes } = registry
  * Sends each request and checks its response. From the step at `frozenIndex` on, the node has
  * `http.changes.enable=false`.
  */
-async function talk(
+async function runSteps(
   steps: readonly Step[],
   { isOn = true, frozenIndex = Infinity } = {},
 ): Promise<void> {
@@ -64,12 +64,12 @@ const asText = { schema: first.schema.replace('"int","default":0', '"string","de
 const none = undefined
 
 test('before the takeover, a response says how to enable the registry', async () => {
-  await talk([['GET /subjects', none, /^422 42299 .*sluice schema takeover$/]], { isOn: false })
+  await runSteps([['GET /subjects', none, /^422 42299 .*sluice schema takeover$/]], { isOn: false })
 })
 
 test('a node with changes disabled returns the IDs of known schemas, and changes nothing', async () => {
   const forbidden = /^422 42205 .*http\.changes\.enable is false/
-  await talk(
+  await runSteps(
     [
       ['POST /subjects/s/versions', first, { id: 1 }],
       ['POST /subjects/s/versions', first, { id: 1 }],
@@ -89,7 +89,7 @@ test('a node with changes disabled returns the IDs of known schemas, and changes
 })
 
 test('subjects, versions and IDs', async () => {
-  await talk([
+  await runSteps([
     ['GET /schemas/types', none, ['JSON', 'AVRO', 'PROTOBUF']],
     ['POST /subjects/s/versions', first, { id: 1 }],
     [
@@ -144,7 +144,7 @@ test('subjects, versions and IDs', async () => {
 })
 
 test('soft and permanent deletion', async () => {
-  await talk([
+  await runSteps([
     ['POST /subjects/s/versions', first, { id: 1 }],
     ['POST /subjects/s/versions', second, { id: 2 }],
     ['DELETE /subjects/s/versions/2?permanent=true', none, /^404 40407/],
@@ -170,7 +170,7 @@ test('soft and permanent deletion', async () => {
 test('references', async () => {
   const references = (version: number): object[] => [{ name: 'Order', subject: 'order', version }]
   const bill = '{"type":"record","name":"Bill","fields":[{"name":"order","type":"Order"}]}'
-  await talk([
+  await runSteps([
     [
       'POST /subjects/bill/versions',
       { schema: bill, references: references(1) },
@@ -203,7 +203,7 @@ test.each([
   const of = (type: string): object => ({ schema: `"${type}"` })
   const verdict = (isCompatible: boolean): unknown =>
     expect.objectContaining({ is_compatible: isCompatible })
-  await talk([
+  await runSteps([
     ['PUT /config', { compatibility }, { compatibility }],
     ['POST /subjects/n/versions', of('long'), { id: 1 }],
     ['POST /compatibility/subjects/n/versions/latest', of('double'), verdict(takesWider)],
@@ -218,7 +218,7 @@ test.each([
 test('configuration, normalize and modes', async () => {
   const json = (schema: object): object => ({ schemaType: 'JSON', schema: JSON.stringify(schema) })
   const [one, other] = [json({ type: 'string', title: 'a' }), json({ title: 'a', type: 'string' })]
-  await talk([
+  await runSteps([
     ['GET /config', none, { compatibilityLevel: 'BACKWARD' }],
     ['GET /config/s', none, /^404 40408/],
     ['GET /config/s?defaultToGlobal=true', none, { compatibilityLevel: 'BACKWARD' }],
@@ -250,7 +250,7 @@ test('configuration, normalize and modes', async () => {
 })
 
 test('contexts, rules, encryption and exporters are rejected by name', async () => {
-  await talk([
+  await runSteps([
     ['GET /contexts', none, /^422 42205 .*contexts/],
     ['GET /contexts/.team/subjects', none, /^422 42205 .*contexts/],
     ['POST /subjects/:.team:s/versions', first, /^422 42205 .*contexts/],

@@ -17,13 +17,13 @@ import { readRecords } from '../../../../../src/core/record/batch-reader.ts'
 import { ShareMember } from '../../../../../src/engine/client/queue/share-member.ts'
 import { startCluster, warningsTo } from '../../client/start-cluster.ts'
 
-type Wish = Partial<ShareFetchRequest> & { readonly words?: readonly Acknowledgement[] }
+type FetchOptions = Partial<ShareFetchRequest> & { readonly words?: readonly Acknowledgement[] }
 type Fetch = (
   memberId: string,
-  wish?: Wish,
+  options?: FetchOptions,
 ) => Promise<Partial<PartitionShared> & { got: string[] }>
 
-function word(type: Acknowledgement['type'], first: number, last = first): Wish {
+function word(type: Acknowledgement['type'], first: number, last = first): FetchOptions {
   return { words: [{ type, first: offset(first), last: offset(last) }], recordCountMax: 0 }
 }
 
@@ -47,11 +47,11 @@ async function prepare(
     values.map((value) => ({ value })),
   )
   await new ShareMember(client.connection(), 'g', ['jobs']).report(new AbortController().signal)
-  return async (memberId, { words: acknowledgements = [], ...wish } = {}) => {
+  return async (memberId, { words: acknowledgements = [], ...options } = {}) => {
     const partitions = [{ topicId, partition: partitionIndex(0), acknowledgements }]
     const usual = { groupId: 'g', memberId, waitMsMax: 100, bytesMax: 1e6, recordCountMax: 500 }
     const leader = nodeId(await cluster.leaderOf('jobs'))
-    const request = { ...usual, partitions, ...wish }
+    const request = { ...usual, partitions, ...options }
     const outcome = await client
       .connection()
       .request(leader, 'share-fetch', request, { timeoutMs: 60_000 })
