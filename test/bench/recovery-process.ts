@@ -20,7 +20,7 @@ import { systemEntropy } from '../../src/edge/system/system-entropy.ts'
 import { systemFileStore } from '../../src/edge/system/system-file-store.ts'
 import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
-import { plainPolicy } from '../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../src/engine/storage/log-policy.ts'
 import { dataStorageSettings } from '../../src/engine/storage/storage-settings.ts'
 
 const batchBytes = 4 * 1024
@@ -50,7 +50,7 @@ async function fill(logCount: number, bytesMin: number): Promise<void> {
       await directory.createLog({
         topicId: topicOf(index),
         partition,
-        policy: plainPolicy('ack', 1024 ** 3),
+        policy: sizeOnlyPolicy('ack', 1024 ** 3),
       }),
     )
   const acks = openSync(acksPath, 'w')

@@ -3,15 +3,15 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { systemFileStore } from '../../src/edge/system/system-file-store.ts'
 import { type KeyValueEntry, type KeyValueStore } from '../../src/engine/ports/key-value-store.ts'
-import { type OpenLogDirectory } from '../../src/engine/storage/directory-options.ts'
+import { type OpenDirectoryOptions } from '../../src/engine/storage/directory-options.ts'
 import { readMarker } from '../../src/engine/storage/directory/marker.ts'
 import { linesOf, type CrashedDirectory } from '../../src/sim/storage/crash-lines.ts'
 
 /** Wraps the options so that the directory is inspected as soon as its table is open, before recovery changes it. */
 export function lookingFirst(
-  options: OpenLogDirectory,
+  options: OpenDirectoryOptions,
   onCrashPoint: (line: string) => void,
-): OpenLogDirectory {
+): OpenDirectoryOptions {
   const { ports, path } = options
   const open: typeof ports.stores.open = async (where, how) => {
     const store = await ports.stores.open(where, how)

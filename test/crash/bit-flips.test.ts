@@ -35,7 +35,7 @@ async function readable(
   const found = new Map<number, Uint8Array>()
   for (let from = log.startOffset(); from < log.endOffset();) {
     try {
-      const read = await log.read({ from, bytesMax: 1, provesBodies: true })
+      const read = await log.read({ from, bytesMax: 1, verifiesBodies: true })
       found.set(from, concatBytes(read.slices))
       from = read.nextOffset
     } catch (cause) {

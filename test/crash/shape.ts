@@ -8,7 +8,7 @@ import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { systemEntropy } from '../../src/edge/system/system-entropy.ts'
 import { systemFileStore } from '../../src/edge/system/system-file-store.ts'
-import { type OpenLogDirectory } from '../../src/engine/storage/directory-options.ts'
+import { type OpenDirectoryOptions } from '../../src/engine/storage/directory-options.ts'
 import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { type FlushMode } from '../../src/engine/storage/log-policy.ts'
 import { type StorageSettings } from '../../src/engine/storage/storage-settings.ts'
@@ -60,7 +60,7 @@ export function openOptions(
   path: string,
   { settings, isMetadata }: Shape,
   bootId: string,
-): OpenLogDirectory {
+): OpenDirectoryOptions {
   return {
     ports: {
       clock: systemClock(),

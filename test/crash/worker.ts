@@ -45,7 +45,7 @@ async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin):
   )
   await reportContents(directory, models)
   await order()
-  await directory.reportIsTaken()
+  await directory.acknowledgeReport()
   const random = seededRandom(`${seed} work ${cycle}`)
   const actors = models.map((model) => actorOf(directory, model, random.fork(String(model.index))))
   const working = Promise.all(actors.map(async (actor) => actor.run()))

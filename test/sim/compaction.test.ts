@@ -209,7 +209,7 @@ test('readers continue while compaction swaps their files', async () => {
         expect(valuesByKey(await readKeyed(log))).toEqual(expected)
         readCount += 1
         // Reads from disk so that virtual time advances. A recently read range would return immediately.
-        await log.read({ from: log.startOffset(), bytesMax: 1, provesBodies: true })
+        await log.read({ from: log.startOffset(), bytesMax: 1, verifiesBodies: true })
       }
     })
     for (let count = 0; count < 4; count++) await compact({ world, log }, { from: offset(0) })

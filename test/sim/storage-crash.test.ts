@@ -291,7 +291,7 @@ test('discarded records stay discarded, even if the following close is interrupt
       world.kill()
 
       const second = await world.open()
-      await second.reportIsTaken()
+      await second.acknowledgeReport()
       const log = await makeLog(second, 0)
       expect(log.endOffset()).toBe(0)
       const kept = makeBatch({ base: 0, tag: 'kept ', bytes: 300, count: 2, epoch: 2 })

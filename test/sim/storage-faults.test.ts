@@ -91,7 +91,7 @@ test('after a failed sync, a restart in the same boot reports every log as uncle
     world.kill()
     const third = await world.open()
     expect(third.report.uncleanLogs).toHaveLength(1)
-    await third.reportIsTaken()
+    await third.acknowledgeReport()
     world.kill()
     expect((await world.open()).report.uncleanLogs).toHaveLength(0)
   })
@@ -234,7 +234,7 @@ test('a flipped bit in a segment file fails reads of that range as corrupt, and 
       const rebuilt = new Writer(same)
       rebuilt.batches.push(...writer.batches.slice(0, 2))
       await rebuilt.append(6, 5000, 2)
-      await again.reportIsTaken()
+      await again.acknowledgeReport()
       world.powerOff()
       expect((await expectWhole(world, [rebuilt])).report.uncleanLogs).toEqual([])
     },

@@ -93,11 +93,11 @@ export async function readLogTables(path: string): Promise<LogTables> {
  */
 export async function lostRows(
   path: string,
-): Promise<{ readonly isHoled: boolean; readonly truncatedLogs: readonly SegmentOwner[] }> {
+): Promise<{ readonly hasGap: boolean; readonly truncatedLogs: readonly SegmentOwner[] }> {
   const { tableNumber } = await readMark(storagePorts().files, resolve(path))
   const where = { path, lastNumberMin: tableNumber }
-  const { isHoled, logs } = await onTableCopy(path, async (store) => readTable(store, where))
-  return { isHoled, truncatedLogs: logs.filter(({ isDamaged }) => isDamaged).map(({ row }) => row) }
+  const { hasGap, logs } = await onTableCopy(path, async (store) => readTable(store, where))
+  return { hasGap, truncatedLogs: logs.filter(({ isDamaged }) => isDamaged).map(({ row }) => row) }
 }
 
 async function onTableCopy<T>(

@@ -21,7 +21,7 @@ export async function readMetadataLog(path: string): Promise<MetadataImage> {
     const log = directory.find(metadataTopicId, partitionIndex(0))
     if (log === undefined)
       throw new Error(`${path} contains no metadata log: specify the directory of metadata.log.dir`)
-    return replayLog(log, await readNewestSnapshot(log.home().path))
+    return replayLog(log, await readNewestSnapshot(log.directory().path))
   })
 }
 

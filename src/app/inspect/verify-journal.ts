@@ -8,7 +8,7 @@ import { StorageFault } from '../../engine/ports/fault.ts'
 import { type FileStore } from '../../engine/ports/file-store.ts'
 import { readMark, type MarkState } from '../../engine/storage/directory/commit-mark.ts'
 import { readMarker } from '../../engine/storage/directory/marker.ts'
-import { bodiesOfAreSound, readRing } from '../../engine/storage/recovery/read-journal.ts'
+import { groupBodiesAreValid, readRing } from '../../engine/storage/recovery/read-journal.ts'
 import { type Finding } from './finding.ts'
 
 const modes = ['ack', 'interval'] as const
@@ -65,20 +65,20 @@ async function verifyRing(
   const directory = `${path}/journal`
   const { groups, ring, isHoled } = await readRing(
     files,
-    { directory, directoryId, mode, isOurs: false },
+    { directory, directoryId, mode, isWritable: false },
     {
       mark,
       wasClean: false,
       mayHaveHoles: false,
       trustsOnlyMark: true,
       // Groups that are also in the table may be missing. The others are checked when the directory is opened.
-      rangesAreSound: async () => Promise.resolve(true),
+      rangesAreValid: async () => Promise.resolve(true),
       lastCheckpointed: 0,
     },
   )
   const broken: Finding[] = []
   for (const group of groups) {
-    if (await bodiesOfAreSound(group)) continue
+    if (await groupBodiesAreValid(group)) continue
     const name = `${group.file.path} group ${group.number}`
     broken.push({ what: 'journal', name, problem: 'the CRC of a batch is wrong' })
   }

@@ -17,7 +17,7 @@ import { equalBytes } from '../../base/bytes.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type FileStore } from '../../engine/ports/file-store.ts'
 import { isShared } from '../../engine/storage/table/extent.ts'
-import { bodiesAreSound, describeRun } from '../../engine/storage/log/run.ts'
+import { bodiesAreValid, describeRun } from '../../engine/storage/log/run.ts'
 import {
   segmentFileName,
   segmentHeader,
@@ -142,8 +142,8 @@ async function verifyOne(path: string, progress: Progress, metadata: string): Pr
 /** Without the commit mark, lost rows cannot be detected. The journal check reports the missing mark. */
 async function lostFrom(path: string): Promise<readonly ExtentFinding[]> {
   try {
-    const { isHoled, truncatedLogs } = await lostRows(path)
-    if (!isHoled)
+    const { hasGap, truncatedLogs } = await lostRows(path)
+    if (!hasGap)
       return truncatedLogs.map(({ topicId, partition }) => ({
         what: 'log' as const,
         name: `${topicId}-${partition}`,
@@ -241,7 +241,7 @@ async function problemOf(
   if (bytes.length < length) return `${path} ends after ${position + bytes.length} bytes`
   if (describeRun([bytes], first)?.headersCrc !== headersCrc)
     return 'its batch headers do not match its row'
-  return bodiesAreSound(bytes) ? undefined : 'the CRC of a batch is wrong'
+  return bodiesAreValid(bytes) ? undefined : 'the CRC of a batch is wrong'
 }
 
 /** Reads a byte range of a file, or returns the error message. */

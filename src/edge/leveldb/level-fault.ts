@@ -18,19 +18,19 @@ const deniedPattern = /permission denied|read-only file system|operation not per
  * Wraps a LevelDB error. Full-disk and permission errors are recognized by their message. Otherwise the first error in
  * the cause chain that has a known code decides. A database that its owner has closed yields `closed`.
  */
-export function levelFault(cause: unknown, what: string): StorageFault {
+export function toStorageFault(cause: unknown, operation: string): StorageFault {
   if (cause instanceof StorageFault) return cause
   const chain = causesOf(cause)
   const message = chain.map((error) => error.message).join(': ')
-  return new StorageFault(codeOf(chain, message), `${what}: ${message}`, { cause })
+  return new StorageFault(codeOf(chain, message), `${operation}: ${message}`, { cause })
 }
 
 /** Runs one database operation, and turns its error into a `StorageFault`. */
-export async function faulting<T>(what: string, work: () => Promise<T>): Promise<T> {
+export async function withStorageFault<T>(operation: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work()
   } catch (cause) {
-    throw levelFault(cause, what)
+    throw toStorageFault(cause, operation)
   }
 }
 

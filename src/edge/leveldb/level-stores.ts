@@ -16,7 +16,7 @@ import {
   type KeyValueStore,
   type KeyValueStores,
 } from '../../engine/ports/key-value-store.ts'
-import { faulting, levelFault } from './level-fault.ts'
+import { withStorageFault, toStorageFault } from './level-fault.ts'
 
 /** Memory sizes of each database, in bytes. */
 export interface LevelSizes {
@@ -33,14 +33,14 @@ const mib = 1024 * 1024
 const readAheadBytes = mib
 const openFilesMax = 64
 /** Maximum number of operations passed to LevelDB at once. More would block the event loop for milliseconds. */
-const pieceCount = 1024
+const chunkOperationCount = 1024
 
 /** Returns the port that opens LevelDB databases on the local file system. */
 export function levelStores(sizes: LevelSizes = {}): KeyValueStores {
   return {
     open: async (at, { create, replace = false }) => {
       if (create && replace)
-        await faulting(`delete ${at}`, async () => rm(at, { recursive: true, force: true }))
+        await withStorageFault(`delete ${at}`, async () => rm(at, { recursive: true, force: true }))
       return openLevel(at, create, sizes)
     },
   }
@@ -49,12 +49,12 @@ export function levelStores(sizes: LevelSizes = {}): KeyValueStores {
 async function openLevel(at: string, isNew: boolean, sizes: LevelSizes): Promise<KeyValueStore> {
   // Check here, because LevelDB creates the directory before its own check, and opens an empty database if CURRENT is
   // missing.
-  const isThere = await access(path.join(at, 'CURRENT')).then(
+  const exists = await access(path.join(at, 'CURRENT')).then(
     () => true,
     () => false,
   )
-  if (isNew && isThere) throw new StorageFault('exists', `${at} is a database already`)
-  if (!isNew && !isThere)
+  if (isNew && exists) throw new StorageFault('exists', `${at} is a database already`)
+  if (!isNew && !exists)
     throw new StorageFault('not-found', `no database at ${at}: its file CURRENT is missing`)
   const level: BytesLevel = new Level(at, {
     createIfMissing: isNew,
@@ -66,7 +66,7 @@ async function openLevel(at: string, isNew: boolean, sizes: LevelSizes): Promise
     keyEncoding: 'view',
     valueEncoding: 'view',
   })
-  await faulting(`open ${at}`, async () => {
+  await withStorageFault(`open ${at}`, async () => {
     await level.open()
     // LevelDB renames CURRENT without syncing the directory, although every later write depends on that rename.
     const directory = await open(at)
@@ -85,14 +85,14 @@ class LevelStore implements KeyValueStore {
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return faulting(`get from ${this.#path}`, async () => this.#level.get(key))
+    return withStorageFault(`get from ${this.#path}`, async () => this.#level.get(key))
   }
 
   getNow(key: Uint8Array): Uint8Array | undefined {
     try {
       return this.#level.getSync(key)
     } catch (cause) {
-      throw levelFault(cause, `get from ${this.#path}`)
+      throw toStorageFault(cause, `get from ${this.#path}`)
     }
   }
 
@@ -100,8 +100,10 @@ class LevelStore implements KeyValueStore {
     operations: readonly KeyValueOperation[],
     options: { readonly sync: boolean },
   ): Promise<void> {
-    if (operations.length > pieceCount) {
-      await faulting(`write to ${this.#path}`, async () => this.#batchInPieces(operations, options))
+    if (operations.length > chunkOperationCount) {
+      await withStorageFault(`write to ${this.#path}`, async () =>
+        this.#batchInChunks(operations, options),
+      )
       return
     }
     const batch = operations.map((operation) =>
@@ -109,11 +111,11 @@ class LevelStore implements KeyValueStore {
         ? { type: 'put' as const, key: operation.key, value: operation.value }
         : { type: 'del' as const, key: operation.key },
     )
-    await faulting(`write to ${this.#path}`, async () => this.#level.batch(batch, options))
+    await withStorageFault(`write to ${this.#path}`, async () => this.#level.batch(batch, options))
   }
 
   /** Builds one atomic batch in chunks, yielding to the event loop between them. */
-  async #batchInPieces(
+  async #batchInChunks(
     operations: readonly KeyValueOperation[],
     options: { readonly sync: boolean },
   ): Promise<void> {
@@ -121,13 +123,13 @@ class LevelStore implements KeyValueStore {
     for (const [index, operation] of operations.entries()) {
       if (operation.type === 'put') batch.put(operation.key, operation.value)
       else batch.del(operation.key)
-      if (index % pieceCount === pieceCount - 1) await nextTurn()
+      if (index % chunkOperationCount === chunkOperationCount - 1) await nextTurn()
     }
     await batch.write(options)
   }
 
   async scan(range: KeyRange, countMax: number): Promise<readonly KeyValueEntry[]> {
-    return faulting(`scan ${this.#path}`, async () => {
+    return withStorageFault(`scan ${this.#path}`, async () => {
       const found = await this.#level.iterator({ ...bounds(range), limit: countMax }).all()
       return found.map(([key, value]) => ({ key, value }))
     })
@@ -137,7 +139,7 @@ class LevelStore implements KeyValueStore {
     const iterator = this.#level.iterator(bounds(range))
     return {
       next: async (countMax) =>
-        faulting(`scan ${this.#path}`, async () => {
+        withStorageFault(`scan ${this.#path}`, async () => {
           const found = await iterator.nextv(countMax)
           return found.map(([key, value]) => ({ key, value }))
         }),
@@ -146,7 +148,7 @@ class LevelStore implements KeyValueStore {
   }
 
   async close(): Promise<void> {
-    await faulting(`close ${this.#path}`, async () => this.#level.close())
+    await withStorageFault(`close ${this.#path}`, async () => this.#level.close())
   }
 }
 

@@ -38,7 +38,7 @@ import { type Clock } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { sliceRun, greater, indexOfBatch, lesser } from '../storage/log/run.ts'
+import { sliceRun, maxOffset, indexOfBatch, minOffset } from '../storage/log/run.ts'
 import { type Bucket } from '../tiered/bucket.ts'
 import { type StoredManifest, StoredPartition } from '../tiered/stored-partition.ts'
 
@@ -166,7 +166,7 @@ export class Backups {
       producers.transactions.lastStableOffset(next)
       producers.transactions.startMoved(next)
       const sliced = sliceRun(bytes, from, { upTo: next, bytesMax: Infinity, atLeastOne: true })
-      const offsets = { from: greater(at, from), to: next }
+      const offsets = { from: maxOffset(at, from), to: next }
       const lost = piece.type === 'lost' && { damage: { partition, offsets, reason: piece.reason } }
       if (sliced !== undefined) yield { bytes: sliced.slice, ...lost }
       at = next
@@ -250,7 +250,7 @@ export class Backups {
       }
       for (const block of index.blocks.filter(({ base }) => base < object.next)) {
         const bytes = await this.#orCorruption(async () => stored.block(object, block))
-        const next = lesser(block.next, object.next)
+        const next = minOffset(block.next, object.next)
         if (typeof bytes === 'string') {
           yield { type: 'lost', next, reason: bytes }
           continue

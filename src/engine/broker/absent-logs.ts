@@ -47,7 +47,7 @@ export class AbsentLogs {
     const { leader, lastKnownElr = [] } =
       image.topics.get(id.topicId)?.partitions[id.partition] ?? {}
     if (leader !== undefined || !lastKnownElr.includes(this.#identity.nodeId)) return false
-    return this.#directories.all().some((directory) => directory.hasLeft(id))
+    return this.#directories.all().some((directory) => directory.hasUnservedSource(id))
   }
 
   /**

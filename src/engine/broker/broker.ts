@@ -283,7 +283,8 @@ export class Broker {
     const areBack = (): boolean =>
       uncleanLogs.every((log) => replicas.isVouchedFor(log)) &&
       holed.every(({ directoryId }) => replicas.areVouchedFor(directoryId))
-    if (await replicas.applied.until(areBack, { signal })) await directories.reportIsTaken(signal)
+    if (await replicas.applied.until(areBack, { signal }))
+      await directories.acknowledgeReport(signal)
   }
 
   /** Pauses and resumes replication when a log directory stops or resumes accepting writes. */

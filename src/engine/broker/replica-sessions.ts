@@ -390,7 +390,7 @@ export class ReplicaSessions {
     }
     try {
       // Verify the CRCs of batches read from disk, so that corruption is not replicated.
-      const query = { from: fetchOffset, bytesMax: want.bytesMax, provesBodies: true }
+      const query = { from: fetchOffset, bytesMax: want.bytesMax, verifiesBodies: true }
       const read = hosted.log.read(query)
       if (read instanceof Promise) return this.#awaitRead(hosted, read, want)
       return this.#withRecords(hosted, want.followerId, read)

@@ -363,7 +363,7 @@ export class ReplicaStream {
     }
     // The leader may have compacted records away in favour of newer committed ones that this log does not have yet.
     if (isCompacted(hosted.config()) && fetched.highWatermark > log.endOffset())
-      log.noteSuperseded(fetched.highWatermark)
+      log.raiseSuperseded(fetched.highWatermark)
     const appends = planned.runs.map(async (run) => hosted.follow(run))
     // This may commit records that this broker appended when it was the leader.
     if (state.updateFollowerHighWatermark(fetched.highWatermark)) this.#deps.purgatory.moved(hosted)

@@ -149,7 +149,7 @@ export class Replicas {
     return [...this.#misplaced].slice(0, movedCountMax).flatMap(({ topicId, partition, log }) => {
       const known = this.#image.topics.get(topicId)?.partitions[partition]
       if (known === undefined) return []
-      const { directoryId } = log.home()
+      const { directoryId } = log.directory()
       return [{ topicId, partition, directoryId, partitionEpoch: known.partitionEpoch }]
     })
   }
@@ -161,7 +161,7 @@ export class Replicas {
   async awaitDirectoryAssignment(hosted: HostedPartition, signal: AbortSignal): Promise<boolean> {
     const isAssigned = (): boolean =>
       this.#isPresent(this.#image) &&
-      this.#directoryOf(this.#image, hosted) === hosted.log.home().directoryId
+      this.#directoryOf(this.#image, hosted) === hosted.log.directory().directoryId
     const isOver = await this.applied.until(() => hosted.isDropped() || isAssigned(), { signal })
     return isOver && !hosted.isDropped()
   }
@@ -195,7 +195,7 @@ export class Replicas {
     if (signal.aborted) return
     const image = this.#image
     const { directories } = this.#deps
-    const all = [...directories.logs(), ...directories.arriving()]
+    const all = [...directories.logs(), ...directories.futureLogs()]
     for (const [key, log] of new Map(all.map((one) => [partitionKey(one), one]))) {
       if (this.#partitions.find(log) !== undefined) continue
       if (this.#opening.has(key) || this.#dropping.has(key)) continue
@@ -296,7 +296,7 @@ export class Replicas {
   }
 
   #trackDirectory(hosted: HostedPartition): void {
-    if (this.#directoryOf(this.#image, hosted) === hosted.log.home().directoryId)
+    if (this.#directoryOf(this.#image, hosted) === hosted.log.directory().directoryId)
       this.#misplaced.delete(hosted)
     else this.#misplaced.add(hosted)
   }
@@ -454,8 +454,10 @@ export class Replicas {
     if (!this.#isPresent(this.#image)) return false
     const before = knowsPresent ? state.registration() : undefined
     if (!mayHaveLeft(this.#deps.identity.nodeId, before, registration)) return false
-    if (this.#directoryOf(this.#image, log) !== log.home().directoryId) return true
-    return log.home().state() === 'offline' || (isCleaned && log.endOffset() > log.startOffset())
+    if (this.#directoryOf(this.#image, log) !== log.directory().directoryId) return true
+    return (
+      log.directory().state() === 'offline' || (isCleaned && log.endOffset() > log.startOffset())
+    )
   }
 
   #isPresent(image: MetadataImage): boolean {

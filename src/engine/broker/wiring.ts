@@ -117,7 +117,7 @@ export function makeSchedules(deps: SchedulingDeps, authorizer: Authorizer | und
   deps.partitions.follow(scheduledTopic, (hosted) => {
     schedules.host({
       ...machineLog(deps, hosted),
-      directory: () => hosted.log.home().path,
+      directory: () => hosted.log.directory().path,
       partitionEpoch: () => hosted.state.registration()?.partitionEpoch ?? -1,
       isInSync: () => hosted.state.registration()?.isr.includes(identity.nodeId) === true,
     })

@@ -68,7 +68,7 @@ export async function findCommits(
     let from =
       first === undefined ? upTo : offset(Math.max(baseOffset(first, 0), times.startOffset()))
     while (from < upTo) {
-      const query = { from, upTo, bytesMax: readBytesMax, provesBodies: true }
+      const query = { from, upTo, bytesMax: readBytesMax, verifiesBodies: true }
       const old = from < hosted.log.startOffset() ? hosted.old()?.read(query) : undefined
       const read = old ?? (await hosted.log.read(query))
       if (old?.fault !== undefined || until.clock.nowMs() > until.deadlineAtMs) return undefined

@@ -134,7 +134,7 @@ export class BrokerHost {
 
   /** Resolves once directory failures are recorded in their marker files. */
   async failuresAreMarked(): Promise<void> {
-    await this.#directories?.failuresAreMarked()
+    await this.#directories?.awaitFailureMarkers()
   }
 
   /** Closes the directories. Everything that uses them must be closed first. */

@@ -475,7 +475,7 @@ export class Node {
     // trust.
     this.#background.spawn('failure-marks', async () => {
       await Promise.all([
-        this.#metadataDirectory?.failureIsMarked(),
+        this.#metadataDirectory?.awaitFailureMarker(),
         this.#broker?.failuresAreMarked(),
       ])
       onFailure?.(cause)

@@ -169,7 +169,7 @@ export class Appender {
       epoch: leader.registration().leaderEpoch,
       isLed,
       isCertain: () =>
-        registrationState.isCertain(clock.nowMs()) && hosted.log.home().state() !== 'offline',
+        registrationState.isCertain(clock.nowMs()) && hosted.log.directory().state() !== 'offline',
       confirm: async (deadlineAtMs) => this.#confirm(hosted, leader, deadlineAtMs),
       rejection: () => (isLed() ? this.#checkProposal(hosted, leader) : notLed(hosted)),
       propose: ({ records }) => {
@@ -221,7 +221,7 @@ export class Appender {
     if (!hosted.hasSpace())
       return reject(
         'STORAGE_FULL',
-        `${name}: the disk of ${hosted.log.home().path} on broker ${localId} is full, or below its reserve (log.dir.reserve.bytes): delete records or free disk space, and writes resume automatically`,
+        `${name}: the disk of ${hosted.log.directory().path} on broker ${localId} is full, or below its reserve (log.dir.reserve.bytes): delete records or free disk space, and writes resume automatically`,
       )
     if (hosted.isHeld())
       return reject('NOT_READY', `${name} is changing its log directory: try again`)

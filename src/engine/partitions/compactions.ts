@@ -16,7 +16,7 @@ import { type Ports } from '../ports/ports.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { Throttle } from '../runtime/throttle.ts'
-import { type LogHome, type PartitionLog } from '../storage/partition-log.ts'
+import { type ParentDirectory, type PartitionLog } from '../storage/partition-log.ts'
 import { type HostedPartition, logPolicy } from './hosted-partition.ts'
 
 export interface LogCleanerDeps {
@@ -60,9 +60,9 @@ export class Compactions {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(this.#deps.ports.clock, this.#setting('log.cleaner.backoff.ms'), signal)
-      const homes = new Set<LogHome>()
+      const homes = new Set<ParentDirectory>()
       for (const hosted of this.#deps.hosted()) {
-        homes.add(hosted.log.home())
+        homes.add(hosted.log.directory())
         if (isCompacted(hosted.config())) this.#endOldSegment(hosted)
       }
       this.#homeCount = Math.max(1, homes.size)
@@ -84,7 +84,7 @@ export class Compactions {
   }
 
   /** Compacts all due logs of a directory. A log that fails or makes no progress waits for the next round. */
-  async #compactAll(home: LogHome, signal: AbortSignal): Promise<void> {
+  async #compactAll(home: ParentDirectory, signal: AbortSignal): Promise<void> {
     const failed = new Set<HostedPartition>()
     for (let due; (due = this.#dirtiestFirst(home, failed)).length > 0;)
       for (const { hosted } of due) {
@@ -99,7 +99,10 @@ export class Compactions {
       }
   }
 
-  #dirtiestFirst(home: LogHome, failed: ReadonlySet<HostedPartition>): readonly DueCompaction[] {
+  #dirtiestFirst(
+    home: ParentDirectory,
+    failed: ReadonlySet<HostedPartition>,
+  ): readonly DueCompaction[] {
     const all: DueCompaction[] = []
     for (const hosted of this.#deps.hosted()) {
       const due = failed.has(hosted) ? undefined : this.#dueOf(hosted, home)
@@ -108,9 +111,9 @@ export class Compactions {
     return all.sort((left, right) => right.plan.dirtyRatio - left.plan.dirtyRatio)
   }
 
-  #dueOf(hosted: HostedPartition, home: LogHome): DueCompaction | undefined {
+  #dueOf(hosted: HostedPartition, home: ParentDirectory): DueCompaction | undefined {
     const plan = this.#planOf(hosted)
-    if (plan === undefined || hosted.log.home() !== home) return undefined
+    if (plan === undefined || hosted.log.directory() !== home) return undefined
     return this.#corrupt.get(hosted) === plan.upTo ? undefined : { hosted, plan }
   }
 
@@ -132,7 +135,7 @@ export class Compactions {
 
   async #compact(
     { hosted, plan }: DueCompaction,
-    home: LogHome,
+    home: ParentDirectory,
     signal: AbortSignal,
   ): Promise<boolean> {
     const { ports } = this.#deps
@@ -205,7 +208,7 @@ function isBehind({ replayedTo }: HostedPartition, { upTo }: CompactionPlan): bo
 
 /** Whether the new segments fit on the disk beside the old ones. Recovery cannot run on a completely full disk. */
 async function hasDiskSpace(
-  home: LogHome,
+  home: ParentDirectory,
   log: PartitionLog,
   segmentBytes: number,
 ): Promise<boolean> {

@@ -152,13 +152,13 @@ export class HostedPartition {
 
   /** True while the log directory accepts writes. */
   isWritable(): boolean {
-    const state = this.log.home().state()
+    const state = this.log.directory().state()
     return state === 'online' || state === 'low'
   }
 
   /** True while the log directory has space for produced records. */
   hasSpace(): boolean {
-    const state = this.log.home().state()
+    const state = this.log.directory().state()
     return state !== 'low' && state !== 'full'
   }
 
@@ -211,7 +211,7 @@ export class HostedPartition {
       if (after < before) this.counts.isrShrinks += 1
       if (after > before) this.counts.isrExpands += 1
     }
-    if (roleChanged && this.state.leader() !== undefined) this.log.noteWhole()
+    if (roleChanged && this.state.leader() !== undefined) this.log.clampSuperseded()
     return roleChanged
   }
 
@@ -271,7 +271,7 @@ export class HostedPartition {
    * `StorageFault`.
    */
   async startAt(start: Offset): Promise<boolean> {
-    const isOffline = this.log.home().state() === 'offline'
+    const isOffline = this.log.directory().state() === 'offline'
     if (this.#isBusy || this.#isHeld || this.#isDropped || isOffline) return false
     this.#startMoveCount += 1
     try {
@@ -319,7 +319,7 @@ export class HostedPartition {
    * fetches no records, but still confirms the leader's reads.
    */
   onlyConfirms(): boolean {
-    return this.log.home().state() === 'full' && isCompacted(this.config()) && !this.#isDropped
+    return this.log.directory().state() === 'full' && isCompacted(this.config()) && !this.#isDropped
   }
 
   /** The position for the next fetch, or undefined if the replica cannot fetch now. */

@@ -34,7 +34,7 @@ const handOverBytesMax = 4 * readBytesMax
 /** Moves the log. Returns false if the move was cancelled. After a `StorageFault`, a retry resumes the future log. */
 export async function moveLog(move: LogMove): Promise<boolean> {
   const { hosted, to } = move
-  if (hosted.log.home() !== to && !(await bringOver(move))) return false
+  if (hosted.log.directory() !== to && !(await bringOver(move))) return false
   // Otherwise the first up-to-date image applies the policy.
   if (hosted.knowsPresent) await hosted.log.configure(hosted.policy())
   return true
@@ -43,7 +43,7 @@ export async function moveLog(move: LogMove): Promise<boolean> {
 async function bringOver(move: LogMove): Promise<boolean> {
   const { directories, hosted, to } = move
   if (!move.isWanted()) return false
-  const future = await directories.receive(hosted.log, to)
+  const future = await directories.createFutureLog(hosted.log, to)
   for (;;) {
     if (!move.isWanted()) return false
     await align(hosted, future)
@@ -71,7 +71,7 @@ async function handOver(move: LogMove, future: PartitionLog): Promise<boolean> {
   )
   const producers = log.producersSnapshot()
   if (producers !== undefined) future.saveProducers(producers)
-  await directories.handOver(log, to)
+  await directories.promoteFutureLog(log, to)
   return true
 }
 
@@ -81,7 +81,7 @@ async function handOver(move: LogMove, future: PartitionLog): Promise<boolean> {
  */
 async function align(hosted: HostedPartition, future: PartitionLog): Promise<void> {
   const { log } = hosted
-  const { directoryId } = future.home()
+  const { directoryId } = future.directory()
   if (hosted.copyInStep !== directoryId) {
     // Epochs do not reveal compaction: the future log may hold a value whose tombstone the current log has removed.
     const isCleaned = isCompacted(hosted.config()) || log.supersededBy() > log.startOffset()
@@ -116,13 +116,18 @@ async function copyChunk(
   const epochMax = log.lastEpoch()
   if (from >= upTo || epochMax === undefined) return { bytes: 0, isNear: true }
   // Verify in the read, because only corruption that a read detects is quarantined and then refetched from the leader.
-  const { slices, bytes, nextOffset } = await log.read({ from, upTo, bytesMax, provesBodies: true })
+  const { slices, bytes, nextOffset } = await log.read({
+    from,
+    upTo,
+    bytesMax,
+    verifiesBodies: true,
+  })
   const startOffset = future.startOffset()
   const lastEpoch = future.lastEpoch()
   const planned = planFollowerAppends(slices, { startOffset, endOffset: from, epochMax, lastEpoch })
   if (!planned.ok) throw new StorageFault('corrupt', `a batch of ${hosted.key}: ${planned.message}`)
   if (planned.restartsAt !== undefined) await future.restartAt(planned.restartsAt)
-  future.noteSuperseded(log.supersededBy())
+  future.raiseSuperseded(log.supersededBy())
   await Promise.all(planned.runs.map(async (run) => future.appendFetched(run)))
   if (planned.restartsAt !== undefined) await future.startAt(startOffset)
   if (most > 0) await admit((bytes / most) * 1000)

@@ -43,13 +43,13 @@ export class LogMoves {
 
   constructor(deps: LogMoveManagerDeps) {
     this.#deps = deps
-    for (const { to, ...id } of deps.directories.arriving())
+    for (const { to, ...id } of deps.directories.futureLogs())
       this.#wanted.set(partitionKey(id), to.directoryId)
   }
 
   /** Queues a move. Requesting the log's current directory cancels its move. */
   request(hosted: HostedPartition, to: DirectoryId): void {
-    const isThere = hosted.log.home().directoryId === to && !hosted.isHeld()
+    const isThere = hosted.log.directory().directoryId === to && !hosted.isHeld()
     if (this.#wanted.get(hosted.key) !== to) hosted.copyInStep = undefined
     if (isThere) this.#wanted.delete(hosted.key)
     else this.#wanted.set(hosted.key, to)
@@ -92,7 +92,7 @@ export class LogMoves {
     const hosted = find(key)
     const to = directories.withId(id)
     const hasFutureLog = (): boolean =>
-      directories.arriving().some((copy) => partitionKey(copy) === key)
+      directories.futureLogs().some((copy) => partitionKey(copy) === key)
     if (hosted === undefined && (this.#met.delete(key) || !hasFutureLog()))
       return this.#wanted.delete(key)
     if (hosted === undefined || to === undefined) return false
@@ -120,7 +120,8 @@ export class LogMoves {
       // The move may have been redirected meanwhile.
       if (this.#wanted.get(key) === id) this.#wanted.delete(key)
       telemetry.log('info', 'log-moved', fields)
-      if (await awaitDirectoryAssignment(hosted, signal)) await directories.dropLeft(hosted.log)
+      if (await awaitDirectoryAssignment(hosted, signal))
+        await directories.dropMoveSources(hosted.log)
       return true
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
@@ -135,11 +136,11 @@ export class LogMoves {
    */
   async #dropHandedOver(signal: AbortSignal): Promise<void> {
     const { directories, telemetry, find, awaitDirectoryAssignment } = this.#deps
-    for (const { topicId, partition } of directories.handedOver()) {
+    for (const { topicId, partition } of directories.movedLogs()) {
       const hosted = find(partitionKey({ topicId, partition }))
       if (hosted === undefined || !(await awaitDirectoryAssignment(hosted, signal))) continue
       try {
-        await directories.dropLeft(hosted.log)
+        await directories.dropMoveSources(hosted.log)
       } catch (cause) {
         if (!(cause instanceof StorageFault)) throw cause
         telemetry.log('warn', 'log-not-dropped', { topicId, partition, cause })
@@ -150,7 +151,7 @@ export class LogMoves {
   /** Deletes the future logs of cancelled moves. */
   async #dropUnwanted(): Promise<void> {
     const { directories, telemetry } = this.#deps
-    for (const { to, copy, ...id } of directories.arriving()) {
+    for (const { to, copy, ...id } of directories.futureLogs()) {
       if (this.#wanted.get(partitionKey(id)) === to.directoryId) continue
       try {
         await to.dropCopy(id, copy)

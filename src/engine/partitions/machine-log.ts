@@ -20,7 +20,7 @@ export function machineLog(deps: StateMachineLogDeps, hosted: HostedPartition): 
   const { log, state, partition } = hosted
   const read = async (from: Offset, upTo: Offset): Promise<readonly Uint8Array[]> => {
     try {
-      const query = { from, upTo, bytesMax: readBytesMax, provesBodies: true }
+      const query = { from, upTo, bytesMax: readBytesMax, verifiesBodies: true }
       return (await log.read(query)).slices
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause

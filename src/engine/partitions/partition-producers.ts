@@ -285,7 +285,7 @@ export class PartitionProducers {
     const query = { from, bytesMax: readBytesMax }
     const { slices } = await this.#log.read(query)
     if (!slices.some(hasRottenMarker)) return slices
-    return (await this.#log.read({ ...query, provesBodies: true })).slices
+    return (await this.#log.read({ ...query, verifiesBodies: true })).slices
   }
 }
 

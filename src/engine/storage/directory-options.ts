@@ -13,7 +13,7 @@ import { type StorageSettings } from './storage-settings.ts'
 import { type LogRole } from './table/rows.ts'
 
 /** Options of `LogDirectory.format`, which initializes `path` for one node of one cluster. */
-export interface FormatLogDirectory {
+export interface FormatDirectoryOptions {
   readonly files: Ports['files']
   readonly stores: Ports['stores']
   readonly entropy: Ports['entropy']
@@ -24,7 +24,7 @@ export interface FormatLogDirectory {
   readonly directoryId?: DirectoryId
 }
 
-export interface OpenLogDirectory {
+export interface OpenDirectoryOptions {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
   readonly path: string
   readonly clusterId: ClusterId
@@ -39,7 +39,7 @@ export interface OpenLogDirectory {
   readonly markEachGroup?: boolean
 }
 
-export interface CreateLog {
+export interface CreateLogOptions {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly policy: LogPolicy

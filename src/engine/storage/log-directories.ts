@@ -33,14 +33,17 @@ import { type DirectoryReport } from '../../core/api/register-broker.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type CreateLog, type OpenLogDirectory } from './directory-options.ts'
+import { type CreateLogOptions, type OpenDirectoryOptions } from './directory-options.ts'
 import { LogDirectory } from './log-directory.ts'
-import { nameOf } from './log/log-state.ts'
+import { logName } from './log/log-state.ts'
 import { type OpenLog } from './log/open-log.ts'
-import { plainPolicy } from './log-policy.ts'
+import { sizeOnlyPolicy } from './log-policy.ts'
 import { PartitionLog } from './partition-log.ts'
 
-export interface OpenLogDirectories extends Omit<OpenLogDirectory, 'path' | 'stateChanged'> {
+export interface OpenDirectoriesOptions extends Omit<
+  OpenDirectoryOptions,
+  'path' | 'stateChanged'
+> {
   readonly paths: readonly string[]
 }
 
@@ -55,7 +58,7 @@ export interface UnopenedDirectory {
 }
 
 /** The destination of a move between directories that is in progress. */
-export interface ArrivingLog {
+export interface FutureLog {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly to: LogDirectory
@@ -64,7 +67,11 @@ export interface ArrivingLog {
 }
 
 /** These faults indicate a configuration error rather than a failing disk, so the node does not start. */
-const mistakes: ReadonlySet<StorageFault['code']> = new Set(['not-found', 'denied', 'locked'])
+const configurationFaults: ReadonlySet<StorageFault['code']> = new Set([
+  'not-found',
+  'denied',
+  'locked',
+])
 
 const spaceRetryMs = 1000
 const spaceRetryMaxMs = 30_000
@@ -75,15 +82,15 @@ const spaceRetryMaxMs = 30_000
  * another reason.
  */
 export async function awaitFreeSpace(
-  options: OpenLogDirectories,
+  options: OpenDirectoriesOptions,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { clock, files } = options.ports
-  const left = new Set(options.paths)
-  for (let pauseMs = spaceRetryMs; left.size > 0;) {
+  const remaining = new Set(options.paths)
+  for (let pauseMs = spaceRetryMs; remaining.size > 0;) {
     await sleep(clock, pauseMs, signal)
     if (signal.aborted) return false
-    for (const path of left) {
+    for (const path of remaining) {
       // If `space` fails too, try to open the directory, which reports the cause.
       const { freeBytes } = await files.space(path).catch(() => ({ freeBytes: Infinity }))
       if (freeBytes <= options.settings.journalFirstBytes) continue
@@ -91,7 +98,7 @@ export async function awaitFreeSpace(
       const fault = opened instanceof LogDirectory ? await opened.close() : opened.fault
       if (fault === undefined) return true
       if (fault.code === 'no-space') pauseMs = Math.min(pauseMs * 2, spaceRetryMaxMs)
-      else left.delete(path)
+      else remaining.delete(path)
     }
   }
   return false
@@ -117,15 +124,16 @@ export class LogDirectories {
    * Opens all directories. A failed directory is skipped as long as another one opens. If a directory is missing,
    * unformatted, locked or owned by another node, it is returned as the reason for the failure and nothing stays open.
    */
-  static async open(options: OpenLogDirectories): Promise<LogDirectories | UnopenedDirectory> {
+  static async open(options: OpenDirectoriesOptions): Promise<LogDirectories | UnopenedDirectory> {
     const { paths, ports } = options
     const stateChanged = new Notifier()
-    const tries = await Promise.all(
+    const results = await Promise.all(
       paths.map(async (path) => openOne({ ...options, path, stateChanged })),
     )
-    const opened = tries.flatMap((one) => (one instanceof LogDirectory ? [one] : []))
-    const unopened = tries.flatMap((one) => (one instanceof LogDirectory ? [] : [one]))
-    const fatal = unopened.find(({ fault }) => mistakes.has(fault.code)) ?? findDuplicateId(opened)
+    const opened = results.flatMap((one) => (one instanceof LogDirectory ? [one] : []))
+    const unopened = results.flatMap((one) => (one instanceof LogDirectory ? [] : [one]))
+    const fatal =
+      unopened.find(({ fault }) => configurationFaults.has(fault.code)) ?? findDuplicateId(opened)
     const full = unopened.find(({ state }) => state === 'full')
     const failure = fatal ?? (opened.length === 0 ? (full ?? unopened[0]) : undefined)
     if (failure !== undefined) {
@@ -160,8 +168,8 @@ export class LogDirectories {
   }
 
   /** Resolves once every failed directory has recorded the failure in its marker file, or that write has failed too. */
-  async failuresAreMarked(): Promise<void> {
-    await Promise.all(this.#opened.map(async (directory) => directory.failureIsMarked()))
+  async awaitFailureMarkers(): Promise<void> {
+    await Promise.all(this.#opened.map(async (directory) => directory.awaitFailureMarker()))
   }
 
   /** True if no directory accepts writes until the process restarts. */
@@ -188,10 +196,10 @@ export class LogDirectories {
    * Calls `LogDirectory.createLog` on `home`. An offline directory may still hold an earlier log of the partition, so
    * the new log gets a higher copy number and wins if the next start finds both.
    */
-  async createLog(home: LogDirectory, what: CreateLog): Promise<PartitionLog> {
-    const copies = this.#opened.flatMap((directory) => directory.copyOf(what) ?? [])
+  async createLog(home: LogDirectory, options: CreateLogOptions): Promise<PartitionLog> {
+    const copies = this.#opened.flatMap((directory) => directory.copyOf(options) ?? [])
     const copy = Math.max(-1, ...copies.map(({ state }) => state.row.copy)) + 1
-    return home.createLog({ ...what, copy })
+    return home.createLog({ ...options, copy })
   }
 
   /**
@@ -205,7 +213,7 @@ export class LogDirectories {
   }
 
   /** Returns the future logs of all moves in progress, whether this process created them or found them on disk. */
-  arriving(): readonly ArrivingLog[] {
+  futureLogs(): readonly FutureLog[] {
     return this.#opened.flatMap((to) =>
       to
         .copies()
@@ -220,7 +228,7 @@ export class LogDirectories {
   }
 
   /** Returns the logs whose move is complete but whose source still awaits `dropMoveSources`. */
-  handedOver(): readonly PartitionLog[] {
+  movedLogs(): readonly PartitionLog[] {
     return this.#opened
       .flatMap((directory) => directory.copies())
       .filter(({ state }) => state.row.role === 'leaving')
@@ -228,12 +236,12 @@ export class LogDirectories {
   }
 
   /** Creates the future log for `log` in directory `to`, or resumes the one that an earlier attempt left there. */
-  async receive(log: PartitionLog, to: LogDirectory): Promise<PartitionLog> {
+  async createFutureLog(log: PartitionLog, to: LogDirectory): Promise<PartitionLog> {
     const { topicId, partition } = log
-    const { segmentBytes, copy } = this.#openedOf(log).state.row
-    const policy = plainPolicy('ack', segmentBytes)
-    const what = { topicId, partition, policy, role: 'future', copy: copy + 1 } as const
-    return new PartitionLog(log, to, await to.receive(what))
+    const { segmentBytes, copy } = this.#openLogOf(log).state.row
+    const policy = sizeOnlyPolicy('ack', segmentBytes)
+    const options = { topicId, partition, policy, role: 'future', copy: copy + 1 } as const
+    return new PartitionLog(log, to, await to.createFutureLog(options))
   }
 
   /**
@@ -241,17 +249,17 @@ export class LogDirectories {
    * meanwhile. If the promotion fails halfway, the source gets a copy number above that of the future log before
    * appends resume.
    */
-  async handOver(log: PartitionLog, to: LogDirectory): Promise<void> {
+  async promoteFutureLog(log: PartitionLog, to: LogDirectory): Promise<void> {
     const { topicId, partition } = log
-    const from = present(this.withId(log.home().directoryId), 'the directory of a log')
-    const before = this.#openedOf(log)
-    const copy = present(to.arriving(topicId, partition), 'the future log to promote')
+    const from = present(this.withId(log.directory().directoryId), 'the directory of a log')
+    const before = this.#openLogOf(log)
+    const copy = present(to.futureLog(topicId, partition), 'the future log to promote')
     await from.setRole(before, 'leaving')
     try {
       await to.setRole(copy, 'current')
     } catch (cause) {
       // Look the log up again, because its directory may have been reopened meanwhile.
-      await from.setRole(this.#openedOf(log), 'current', copy.state.row.copy + 1)
+      await from.setRole(this.#openLogOf(log), 'current', copy.state.row.copy + 1)
       throw cause
     }
     to.adoptLog(log, copy)
@@ -263,8 +271,8 @@ export class LogDirectories {
    * the new directory. Until then, if the broker starts without the new directory, these copies are the only evidence
    * that the replica had records.
    */
-  async dropLeft(log: PartitionLog): Promise<void> {
-    const home = this.withId(log.home().directoryId)
+  async dropMoveSources(log: PartitionLog): Promise<void> {
+    const home = this.withId(log.directory().directoryId)
     const { copy = 0 } = home?.copyOf(log)?.state.row ?? {}
     for (const directory of this.#opened) await directory.dropCopy(log, copy - 1)
   }
@@ -273,15 +281,15 @@ export class LogDirectories {
    * Notifies every directory that the controller has recorded the unclean logs in `reports()`. A directory that does
    * not accept writes is notified as soon as it does again.
    */
-  async reportIsTaken(signal: AbortSignal): Promise<void> {
-    const left = new Set(this.#opened)
+  async acknowledgeReport(signal: AbortSignal): Promise<void> {
+    const remaining = new Set(this.#opened)
     while (!signal.aborted) {
-      for (const directory of left) {
-        const isOver = directory.state() === 'offline'
-        if (isOver || (await isWritten(async () => directory.reportIsTaken())))
-          left.delete(directory)
+      for (const directory of remaining) {
+        const isOffline = directory.state() === 'offline'
+        if (isOffline || (await tryWrite(async () => directory.acknowledgeReport())))
+          remaining.delete(directory)
       }
-      if (left.size === 0) return
+      if (remaining.size === 0) return
       await this.stateChanged.wait({ signal })
     }
   }
@@ -300,8 +308,8 @@ export class LogDirectories {
     await Promise.all(this.#opened.map(async (directory) => directory.close()))
   }
 
-  #openedOf(log: PartitionLog): OpenLog {
-    const home = this.withId(log.home().directoryId)
+  #openLogOf(log: PartitionLog): OpenLog {
+    const home = this.withId(log.directory().directoryId)
     return present(home?.copyOf(log), 'a log in its directory')
   }
 }
@@ -319,68 +327,68 @@ async function resolveMoves(opened: readonly LogDirectory[], areAllOpen: boolean
   const byName = new Map<string, LocatedLog[]>()
   for (const directory of opened)
     for (const log of directory.copies()) {
-      const name = nameOf(log.state)
+      const name = logName(log.state)
       byName.set(name, [...(byName.get(name) ?? []), { directory, log }])
     }
   for (const copies of byName.values()) await resolveMove(copies, areAllOpen)
 }
 
 async function resolveMove(copies: readonly LocatedLog[], areAllOpen: boolean): Promise<void> {
-  const served = copies.filter(({ log }) => log.state.row.role !== 'future').toSorted(byNumber)
+  const served = copies.filter(({ log }) => log.state.row.role !== 'future').toSorted(byCopyNumber)
   const [first, ...others] = served
   if (first === undefined) return
   const rivals = others.filter((other) => isRival(other, first))
-  const winner = [first, ...rivals].toSorted(byRecords)[0] ?? first
+  const winner = [first, ...rivals].toSorted(byLastRecord)[0] ?? first
   const losers = served.filter((each) => each !== winner)
-  const isHandedOver = ({ state: { row } }: OpenLog): boolean =>
+  const isMoveSource = ({ state: { row } }: OpenLog): boolean =>
     row.role === 'leaving' && row.copy < winner.log.state.row.copy
   for (const { directory, log } of losers)
-    if (isHandedOver(log)) directory.passOver(log.state)
+    if (isMoveSource(log)) directory.skipLog(log.state)
     else directory.forgetLog(log.state)
   const { directory, log } = winner
   const isLeaving = log.state.row.role === 'leaving'
-  const isHere = copies.length > served.length
-  if (isLeaving && !isHere && !areAllOpen) {
-    directory.passOver(log.state)
+  const hasFutureLog = copies.length > served.length
+  if (isLeaving && !hasFutureLog && !areAllOpen) {
+    directory.skipLog(log.state)
     return
   }
-  const isResolved = await isWritten(async () => {
-    if (rivals.length > 0) await directory.distrust(log, 'interval')
-    else if (isLeaving && !isHere) await directory.distrust(log, 'corrupt')
+  const isResolved = await tryWrite(async () => {
+    if (rivals.length > 0) await directory.markUnclean(log, 'interval')
+    else if (isLeaving && !hasFutureLog) await directory.markUnclean(log, 'corrupt')
     else if (isLeaving) await directory.setRole(log, 'current')
   })
   // Drop the losing logs last, because they are the evidence that the move still has to be resolved.
   if (!isResolved) return
   for (const { directory: other, log: loser } of losers)
-    if (!isHandedOver(loser))
-      await isWritten(async () => other.dropLog(loser.state.topicId, loser.state.partition))
+    if (!isMoveSource(loser))
+      await tryWrite(async () => other.dropLog(loser.state.topicId, loser.state.partition))
 }
 
 /** True if `other` may be newer than `first` even though its copy number is not higher. */
 function isRival(other: LocatedLog, first: LocatedLog): boolean {
   const { row, end } = other.log.state
   if (row.role !== 'current' || end === 0) return false
-  return row.copy === first.log.state.row.copy || byRecords(other, first) < 0
+  return row.copy === first.log.state.row.copy || byLastRecord(other, first) < 0
 }
 
 /** Sorts by descending copy number, then by the newest last record. */
-function byNumber(left: LocatedLog, right: LocatedLog): number {
-  const difference = right.log.state.row.copy - left.log.state.row.copy
-  return difference === 0 ? byRecords(left, right) : difference
+function byCopyNumber(remaining: LocatedLog, right: LocatedLog): number {
+  const difference = right.log.state.row.copy - remaining.log.state.row.copy
+  return difference === 0 ? byLastRecord(remaining, right) : difference
 }
 
 /** Sorts the log with the newest last record first, comparing leader epoch and then end offset. */
-function byRecords(
-  { log: { state: left } }: LocatedLog,
+function byLastRecord(
+  { log: { state: remaining } }: LocatedLog,
   { log: { state: right } }: LocatedLog,
 ): number {
-  const epochOf = ({ epochs }: typeof left): number => epochs.lastEpoch() ?? -1
-  const difference = epochOf(right) - epochOf(left)
-  return difference === 0 ? right.end - left.end : difference
+  const epochOf = ({ epochs }: typeof remaining): number => epochs.lastEpoch() ?? -1
+  const difference = epochOf(right) - epochOf(remaining)
+  return difference === 0 ? right.end - remaining.end : difference
 }
 
 /** Runs `write`, and returns false if it fails with a `StorageFault`. */
-async function isWritten(write: () => Promise<void>): Promise<boolean> {
+async function tryWrite(write: () => Promise<void>): Promise<boolean> {
   try {
     await write()
     return true
@@ -391,7 +399,7 @@ async function isWritten(write: () => Promise<void>): Promise<boolean> {
 }
 
 async function openOne(
-  options: OpenLogDirectories & { readonly path: string; readonly stateChanged: Notifier },
+  options: OpenDirectoriesOptions & { readonly path: string; readonly stateChanged: Notifier },
 ): Promise<LogDirectory | UnopenedDirectory> {
   try {
     return await LogDirectory.open(options)

@@ -16,11 +16,11 @@ import { CommitMark } from './directory/commit-mark.ts'
 import { DirectorySpace, type DiskSpace } from './directory/directory-space.ts'
 import { type DirectoryIncarnation } from './directory/directory-life.ts'
 import {
-  type CreateLog,
-  type FormatLogDirectory,
-  type OpenLogDirectory,
+  type CreateLogOptions,
+  type FormatDirectoryOptions,
+  type OpenDirectoryOptions,
 } from './directory-options.ts'
-import { nameOf } from './log/log-state.ts'
+import { logName } from './log/log-state.ts'
 import { markerName, markFailed, writeMarker, type DirectoryMarker } from './directory/marker.ts'
 import { type OpenLog } from './log/open-log.ts'
 import { PartitionLog, type DirectoryState } from './partition-log.ts'
@@ -41,7 +41,7 @@ export class LogDirectory {
   readonly stateChanged: Notifier
   /** Resolves when reads may resume. Undefined unless the directory is being reopened. */
   reopening: Promise<void> | undefined
-  readonly #options: OpenLogDirectory
+  readonly #options: OpenDirectoryOptions
   readonly #lock: DirectoryLock
   readonly #lifecycle: Lifecycle
   readonly #logs = new Map<string, PartitionLog>()
@@ -49,13 +49,13 @@ export class LogDirectory {
   readonly #marker: DirectoryMarker
   readonly #disk: DirectorySpace
   /** True if the disk was full and recovery failed after space was freed. */
-  #isLost = false
+  #hasReopenFailed = false
   #strayFiles: readonly number[] = []
   #marking: Promise<void> | undefined
   #closing: Promise<StorageFault | undefined> | undefined
 
   private constructor(
-    options: OpenLogDirectory,
+    options: OpenDirectoryOptions,
     lock: DirectoryLock,
     disk: DirectorySpace,
     recovered: Recovered,
@@ -71,13 +71,13 @@ export class LogDirectory {
     this.#incarnation = recovered.incarnation
     this.#marker = recovered.marker
     for (const log of recovered.incarnation.all())
-      if (log.state.row.role !== 'future') this.#nameLog(log)
+      if (log.state.row.role !== 'future') this.#serveLog(log)
     this.#adopt(recovered)
     this.#lifecycle.spawn('watch-space', async (signal) => this.#disk.run(signal))
   }
 
   /** Initializes an empty directory. Fails if it is already formatted or contains other files. */
-  static async format(options: FormatLogDirectory): Promise<DirectoryId> {
+  static async format(options: FormatDirectoryOptions): Promise<DirectoryId> {
     const { files, stores, entropy, path } = options
     await LogDirectory.assertEmpty(files, path)
     const id = options.directoryId ?? directoryId(entropy.uuid())
@@ -113,7 +113,7 @@ export class LogDirectory {
   }
 
   /** Opens and recovers a directory. Rejects with a `StorageFault` whose message names the directory. */
-  static async open(options: OpenLogDirectory): Promise<LogDirectory> {
+  static async open(options: OpenDirectoryOptions): Promise<LogDirectory> {
     const { files } = options.ports
     if (!(await files.exists(`${options.path}/${markerName}`)))
       throw new StorageFault('not-found', `${options.path} is not formatted`)
@@ -136,20 +136,20 @@ export class LogDirectory {
   /** Returns the state that determines which writes the directory accepts. */
   state(): DirectoryState {
     const failure = this.#incarnation.guard.failure()
-    if (this.#isLost || failure?.code === 'poisoned') return 'offline'
+    if (this.#hasReopenFailed || failure?.code === 'poisoned') return 'offline'
     if (failure !== undefined) return 'full'
     const level = this.#disk.level()
     return level === 'roomy' ? 'online' : level
   }
 
   /** Returns the scrubber's position in its current pass, or undefined if it is disabled or has not started. */
-  scrubbed(): ScrubCursor | undefined {
-    return this.#incarnation.scrubbed()
+  scrubCursor(): ScrubCursor | undefined {
+    return this.#incarnation.scrubCursor()
   }
 
   /** Returns the scrubber's progress for operators, as a fraction of the current number of extents. */
   scrubProgress(): ScrubProgress | undefined {
-    const cursor = this.#incarnation.scrubbed()
+    const cursor = this.#incarnation.scrubCursor()
     if (cursor === undefined) return undefined
     const { extentCount, startedAtMs, damagedCount, lastEndedAtMs, lastDamagedCount } = cursor
     const states = this.copies().map(({ state }) => state)
@@ -171,7 +171,7 @@ export class LogDirectory {
   }
 
   find(topicId: TopicId, partition: PartitionIndex): PartitionLog | undefined {
-    return this.#logs.get(nameOf({ topicId, partition }))
+    return this.#logs.get(logName({ topicId, partition }))
   }
 
   /** Returns all logs in the directory, including those that are not served, such as future logs. */
@@ -188,12 +188,12 @@ export class LogDirectory {
    * True if the partition has a `leaving` log here that is not served, because its move completed or may have
    * completed.
    */
-  hasLeft(what: Pick<LogRow, 'topicId' | 'partition'>): boolean {
-    return this.copyOf(what)?.state.row.role === 'leaving' && !this.#logs.has(nameOf(what))
+  hasUnservedSource(what: Pick<LogRow, 'topicId' | 'partition'>): boolean {
+    return this.copyOf(what)?.state.row.role === 'leaving' && !this.#logs.has(logName(what))
   }
 
   /** Returns the partition's future log, if it is moving here from another directory. */
-  arriving(topicId: TopicId, partition: PartitionIndex): OpenLog | undefined {
+  futureLog(topicId: TopicId, partition: PartitionIndex): OpenLog | undefined {
     const found = this.#incarnation.find(topicId, partition)
     return found?.state.row.role === 'future' ? found : undefined
   }
@@ -202,8 +202,8 @@ export class LogDirectory {
    * Creates the future log for a move into this directory. An intact future log from an earlier attempt is resumed
    * under the new copy number. Any other leftover of the partition is dropped first.
    */
-  async receive(
-    what: CreateLog & { readonly role: 'future'; readonly copy: number },
+  async createFutureLog(
+    what: CreateLogOptions & { readonly role: 'future'; readonly copy: number },
   ): Promise<OpenLog> {
     const { topicId, partition, copy } = what
     const found = this.#incarnation.find(topicId, partition)
@@ -222,32 +222,32 @@ export class LogDirectory {
 
   /** Persists a log's role and copy number. The change is durable when this resolves. */
   async setRole({ state }: OpenLog, role: LogRole, copy = state.row.copy): Promise<void> {
-    await this.#incarnation.table.change([state], { role, copy })
+    await this.#incarnation.table.updateLogRows([state], { role, copy })
   }
 
   /** Completes a move into this directory: `log`, the handle that callers hold, now operates on `copy`. */
   adoptLog(log: PartitionLog, copy: OpenLog): void {
-    this.#logs.set(nameOf(log), log)
-    log.openIn(this, copy)
+    this.#logs.set(logName(log), log)
+    log.attachTo(this, copy)
   }
 
   /** Stops serving a log that now lives in another directory. Its data here is dropped later. */
   forgetLog(log: Pick<PartitionLog, 'topicId' | 'partition'>): void {
-    this.#logs.delete(nameOf(log))
+    this.#logs.delete(logName(log))
   }
 
   /**
    * Like `forgetLog`, but during startup. It also removes the log from the recovery report, because its problems do not
    * apply to the log that replaced it.
    */
-  passOver(log: Pick<PartitionLog, 'topicId' | 'partition'>): void {
+  skipLog(log: Pick<PartitionLog, 'topicId' | 'partition'>): void {
     this.forgetLog(log)
-    const uncleanLogs = this.report.uncleanLogs.filter((each) => nameOf(each) !== nameOf(log))
+    const uncleanLogs = this.report.uncleanLogs.filter((each) => logName(each) !== logName(log))
     this.report = { ...this.report, uncleanLogs }
   }
 
   /** Marks a log unclean because another directory may hold, or may have held, a newer log of the partition. */
-  async distrust({ state }: OpenLog, reason: UncleanReason): Promise<void> {
+  async markUnclean({ state }: OpenLog, reason: UncleanReason): Promise<void> {
     const { topicId, partition, end, epochs } = state
     const lastEpoch = epochs.lastEpoch()
     const log: UncleanLog = {
@@ -258,14 +258,14 @@ export class LogDirectory {
       ...(lastEpoch !== undefined && { lastEpoch }),
     }
     this.report = { ...this.report, uncleanLogs: [...this.report.uncleanLogs, log] }
-    await this.#incarnation.table.change([state], { role: 'current', unclean: reason })
+    await this.#incarnation.table.updateLogRows([state], { role: 'current', unclean: reason })
   }
 
   /**
    * Creates a log, which is durable when this resolves. If the log exists, it is returned with the new policy but its
    * old flush mode.
    */
-  async createLog(what: CreateLog): Promise<PartitionLog> {
+  async createLog(what: CreateLogOptions): Promise<PartitionLog> {
     const { topicId, partition } = what
     let opened = await this.#incarnation.createLog(what)
     // Replace an unserved copy, left behind when its log was dropped during a move into this directory.
@@ -273,13 +273,13 @@ export class LogDirectory {
       await this.#incarnation.dropLog(topicId, partition)
       opened = await this.#incarnation.createLog(what)
     }
-    return this.#nameLog(opened)
+    return this.#serveLog(opened)
   }
 
   /** Drops a log, if it exists. The drop is durable when this resolves, and the files are deleted later. */
   async dropLog(topicId: TopicId, partition: PartitionIndex): Promise<void> {
     await this.#incarnation.dropLog(topicId, partition)
-    this.#logs.delete(nameOf({ topicId, partition }))
+    this.#logs.delete(logName({ topicId, partition }))
   }
 
   /**
@@ -296,9 +296,9 @@ export class LogDirectory {
   /**
    * Records that the controller knows about the unclean logs in `report`, so the next open does not report them again.
    */
-  async reportIsTaken(): Promise<void> {
+  async acknowledgeReport(): Promise<void> {
     // A skipped log stays unclean: it is not in the report, and a later open may serve it.
-    await this.#incarnation.clearUnclean((row) => !this.hasLeft(row))
+    await this.#incarnation.clearUnclean((row) => !this.hasUnservedSource(row))
   }
 
   /**
@@ -316,7 +316,7 @@ export class LogDirectory {
   }
 
   /** Resolves once a failure of this directory is recorded in its marker file, or that write has failed too. */
-  async failureIsMarked(): Promise<void> {
+  async awaitFailureMarker(): Promise<void> {
     await this.#marking
   }
 
@@ -331,10 +331,10 @@ export class LogDirectory {
 
   async #close(): Promise<StorageFault | undefined> {
     await this.#lifecycle.close()
-    await this.#finish(async () => this.#incarnation.checkpointAll())
+    await this.#shutdownWrite(async () => this.#incarnation.checkpointAll())
     await this.#incarnation.close()
     const marker: DirectoryMarker = { ...this.#marker, state: { type: 'stopped' } }
-    await this.#finish(async () =>
+    await this.#shutdownWrite(async () =>
       writeMarker(this.#options.ports.files, this.#options.path, marker),
     )
     await this.#marking
@@ -346,7 +346,7 @@ export class LogDirectory {
    * Runs one of the writes of a shutdown, unless an earlier write has failed. A failure ends the incarnation like any
    * other failed write.
    */
-  async #finish(write: () => Promise<void>): Promise<void> {
+  async #shutdownWrite(write: () => Promise<void>): Promise<void> {
     try {
       await this.#incarnation.guard.run(write)
     } catch (cause) {
@@ -354,8 +354,8 @@ export class LogDirectory {
     }
   }
 
-  #nameLog(opened: OpenLog): PartitionLog {
-    const name = nameOf(opened.state)
+  #serveLog(opened: OpenLog): PartitionLog {
+    const name = logName(opened.state)
     let log = this.#logs.get(name)
     if (log === undefined) {
       log = new PartitionLog(opened.state, this, opened)
@@ -373,7 +373,7 @@ export class LogDirectory {
     this.#strayFiles = strayFiles
     for (const log of this.#logs.values()) {
       const opened = incarnation.find(log.topicId, log.partition)
-      if (opened !== undefined) log.openIn(this, opened)
+      if (opened !== undefined) log.attachTo(this, opened)
     }
     incarnation.guard.onFailure((failure) => {
       this.#onFailure(failure)
@@ -401,18 +401,18 @@ export class LogDirectory {
    */
   async #reopenWhenSpaceFrees(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.ports
-    const over = new Notifier()
+    const reopenEnded = new Notifier()
     const losses: Losses = { logIds: new Set(), isTableHoled: false } // Accumulated over all attempts.
     let mayTryAtOnce = await this.#disk.releaseBallast()
-    for (let isOver = false; !isOver; mayTryAtOnce = false) {
+    for (let isDone = false; !isDone; mayTryAtOnce = false) {
       if (!mayTryAtOnce) await sleep(clock, reopenPauseMs, signal)
       if (signal.aborted) break
       if (!(await this.#disk.hasSpaceToOpen())) continue
-      this.reopening ??= over.wait({ timeout: { clock, ms: readsWaitMaxMs } })
-      isOver = await this.#reopen(losses)
+      this.reopening ??= reopenEnded.wait({ timeout: { clock, ms: readsWaitMaxMs } })
+      isDone = await this.#reopen(losses)
     }
     this.reopening = undefined
-    over.notify()
+    reopenEnded.notify()
   }
 
   async #reopen(losses: Losses): Promise<boolean> {
@@ -424,14 +424,14 @@ export class LogDirectory {
       await this.#carryOver(recovered, losses)
       this.#adopt(recovered)
       telemetry.log('info', 'directory-reopened', { path })
-      await this.#disk.look()
+      await this.#disk.poll()
       this.stateChanged.notify()
       return true
     } catch (cause) {
       const isNoSpace = cause instanceof StorageFault && cause.code === 'no-space'
       telemetry.log('error', 'directory-not-reopened', { path, cause })
       if (isNoSpace) return false
-      this.#isLost = true
+      this.#hasReopenFailed = true
       this.stateChanged.notify()
       return true
     }
@@ -455,15 +455,16 @@ export class LogDirectory {
         if (before === undefined) continue
         if (losses.isTableHoled || losses.logIds.has(before.state.logId)) {
           const next = 'restart the node to replicate them from the leader'
-          throw new StorageFault('corrupt', `${nameOf(log)} has lost records: ${next}`)
+          throw new StorageFault('corrupt', `${logName(log)} has lost records: ${next}`)
         }
         if (now === undefined) continue
         const { row, policy } = before.state
-        now.state.adopt(policy)
+        now.state.applyPolicy(policy)
         const { role, copy } = row
-        if (copy > now.state.row.copy) await incarnation.table.change([now.state], { role, copy })
+        if (copy > now.state.row.copy)
+          await incarnation.table.updateLogRows([now.state], { role, copy })
       }
-      await this.#dropNeverMade(incarnation)
+      await this.#dropUnacknowledgedLogs(incarnation)
     } catch (cause) {
       await incarnation.close()
       throw cause
@@ -474,11 +475,11 @@ export class LogDirectory {
    * Drops logs that reached the disk although their `createLog` call failed on the full disk. No caller holds them, and
    * the partition may since have left this broker or directory, in which case nothing else would ever drop them.
    */
-  async #dropNeverMade(incarnation: DirectoryIncarnation): Promise<void> {
+  async #dropUnacknowledgedLogs(incarnation: DirectoryIncarnation): Promise<void> {
     for (const { state } of incarnation.all()) {
       const { topicId, partition } = state
-      const wasHere = this.#incarnation.find(topicId, partition) !== undefined
-      if (wasHere || this.#logs.has(nameOf(state)) || state.end > 0) continue
+      const wasKnown = this.#incarnation.find(topicId, partition) !== undefined
+      if (wasKnown || this.#logs.has(logName(state)) || state.end > 0) continue
       await incarnation.dropLog(topicId, partition)
     }
   }
@@ -488,12 +489,12 @@ export class LogDirectory {
 export function withAdvice(path: string, cause: StorageFault): StorageFault {
   const { code } = cause
   if (code !== 'not-found' && code !== 'corrupt' && code !== 'io') return cause
-  const [what, mend] =
+  const [what, remedy] =
     code === 'not-found'
       ? ['is formatted, but a file is missing', 'Restore it']
       : ['cannot be opened', 'Repair the disk or restore the file']
   const otherwise =
     'move the whole directory away and format a new one, which is refilled from the other replicas: sluice format --ignore-formatted'
-  const message = `${path} ${what}: ${cause.message}. ${mend}, or ${otherwise}`
+  const message = `${path} ${what}: ${cause.message}. ${remedy}, or ${otherwise}`
   return new StorageFault(code === 'io' ? 'io' : 'corrupt', message, { cause })
 }

@@ -15,6 +15,6 @@ export interface LogPolicy {
 }
 
 /** Returns a policy that rolls segments by size only and deletes dropped files immediately. */
-export function plainPolicy(flush: FlushMode, segmentBytes: number): LogPolicy {
+export function sizeOnlyPolicy(flush: FlushMode, segmentBytes: number): LogPolicy {
   return { flush, segmentBytes, segmentMs: Infinity, fileDeleteDelayMs: 0 }
 }

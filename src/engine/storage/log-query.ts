@@ -25,7 +25,7 @@ export interface LogQuery {
   /**
    * Verifies the CRC of each batch read from disk. Default: false, which only checks headers against the extent row.
    */
-  readonly provesBodies?: boolean
+  readonly verifiesBodies?: boolean
   /** The reader will request the following batches next, so prefetch them from disk. Default: false. */
   readonly readsAhead?: boolean
 }
@@ -73,7 +73,7 @@ export interface TimeQuery {
 }
 
 /** A lookup of the maximum timestamp less than `below`, among the batches that end at or before `upTo`. */
-export interface GreatestQuery {
+export interface MaxTimestampQuery {
   readonly upTo: Offset
   readonly below: number
 }

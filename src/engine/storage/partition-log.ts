@@ -14,7 +14,7 @@ import { type EpochHistory } from '../../core/record/epoch-history.ts'
 import { type DiskSpace } from './directory/directory-space.ts'
 import { type LogPolicy } from './log-policy.ts'
 import {
-  type GreatestQuery,
+  type MaxTimestampQuery,
   type LogQuery,
   type LogRead,
   type MarkedEnd,
@@ -38,7 +38,7 @@ import { type CompactionResult, type CompactionTask } from './upkeep/compaction-
 export type DirectoryState = 'online' | 'low' | 'full' | 'offline'
 
 /** The directory that contains a log. */
-export interface LogHome {
+export interface ParentDirectory {
   readonly directoryId: DirectoryId
   readonly path: string
   readonly state: () => DirectoryState
@@ -50,28 +50,28 @@ export interface LogHome {
 export class PartitionLog {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
-  #home: LogHome
+  #directory: ParentDirectory
   #log: OpenLog
 
   constructor(
     name: { readonly topicId: TopicId; readonly partition: PartitionIndex },
-    home: LogHome,
+    directory: ParentDirectory,
     log: OpenLog,
   ) {
     this.topicId = name.topicId
     this.partition = name.partition
-    this.#home = home
+    this.#directory = directory
     this.#log = log
   }
 
   /** Returns the directory that currently contains the log. */
-  home(): LogHome {
-    return this.#home
+  directory(): ParentDirectory {
+    return this.#directory
   }
 
   /** Points this handle at `log`, after a directory reopen or a move. Only `LogDirectory` calls this. */
-  openIn(home: LogHome, log: OpenLog): void {
-    this.#home = home
+  attachTo(directory: ParentDirectory, log: OpenLog): void {
+    this.#directory = directory
     this.#log = log
   }
 
@@ -143,7 +143,7 @@ export class PartitionLog {
    * rejects with a `StorageFault`: `not-found` if the offset is out of range, `corrupt` if the data fails verification.
    */
   read(query: LogQuery): LogRead | Promise<LogRead> {
-    const { reopening } = this.#home
+    const { reopening } = this.#directory
     if (reopening !== undefined) return this.#readAfter(reopening, query)
     return this.#log.deps.reader.read(this.#log.state, query)
   }
@@ -164,16 +164,16 @@ export class PartitionLog {
   /**
    * Raises `supersededBy()` to the leader's value, because batches fetched from a compacted log may lack records too.
    */
-  noteSuperseded(below: Offset): void {
-    if (this.#log.state.noteSuperseded(below)) this.#log.writeTail()
+  raiseSuperseded(below: Offset): void {
+    if (this.#log.state.raiseSuperseded(below)) this.#log.writeTail()
   }
 
   /**
    * Limits `supersededBy()` to the durable end when this replica becomes leader. Records that it lacks after an unclean
    * election no longer exist anywhere.
    */
-  noteWhole(): void {
-    if (this.#log.state.noteWhole()) this.#log.writeTail()
+  clampSuperseded(): void {
+    if (this.#log.state.clampSuperseded()) this.#log.writeTail()
   }
 
   /**
@@ -207,13 +207,13 @@ export class PartitionLog {
    * records to confirm a match. Rejects like `read`.
    */
   async batchAtTime(query: TimeQuery): Promise<Uint8Array | undefined> {
-    await this.#home.reopening
+    await this.#directory.reopening
     return batchAtTime(this.#log.deps, this.#log.state, query)
   }
 
   /** Returns the maximum timestamp in the batch headers, or -1 if none has one. Rejects like `read`. */
-  async greatestTimestampMs(query: GreatestQuery): Promise<number> {
-    await this.#home.reopening
+  async greatestTimestampMs(query: MaxTimestampQuery): Promise<number> {
+    await this.#directory.reopening
     return greatestTimestampMs(this.#log.deps, this.#log.state, query)
   }
 

@@ -3,7 +3,7 @@
  * for data directories and the metadata directory.
  */
 import { type Settings } from '../../core/config/settings.ts'
-import { plainPolicy, type LogPolicy } from './log-policy.ts'
+import { sizeOnlyPolicy, type LogPolicy } from './log-policy.ts'
 
 const kib = 1024
 const mib = 1024 * kib
@@ -79,7 +79,7 @@ export function dataStorageSettings(settings: Settings, directoryCount = 1): Sto
  */
 export function metadataPolicy(settings: Settings): LogPolicy {
   const between = settings['metadata.log.max.record.bytes.between.snapshots']
-  return plainPolicy('ack', Math.min(settings['log.segment.bytes'], Math.max(64 * kib, between)))
+  return sizeOnlyPolicy('ack', Math.min(settings['log.segment.bytes'], Math.max(64 * kib, between)))
 }
 
 /** Returns the settings of the metadata directory, which holds a single low-traffic log. */

@@ -8,7 +8,7 @@ import { type Manifest, objectIndexAt, type StoredObject } from '../../core/tier
 import { type Block, type ObjectIndex } from '../../core/tiered/object-index.ts'
 import { type OldQuery, type OldRead } from '../partitions/old-records.ts'
 import { type ObjectStoreFault } from '../ports/object-store.ts'
-import { sliceRun, lesser } from '../storage/log/run.ts'
+import { sliceRun, minOffset } from '../storage/log/run.ts'
 import { type StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-parts.ts'
 
@@ -50,7 +50,7 @@ export class OldReader {
       if (object === undefined || object.base >= localStart) break
       const index = this.#index(walk, object)
       for (const block of index?.blocks ?? []) {
-        if (isFarEnough(walk) || block.base >= lesser(localStart, object.next)) break
+        if (isFarEnough(walk) || block.base >= minOffset(localStart, object.next)) break
         if (block.next > query.from)
           this.#block(walk, { object, block, aborted: index?.aborted ?? [] })
       }
@@ -96,7 +96,7 @@ export class OldReader {
     if (fault !== undefined) walk.fault = fault
     const from = walk.nextOffset
     const bound = {
-      upTo: lesser(walk.query.upTo, object.next),
+      upTo: minOffset(walk.query.upTo, object.next),
       bytesMax: walk.query.bytesMax - walk.bytes,
       atLeastOne: walk.bytes === 0,
     }

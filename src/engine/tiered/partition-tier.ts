@@ -17,7 +17,7 @@ import { type TimedLog } from '../partitions/time-lookup.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Backoff } from '../runtime/retry.ts'
-import { lesser } from '../storage/log/run.ts'
+import { minOffset } from '../storage/log/run.ts'
 import { DeposedError, ManifestStore } from './manifest-keeper.ts'
 import { OldReader } from './old-reader.ts'
 import { StoredPartition } from './stored-partition.ts'
@@ -109,7 +109,7 @@ export class PartitionTier implements OldRecords {
   firstOffset(): Offset {
     const current = this.#manifests.current()
     if (current !== undefined) return current.start
-    return lesser(this.#manifests.cached()?.start ?? offset(0), this.#hosted.log.startOffset())
+    return minOffset(this.#manifests.cached()?.start ?? offset(0), this.#hosted.log.startOffset())
   }
 
   /** While the store is unavailable, the manifest that this replica cached as a follower is used. */
@@ -153,7 +153,7 @@ export class PartitionTier implements OldRecords {
     const { log } = this.#hosted
     const found = new EpochHistory(manifest.epochs).endOffsetFor(epoch, endOf(manifest))
     const { endOffset } = found ?? { endOffset: manifest.start }
-    return { epoch: found?.epoch ?? epoch, endOffset: lesser(endOffset, log.startOffset()) }
+    return { epoch: found?.epoch ?? epoch, endOffset: minOffset(endOffset, log.startOffset()) }
   }
 
   async deleteBefore(start: Offset, deadlineAtMs: number): Promise<string | undefined> {

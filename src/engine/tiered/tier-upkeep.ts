@@ -28,7 +28,7 @@ import {
 import { type TierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
-import { greater, lesser } from '../storage/log/run.ts'
+import { maxOffset, minOffset } from '../storage/log/run.ts'
 import { type ManifestStore } from './manifest-keeper.ts'
 import { type StoredPartition } from './stored-partition.ts'
 import { Sweeper } from './sweeper.ts'
@@ -216,13 +216,13 @@ export class TierMaintenance {
     const { manifests, partition: hosted, ports, moved, image } = this.#deps
     manifests.assertLeads(leader)
     const from = hosted.log.startOffset()
-    const highWatermark = lesser(leader.highWatermark(), endOf(manifest))
+    const highWatermark = minOffset(leader.highWatermark(), endOf(manifest))
     const planned = planRetention(hosted.log.segments(), { ...policy.local, highWatermark, ageOf })
     // Until the metadata marks the store as required, a later leader without a store would treat the local start offset
     // as the log start offset.
     const retained = isStoreRequired(image()) ? planned : undefined
-    const to = greater(retained ?? from, lesser(manifest.start, highWatermark))
-    assert(to <= greater(from, endOf(manifest)), 'only uploaded records leave the brokers')
+    const to = maxOffset(retained ?? from, minOffset(manifest.start, highWatermark))
+    assert(to <= maxOffset(from, endOf(manifest)), 'only uploaded records leave the brokers')
     if (to <= from || !(await hosted.startAt(to))) return
     const where = { topic: hosted.topicName, partition: hosted.partition, from, to }
     ports.telemetry.log('info', 'local-start-moved', where)

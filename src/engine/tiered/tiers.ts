@@ -120,7 +120,7 @@ export class Tiers {
   /** Returns the state of the object store for the logs in one directory. */
   stateOf(path: string): ObjectStoreState {
     const { hosted, bucket, ports, blocks, indexes } = this.#deps
-    const here = [...hosted()].filter(({ log }) => log.home().path === path)
+    const here = [...hosted()].filter(({ log }) => log.directory().path === path)
     const known = here.map((each) => this.#knownOf(each))
     const sizes = known.flatMap(({ tier }) => tier?.sizes() ?? [])
     const sum = (values: readonly number[]): number =>

@@ -126,7 +126,7 @@ export class Uploader {
     const slices: Uint8Array[] = []
     for (let from = base, left = blockBytes; from < upTo && left > blockBytes / 8;) {
       // Verify the checksums, so that a record corrupted on this disk does not become the only copy.
-      const read = await this.#hosted.log.read({ from, upTo, bytesMax: left, provesBodies: true })
+      const read = await this.#hosted.log.read({ from, upTo, bytesMax: left, verifiesBodies: true })
       if (read.nextOffset <= from) break
       for (const slice of read.slices) slices.push(slice)
       from = read.nextOffset

@@ -12,8 +12,8 @@ import { type RetainedSegment } from '../../core/replica/segment-plan.ts'
 import { type Manifest, type StoredObject } from '../../core/tiered/manifest.ts'
 import { type Block } from '../../core/tiered/object-index.ts'
 import { type TimedLog } from '../partitions/time-lookup.ts'
-import { type GreatestQuery, type TimeQuery } from '../storage/log-query.ts'
-import { batchesOf, greater, lesser } from '../storage/log/run.ts'
+import { type MaxTimestampQuery, type TimeQuery } from '../storage/log-query.ts'
+import { batchesOf, maxOffset, minOffset } from '../storage/log/run.ts'
 import { type StoredPartition } from './stored-partition.ts'
 import { type Transfer } from './tier-parts.ts'
 
@@ -45,22 +45,22 @@ export class WholeTimes implements TimedLog {
 
   async batchAtTime(query: TimeQuery): Promise<Uint8Array | undefined> {
     const { log, manifest } = this.#deps
-    for (let from = greater(query.from, this.startOffset()); ;) {
+    for (let from = maxOffset(query.from, this.startOffset()); ;) {
       const localStart = log.startOffset()
-      const span = { from, upTo: lesser(localStart, query.upTo) }
+      const span = { from, upTo: minOffset(localStart, query.upTo) }
       const old = await this.#oldBatchAt(manifest(), span, query.timestampMs)
       if (old !== undefined) return old
-      from = greater(from, localStart)
+      from = maxOffset(from, localStart)
       const local = await log.batchAtTime({ ...query, from })
       if (log.startOffset() === localStart) return local
     }
   }
 
-  async greatestTimestampMs(query: GreatestQuery): Promise<number> {
+  async greatestTimestampMs(query: MaxTimestampQuery): Promise<number> {
     const { log, manifest } = this.#deps
     const localMs = await log.greatestTimestampMs(query)
     // Read the bounds afterwards, so that the objects cover everything that the log deleted in the meantime.
-    const span = { from: this.startOffset(), upTo: lesser(log.startOffset(), query.upTo) }
+    const span = { from: this.startOffset(), upTo: minOffset(log.startOffset(), query.upTo) }
     let bestMs = localMs
     /**
      * Whether an object or block must be read to find its contribution. If not, its maximum timestamp is applied
@@ -114,7 +114,7 @@ export class WholeTimes implements TimedLog {
   ): Promise<readonly Uint8Array[]> {
     const { download, stored } = this.#deps
     const bytes = await download(block.bytes, async () => stored.block(object, block))
-    const end = lesser(upTo, object.next)
+    const end = minOffset(upTo, object.next)
     return batchesOf(bytes).filter((one) => nextOffset(one, 0) > from && nextOffset(one, 0) <= end)
   }
 }

@@ -79,7 +79,7 @@ export function unconvergedReplica(
   for (const { id, host, log } of logs) {
     if (log.startOffset() < start)
       return `${name} starts at ${log.startOffset()} on ${host}, at ${start} on its leader`
-    const { directoryId, path } = log.home()
+    const { directoryId, path } = log.directory()
     if (directories[replicas.findIndex((replica) => replica === id)] !== directoryId)
       return `${name} is in ${path} on ${host}, but the metadata names another directory`
   }
@@ -179,7 +179,7 @@ export async function contentOf(
         from,
         upTo: offset(upTo),
         bytesMax: readBytesMax,
-        provesBodies,
+        verifiesBodies: provesBodies,
       })
       if (read.nextOffset <= from) break
       slices.push(...read.slices)

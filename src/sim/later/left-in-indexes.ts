@@ -14,7 +14,7 @@ export function leftInIndexes(cluster: SimCluster): string | undefined {
   for (const node of cluster.nodes)
     for (const { topicName, partition, log } of cluster.partsOf(node)?.hosted() ?? []) {
       if (topicName !== scheduledTopic) continue
-      const path = `${log.home().path}/${indexDirectoryName}/${partition}`
+      const path = `${log.directory().path}/${indexDirectoryName}/${partition}`
       const found = node.machine.disk.find(path)
       const rows = found?.type === 'database' ? found.database.rows : []
       const kind = waitingKinds.find((each) =>

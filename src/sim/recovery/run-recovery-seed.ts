@@ -123,7 +123,7 @@ class RecoveryRun {
     await sleep(this.cluster.clock, 500)
     for (const node of this.#shuffled(this.cluster.nodes)) {
       for (const hosted of this.cluster.partsOf(node)?.hosted() ?? [])
-        if (!this.#lostPathsOf(node).includes(hosted.log.home().path))
+        if (!this.#lostPathsOf(node).includes(hosted.log.directory().path))
           this.#ledger.noteSurvivor(node.planned.id, hosted)
       this.cluster.stop(node, 'power-loss')
       if (this.#random.chance(0.4) || !this.cluster.nodes.some(({ isWanted }) => isWanted)) continue

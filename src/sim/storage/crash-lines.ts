@@ -17,15 +17,15 @@ import {
   decodeGroup,
   groupAlignBytes,
   ringSeed,
-  tableBytesAt,
+  groupHeadBytesAt,
   type JournalEntry,
-  type ReadGroup,
+  type DecodedGroup,
 } from '../../engine/storage/journal/journal-group.ts'
 import { idOf, rangeOfKind, type RowKind } from '../../engine/storage/table/keys.ts'
 import { type FlushMode } from '../../engine/storage/log-policy.ts'
 import { heldRun } from '../../engine/storage/recovery/read-journal.ts'
 import { decodeLogRow, decodeTailRow } from '../../engine/storage/table/rows.ts'
-import { isRun } from '../../engine/storage/log/run.ts'
+import { matchesRun } from '../../engine/storage/log/run.ts'
 import { segmentHeaderBytes, sharedOwner } from '../../engine/storage/files/segment-files.ts'
 
 /** Crash points that can be detected from the files. */
@@ -60,7 +60,7 @@ export interface CrashedDirectory {
   readonly segments: ReadonlyMap<number, Uint8Array>
 }
 
-interface JournalGroup extends ReadGroup {
+interface JournalGroup extends DecodedGroup {
   readonly bytes: Uint8Array
   /** Set if a later journal generation says that the group was discarded. */
   isVoid: boolean
@@ -130,7 +130,7 @@ function endsTorn(
   )
   if (last === undefined) return false
   const { bytes, endAt, bodiesAt, bodiesBytes } = last
-  const isBegun = endAt < bytes.length && tableBytesAt(bytes, endAt) !== undefined
+  const isBegun = endAt < bytes.length && groupHeadBytesAt(bytes, endAt) !== undefined
   if (isBegun && decodeGroup(bytes, endAt, seed) === undefined) return true
   const bodies = bytes.subarray(bodiesAt, bodiesAt + bodiesBytes)
   return last.entries.some((entry) => {
@@ -139,7 +139,7 @@ function endsTorn(
     const { run, position, fileId } = entry
     const there = directory.segments.get(fileId)?.subarray(position, position + run.length)
     if (there === undefined) return true
-    return !isRun(there, run, true)
+    return !matchesRun(there, run, true)
   })
 }
 

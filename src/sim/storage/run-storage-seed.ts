@@ -215,7 +215,7 @@ class StorageRun {
     }
     const wrong = wrongSharedRows(this.#world.asItLies().rows)
     if (wrong !== undefined) this.#violated(wrong)
-    await directory.reportIsTaken()
+    await directory.acknowledgeReport()
     this.#hadIoFault = false
     this.#lastEnding = 'close'
     this.#count('comparisons')

@@ -9,7 +9,7 @@ import { type Random } from '../../base/random.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type LogDirectory } from '../../engine/storage/log-directory.ts'
-import { plainPolicy } from '../../engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
 import { drawKeyedBatch, firstUnlike, recordsFrom } from './compacted-log.ts'
 import { wrongTimes } from './log-answers.ts'
@@ -306,7 +306,7 @@ export class StorageActor {
     model.flush = 'interval'
     const wasKnown = model.isModeKnown
     model.isModeKnown = false
-    await log.configure(plainPolicy(mode, this.#deps.segmentBytes))
+    await log.configure(sizeOnlyPolicy(mode, this.#deps.segmentBytes))
     model.flush = mode
     // A log that was already in that mode had nothing to checkpoint.
     if (wasKnown) model.keepOnlyNewest()

@@ -20,7 +20,7 @@ import { type Random } from '../../base/random.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { LogDirectory } from '../../engine/storage/log-directory.ts'
-import { plainPolicy, type FlushMode } from '../../engine/storage/log-policy.ts'
+import { sizeOnlyPolicy, type FlushMode } from '../../engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
 import { type StorageSettings } from '../../engine/storage/storage-settings.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
@@ -197,7 +197,7 @@ export async function makeLog(
   return directory.createLog({
     topicId: topicOf(index),
     partition,
-    policy: plainPolicy(flush, segmentBytes),
+    policy: sizeOnlyPolicy(flush, segmentBytes),
   })
 }
 

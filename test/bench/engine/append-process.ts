@@ -20,7 +20,7 @@ import { systemClock } from '../../../src/edge/system/system-clock.ts'
 import { systemEntropy } from '../../../src/edge/system/system-entropy.ts'
 import { systemFileStore } from '../../../src/edge/system/system-file-store.ts'
 import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../src/engine/storage/partition-log.ts'
 import { dataStorageSettings } from '../../../src/engine/storage/storage-settings.ts'
 import { Histogram } from '../load/histogram.ts'
@@ -107,7 +107,10 @@ async function openLogs(
   const owner = { path, clusterId: clusterId('b'.repeat(22)), nodeId: nodeId(1) }
   await LogDirectory.format({ ...ports, ...owner })
   const settings = dataStorageSettings(defaults)
-  const policy = plainPolicy(load.flush, Math.min(gib, Math.floor((diskGib * gib) / load.logCount)))
+  const policy = sizeOnlyPolicy(
+    load.flush,
+    Math.min(gib, Math.floor((diskGib * gib) / load.logCount)),
+  )
   const directory = await LogDirectory.open({ ports, ...owner, settings })
   const logs = await Promise.all(
     Array.from({ length: load.logCount }, async (_, index) =>

@@ -24,7 +24,7 @@ import { systemEntropy } from '../../../src/edge/system/system-entropy.ts'
 import { systemFileStore } from '../../../src/edge/system/system-file-store.ts'
 import { Throttle } from '../../../src/engine/runtime/throttle.ts'
 import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../src/engine/storage/partition-log.ts'
 import { dataStorageSettings } from '../../../src/engine/storage/storage-settings.ts'
 import { LoopSlices } from '../loop-slices.ts'
@@ -75,7 +75,7 @@ async function measure(directory: LogDirectory, recordCount: number): Promise<re
   const log = await directory.createLog({
     topicId: topicId('b'.repeat(22)),
     partition: partitionIndex(0),
-    policy: plainPolicy('interval', 64 * mib),
+    policy: sizeOnlyPolicy('interval', 64 * mib),
   })
   await fill(log, recordCount)
   const clock = systemClock()

@@ -22,7 +22,7 @@ import { clusterId, nodeId, offset, partitionIndex, topicId } from '../../../src
 import { verifyLogDirectory, type Verified } from '../../../src/app/inspect/verify-log-directory.ts'
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
 import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
 import { makeBatch, smallStorage } from '../../../src/sim/storage/storage-world.ts'
 
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
@@ -42,7 +42,7 @@ beforeEach(async () => {
   const directory = await open()
   for (const topic of ['a', 'b']) {
     const name = { topicId: topicId(topic.repeat(22)), partition: partitionIndex(0) }
-    const log = await directory.createLog({ ...name, policy: plainPolicy('ack', 2 ** 20) })
+    const log = await directory.createLog({ ...name, policy: sizeOnlyPolicy('ack', 2 ** 20) })
     for (let base = 0; base < batchCount; base++)
       await log.append(makeBatch({ base, tag: topic, bytes: batchBytes }))
   }
@@ -73,7 +73,7 @@ async function readable(): Promise<readonly boolean[]> {
       try {
         let at = offset(0)
         while (at < log.endOffset())
-          at = (await log.read({ from: at, bytesMax: 2 ** 20, provesBodies: true })).nextOffset
+          at = (await log.read({ from: at, bytesMax: 2 ** 20, verifiesBodies: true })).nextOffset
         return log.endOffset() === batchCount
       } catch (cause) {
         expect(cause).toMatchObject({ code: 'corrupt' })

@@ -19,7 +19,7 @@ import { verifyLogDirectory } from '../../../src/app/inspect/verify-log-director
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
 import { readMark } from '../../../src/engine/storage/directory/commit-mark.ts'
 import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
 import { makeBatch, smallStorage } from '../../../src/sim/storage/storage-world.ts'
 
 const ports = storagePorts()
@@ -56,7 +56,7 @@ async function killed(name: string, nonce = ''): Promise<{ path: string; stale: 
   const logs = await Promise.all(
     topics.map(async (topic) => {
       const what = { topicId: topicId(topic.repeat(22)), partition: partitionIndex(0) }
-      return directory.createLog({ ...what, policy: plainPolicy('ack', 2 ** 20) })
+      return directory.createLog({ ...what, policy: sizeOnlyPolicy('ack', 2 ** 20) })
     }),
   )
   for (let base = 0; base < batchCount; base++) {

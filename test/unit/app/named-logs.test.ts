@@ -8,7 +8,7 @@ import { verifyLogDirectory } from '../../../src/app/inspect/verify-log-director
 import { writeKafkaSegment } from '../../../src/app/inspect/write-kafka-segment.ts'
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
 import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
 import { smallStorage } from '../../../src/sim/storage/storage-world.ts'
 
 let scratch = ''
@@ -36,7 +36,7 @@ test('exporting a directory with one log does not ignore the requested partition
   await LogDirectory.format({ ...ports, ...owner, path })
   const directory = await LogDirectory.open({ ports, path, ...owner, settings: smallStorage })
   const name = { topicId: topicId('a'.repeat(22)), partition: partitionIndex(1) }
-  await directory.createLog({ ...name, policy: plainPolicy('ack', 2 ** 20) })
+  await directory.createLog({ ...name, policy: sizeOnlyPolicy('ack', 2 ** 20) })
   await directory.close()
   const target = join(scratch, 'out.log')
   await expect(writeKafkaSegment({ path, target, partition: 7 })).rejects.toThrow('no such log')

@@ -260,7 +260,7 @@ async function readOne(
     from: entry.fetchOffset,
     upTo,
     bytesMax: Math.min(what.bytesMax, entry.bytesMax),
-    provesBodies: entry.isSuspect === true,
+    verifiesBodies: entry.isSuspect === true,
     // Kafka's consumers request the same amount per partition each time, with one fetch in flight.
     readsAhead: entry.bytesMax < what.bytesMax,
   }

@@ -38,7 +38,8 @@ async function describe(
   for (const replica of directory.copies()) {
     const { topicId, partition, row, end } = replica.state
     const topic = deps.metadata.current().topics.get(topicId)?.name
-    if (topic === undefined || wanted?.has(topic) === false || directory.hasLeft(row)) continue
+    if (topic === undefined || wanted?.has(topic) === false || directory.hasUnservedSource(row))
+      continue
     const isFuture = row.role === 'future'
     const hosted = deps.partitions.find({ topicId, partition })
     const due = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
@@ -129,7 +130,7 @@ function takeOn(
     return { code: 'INVALID_REQUEST', message }
   }
   if (to.state() !== 'online' || !hosted.isWritable()) {
-    const where = to.state() === 'online' ? hosted.log.home() : to
+    const where = to.state() === 'online' ? hosted.log.directory() : to
     return { code: 'KAFKA_STORAGE_ERROR', message: `${where.path} is ${where.state()}` }
   }
   deps.moves.request(hosted, to.directoryId)

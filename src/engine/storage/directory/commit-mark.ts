@@ -16,7 +16,7 @@ import { type FileStore } from '../../ports/file-store.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type Guard } from './guard.ts'
+import { type WriteGuard } from './guard.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { type MarkedEnd } from '../log-query.ts'
 import { TwoSlotFile } from './two-slot-file.ts'
@@ -25,7 +25,7 @@ import { TwoSlotFile } from './two-slot-file.ts'
 export const markName = 'mark'
 
 const delayMs = 100
-const idBlock = 1024
+const idBlockSize = 1024
 const formatNumber = 1
 
 /** The progress of one journal ring. */
@@ -40,7 +40,7 @@ export interface RingMark {
 }
 
 /** IDs are reserved in blocks of 1024. Each field is the first ID that has certainly never been allocated. */
-export interface IdBounds {
+export interface IdLimits {
   readonly file: number
   readonly log: number
   readonly life: number
@@ -50,7 +50,7 @@ export interface MarkState {
   readonly rings: Readonly<Record<FlushMode, RingMark>>
   /** The number of the last synced table batch. */
   readonly tableNumber: number
-  readonly ids: IdBounds
+  readonly ids: IdLimits
   /** The end of the metadata log when its last group was acknowledged. Undefined in data directories. */
   readonly end: MarkedEnd | undefined
 }
@@ -65,14 +65,14 @@ const initial: MarkState = {
 
 export interface CommitMarkDeps {
   readonly clock: Clock
-  readonly guard: Guard
+  readonly guard: WriteGuard
 }
 
 /** Reads the commit mark of a directory, which another process may have open. */
 export async function readMark(files: FileStore, directory: string): Promise<MarkState> {
   const file = await openMark(files, directory, 'read')
   await file.close()
-  return stateIn(file)
+  return loadState(file)
 }
 
 /** Rejects an empty mark. Formatting always writes one, so an empty file must have been truncated externally. */
@@ -95,20 +95,20 @@ async function openMark(
 export class CommitMark {
   readonly #file: TwoSlotFile
   readonly #clock: Clock
-  readonly #noted = new Notifier()
+  readonly #changed = new Notifier()
   readonly #writes: Coalescer
   readonly #next: { file: number; log: number; life: number }
   #state: MarkState
   #written: MarkState
-  #isBothWanted = false
+  #needsBothSlots = false
 
-  private constructor(file: TwoSlotFile, by: CommitMarkDeps) {
+  private constructor(file: TwoSlotFile, deps: CommitMarkDeps) {
     this.#file = file
-    this.#clock = by.clock
-    this.#state = stateIn(file)
+    this.#clock = deps.clock
+    this.#state = loadState(file)
     this.#written = this.#state
     this.#next = { ...this.#state.ids }
-    this.#writes = new Coalescer(async () => by.guard.run(async () => this.#write()))
+    this.#writes = new Coalescer(async () => deps.guard.run(async () => this.#write()))
   }
 
   /** Creates the commit mark of a new directory. */
@@ -118,8 +118,12 @@ export class CommitMark {
     await file.close()
   }
 
-  static async open(files: FileStore, directory: string, by: CommitMarkDeps): Promise<CommitMark> {
-    return new CommitMark(await openMark(files, directory, 'write'), by)
+  static async open(
+    files: FileStore,
+    directory: string,
+    deps: CommitMarkDeps,
+  ): Promise<CommitMark> {
+    return new CommitMark(await openMark(files, directory, 'write'), deps)
   }
 
   /** Returns the current state, including updates that are not yet written. */
@@ -128,30 +132,30 @@ export class CommitMark {
   }
 
   /** Records a ring's progress. It is written soon, together with other pending updates. */
-  noteRing(mode: FlushMode, reached: Partial<RingMark>): void {
+  recordRing(mode: FlushMode, reached: Partial<RingMark>): void {
     const { rings } = this.#state
     const ring = { ...rings[mode], ...reached }
     this.#state = { ...this.#state, rings: { ...rings, [mode]: ring } }
-    this.#noted.notify()
+    this.#changed.notify()
   }
 
   /** Records that a table batch is synced. */
-  noteTable(tableNumber: number): void {
+  recordTable(tableNumber: number): void {
     this.#state = { ...this.#state, tableNumber }
-    this.#noted.notify()
+    this.#changed.notify()
   }
 
   /** Records the end of the metadata log. The caller makes it durable with `write`. */
-  noteEnd(end: MarkedEnd | undefined): void {
+  recordEnd(end: MarkedEnd | undefined): void {
     this.#state = { ...this.#state, end }
   }
 
   /** Allocates an ID that has never been used, first reserving a new block on disk if necessary. */
-  async takeId(kind: keyof IdBounds): Promise<number> {
+  async allocateId(kind: keyof IdLimits): Promise<number> {
     const id = this.#next[kind]
     this.#next[kind] += 1
     if (id >= this.#state.ids[kind])
-      this.#state = { ...this.#state, ids: { ...this.#state.ids, [kind]: id + idBlock } }
+      this.#state = { ...this.#state, ids: { ...this.#state.ids, [kind]: id + idBlockSize } }
     if (id >= this.#written.ids[kind]) await this.writeBoth()
     return id
   }
@@ -159,7 +163,7 @@ export class CommitMark {
   /** Writes pending updates within 100 ms, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (let isDue = false; !signal.aborted;)
-      if (this.#state === this.#written) await this.#noted.wait({ signal })
+      if (this.#state === this.#written) await this.#changed.wait({ signal })
       else if (isDue) {
         isDue = false
         await this.write()
@@ -176,7 +180,7 @@ export class CommitMark {
 
   /** Makes all pending updates durable in both slots. */
   async writeBoth(): Promise<void> {
-    this.#isBothWanted = true
+    this.#needsBothSlots = true
     await this.#writes.run()
   }
 
@@ -187,14 +191,14 @@ export class CommitMark {
 
   async #write(): Promise<void> {
     const state = this.#state
-    const isBoth = this.#isBothWanted
-    this.#isBothWanted = false
+    const isBoth = this.#needsBothSlots
+    this.#needsBothSlots = false
     await (isBoth ? this.#file.writeBoth(encode(state)) : this.#file.write(encode(state)))
     this.#written = state
   }
 }
 
-function stateIn(file: TwoSlotFile): MarkState {
+function loadState(file: TwoSlotFile): MarkState {
   const bytes = file.load()
   return bytes === undefined ? initial : decode(bytes)
 }

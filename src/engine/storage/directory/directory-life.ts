@@ -7,7 +7,7 @@ import { present } from '../../../base/assert.ts'
 import { offset, type DirectoryId, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type StorageFault } from '../../ports/fault.ts'
 import { type KeyValueStore } from '../../ports/key-value-store.ts'
-import { type CreateLog } from '../directory-options.ts'
+import { type CreateLogOptions } from '../directory-options.ts'
 import { SegmentRemoval } from '../files/segment-removal.ts'
 import { SharedSpace } from '../files/shared-space.ts'
 import { SharedWriters } from '../files/shared-writers.ts'
@@ -16,38 +16,44 @@ import { IntervalFlush } from '../journal/interval-flush.ts'
 import { JournalRing, type RecoveredRing } from '../journal/journal-ring.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { LogReader } from '../log/log-reader.ts'
-import { type LogState, logStateOf, nameOf } from '../log/log-state.ts'
+import { type LogState, createLogState, logName } from '../log/log-state.ts'
 import { OpenLog, type OpenLogDeps } from '../log/open-log.ts'
 import { ChunkPool, TailCache } from '../log/tail.ts'
 import { type TableLog } from '../recovery/read-table.ts'
 import { idKey } from '../table/keys.ts'
 import { LogTable, put, remove } from '../table/log-table.ts'
-import { logRow, newLogRow, type LogRow, type ScrubCursor, type SharedUse } from '../table/rows.ts'
-import { SegmentTable, type FoundTable } from '../table/segment-table.ts'
+import {
+  logRow,
+  newLogRow,
+  type LogRow,
+  type ScrubCursor,
+  type SharedUsage,
+} from '../table/rows.ts'
+import { SegmentTable, type RecoveredTable } from '../table/segment-table.ts'
 import { Evacuation } from '../upkeep/evacuation.ts'
-import { Mover } from '../upkeep/mover.ts'
+import { ExtentRewriter } from '../upkeep/mover.ts'
 import { Scrubber } from '../upkeep/scrubber.ts'
 import { Checkpointer } from '../upkeep/settler.ts'
-import { type Guard } from './guard.ts'
+import { type WriteGuard } from './guard.ts'
 import { type IncarnationDeps } from './life-parts.ts'
 
 /** The result of recovery, from which an incarnation starts. */
-export interface FoundDirectory extends IncarnationDeps, FoundTable {
+export interface RecoveredDirectory extends IncarnationDeps, RecoveredTable {
   readonly directoryId: DirectoryId
   readonly store: KeyValueStore
   /** The live and written bytes of each shared file, by file ID. */
-  readonly sharedFiles: ReadonlyMap<number, SharedUse>
+  readonly sharedFiles: ReadonlyMap<number, SharedUsage>
   /** True if the table records that entire logs may be missing. */
   readonly mayMissLogs: boolean
 }
 
 export class DirectoryIncarnation {
-  readonly guard: Guard
+  readonly guard: WriteGuard
   readonly table: SegmentTable
   readonly checkpointer: Checkpointer
   readonly shared: SharedSpace
   readonly removal: SegmentRemoval
-  readonly #found: FoundDirectory
+  readonly #recovered: RecoveredDirectory
   readonly #logParts: OpenLogDeps
   readonly #commitParts: GroupCommitDeps
   readonly #states = new Set<LogState>()
@@ -62,41 +68,50 @@ export class DirectoryIncarnation {
   readonly #pool = new ChunkPool()
   #closing: Promise<void> | undefined
 
-  constructor(found: FoundDirectory) {
-    const { settings, sharedFiles } = found
+  constructor(recovered: RecoveredDirectory) {
+    const { settings, sharedFiles } = recovered
     const logs = this.#states
     const cache = new TailCache(settings.tailCacheBytes)
     const shared = new SharedSpace(sharedFiles, settings.sharedFileBytes)
-    const table = new SegmentTable({ ...found, shared })
-    const interval = new IntervalFlush({ ...found, table })
-    const writers = new SharedWriters({ ...found, table, shared })
-    const output = writers.forSettling
-    const checkpointer = new Checkpointer({ ...found, logs, output, table, cache, interval })
-    const reader = new LogReader({ ...found, table })
-    const removal = new SegmentRemoval({ ...found, table })
-    const mover = new Mover({ ...found, table, writers })
-    this.#evacuation = new Evacuation({ ...found, logs, shared, table, writers, reader, mover })
-    this.#scrubber = new Scrubber({ ...found, logs, table, reader })
-    const commitOf = async (mode: FlushMode): Promise<GroupCommit> => this.commitOf(mode)
-    this.#logParts = { ...found, commitOf, table, checkpointer, reader, mover }
-    this.#commitParts = { ...found, table, checkpointer, cache, interval }
-    this.#found = found
-    this.guard = found.guard
+    const table = new SegmentTable({ ...recovered, shared })
+    const interval = new IntervalFlush({ ...recovered, table })
+    const writers = new SharedWriters({ ...recovered, table, shared })
+    const output = writers.forCheckpoints
+    const checkpointer = new Checkpointer({ ...recovered, logs, output, table, cache, interval })
+    const reader = new LogReader({ ...recovered, table })
+    const removal = new SegmentRemoval({ ...recovered, table })
+    const rewriter = new ExtentRewriter({ ...recovered, table, writers })
+    this.#evacuation = new Evacuation({
+      ...recovered,
+      logs,
+      shared,
+      table,
+      writers,
+      reader,
+      rewriter,
+    })
+    this.#scrubber = new Scrubber({ ...recovered, logs, table, reader })
+    const groupCommitFor = async (mode: FlushMode): Promise<GroupCommit> =>
+      this.groupCommitFor(mode)
+    this.#logParts = { ...recovered, groupCommitFor, table, checkpointer, reader, rewriter }
+    this.#commitParts = { ...recovered, table, checkpointer, cache, interval }
+    this.#recovered = recovered
+    this.guard = recovered.guard
     this.#interval = interval
     this.#writers = writers
     this.table = table
     this.checkpointer = checkpointer
     this.shared = shared
     this.removal = removal
-    found.guard.onFailure((failure) => {
+    recovered.guard.onFailure((failure) => {
       this.#fail(failure)
     })
   }
 
   /** Opens the journal ring of a flush mode from its recovered state. */
   async openRing(mode: FlushMode, recovered: RecoveredRing): Promise<JournalRing> {
-    const { directoryId } = this.#found
-    const ring = await JournalRing.open(this.#found, { mode, directoryId, recovered })
+    const { directoryId } = this.#recovered
+    const ring = await JournalRing.open(this.#recovered, { mode, directoryId, recovered })
     this.#commits.set(mode, new GroupCommit(ring, this.#commitParts))
     return ring
   }
@@ -104,11 +119,16 @@ export class DirectoryIncarnation {
   /** Registers a log that exists in the table. */
   addLog(log: Omit<TableLog, 'isDamaged'>): OpenLog {
     const commit = present(this.#commits.get(log.row.flush), 'a journal for a log')
-    const sharedAllocator = this.#writers.of(log.row.topicId)
-    const state = logStateOf({ ...log, pool: this.#pool, sharedAllocator, life: this.#found })
+    const sharedAllocator = this.#writers.forTopic(log.row.topicId)
+    const state = createLogState({
+      ...log,
+      pool: this.#pool,
+      sharedAllocator,
+      life: this.#recovered,
+    })
     const open = new OpenLog(state, commit, this.#logParts)
     this.#states.add(state)
-    this.#byName.set(nameOf(state), open)
+    this.#byName.set(logName(state), open)
     return open
   }
 
@@ -116,12 +136,12 @@ export class DirectoryIncarnation {
    * Ends recovery: forgets the logs that the journal recorded as dropped, opens the others, and starts the background
    * tasks.
    */
-  begin(): void {
+  start(): void {
     for (const state of [...this.#states])
       if (state.phase === 'dropped') this.#forget(state)
       else state.open()
-    this.shared.replayIsOver()
-    const { lifecycle, mark } = this.#found
+    this.shared.endReplay()
+    const { lifecycle, mark } = this.#recovered
     const { table, checkpointer, removal } = this
     const [interval, evacuation, scrubber] = [this.#interval, this.#evacuation, this.#scrubber]
     const running = { mark, table, interval, settler: checkpointer, removal, evacuation, scrubber }
@@ -130,7 +150,7 @@ export class DirectoryIncarnation {
   }
 
   /** Returns the group commit of a flush mode, creating its journal on first use. */
-  async commitOf(mode: FlushMode): Promise<GroupCommit> {
+  async groupCommitFor(mode: FlushMode): Promise<GroupCommit> {
     const open = this.#commits.get(mode)
     if (open !== undefined) return open
     let opening = this.#openingCommits.get(mode)
@@ -147,23 +167,23 @@ export class DirectoryIncarnation {
   }
 
   find(topicId: TopicId, partition: PartitionIndex): OpenLog | undefined {
-    return this.#byName.get(nameOf({ topicId, partition }))
+    return this.#byName.get(logName({ topicId, partition }))
   }
 
   /** Creates a log, or returns the existing one. Its row is durable when this resolves. */
-  async createLog(what: CreateLog): Promise<OpenLog> {
-    const { guard } = this.#found
+  async createLog(options: CreateLogOptions): Promise<OpenLog> {
+    const { guard } = this.#recovered
     guard.assertWritable()
-    const name = nameOf(what)
+    const name = logName(options)
     const existing = this.#byName.get(name)
     if (existing !== undefined) {
-      existing.state.adopt(what.policy)
+      existing.state.applyPolicy(options.policy)
       return existing
     }
     let creating = this.#creating.get(name)
     if (creating === undefined) {
       creating = guard
-        .run(async () => this.#create(what))
+        .run(async () => this.#create(options))
         .finally(() => this.#creating.delete(name))
       this.#creating.set(name, creating)
     }
@@ -172,7 +192,7 @@ export class DirectoryIncarnation {
 
   /** Drops a log. The drop is durable when this resolves, and the files are deleted in the background. */
   async dropLog(topicId: TopicId, partition: PartitionIndex): Promise<void> {
-    const name = nameOf({ topicId, partition })
+    const name = logName({ topicId, partition })
     await this.#creating.get(name)
     const log = this.#byName.get(name)
     if (log === undefined) return
@@ -185,26 +205,26 @@ export class DirectoryIncarnation {
     const unclean = [...this.#states].filter(
       ({ row }) => row.unclean !== undefined && isReported(row),
     )
-    const { mayMissLogs, guard } = this.#found
+    const { mayMissLogs, guard } = this.#recovered
     if (unclean.length === 0 && !mayMissLogs) return
     guard.assertWritable()
     if (mayMissLogs) this.table.enqueue({ rows: [remove({ key: idKey('missing', 0) })] })
-    await this.table.change(unclean, { unclean: undefined })
+    await this.table.updateLogRows(unclean, { unclean: undefined })
   }
 
   /** Returns the scrubber's position in its current pass. */
-  scrubbed(): ScrubCursor | undefined {
+  scrubCursor(): ScrubCursor | undefined {
     return this.#scrubber.progress()
   }
 
   /** Checkpoints all logs, so that the next open has nothing to replay. */
   async checkpointAll(): Promise<void> {
-    const { guard, mark } = this.#found
+    const { guard, mark } = this.#recovered
     guard.close()
     for (const log of this.#states)
       while (log.inFlightCount > 0) {
         await log.changed.wait()
-        guard.assertSound() // After a failure the count may never reach zero.
+        guard.assertNotFailed() // After a failure the count may never reach zero.
       }
     await this.checkpointer.checkpoint([...this.#states])
     await this.#interval.flush()
@@ -221,7 +241,7 @@ export class DirectoryIncarnation {
   }
 
   async #close(): Promise<void> {
-    const { guard, lifecycle, files, mark, store } = this.#found
+    const { guard, lifecycle, files, mark, store } = this.#recovered
     guard.close()
     await lifecycle.close()
     await Promise.allSettled(this.#openingCommits.values())
@@ -241,12 +261,12 @@ export class DirectoryIncarnation {
 
   #forget(state: LogState): void {
     this.#states.delete(state)
-    const name = nameOf(state)
+    const name = logName(state)
     if (this.#byName.get(name)?.state === state) this.#byName.delete(name)
   }
 
   async #openCommit(mode: FlushMode): Promise<GroupCommit> {
-    const { guard, mark } = this.#found
+    const { guard, mark } = this.#recovered
     const { acknowledged, floor } = mark.state().rings[mode]
     const lastGroup = Math.max(acknowledged, floor - 1)
     const unused = { lives: [], freeFiles: [], lastLife: 0, lastCrc: 0, fileCount: 0 }
@@ -255,19 +275,19 @@ export class DirectoryIncarnation {
     return present(this.#commits.get(mode), 'the group commit of a ring')
   }
 
-  async #create(what: CreateLog): Promise<OpenLog> {
-    const { policy } = what
-    const { guard, mark } = this.#found
-    await this.commitOf(policy.flush)
-    const logId = await mark.takeId('log')
-    const row = newLogRow(logId, { ...what, ...policy })
+  async #create(options: CreateLogOptions): Promise<OpenLog> {
+    const { policy } = options
+    const { guard, mark } = this.#recovered
+    await this.groupCommitFor(policy.flush)
+    const logId = await mark.allocateId('log')
+    const row = newLogRow(logId, { ...options, ...policy })
     this.table.enqueue({ rows: [put(logRow(row))] })
     await this.table.flushMarked()
     guard.assertWritable()
     const table = new LogTable(logId, offset(0))
     const log = this.addLog({ row, table, producers: [], quarantined: [] })
     log.state.open()
-    log.state.adopt(policy)
+    log.state.applyPolicy(policy)
     return log
   }
 }

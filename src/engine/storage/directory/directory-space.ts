@@ -33,8 +33,8 @@ export interface DirectorySpaceDeps {
   readonly changed: Notifier
 }
 
-const lookMs = 1000
-const lookBytes = 16 * 1024 * 1024
+const pollIntervalMs = 1000
+const pollBytes = 16 * 1024 * 1024
 const autoReserveBytesMin = 1024 * 1024 * 1024
 const autoReserveShare = 0.05
 const ballastName = 'ballast'
@@ -79,7 +79,7 @@ export class DirectorySpace {
   readonly changed: Notifier
   readonly #deps: DirectorySpaceDeps
   readonly #due = new Notifier()
-  #unseenBytes = 0
+  #bytesSincePoll = 0
   #level: SpaceLevel = 'roomy'
   #hasBallast = false
   /**
@@ -100,24 +100,24 @@ export class DirectorySpace {
   /** Polls the free space until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, files, path } = this.#deps
-    if (!this.#isWatched()) return
+    if (!this.#isMonitored()) return
     this.#hasBallast = await files.exists(`${path}/${ballastName}`)
     while (!signal.aborted) {
-      await this.look()
-      await this.#due.wait({ signal, timeout: { clock, ms: lookMs } })
+      await this.poll()
+      await this.#due.wait({ signal, timeout: { clock, ms: pollIntervalMs } })
     }
   }
 
   /** Counts written bytes, and triggers a poll after every 16 MiB. */
-  wrote(bytes: number): void {
-    this.#unseenBytes += bytes
-    if (this.#unseenBytes < lookBytes) return
-    this.#unseenBytes = 0
+  recordWrite(bytes: number): void {
+    this.#bytesSincePoll += bytes
+    if (this.#bytesSincePoll < pollBytes) return
+    this.#bytesSincePoll = 0
     this.#due.notify()
   }
 
   /** Reads the free space and updates the level. Creates the ballast file once there is ample space. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { settings, telemetry, path } = this.#deps
     const space = await this.#spaceIfKnown()
     if (space === undefined) return
@@ -133,7 +133,7 @@ export class DirectorySpace {
       this.changed.notify()
     }
     const isAmple = space.freeBytes > space.reserveBytes + 4 * settings.ballastBytes
-    if (level === 'roomy' && isAmple) await this.#takeBallast()
+    if (level === 'roomy' && isAmple) await this.#createBallast()
   }
 
   /** Returns the disk's current free, total and reserved bytes. */
@@ -179,19 +179,19 @@ export class DirectorySpace {
   }
 
   /** False if there is neither a reserve nor a ballast. The directory then counts as full only when a write fails. */
-  #isWatched(): boolean {
+  #isMonitored(): boolean {
     const { reserveBytes, ballastBytes } = this.#deps.settings
     return reserveBytes !== 0 || ballastBytes !== 0
   }
 
   #levelOf({ freeBytes, reserveBytes }: DiskSpace): SpaceLevel {
-    if (!this.#isWatched()) return 'roomy'
+    if (!this.#isMonitored()) return 'roomy'
     const floorBytes = Math.max(reserveBytes / 8, this.#deps.settings.journalFirstBytes)
     if (freeBytes <= floorBytes) return 'full'
     return freeBytes <= reserveBytes ? 'low' : 'roomy'
   }
 
-  async #takeBallast(): Promise<void> {
+  async #createBallast(): Promise<void> {
     const { files, path, settings, telemetry } = this.#deps
     if (this.#hasBallast || settings.ballastBytes === 0) return
     this.#hasBallast = true

@@ -8,10 +8,10 @@ import { type File } from '../../ports/file-store.ts'
 import { type DirectorySpace } from './directory-space.ts'
 
 /** Guards the writes of one directory incarnation, from recovery until close or the first failed write. */
-export class Guard {
+export class WriteGuard {
   readonly #path: string
   readonly #disk: Pick<DirectorySpace, 'level'>
-  readonly #failed: ((failure: StorageFault) => void)[] = []
+  readonly #listeners: ((failure: StorageFault) => void)[] = []
   #failure: StorageFault | undefined
   #isClosing = false
 
@@ -22,7 +22,7 @@ export class Guard {
 
   /** Runs `work` unless an earlier write has failed. If `work` throws, the directory fails. */
   async run<T>(work: () => Promise<T>): Promise<T> {
-    this.assertSound()
+    this.assertNotFailed()
     try {
       return await work()
     } catch (cause) {
@@ -35,10 +35,10 @@ export class Guard {
   fail(cause: unknown): void {
     if (this.#failure !== undefined) return
     const isNoSpace = cause instanceof StorageFault && cause.code === 'no-space'
-    const why = cause instanceof Error ? cause.message : String(cause)
-    const message = `${this.#path} does not accept writes: ${why}`
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    const message = `${this.#path} does not accept writes: ${reason}`
     this.#failure = new StorageFault(isNoSpace ? 'no-space' : 'poisoned', message, { cause })
-    for (const failed of this.#failed) failed(this.#failure)
+    for (const listener of this.#listeners) listener(this.#failure)
   }
 
   /** Returns the fault of the first failed write: `no-space` after a full disk, otherwise `poisoned`. */
@@ -50,9 +50,9 @@ export class Guard {
    * Registers a listener that is called synchronously on the first failed write, so that nothing in flight is
    * acknowledged afterwards.
    */
-  onFailure(failed: (failure: StorageFault) => void): void {
-    if (this.#failure === undefined) this.#failed.push(failed)
-    else failed(this.#failure)
+  onFailure(listener: (failure: StorageFault) => void): void {
+    if (this.#failure === undefined) this.#listeners.push(listener)
+    else listener(this.#failure)
   }
 
   /** Starts the shutdown: new requests are rejected, and accepted ones are completed. */
@@ -65,13 +65,13 @@ export class Guard {
   }
 
   /** Throws if a write has failed. */
-  assertSound(): void {
+  assertNotFailed(): void {
     if (this.#failure !== undefined) throw this.#failure
   }
 
   /** Throws if a write has failed or the directory is closing. */
   assertWritable(): void {
-    this.assertSound()
+    this.assertNotFailed()
     if (this.#isClosing) throw new StorageFault('closed', `${this.#path} is closing`)
   }
 

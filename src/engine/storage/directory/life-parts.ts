@@ -8,7 +8,7 @@ import { type SegmentFiles } from '../files/segment-files.ts'
 import { type StorageSettings } from '../storage-settings.ts'
 import { type CommitMark } from './commit-mark.ts'
 import { type DirectorySpace } from './directory-space.ts'
-import { type Guard } from './guard.ts'
+import { type WriteGuard } from './guard.ts'
 
 export interface IncarnationDeps {
   readonly clock: Clock
@@ -17,7 +17,7 @@ export interface IncarnationDeps {
   readonly path: string
   readonly settings: StorageSettings
   readonly lifecycle: Lifecycle
-  readonly guard: Guard
+  readonly guard: WriteGuard
   readonly mark: CommitMark
   /** True for the metadata log: each journal group is recorded in the commit mark before it is acknowledged. */
   readonly markEachGroup: boolean

@@ -24,7 +24,7 @@ export const markerName = 'sluice.properties'
  * The format version covers the entire directory. Raise it with every change that another version could misread.
  * Released formats stay readable indefinitely, so this list only grows.
  */
-const formatsRead: readonly number[] = [4]
+const readableFormats: readonly number[] = [4]
 const formatWritten = 4
 const bytesMax = 4096
 
@@ -56,15 +56,15 @@ export async function writeMarker(
   marker: DirectoryMarker,
 ): Promise<void> {
   const path = `${directory}/${markerName}`
-  const aside = `${path}.next`
-  await files.remove(aside)
-  const file = await files.open(aside, { mode: 'create' })
+  const tempPath = `${path}.next`
+  await files.remove(tempPath)
+  const file = await files.open(tempPath, { mode: 'create' })
   await closeOnFailure(file, async () => {
     await file.write(0, [printMarker(marker)])
     await file.sync()
   })
   await file.close()
-  await files.rename(aside, path)
+  await files.rename(tempPath, path)
   await files.syncDirectory(directory)
 }
 
@@ -94,14 +94,15 @@ function printMarker(marker: DirectoryMarker): Uint8Array {
 }
 
 function parseMarker(bytes: Uint8Array, path: string): DirectoryMarker {
-  const broken = (why: string): StorageFault => new StorageFault('corrupt', `${path}: ${why}`)
-  const text = textIn(bytes) ?? ''
+  const corrupt = (reason: string): StorageFault =>
+    new StorageFault('corrupt', `${path}: ${reason}`)
+  const text = decodeText(bytes) ?? ''
   const format = /^format=(\d+)$/m.exec(text)?.[1]
-  if (format !== undefined && !formatsRead.includes(Number(format)))
+  if (format !== undefined && !readableFormats.includes(Number(format)))
     throw new StorageFault('denied', `${path} has format ${format}, ${adviceFor(Number(format))}`)
   const match = /^([\s\S]*\n)crc=(\d+)\n$/.exec(text)
   const body = match?.[1] ?? ''
-  if (match === null || Number(match[2]) !== crc32c(utf8(body))) throw broken('its CRC is wrong')
+  if (match === null || Number(match[2]) !== crc32c(utf8(body))) throw corrupt('its CRC is wrong')
   const values = new Map<string, string>()
   for (const line of body.trimEnd().split('\n')) {
     const at = line.indexOf('=')
@@ -110,7 +111,7 @@ function parseMarker(bytes: Uint8Array, path: string): DirectoryMarker {
   const cluster = values.get('cluster.id') ?? ''
   const directory = values.get('directory.id') ?? ''
   const node = values.get('node.id') ?? ''
-  if (!isUuid(cluster) || !isUuid(directory) || !/^\d{1,10}$/.test(node)) throw broken('no ids')
+  if (!isUuid(cluster) || !isUuid(directory) || !/^\d{1,10}$/.test(node)) throw corrupt('no ids')
   const bootId = values.get('boot.id')
   const type = values.get('state') === 'failed' ? 'failed' : 'running'
   return {
@@ -122,14 +123,14 @@ function parseMarker(bytes: Uint8Array, path: string): DirectoryMarker {
 }
 
 function adviceFor(format: number): string {
-  const known = `this version reads format ${formatsRead.join(', ')}`
+  const known = `this version reads format ${readableFormats.join(', ')}`
   return format > formatWritten
     ? `${known}: start it with the version that wrote it, or a later one`
     : `${known}: start it with the version that wrote it, or move the directory away and format a new one,` +
         ' which is replicated from the other nodes: sluice format --ignore-formatted'
 }
 
-function textIn(bytes: Uint8Array): string | undefined {
+function decodeText(bytes: Uint8Array): string | undefined {
   try {
     return textOf(bytes)
   } catch (cause) {

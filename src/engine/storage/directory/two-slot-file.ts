@@ -16,7 +16,7 @@ import { type File, type FileStore } from '../../ports/file-store.ts'
 
 const magic = 0x534c3253
 const slotBytes = 4096
-const headBytes = 16
+const headerBytes = 16
 const crcBytes = 4
 
 interface Slot {
@@ -54,7 +54,7 @@ export class TwoSlotFile {
   ): Promise<TwoSlotFile> {
     const file = await files.open(path, { mode, durable: mode === 'write' })
     const bytes = await file.read(0, 2 * slotBytes)
-    const slots = [slotIn(bytes, 0), slotIn(bytes, slotBytes)]
+    const slots = [decodeSlot(bytes, 0), decodeSlot(bytes, slotBytes)]
     const [first, second] = slots
     if (first === undefined && second === undefined && bytes.some((byte) => byte !== 0)) {
       await file.close()
@@ -71,13 +71,13 @@ export class TwoSlotFile {
 
   /** Overwrites the older slot. The write is durable when this resolves. */
   async write(bytes: Uint8Array): Promise<void> {
-    const slot = new Uint8Array(headBytes + bytes.length + crcBytes)
+    const slot = new Uint8Array(headerBytes + bytes.length + crcBytes)
     this.#sequence += 1
     this.#slotIndex = 1 - this.#slotIndex
     setInt32(slot, 0, magic)
     setInt64(slot, 4, this.#sequence)
     setInt32(slot, 12, bytes.length)
-    slot.set(bytes, headBytes)
+    slot.set(bytes, headerBytes)
     setInt32(slot, slot.length - crcBytes, crc32c(slot.subarray(0, slot.length - crcBytes)))
     await this.#file.write(this.#slotIndex * slotBytes, [slot])
     this.#bytes = bytes
@@ -95,15 +95,15 @@ export class TwoSlotFile {
   }
 }
 
-function slotIn(bytes: Uint8Array, at: number): Slot | undefined {
-  if (bytes.length < at + headBytes + crcBytes) return undefined
+function decodeSlot(bytes: Uint8Array, at: number): Slot | undefined {
+  if (bytes.length < at + headerBytes + crcBytes) return undefined
   const length = uint32At(bytes, at + 12)
-  const crcAt = at + headBytes + length
-  if (uint32At(bytes, at) !== magic || length > slotBytes - headBytes - crcBytes) return undefined
+  const crcAt = at + headerBytes + length
+  if (uint32At(bytes, at) !== magic || length > slotBytes - headerBytes - crcBytes) return undefined
   if (crcAt + crcBytes > bytes.length) return undefined
   if (uint32At(bytes, crcAt) !== crc32c(bytes.subarray(at, crcAt))) return undefined
   return {
     sequence: int64At(bytes, at + 4),
-    bytes: bytes.slice(at + headBytes, crcAt),
+    bytes: bytes.slice(at + headerBytes, crcAt),
   }
 }

@@ -87,8 +87,8 @@ export class SegmentFiles {
   readonly #open = new Map<number, SegmentHandle>()
   readonly #opening = new Map<number, OpeningFile>()
   /** Removed files whose handles close on release. An entry lasts until its file is unlinked and has no handle. */
-  readonly #doomed = new Map<number, 'unlinking' | 'unlinked'>()
-  readonly #names: Coalescer
+  readonly #removedIds = new Map<number, 'unlinking' | 'unlinked'>()
+  readonly #directorySync: Coalescer
   #isClosed = false
 
   constructor(options: {
@@ -103,7 +103,7 @@ export class SegmentFiles {
     this.#directoryId = options.directoryId
     this.#openMax = options.openFilesMax
     this.#lifecycle = options.lifecycle
-    this.#names = new Coalescer(async () => this.#files.syncDirectory(this.#directory))
+    this.#directorySync = new Coalescer(async () => this.#files.syncDirectory(this.#directory))
   }
 
   /** Returns the IDs of all segment files in the directory. */
@@ -119,11 +119,11 @@ export class SegmentFiles {
     await closeOnFailure(file, async () => {
       await file.write(0, [segmentHeader(this.#directoryId, fileId, owner)])
       await file.sync()
-      await this.#names.run()
+      await this.#directorySync.run()
       this.#assertOpen()
     })
     const handle: SegmentHandle = { fileId, file, canWrite: true, referenceCount: 1 }
-    this.#keep(handle)
+    this.#cacheHandle(handle)
     return { handle, position: segmentHeaderBytes }
   }
 
@@ -151,7 +151,7 @@ export class SegmentFiles {
 
   /** Holds and returns the file's writable handle, or undefined if it is not open for writing. */
   holdWriter(fileId: number): SegmentHandle | undefined {
-    return this.#hold(slotOf(fileId, true))
+    return this.#hold(handleKey(fileId, true))
   }
 
   /** Runs `work` on a file, holding its handle until `work` completes. */
@@ -168,14 +168,14 @@ export class SegmentFiles {
   release(handle: SegmentHandle): void {
     handle.referenceCount -= 1
     if (handle.referenceCount > 0) return
-    if (this.#doomed.has(handle.fileId)) this.#drop(handle)
-    else this.#shrink()
+    if (this.#removedIds.has(handle.fileId)) this.#closeHandle(handle)
+    else this.#evictIdle()
   }
 
   /** Truncates a file that is about to be deleted, unless it is being read. */
   async shorten(fileId: number, length: number): Promise<void> {
     const isRead = [false, true].some((canWrite) => {
-      const open = this.#open.get(slotOf(fileId, canWrite))
+      const open = this.#open.get(handleKey(fileId, canWrite))
       return open !== undefined && open.referenceCount > 0
     })
     if (!isRead) await this.#files.truncate(this.pathOf(fileId), length)
@@ -184,16 +184,16 @@ export class SegmentFiles {
   /** Unlinks files. Readers that already hold a handle can continue reading. */
   async remove(fileIds: readonly number[]): Promise<void> {
     for (const fileId of fileIds) {
-      this.#doomed.set(fileId, 'unlinking')
+      this.#removedIds.set(fileId, 'unlinking')
       for (const canWrite of [false, true]) {
-        const handle = this.#open.get(slotOf(fileId, canWrite))
-        if (handle?.referenceCount === 0) this.#drop(handle)
+        const handle = this.#open.get(handleKey(fileId, canWrite))
+        if (handle?.referenceCount === 0) this.#closeHandle(handle)
       }
       await this.#files.remove(this.pathOf(fileId))
-      this.#doomed.set(fileId, 'unlinked')
+      this.#removedIds.set(fileId, 'unlinked')
       this.#pruneDoomed(fileId)
     }
-    if (fileIds.length > 0) await this.#names.run()
+    if (fileIds.length > 0) await this.#directorySync.run()
   }
 
   pathOf(fileId: number): string {
@@ -213,15 +213,15 @@ export class SegmentFiles {
 
   async #acquire(
     fileId: number,
-    how: { readonly mode: 'read' | 'write'; readonly durable?: boolean },
+    options: { readonly mode: 'read' | 'write'; readonly durable?: boolean },
   ): Promise<SegmentHandle> {
-    const slot = slotOf(fileId, how.mode === 'write')
-    const open = this.#hold(slot)
+    const key = handleKey(fileId, options.mode === 'write')
+    const open = this.#hold(key)
     if (open !== undefined) return open
-    let opening = this.#opening.get(slot)
+    let opening = this.#opening.get(key)
     if (opening === undefined) {
-      opening = { handle: this.#openFile(fileId, how), waiterCount: 0 }
-      this.#opening.set(slot, opening)
+      opening = { handle: this.#openFile(fileId, options), waiterCount: 0 }
+      this.#opening.set(key, opening)
     }
     opening.waiterCount += 1
     return opening.handle
@@ -229,60 +229,60 @@ export class SegmentFiles {
 
   async #openFile(
     fileId: number,
-    how: { readonly mode: 'read' | 'write'; readonly durable?: boolean },
+    options: { readonly mode: 'read' | 'write'; readonly durable?: boolean },
   ): Promise<SegmentHandle> {
-    const canWrite = how.mode === 'write'
-    const slot = slotOf(fileId, canWrite)
+    const canWrite = options.mode === 'write'
+    const key = handleKey(fileId, canWrite)
     try {
-      const file = await this.#files.open(this.pathOf(fileId), how)
+      const file = await this.#files.open(this.pathOf(fileId), options)
       if (this.#isClosed) await file.close()
       this.#assertOpen()
-      const referenceCount = this.#opening.get(slot)?.waiterCount ?? 0
+      const referenceCount = this.#opening.get(key)?.waiterCount ?? 0
       const handle: SegmentHandle = { fileId, file, canWrite, referenceCount }
-      this.#keep(handle)
+      this.#cacheHandle(handle)
       return handle
     } finally {
-      this.#opening.delete(slot)
+      this.#opening.delete(key)
       this.#pruneDoomed(fileId)
     }
   }
 
-  #keep(handle: SegmentHandle): void {
-    this.#open.set(slotOf(handle.fileId, handle.canWrite), handle)
-    this.#shrink(handle)
+  #cacheHandle(handle: SegmentHandle): void {
+    this.#open.set(handleKey(handle.fileId, handle.canWrite), handle)
+    this.#evictIdle(handle)
   }
 
   /** Takes a reference to an open file and marks it as most recently used. */
-  #hold(slot: number): SegmentHandle | undefined {
-    const handle = this.#open.get(slot)
+  #hold(key: number): SegmentHandle | undefined {
+    const handle = this.#open.get(key)
     if (handle === undefined) return undefined
     handle.referenceCount += 1
-    this.#open.delete(slot)
-    this.#open.set(slot, handle)
+    this.#open.delete(key)
+    this.#open.set(key, handle)
     return handle
   }
 
-  #shrink(except?: SegmentHandle): void {
+  #evictIdle(except?: SegmentHandle): void {
     if (this.#open.size <= this.#openMax) return
     for (const handle of this.#open.values()) {
       if (handle.referenceCount > 0 || handle === except) continue
-      this.#drop(handle)
+      this.#closeHandle(handle)
       if (this.#open.size <= this.#openMax) return
     }
   }
 
-  #drop(handle: SegmentHandle): void {
+  #closeHandle(handle: SegmentHandle): void {
     if (this.#lifecycle.isClosing) return // No task can start now, and `close` closes every handle.
-    this.#open.delete(slotOf(handle.fileId, handle.canWrite))
+    this.#open.delete(handleKey(handle.fileId, handle.canWrite))
     this.#lifecycle.spawn('close-segment', async () => handle.file.close())
     this.#pruneDoomed(handle.fileId)
   }
 
   #pruneDoomed(fileId: number): void {
-    if (this.#doomed.get(fileId) !== 'unlinked') return
-    const slots = [slotOf(fileId, false), slotOf(fileId, true)]
-    if (slots.some((slot) => this.#open.has(slot) || this.#opening.has(slot))) return
-    this.#doomed.delete(fileId)
+    if (this.#removedIds.get(fileId) !== 'unlinked') return
+    const slots = [handleKey(fileId, false), handleKey(fileId, true)]
+    if (slots.some((key) => this.#open.has(key) || this.#opening.has(key))) return
+    this.#removedIds.delete(fileId)
   }
 }
 
@@ -304,6 +304,6 @@ export function segmentHeader(
   return header
 }
 
-function slotOf(fileId: number, canWrite: boolean): number {
+function handleKey(fileId: number, canWrite: boolean): number {
   return fileId * 2 + (canWrite ? 1 : 0)
 }

@@ -10,10 +10,10 @@ import { lend } from '../../../base/lent-memory.ts'
 import { GateFullError } from '../../runtime/gate.ts'
 import { type SegmentFiles } from './segment-files.ts'
 
-const readsAtOnce = 8
+const concurrentReadsMax = 8
 const waitingCountMax = 10_000
 /** The maximum size of a coalesced read. */
-const joinedBytesMax = 1024 * 1024
+const coalescedBytesMax = 1024 * 1024
 /** Ranges at most this far apart are coalesced, because reading the gap costs less than a second read. */
 const gapBytesMax = 16 * 1024
 
@@ -21,18 +21,18 @@ const gapBytesMax = 16 * 1024
  * What a waiting range receives: its bytes, if a neighbour read them, or permission to read for itself and these
  * neighbours.
  */
-type Turn = { readonly bytes: Uint8Array } | { readonly neighbours: readonly RangeToRead[] }
+type Grant = { readonly bytes: Uint8Array } | { readonly neighbours: readonly PendingRange[] }
 
-interface RangeToRead {
+interface PendingRange {
   readonly position: number
   readonly end: number
-  readonly resolve: (turn: Turn) => void
+  readonly resolve: (grant: Grant) => void
 }
 
-export class SegmentReads {
+export class ReadScheduler {
   readonly #files: SegmentFiles
   /** The waiting ranges of each file, in arrival order. Files are served round-robin. */
-  readonly #waiting = new Map<number, RangeToRead[]>()
+  readonly #waiting = new Map<number, PendingRange[]>()
   #waitingCount = 0
   #activeCount = 0
 
@@ -46,9 +46,9 @@ export class SegmentReads {
    */
   async read(fileId: number, position: number, length: number): Promise<Uint8Array> {
     const end = position + length
-    const turn = await this.#turnOf(fileId, { position, end })
-    if ('bytes' in turn) return turn.bytes
-    const { neighbours } = turn
+    const grant = await this.#awaitGrant(fileId, { position, end })
+    if ('bytes' in grant) return grant.bytes
+    const { neighbours } = grant
     const from = neighbours.reduce((least, range) => Math.min(least, range.position), position)
     const to = neighbours.reduce((greatest, range) => Math.max(greatest, range.end), end)
     try {
@@ -68,26 +68,26 @@ export class SegmentReads {
       return await this.#readFile(fileId, position, length)
     } finally {
       this.#activeCount -= 1
-      this.#giveTurns()
+      this.#dispatch()
     }
   }
 
-  async #turnOf(fileId: number, span: Pick<RangeToRead, 'position' | 'end'>): Promise<Turn> {
+  async #awaitGrant(fileId: number, span: Pick<PendingRange, 'position' | 'end'>): Promise<Grant> {
     if (this.#waitingCount >= waitingCountMax) throw new GateFullError('too many reads are pending')
     this.#waitingCount += 1
-    const turn = new Promise<Turn>((resolve) => {
+    const grant = new Promise<Grant>((resolve) => {
       const range = { ...span, resolve }
       const others = this.#waiting.get(fileId)
       if (others === undefined) this.#waiting.set(fileId, [range])
       else others.push(range)
     })
     await Promise.resolve() // Let other reads that are issued in this tick join the queue.
-    this.#giveTurns()
-    return turn
+    this.#dispatch()
+    return grant
   }
 
-  #giveTurns(): void {
-    while (this.#activeCount < readsAtOnce) {
+  #dispatch(): void {
+    while (this.#activeCount < concurrentReadsMax) {
       const [next] = this.#waiting
       if (next === undefined) return
       const [fileId, ranges] = next
@@ -106,19 +106,19 @@ export class SegmentReads {
 }
 
 /** Splits the waiting ranges of a file into those that are coalesced with the oldest range, and the rest. */
-function takeNeighbours(ranges: readonly RangeToRead[]): {
-  readonly oldest: RangeToRead
-  readonly neighbours: readonly RangeToRead[]
-  readonly others: RangeToRead[]
+function takeNeighbours(ranges: readonly PendingRange[]): {
+  readonly oldest: PendingRange
+  readonly neighbours: readonly PendingRange[]
+  readonly others: PendingRange[]
 } {
   const oldest = present(ranges[0], 'a waiting range of the file')
-  const joined = new Set<RangeToRead>()
+  const joined = new Set<PendingRange>()
   let { position, end } = oldest
-  const join = (range: RangeToRead): boolean => {
+  const join = (range: PendingRange): boolean => {
     const isNear = range.position <= end + gapBytesMax && position <= range.end + gapBytesMax
     const from = Math.min(position, range.position)
     const to = Math.max(end, range.end)
-    if (!isNear || to - from > joinedBytesMax) return false
+    if (!isNear || to - from > coalescedBytesMax) return false
     position = from
     end = to
     joined.add(range)

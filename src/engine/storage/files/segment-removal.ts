@@ -10,7 +10,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { Throttle } from '../../runtime/throttle.ts'
 import { idKey } from '../table/keys.ts'
 import { remove } from '../table/log-table.ts'
-import { type DoomedFile, type TableDeps } from '../table/segment-table.ts'
+import { type ObsoleteFile, type TableDeps } from '../table/segment-table.ts'
 
 const stepBytes = 8 * 1024 * 1024
 const bytesPerSecondMin = 20_000_000
@@ -47,10 +47,10 @@ export class SegmentRemoval {
   async run(signal: AbortSignal): Promise<void> {
     const { table, guard, clock } = this.#deps
     while (!signal.aborted && guard.isWritable()) {
-      const fileIds = this.#takeDue(table.takeDoomed())
+      const fileIds = this.#takeDue(table.takeObsolete())
       const [first] = this.#due
-      if (fileIds.length > 0) await this.#weigh(fileIds)
-      else if (first !== undefined) await this.#throttle.take(await this.#giveBack(first), signal)
+      if (fileIds.length > 0) await this.#measure(fileIds)
+      else if (first !== undefined) await this.#throttle.take(await this.#freeStep(first), signal)
       else {
         const nextAtMs = this.#delayed.reduce(
           (least, file) => Math.min(least, file.dueAtMs),
@@ -69,7 +69,7 @@ export class SegmentRemoval {
   }
 
   /** Frees up to 8 MiB, by truncating one large file or deleting several small ones. Returns the bytes freed. */
-  async #giveBack(first: DueFile): Promise<number> {
+  async #freeStep(first: DueFile): Promise<number> {
     let bytes = 0
     if (first.bytes > stepBytes) {
       bytes = ((first.bytes - 1) % stepBytes) + 1
@@ -89,15 +89,15 @@ export class SegmentRemoval {
   }
 
   /** Adds newly obsolete files to the delayed list, and returns those whose delay has passed. */
-  #takeDue(doomed: readonly DoomedFile[]): readonly number[] {
+  #takeDue(obsolete: readonly ObsoleteFile[]): readonly number[] {
     const nowMs = this.#deps.clock.nowMs()
     const all = this.#delayed
-    for (const { fileId, delayMs } of doomed) all.push({ fileId, dueAtMs: nowMs + delayMs })
+    for (const { fileId, delayMs } of obsolete) all.push({ fileId, dueAtMs: nowMs + delayMs })
     this.#delayed = all.filter(({ dueAtMs }) => dueAtMs > nowMs)
     return all.filter(({ dueAtMs }) => dueAtMs <= nowMs).map(({ fileId }) => fileId)
   }
 
-  async #weigh(fileIds: readonly number[]): Promise<void> {
+  async #measure(fileIds: readonly number[]): Promise<void> {
     for (const fileId of fileIds) {
       const size = this.#deps.files.use(fileId, async (file) => file.size())
       const bytes = await size.catch((cause: unknown) => {

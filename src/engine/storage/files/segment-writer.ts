@@ -48,14 +48,14 @@ export interface SpaceRequest {
 }
 
 /** What the writer needs to know about its log. */
-export interface WrittenLog extends SegmentOwner {
+export interface WriterLogInfo extends SegmentOwner {
   readonly row: Pick<LogRow, 'flush'>
   readonly policy: LogPolicy
   readonly fillOf: (segmentId: number) => SegmentFill
 }
 
 export class SegmentWriter {
-  readonly #log: WrittenLog
+  readonly #log: WriterLogInfo
   readonly #deps: IncarnationDeps
   #current: Segment | undefined
   #next: Segment | undefined
@@ -65,27 +65,27 @@ export class SegmentWriter {
   #abandonCount = 0
 
   /** `last` is the ID of the log's last segment, which the writer continues. */
-  constructor(log: WrittenLog, last: number | undefined, deps: IncarnationDeps) {
+  constructor(log: WriterLogInfo, last: number | undefined, deps: IncarnationDeps) {
     this.#log = log
     this.#deps = deps
-    this.#current = last === undefined ? undefined : this.#found(last)
+    this.#current = last === undefined ? undefined : this.#existingSegment(last)
   }
 
   /**
    * Reserves space in the segment's dedicated file. Returns undefined if no file is ready, in which case the caller
    * prepares one or writes elsewhere.
    */
-  reserve(wanted: SpaceRequest): Reservation | undefined {
-    if (this.segmentNow(wanted) === undefined) return undefined
+  reserve(request: SpaceRequest): Reservation | undefined {
+    if (this.readySegment(request) === undefined) return undefined
     const current = this.#current
     if (current?.file !== 'open') return undefined
     const handle = this.#deps.files.holdWriter(current.fileId)
     if (handle === undefined) return undefined
     const { position } = current
-    current.position += wanted.bytes
-    this.fill(wanted)
+    current.position += request.bytes
+    this.fill(request)
     if (this.#next === undefined && current.bytes > this.#log.policy.segmentBytes * 0.75)
-      this.prepareSoon({ ...wanted, bytes: this.#log.policy.segmentBytes })
+      this.prepareSoon({ ...request, bytes: this.#log.policy.segmentBytes })
     return { handle, position }
   }
 
@@ -93,12 +93,12 @@ export class SegmentWriter {
    * Assigns bytes that go to a shared file to a segment and returns its ID. Starts a new segment if the current one is
    * full.
    */
-  async segmentFor(wanted: SpaceRequest): Promise<number> {
+  async segmentFor(request: SpaceRequest): Promise<number> {
     for (;;) {
-      const segmentId = this.segmentNow(wanted)
-      if (segmentId === undefined) await this.#begin()
+      const segmentId = this.readySegment(request)
+      if (segmentId === undefined) await this.#beginSegment()
       else {
-        this.fill(wanted)
+        this.fill(request)
         return segmentId
       }
     }
@@ -108,8 +108,8 @@ export class SegmentWriter {
    * Like `segmentFor`, but synchronous, and the caller counts the bytes with `fill`. Returns undefined if a new segment
    * must be started first.
    */
-  segmentNow(wanted: SpaceRequest): number | undefined {
-    if (this.#current === undefined || !this.#fits(this.#current, wanted)) {
+  readySegment(request: SpaceRequest): number | undefined {
+    if (this.#current === undefined || !this.#fits(this.#current, request)) {
       if (this.#next === undefined) return undefined
       this.#current = this.#next
       this.#next = undefined
@@ -118,21 +118,23 @@ export class SegmentWriter {
   }
 
   /** Adds bytes to the segment that `readySegment` returned. */
-  fill(wanted: SpaceRequest): void {
+  fill(request: SpaceRequest): void {
     const segment = this.#current
     if (segment === undefined) return
-    segment.bytes += wanted.bytes
-    if (wanted.newestMs >= 0) segment.firstMs ??= wanted.newestMs
+    segment.bytes += request.bytes
+    if (request.newestMs >= 0) segment.firstMs ??= request.newestMs
     segment.begunAtMs ??= this.#deps.clock.nowMs()
   }
 
   /** Starts the next segment in the background. With `request`, also prepares a dedicated file with space for it. */
-  prepareSoon(wanted?: SpaceRequest): void {
+  prepareSoon(request?: SpaceRequest): void {
     if (this.#isPreparing) return
     this.#isPreparing = true
     const { lifecycle, guard, capacityFreed } = this.#deps
     lifecycle.spawn('prepare-segment', async () => {
-      await guard.run(async () => (wanted === undefined ? this.#begin() : this.#prepare(wanted)))
+      await guard.run(async () =>
+        request === undefined ? this.#beginSegment() : this.#prepare(request),
+      )
       this.#isPreparing = false
       capacityFreed.notify()
     })
@@ -142,9 +144,9 @@ export class SegmentWriter {
    * Continues in the segment for which recovery is replaying a direct write. The records before and after that write
    * join the same segment, because a segment must be contiguous in its log. `atAnySize` suspends rolling.
    */
-  goOnIn(fileId: number, atAnySize: boolean): void {
+  resumeSegment(fileId: number, atAnySize: boolean): void {
     this.abandon()
-    this.#current = this.#found(fileId)
+    this.#current = this.#existingSegment(fileId)
     this.#isUnbounded = atAnySize
   }
 
@@ -155,8 +157,8 @@ export class SegmentWriter {
     this.#next = undefined
   }
 
-  #found(fileId: number): Segment {
-    return { ...segmentOf(fileId, 'closed'), ...this.#log.fillOf(fileId) }
+  #existingSegment(fileId: number): Segment {
+    return { ...newSegment(fileId, 'closed'), ...this.#log.fillOf(fileId) }
   }
 
   #fits(segment: Segment, { bytes, newestMs }: SpaceRequest): boolean {
@@ -168,19 +170,19 @@ export class SegmentWriter {
     return ageMs <= segmentMs && segment.bytes + bytes <= segmentBytes
   }
 
-  async #begin(): Promise<void> {
-    const fileId = await this.#deps.mark.takeId('file')
-    this.#next ??= segmentOf(fileId, 'none')
+  async #beginSegment(): Promise<void> {
+    const fileId = await this.#deps.mark.allocateId('file')
+    this.#next ??= newSegment(fileId, 'none')
   }
 
   /** Ensures that `#current`, or else `#next`, is a segment with an open file and space for the request. */
-  async #prepare(wanted: SpaceRequest): Promise<void> {
+  async #prepare(request: SpaceRequest): Promise<void> {
     const current = this.#current
-    const fitsCurrent = current !== undefined && this.#fits(current, wanted)
+    const fitsCurrent = current !== undefined && this.#fits(current, request)
     const ready = fitsCurrent ? current : this.#next
     if (ready !== undefined && (await this.#openFile(ready))) return
     const abandonCount = this.#abandonCount
-    const segment = segmentOf(await this.#deps.mark.takeId('file'), 'none')
+    const segment = newSegment(await this.#deps.mark.allocateId('file'), 'none')
     await this.#openFile(segment)
     if (abandonCount !== this.#abandonCount) return
     if (this.#current === undefined) this.#current = segment
@@ -209,6 +211,6 @@ export class SegmentWriter {
 
 const unwritten = { firstMs: undefined, begunAtMs: undefined }
 
-function segmentOf(fileId: number, file: Segment['file']): Segment {
+function newSegment(fileId: number, file: Segment['file']): Segment {
   return { fileId, file, bytes: 0, position: segmentHeaderBytes, ...unwritten }
 }

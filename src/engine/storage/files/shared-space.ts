@@ -9,7 +9,7 @@ import { present } from '../../../base/assert.ts'
 import { type KeyValueOperation } from '../../ports/key-value-store.ts'
 import { idKey } from '../table/keys.ts'
 import { put, remove, type TablePlan } from '../table/log-table.ts'
-import { doomedRow, sharedRow, type SharedUse } from '../table/rows.ts'
+import { obsoleteFileRow, sharedRow, type SharedUsage } from '../table/rows.ts'
 import { type SharedTally } from './shared-tally.ts'
 
 interface SharedFile {
@@ -24,7 +24,7 @@ interface SharedFile {
 }
 
 /** A writer abandons a file that is at least half dead once its waste reaches 1/16 of `wasteMax` (4 MiB of 64 MiB). */
-const openShare = 1 / 16
+const openFileWasteFraction = 1 / 16
 
 export class SharedSpace {
   readonly #wasteMax: number
@@ -46,7 +46,7 @@ export class SharedSpace {
    * `found` holds the table's counts by file ID. `wasteMax` is the total of dead bytes tolerated in files that are at
    * least half dead.
    */
-  constructor(found: ReadonlyMap<number, SharedUse>, wasteMax: number) {
+  constructor(found: ReadonlyMap<number, SharedUsage>, wasteMax: number) {
     this.#wasteMax = wasteMax
     this.#last = [...found.keys()].sort((left, right) => right - left)[0]
     for (const [fileId, use] of found) {
@@ -59,38 +59,38 @@ export class SharedSpace {
    * Returns the newest shared file of the previous incarnation, for a writer to continue. Returns undefined if that
    * file is mostly dead.
    */
-  lastFound(): number | undefined {
+  resumableFile(): number | undefined {
     const file = this.#last === undefined ? undefined : this.#files.get(this.#last)
     return file === undefined || isMostlyDead(file) ? undefined : this.#last
   }
 
   /** Counts bytes that replay found in a file and whose rows are pending. */
-  replayed(fileId: number, bytes: number): void {
-    const file = this.#made(fileId)
+  recordReplayed(fileId: number, bytes: number): void {
+    const file = this.#getOrAdd(fileId)
     file.pending += bytes
     file.written = Math.max(file.written, file.live + file.pending)
   }
 
   /** Allows unreferenced files to be deleted from now on. */
-  replayIsOver(): void {
+  endReplay(): void {
     this.#isReplaying = false
   }
 
   /** Marks a file as open for writing. */
   open(fileId: number): void {
-    this.#made(fileId).isOpen = true
+    this.#getOrAdd(fileId).isOpen = true
   }
 
   /** Counts space that a writer has reserved in the file. */
-  take(fileId: number, bytes: number): void {
-    const file = this.#of(fileId)
+  recordReservation(fileId: number, bytes: number): void {
+    const file = this.#file(fileId)
     file.pending += bytes
     file.written += bytes
   }
 
   /** Marks a file as no longer written to. */
   close(fileId: number): void {
-    this.#of(fileId).isOpen = false
+    this.#file(fileId).isOpen = false
     this.#closed.add(fileId)
     this.#isCheckedWhileFull = false
   }
@@ -99,11 +99,13 @@ export class SharedSpace {
    * True if a writer should stop using this file, because it has no live bytes or is half dead with enough waste to be
    * worth reclaiming.
    */
-  isWorthLeaving(fileId: number): boolean {
-    const file = this.#of(fileId)
+  shouldAbandon(fileId: number): boolean {
+    const file = this.#file(fileId)
     const { live, pending, written } = file
     if (pending > 0 || written === 0) return false
-    return live === 0 || (isMostlyDead(file) && written - live >= this.#wasteMax * openShare)
+    return (
+      live === 0 || (isMostlyDead(file) && written - live >= this.#wasteMax * openFileWasteFraction)
+    )
   }
 
   /**
@@ -111,7 +113,7 @@ export class SharedSpace {
    * amount if the disk is full. Files are returned again only after a change. An evacuation may find nothing to move,
    * for example while the rows of deleted records await removal, and must then wait instead of spinning.
    */
-  wasteful(isDiskFull: boolean): ReadonlySet<number> {
+  filesToEvacuate(isDiskFull: boolean): ReadonlySet<number> {
     const found = new Set<number>()
     const isDue = isDiskFull ? !this.#isCheckedWhileFull : this.#mayWaste
     if (this.#isReplaying || !isDue) return found
@@ -128,7 +130,7 @@ export class SharedSpace {
   }
 
   /** Records a finished evacuation. `unreadable` holds the live bytes that it had to leave behind, by file ID. */
-  evacuated(fileIds: ReadonlySet<number>, unreadable: ReadonlyMap<number, number>): void {
+  recordEvacuation(fileIds: ReadonlySet<number>, unreadable: ReadonlyMap<number, number>): void {
     for (const fileId of fileIds) {
       const file = this.#files.get(fileId)
       if (file !== undefined) file.stuck = unreadable.get(fileId) ?? 0
@@ -141,35 +143,35 @@ export class SharedSpace {
    */
   plan({ added, removed }: SharedTally): TablePlan {
     const operations: KeyValueOperation[] = []
-    const doomed: number[] = []
+    const obsolete: number[] = []
     if (this.#isReplaying) for (const fileId of removed.keys()) this.#closed.add(fileId)
     const closed = this.#isReplaying ? [] : this.#closed
     for (const fileId of new Set([...added.keys(), ...removed.keys(), ...closed])) {
-      const file = this.#of(fileId)
-      const more = added.get(fileId) ?? 0
-      const less = removed.get(fileId) ?? 0
-      file.pending -= more
-      file.live += more - less
+      const file = this.#file(fileId)
+      const addedBytes = added.get(fileId) ?? 0
+      const removedBytes = removed.get(fileId) ?? 0
+      file.pending -= addedBytes
+      file.live += addedBytes - removedBytes
       const isNeeded = file.live > 0 || file.pending > 0 || file.isOpen || this.#isReplaying
       if (isNeeded) operations.push(put(sharedRow(fileId, file)))
       else {
-        operations.push(remove({ key: idKey('shared', fileId) }), put(doomedRow(fileId)))
-        doomed.push(fileId)
+        operations.push(remove({ key: idKey('shared', fileId) }), put(obsoleteFileRow(fileId)))
+        obsolete.push(fileId)
         this.#files.delete(fileId)
       }
     }
     this.#mayWaste ||= removed.size > 0 || this.#closed.size > 0
     this.#isCheckedWhileFull = false
     if (!this.#isReplaying) this.#closed.clear()
-    return { operations, doomed }
+    return { operations, obsolete }
   }
 
-  #of(fileId: number): SharedFile {
+  #file(fileId: number): SharedFile {
     return present(this.#files.get(fileId), `shared file ${fileId}`)
   }
 
   /** Returns a file's entry, adding an empty one if necessary. */
-  #made(fileId: number): SharedFile {
+  #getOrAdd(fileId: number): SharedFile {
     const fresh = { live: 0, pending: 0, written: 0, isOpen: false, stuck: 0 }
     const file = this.#files.get(fileId) ?? fresh
     this.#files.set(fileId, file)
@@ -177,6 +179,6 @@ export class SharedSpace {
   }
 }
 
-function isMostlyDead({ live, written }: SharedUse): boolean {
+function isMostlyDead({ live, written }: SharedUsage): boolean {
   return written > 0 && live * 2 <= written
 }

@@ -24,14 +24,14 @@ interface Output {
 export class SharedWriter implements SharedAllocator {
   readonly #deps: SharedWriterDeps
   readonly #preparing: Coalescer
-  #mayGoOn: boolean
+  #mayResume: boolean
   #current: Output | undefined
   #next: Output | undefined
 
   /** With `mayResume`, the writer continues the last shared file of the previous incarnation. */
-  constructor(deps: SharedWriterDeps, mayGoOn: boolean) {
+  constructor(deps: SharedWriterDeps, mayResume: boolean) {
     this.#deps = deps
-    this.#mayGoOn = mayGoOn
+    this.#mayResume = mayResume
     this.#preparing = new Coalescer(async () => this.#prepare())
   }
 
@@ -65,19 +65,19 @@ export class SharedWriter implements SharedAllocator {
     if (current === undefined || !this.#hasSpace()) return undefined
     const { handle, position } = current
     current.position += bytes
-    shared.take(handle.fileId, bytes)
+    shared.recordReservation(handle.fileId, bytes)
     handle.referenceCount += 1
     return { handle, position }
   }
 
   /** Stops writing to the current file if it is mostly dead, so that its space can be reclaimed. */
-  leaveWaste(): void {
+  abandonWastedFile(): void {
     const { shared, files, table } = this.#deps
-    const left = this.#current
-    if (left === undefined || !shared.isWorthLeaving(left.handle.fileId)) return
+    const current = this.#current
+    if (current === undefined || !shared.shouldAbandon(current.handle.fileId)) return
     this.#current = undefined
-    shared.close(left.handle.fileId)
-    files.release(left.handle)
+    shared.close(current.handle.fileId)
+    files.release(current.handle)
     // Only a table batch can mark the file obsolete, so queue an empty one in case no other follows.
     table.enqueue({ rows: [] })
   }
@@ -105,8 +105,8 @@ export class SharedWriter implements SharedAllocator {
   /** Reopens the last file of the previous incarnation. Returns undefined if it cannot be resumed. */
   async #reopenLast(): Promise<Output | undefined> {
     const { shared, files } = this.#deps
-    const fileId = this.#mayGoOn ? shared.lastFound() : undefined
-    this.#mayGoOn = false
+    const fileId = this.#mayResume ? shared.resumableFile() : undefined
+    this.#mayResume = false
     if (fileId === undefined) return undefined
     shared.open(fileId) // Before any await, so that the file is not deleted meanwhile.
     const last = await files.reopen(fileId, sharedOwner, false)
@@ -117,7 +117,7 @@ export class SharedWriter implements SharedAllocator {
   /** Creates a file after making its row durable, so that no crash leaves a file unknown to the table. */
   async #create(): Promise<Output> {
     const { files, table, mark, guard, shared } = this.#deps
-    const fileId = await guard.run(async () => mark.takeId('file'))
+    const fileId = await guard.run(async () => mark.allocateId('file'))
     table.enqueue({ rows: [put(sharedRow(fileId, { live: 0, written: 0 }))] })
     await table.flush()
     const output = await guard.run(async () => files.create(fileId, sharedOwner, false))

@@ -9,26 +9,30 @@ import { type TopicId } from '../../../base/id.ts'
 import { SharedWriter, type SharedWriterDeps } from './shared-writer.ts'
 
 export class SharedWriters {
-  readonly forSettling: SharedWriter
+  readonly forCheckpoints: SharedWriter
   /** Compaction and evacuation use separate files, because fsyncs of the checkpoint file must stay short. */
-  readonly forMoving: SharedWriter
-  readonly #ofTopics: readonly SharedWriter[]
+  readonly forRewrites: SharedWriter
+  readonly #topicWriters: readonly SharedWriter[]
 
   constructor(deps: SharedWriterDeps) {
     const { topicWriterCount } = deps.settings
-    this.forSettling = new SharedWriter(deps, true)
-    this.forMoving = new SharedWriter(deps, false)
-    this.#ofTopics = Array.from({ length: topicWriterCount }, () => new SharedWriter(deps, false))
+    this.forCheckpoints = new SharedWriter(deps, true)
+    this.forRewrites = new SharedWriter(deps, false)
+    this.#topicWriters = Array.from(
+      { length: topicWriterCount },
+      () => new SharedWriter(deps, false),
+    )
   }
 
   /** Returns the writer for the direct writes of a topic's logs. */
-  of(topicId: TopicId): SharedWriter {
-    const index = crc32c(utf8(topicId)) % this.#ofTopics.length
-    return this.#ofTopics[index] ?? this.forSettling
+  forTopic(topicId: TopicId): SharedWriter {
+    const index = crc32c(utf8(topicId)) % this.#topicWriters.length
+    return this.#topicWriters[index] ?? this.forCheckpoints
   }
 
   /** Makes every writer abandon a mostly dead file, so that the live bytes can be evacuated and the file deleted. */
-  leaveWaste(): void {
-    for (const writer of [this.forSettling, this.forMoving, ...this.#ofTopics]) writer.leaveWaste()
+  abandonWastedFiles(): void {
+    for (const writer of [this.forCheckpoints, this.forRewrites, ...this.#topicWriters])
+      writer.abandonWastedFile()
   }
 }

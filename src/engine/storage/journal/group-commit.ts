@@ -20,13 +20,13 @@ import { type Offset } from '../../../base/id.ts'
 import { type Reservation, type SegmentHandle } from '../files/segment-files.ts'
 import { isBehind } from '../log-query.ts'
 import { type HeldEntry, type LogState } from '../log/log-state.ts'
-import { extentBytesMax, extentsOf, newestOf } from '../log/placement.ts'
+import { extentBytesMax, extentsOf, maxTimestampOf } from '../log/placement.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
 import { type Extent, isShared } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type Checkpointer } from '../upkeep/settler.ts'
 import { type IntervalFlush } from './interval-flush.ts'
-import { type TruncationEntry, tableBytes, type JournalEntry } from './journal-group.ts'
+import { type TruncationEntry, groupHeadBytes, type JournalEntry } from './journal-group.ts'
 import { type CommittedGroup, type GroupLocation, type JournalRing } from './journal-ring.ts'
 
 /** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
@@ -42,7 +42,7 @@ interface WaitingWrite {
 }
 
 /** A write of one log that bypasses the journal and goes to a segment file. */
-interface Direct {
+interface DirectWrite {
   readonly log: LogState
   readonly items: readonly WaitingWrite[]
   readonly absorbed: readonly HeldEntry[]
@@ -57,7 +57,7 @@ interface SegmentReservation extends Reservation {
 
 interface WriteGroup {
   readonly journaled: readonly WaitingWrite[]
-  readonly direct: readonly Direct[]
+  readonly direct: readonly DirectWrite[]
   readonly place: GroupLocation
   readonly slices: readonly Uint8Array[]
 }
@@ -113,7 +113,7 @@ export class GroupCommit {
     this.#inFlight = undefined
     for (const item of all) {
       item.reject(cause)
-      item.log.finish()
+      item.log.endOperation()
     }
     this.#deps.capacityFreed.notify()
   }
@@ -122,7 +122,7 @@ export class GroupCommit {
   #submit(item: WaitingWrite): void {
     const { guard, lifecycle, capacityFreed } = this.#deps
     guard.assertWritable()
-    item.log.begin()
+    item.log.beginOperation()
     this.#waiting.push(item)
     if (this.#isRunning) {
       capacityFreed.notify()
@@ -136,7 +136,7 @@ export class GroupCommit {
     try {
       await Promise.resolve() // Let all appends of this tick join the same group.
       while (this.#waiting.length > 0 && !signal.aborted) {
-        const group = this.#form()
+        const group = this.#formGroup()
         if (group === undefined) await this.#deps.capacityFreed.wait({ signal })
         else await this.#write(group)
       }
@@ -146,8 +146,8 @@ export class GroupCommit {
   }
 
   /** Forms the next group from the waiting writes that fit. Returns undefined if none can start now. */
-  #form(): WriteGroup | undefined {
-    const { journaled, direct } = this.#take(this.#isHeldBack())
+  #formGroup(): WriteGroup | undefined {
+    const { journaled, direct } = this.#selectWrites(this.#isThrottled())
     if (journaled.length === 0 && direct.length === 0) return undefined
     const entries: JournalEntry[] = []
     for (const { log, extents } of direct)
@@ -171,7 +171,7 @@ export class GroupCommit {
   }
 
   /** True while appends must wait for journal capacity. Also triggers the checkpoints that free it. */
-  #isHeldBack(): boolean {
+  #isThrottled(): boolean {
     const { settings, checkpointer, interval, table } = this.#deps
     const { uncheckpointedBytesMax, journalCountMax } = settings
     const { unsettledBytes } = checkpointer
@@ -180,8 +180,8 @@ export class GroupCommit {
     // Checkpoint the logs of both flush modes, because their uncheckpointed bytes count against the same limit.
     if (!checkpointer.isBehind) checkpointer.checkpointAllSoon()
     if (!isTooLong && unsettledBytes < uncheckpointedBytesMax) return false
-    if (isTooLong && this.ring.mode === 'interval') interval.hurry()
-    table.hurry()
+    if (isTooLong && this.ring.mode === 'interval') interval.expedite()
+    table.expedite()
     return true
   }
 
@@ -189,35 +189,35 @@ export class GroupCommit {
    * Decides for each log whether it writes directly, writes to the journal, or waits for a later group. Throttling does
    * not delay truncations, or the appends that a truncation is waiting for.
    */
-  #take(isHeldBack: boolean): {
+  #selectWrites(isThrottled: boolean): {
     readonly journaled: readonly WaitingWrite[]
-    readonly direct: readonly Direct[]
+    readonly direct: readonly DirectWrite[]
   } {
     const byLog = this.#waitingByLog()
     const journaled: WaitingWrite[] = []
-    const direct: Direct[] = []
-    const left: WaitingWrite[] = []
+    const direct: DirectWrite[] = []
+    const deferred: WaitingWrite[] = []
     const budget = { entryCount: 0, bodiesBytes: 0, bodiesMax: this.ring.bodiesBytesMax() }
     for (const [log, all] of byLog) {
       const items = withinSegment(log, all)
       if (items.length === 0) {
         this.#deps.checkpointer.checkpointSoon(log)
-        left.push(...all)
+        deferred.push(...all)
         continue
       }
       // Only the appends before the first truncation entry can be written directly. Later writes wait.
-      const appends = appendsOf(items)
+      const appends = leadingAppends(items)
       const mustWait =
-        isHeldBack && items[0]?.commitTruncation === undefined && log.phase === 'open'
-      const straight = mustWait ? undefined : this.#goStraight(log, appends, budget)
+        isThrottled && items[0]?.commitTruncation === undefined && log.phase === 'open'
+      const directWrite = mustWait ? undefined : this.#planDirectWrite(log, appends, budget)
       let takenCount = appends.length
-      if (straight !== undefined) direct.push(straight)
-      else takenCount = mustWait ? 0 : this.#fitting(items, budget)
+      if (directWrite !== undefined) direct.push(directWrite)
+      else takenCount = mustWait ? 0 : this.#fittingCount(items, budget)
       for (const item of all)
-        if (takenCount-- <= 0) left.push(item)
-        else if (straight === undefined) journaled.push(item)
+        if (takenCount-- <= 0) deferred.push(item)
+        else if (directWrite === undefined) journaled.push(item)
     }
-    this.#waiting = left
+    this.#waiting = deferred
     return { journaled, direct }
   }
 
@@ -230,17 +230,18 @@ export class GroupCommit {
       if (items === undefined) byLog.set(item.log, [item])
       else items.push(item)
     }
-    let straightBytes = 0
+    let directBytes = 0
     for (const [log, items] of byLog) {
       let bytes = 0
-      for (const { entry } of appendsOf(items)) bytes += entry?.bytes.length ?? 0
-      log.goStraight(bytes >= directBytesMin)
-      if (log.goesStraight) straightBytes += bytes
+      for (const { entry } of leadingAppends(items)) bytes += entry?.bytes.length ?? 0
+      log.setWritesDirectly(bytes >= directBytesMin)
+      if (log.writesDirectly) directBytes += bytes
     }
     // With `ack`, direct writes cost an extra fsync. For a small amount that is slower than writing it twice, to the
     // journal now and to a segment file later. Data that is too large for the journal must still be written directly.
-    const isMuch = straightBytes >= Math.min(directSyncBytesMin, this.ring.bodiesBytesMax())
-    if (this.ring.mode === 'ack' && !isMuch) for (const log of byLog.keys()) log.goStraight(false)
+    const isWorthSync = directBytes >= Math.min(directSyncBytesMin, this.ring.bodiesBytesMax())
+    if (this.ring.mode === 'ack' && !isWorthSync)
+      for (const log of byLog.keys()) log.setWritesDirectly(false)
     return byLog
   }
 
@@ -248,12 +249,16 @@ export class GroupCommit {
    * Reserves segment file space for a log's appends and for the bytes that the journal holds for it. Returns undefined
    * if the appends must go through the journal.
    */
-  #goStraight(log: LogState, items: readonly WaitingWrite[], budget: Budget): Direct | undefined {
-    if (!log.goesStraight) return undefined
-    if (this.#deps.checkpointer.isSettling(log)) return undefined
+  #planDirectWrite(
+    log: LogState,
+    items: readonly WaitingWrite[],
+    budget: Budget,
+  ): DirectWrite | undefined {
+    if (!log.writesDirectly) return undefined
+    if (this.#deps.checkpointer.isCheckpointing(log)) return undefined
     if (log.held.some(({ entry }) => entry === undefined)) return undefined
     const entryCount = budget.entryCount + items.length + log.held.length
-    if (!this.ring.hasSpace(tableBytes(entryCount) + budget.bodiesBytes)) return undefined
+    if (!this.ring.hasSpace(groupHeadBytes(entryCount) + budget.bodiesBytes)) return undefined
     const entries: TailEntry[] = []
     for (const { entry } of [...log.held, ...items])
       if (entry !== undefined && !entry.isGone) entries.push(entry)
@@ -272,25 +277,25 @@ export class GroupCommit {
   #reserveFor(log: LogState, entries: readonly TailEntry[]): SegmentReservation | undefined {
     const { writer } = log
     const bytes = entries.reduce((sum, entry) => sum + entry.bytes.length, 0)
-    const wanted = { bytes, newestMs: newestOf(entries) }
+    const request = { bytes, newestMs: maxTimestampOf(entries) }
     if (bytes >= Math.min(this.#deps.settings.ownFileBytesMin, this.ring.bodiesBytesMax())) {
-      const own = writer.reserve(wanted)
+      const own = writer.reserve(request)
       if (own !== undefined) return { ...own, segmentId: own.handle.fileId }
-      writer.prepareSoon(wanted)
+      writer.prepareSoon(request)
     }
-    const segmentId = writer.segmentNow(wanted)
+    const segmentId = writer.readySegment(request)
     if (segmentId === undefined) {
       writer.prepareSoon()
       return undefined
     }
     const place = log.sharedAllocator.reserve(bytes)
     if (place === undefined) return undefined
-    writer.fill(wanted)
+    writer.fill(request)
     return { ...place, segmentId }
   }
 
   /** Returns how many of a log's writes fit into this journal group. */
-  #fitting(items: readonly WaitingWrite[], budget: Budget): number {
+  #fittingCount(items: readonly WaitingWrite[], budget: Budget): number {
     for (const [index, { log, entry }] of items.entries()) {
       const length = entry?.bytes.length ?? 0
       if (length > budget.bodiesMax) {
@@ -300,7 +305,7 @@ export class GroupCommit {
       }
       const bodiesBytes = budget.bodiesBytes + length
       const isFull = bodiesBytes > budget.bodiesMax
-      if (isFull || !this.ring.hasSpace(tableBytes(budget.entryCount + 1) + bodiesBytes))
+      if (isFull || !this.ring.hasSpace(groupHeadBytes(budget.entryCount + 1) + bodiesBytes))
         return index
       budget.entryCount += 1
       budget.bodiesBytes = bodiesBytes
@@ -317,14 +322,14 @@ export class GroupCommit {
     for (const { entry } of journaled) if (entry !== undefined) entry.tail.detach(entry)
     const failed = (await Promise.allSettled(writes)).find(({ status }) => status === 'rejected')
     if (failed?.status === 'rejected') throw failed.reason
-    if (this.ring.mode === 'ack') await this.#mark(group)
+    if (this.ring.mode === 'ack') await this.#updateMark(group)
     if (this.#inFlight !== group) return // Another write failed, and this group was already rejected.
     this.#inFlight = undefined
     this.#complete(group)
   }
 
   /** Issues one write per file. The appends of logs that share a file are contiguous in it. */
-  #writeDirect(direct: readonly Direct[]): Promise<void>[] {
+  #writeDirect(direct: readonly DirectWrite[]): Promise<void>[] {
     const writes = new Map<
       SegmentHandle,
       { readonly first: Extent; readonly slices: Uint8Array[] }
@@ -347,16 +352,16 @@ export class GroupCommit {
    * Records the group as acknowledged in the commit mark. For the metadata log, the acknowledgement waits until the
    * mark is written.
    */
-  async #mark({ place, journaled, direct }: WriteGroup): Promise<void> {
+  async #updateMark({ place, journaled, direct }: WriteGroup): Promise<void> {
     const { mark } = this.#deps
-    mark.noteRing('ack', { acknowledged: place.header.number })
+    mark.recordRing('ack', { acknowledged: place.header.number })
     if (!this.#deps.markEachGroup) return
     const items = [...journaled, ...direct.flatMap((each) => each.items)]
     const last = items.findLast(({ entry }) => entry !== undefined)?.entry
     if (last === undefined) return
     const end = { epoch: last.run.epoch, endOffset: last.run.next }
     const marked = mark.state().end
-    if (marked === undefined || isBehind(marked, end)) mark.noteEnd(end)
+    if (marked === undefined || isBehind(marked, end)) mark.recordEnd(end)
     await mark.write()
   }
 
@@ -376,12 +381,12 @@ export class GroupCommit {
       const bytes = entry?.bytes.length ?? 0
       log.hold({ life, group: done.number, entry, bytes, atMs })
       heldBytes += bytes
-      advance(item)
+      advanceDurable(item)
     }
     for (const each of direct) heldBytes -= this.#completeDirect(each, done)
-    checkpointer.holdsMore(heldBytes)
-    if (this.ring.mode === 'interval') interval.noteGroup(done)
-    for (const slice of slices) disk.wrote(slice.length)
+    checkpointer.addHeldBytes(heldBytes)
+    if (this.ring.mode === 'interval') interval.recordGroup(done)
+    for (const slice of slices) disk.recordWrite(slice.length)
     // Schedule checkpoints only after the entire group is recorded, because the table tracks their progress by group.
     for (const { log } of journaled)
       if (log.isCheckpointDue(settings.checkpointBytes)) checkpointer.checkpointEventually(log)
@@ -401,12 +406,12 @@ export class GroupCommit {
   }
 
   /** Records the extents of a direct write. Returns the number of bytes that the journal no longer needs to hold. */
-  #completeDirect(direct: Direct, { number, life }: CommittedGroup): number {
+  #completeDirect(direct: DirectWrite, { number, life }: CommittedGroup): number {
     const { cache, interval, disk } = this.#deps
     const { log, items, absorbed, entries, extents, handle } = direct
     log.place(extents)
     for (const entry of entries) cache.add(entry)
-    for (const item of items) advance(item)
+    for (const item of items) advanceDurable(item)
     this.ring.hold(life)
     const holds = [life]
     let absorbedBytes = 0
@@ -414,7 +419,7 @@ export class GroupCommit {
       holds.push(held.life)
       absorbedBytes += held.bytes
     }
-    for (const { length } of extents) disk.wrote(length)
+    for (const { length } of extents) disk.recordWrite(length)
     const placed = { log, extents, group: number, holds }
     interval.addExtents(handle, [placed], this.ring.mode === 'ack')
     return absorbedBytes
@@ -422,7 +427,7 @@ export class GroupCommit {
 }
 
 /** Returns the appends that precede a log's first truncation entry. */
-function appendsOf(items: readonly WaitingWrite[]): readonly WaitingWrite[] {
+function leadingAppends(items: readonly WaitingWrite[]): readonly WaitingWrite[] {
   const end = items.findIndex(({ entry }) => entry === undefined)
   return end === -1 ? items : items.slice(0, end)
 }
@@ -434,13 +439,13 @@ interface Budget {
 }
 
 /** Advances the log's durable offset past a committed append. */
-function advance({ log, entry }: WaitingWrite): void {
-  if (entry !== undefined) log.survives(entry.run.next)
+function advanceDurable({ log, entry }: WaitingWrite): void {
+  if (entry !== undefined) log.setDurable(entry.run.next)
 }
 
 function acknowledge({ log, resolve }: WaitingWrite, group: CommittedGroup): void {
   resolve(group)
-  log.finish()
+  log.endOperation()
 }
 
 /**

@@ -14,9 +14,9 @@ import { type TableDeps } from '../table/segment-table.ts'
 import { type CommittedGroup, type JournalGeneration } from './journal-ring.ts'
 
 const syncBytes = 16 * 1024 * 1024
-const syncsAtOnce = 4
+const concurrentSyncsMax = 4
 
-interface Dirty {
+interface DirtyFile {
   readonly file: File
   readonly syncing: Coalescer
   /** For a journal file, its current generation. Once that is retired, the file needs no sync. */
@@ -27,7 +27,7 @@ interface Dirty {
   /** Bytes written since the last sync was triggered. */
   bytes: number
   /** Counts writes. A sync does not cover writes made after it began, so the file then stays dirty. */
-  notedCount: number
+  writeCount: number
 }
 
 /** Extents of one log that are written to a segment file but have no table rows yet. */
@@ -48,11 +48,11 @@ interface UnsyncedWrite {
 
 export class IntervalFlush {
   readonly #deps: TableDeps
-  readonly #dirty = new Map<File, Dirty>()
+  readonly #dirty = new Map<File, DirtyFile>()
   readonly #waiting = new Map<LogState, UnsyncedWrite[]>()
   readonly #flushing = new Coalescer(async () => this.#flush())
   readonly #arrival = new Notifier()
-  readonly #hurried = new Notifier()
+  readonly #expedited = new Notifier()
   #isDue = false
   #lastGroup = 0
 
@@ -67,7 +67,7 @@ export class IntervalFlush {
   addExtents(handle: SegmentHandle, written: readonly PlacedExtents[], isDurable: boolean): void {
     if (isDurable) {
       this.#deps.files.release(handle)
-      for (const placed of written) this.follow(placed)
+      for (const placed of written) this.addDurableExtents(placed)
       return
     }
     const dirty = this.#dirtyOf(handle.file)
@@ -80,12 +80,12 @@ export class IntervalFlush {
       else queue.push(waiting)
       for (const { length } of placed.extents) dirty.bytes += length
     }
-    dirty.notedCount += 1
+    dirty.writeCount += 1
     this.#syncSoon(dirty)
   }
 
   /** Passes on extents that are already durable, after any earlier extents of their log. */
-  follow(placed: PlacedExtents): void {
+  addDurableExtents(placed: PlacedExtents): void {
     const queue = this.#waiting.get(placed.log)
     if (queue === undefined) this.#toTable(placed)
     else queue.push({ placed, file: undefined, isSynced: true })
@@ -95,10 +95,10 @@ export class IntervalFlush {
    * Records that a group has reached the page cache. Its journal file waits for the next `flush`. By then most journal
    * files are retired, and so are never synced.
    */
-  noteGroup({ number, life }: CommittedGroup): void {
+  recordGroup({ number, life }: CommittedGroup): void {
     const dirty = this.#dirtyOf(life.file.file)
     dirty.life = life
-    dirty.notedCount += 1
+    dirty.writeCount += 1
     this.#lastGroup = number
   }
 
@@ -121,15 +121,15 @@ export class IntervalFlush {
         this.#isDue = false
         await this.flush()
       } else {
-        await this.#hurried.wait({ signal, timeout })
+        await this.#expedited.wait({ signal, timeout })
         this.#isDue = true
       }
   }
 
   /** Starts a background flush now. */
-  hurry(): void {
+  expedite(): void {
     this.#isDue = true
-    this.#hurried.notify()
+    this.#expedited.notify()
   }
 
   /** Syncs all dirty files, and records in the commit mark that all earlier groups survive a power loss. */
@@ -140,22 +140,24 @@ export class IntervalFlush {
   async #flush(): Promise<void> {
     const { mark } = this.#deps
     const through = this.#lastGroup
-    await mapBounded(syncsAtOnce, [...this.#dirty.values()], async ({ syncing }) => syncing.run())
+    await mapBounded(concurrentSyncsMax, [...this.#dirty.values()], async ({ syncing }) =>
+      syncing.run(),
+    )
     if (through > mark.state().rings.interval.acknowledged)
-      mark.noteRing('interval', { acknowledged: through })
+      mark.recordRing('interval', { acknowledged: through })
   }
 
-  #dirtyOf(file: File): Dirty {
+  #dirtyOf(file: File): DirtyFile {
     let dirty = this.#dirty.get(file)
     if (dirty === undefined) {
-      const fresh: Dirty = {
+      const fresh: DirtyFile = {
         file,
         syncing: new Coalescer(async () => this.#deps.guard.run(async () => this.#sync(fresh))),
         life: undefined,
         handles: [],
         writes: [],
         bytes: 0,
-        notedCount: 0,
+        writeCount: 0,
       }
       dirty = fresh
       this.#dirty.set(file, fresh)
@@ -164,19 +166,19 @@ export class IntervalFlush {
     return dirty
   }
 
-  #syncSoon(dirty: Dirty): void {
+  #syncSoon(dirty: DirtyFile): void {
     if (dirty.bytes < syncBytes) return
     dirty.bytes = 0
     this.#deps.lifecycle.spawn('interval-sync', async () => dirty.syncing.run())
   }
 
-  async #sync(dirty: Dirty): Promise<void> {
+  async #sync(dirty: DirtyFile): Promise<void> {
     if (this.#dirty.get(dirty.file) !== dirty) return
     if (dirty.life?.isRetired === true) {
       this.#dirty.delete(dirty.file)
       return
     }
-    const { handles, writes, notedCount } = dirty
+    const { handles, writes, writeCount } = dirty
     dirty.handles = []
     dirty.writes = []
     dirty.bytes = 0
@@ -184,7 +186,7 @@ export class IntervalFlush {
     for (const waiting of writes) waiting.isSynced = true
     for (const { placed } of writes) this.#release(placed.log)
     for (const handle of handles) this.#deps.files.release(handle)
-    if (dirty.notedCount === notedCount) this.#dirty.delete(dirty.file)
+    if (dirty.writeCount === writeCount) this.#dirty.delete(dirty.file)
   }
 
   /** Passes a log's oldest waiting extents to the table, up to the first that is not synced. */

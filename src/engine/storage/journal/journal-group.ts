@@ -82,7 +82,7 @@ export interface GroupHeader {
 }
 
 /** A group whose header and entries passed the CRC check. */
-export interface ReadGroup extends GroupHeader {
+export interface DecodedGroup extends GroupHeader {
   readonly entries: readonly JournalEntry[]
   readonly crc: number
   /** The position of the bodies in the buffer that was decoded. */
@@ -98,7 +98,7 @@ export function ringSeed(directoryId: DirectoryId, mode: FlushMode): number {
 }
 
 /** Returns the size of a group's header and entries. */
-export function tableBytes(entryCount: number): number {
+export function groupHeadBytes(entryCount: number): number {
   return headerBytes + entryCount * entryBytes
 }
 
@@ -111,9 +111,9 @@ export function aligned(bytes: number): number {
 export function encodeGroup(
   header: GroupHeader,
   entries: readonly JournalEntry[],
-  of: { readonly bodiesBytes: number; readonly seed: number },
+  options: { readonly bodiesBytes: number; readonly seed: number },
 ): { readonly bytes: Uint8Array; readonly crc: number } {
-  const bytes = new Uint8Array(tableBytes(entries.length))
+  const bytes = new Uint8Array(groupHeadBytes(entries.length))
   setInt32(bytes, 0, magic)
   setInt32(bytes, 4, formatNumber)
   setInt64(bytes, 8, header.life)
@@ -122,14 +122,14 @@ export function encodeGroup(
   setInt64(bytes, 32, header.previousLife)
   setInt64(bytes, 40, header.keptThrough)
   setInt32(bytes, 48, entries.length)
-  setInt32(bytes, 52, of.bodiesBytes)
+  setInt32(bytes, 52, options.bodiesBytes)
   setInt32(bytes, 56, header.previousCrc)
   let at = headerBytes
   for (const entry of entries) {
     encodeEntry(bytes, at, entry)
     at += entryBytes
   }
-  const crc = groupCrc(bytes, of.seed)
+  const crc = groupCrc(bytes, options.seed)
   setInt32(bytes, 60, crc)
   return { bytes, crc }
 }
@@ -138,18 +138,18 @@ export function encodeGroup(
  * Returns the size of the header and entries according to the unverified header, or undefined if no group starts at
  * `at`.
  */
-export function tableBytesAt(bytes: Uint8Array, at: number): number | undefined {
+export function groupHeadBytesAt(bytes: Uint8Array, at: number): number | undefined {
   if (at + headerBytes > bytes.length) return undefined
   if (uint32At(bytes, at) !== magic || uint32At(bytes, at + 4) !== formatNumber) return undefined
-  return tableBytes(uint32At(bytes, at + 48))
+  return groupHeadBytes(uint32At(bytes, at + 48))
 }
 
 /**
  * Decodes the header and entries at a boundary. Returns undefined if they are missing or fail the CRC check. The caller
  * verifies the bodies.
  */
-export function decodeGroup(bytes: Uint8Array, at: number, seed: number): ReadGroup | undefined {
-  const bodiesAt = at + (tableBytesAt(bytes, at) ?? Infinity)
+export function decodeGroup(bytes: Uint8Array, at: number, seed: number): DecodedGroup | undefined {
+  const bodiesAt = at + (groupHeadBytesAt(bytes, at) ?? Infinity)
   if (bodiesAt > bytes.length) return undefined
   const entryCount = uint32At(bytes, at + 48)
   const bodiesBytes = uint32At(bytes, at + 52)
@@ -177,8 +177,8 @@ export function decodeGroup(bytes: Uint8Array, at: number, seed: number): ReadGr
 }
 
 /** Computes the CRC of the header and entries, excluding the CRC field. */
-function groupCrc(table: Uint8Array, seed: number): number {
-  return crc32c(table.subarray(headerBytes), crc32c(table.subarray(0, headerBytes - 4), seed))
+function groupCrc(head: Uint8Array, seed: number): number {
+  return crc32c(head.subarray(headerBytes), crc32c(head.subarray(0, headerBytes - 4), seed))
 }
 
 function encodeEntry(bytes: Uint8Array, at: number, entry: JournalEntry): void {

@@ -19,7 +19,7 @@ import {
   aligned,
   encodeGroup,
   ringSeed,
-  tableBytes,
+  groupHeadBytes,
   type GroupHeader,
   type JournalEntry,
 } from './journal-group.ts'
@@ -100,7 +100,7 @@ export class JournalRing {
   /** The generation that this process writes to. Recovered generations are read-only. */
   #current: JournalGeneration | undefined
 
-  private constructor(deps: IncarnationDeps, { mode, directoryId, recovered }: OpenRing) {
+  private constructor(deps: IncarnationDeps, { mode, directoryId, recovered }: OpenRingOptions) {
     this.mode = mode
     this.#deps = deps
     this.#directory = `${deps.path}/journal`
@@ -118,7 +118,7 @@ export class JournalRing {
    * Opens the ring and starts a new generation. Its first group is synced before anything else is written. That group
    * records the last group kept from the previous generation, so discarded groups can never reappear.
    */
-  static async open(deps: IncarnationDeps, options: OpenRing): Promise<JournalRing> {
+  static async open(deps: IncarnationDeps, options: OpenRingOptions): Promise<JournalRing> {
     const ring = new JournalRing(deps, options)
     try {
       await ring.#begin(options.recovered.freeFiles)
@@ -131,9 +131,9 @@ export class JournalRing {
 
   async #begin(freeFiles: readonly RingFile[]): Promise<void> {
     const spare = freeFiles
-      .filter((file) => this.#isWhole(file))
+      .filter((file) => this.#isUsable(file))
       .sort((a, b) => b.capacity - a.capacity)
-    const undersized = freeFiles.filter((file) => !this.#isWhole(file))
+    const undersized = freeFiles.filter((file) => !this.#isUsable(file))
     for (const file of [...undersized, ...spare.splice(freeCountMax)]) await this.#discard(file)
     for (const file of spare) await this.#addFree(file)
     // Start small, because opening the directory waits for this file. Larger files follow on demand.
@@ -144,7 +144,7 @@ export class JournalRing {
   }
 
   /** False for a file that is too short, because its allocation ran out of space or it was truncated externally. */
-  #isWhole({ capacity }: RingFile): boolean {
+  #isUsable({ capacity }: RingFile): boolean {
     return capacity >= this.#deps.settings.journalFirstBytes
   }
 
@@ -181,7 +181,9 @@ export class JournalRing {
     const isHalfFull = newest.position + bytes > newest.file.capacity / 2
     if (isHalfFull && this.#free.length === 0 && !this.#isPreparing) {
       this.#isPreparing = true
-      this.#deps.lifecycle.spawn('prepare-journal', async () => this.#prepare(this.#wantedBytes()))
+      this.#deps.lifecycle.spawn('prepare-journal', async () =>
+        this.#prepare(this.#nextFileBytes()),
+      )
     }
     const length = aligned(bytes)
     if (this.#current !== undefined && newest.position + length <= newest.file.capacity) return true
@@ -198,7 +200,7 @@ export class JournalRing {
     readonly isNewGeneration: boolean
   } {
     const number = this.#nextGroup
-    const length = aligned(tableBytes(entries.length) + bodiesBytes)
+    const length = aligned(groupHeadBytes(entries.length) + bodiesBytes)
     const generationCount = this.#generations.length
     const life = this.#generationFor(length, number)
     const header: GroupHeader = {
@@ -246,7 +248,7 @@ export class JournalRing {
     const newest = this.#newest()
     if (this.#generations.length > 1 || newest.heldCount > 0) return
     const last = this.lastGroup()
-    this.#deps.mark.noteRing(this.mode, { acknowledged: last, floor: last + 1 })
+    this.#deps.mark.recordRing(this.mode, { acknowledged: last, floor: last + 1 })
   }
 
   async close(): Promise<void> {
@@ -292,21 +294,24 @@ export class JournalRing {
     if (retired.length === 0 || next === undefined) return false
     const { acknowledged } = this.#deps.mark.state().rings[this.mode]
     const floor = next.firstGroup
-    this.#deps.mark.noteRing(this.mode, { acknowledged: Math.max(acknowledged, floor - 1), floor })
+    this.#deps.mark.recordRing(this.mode, {
+      acknowledged: Math.max(acknowledged, floor - 1),
+      floor,
+    })
     await this.#deps.mark.writeBoth()
     this.#generations.splice(0, retired.length)
     for (const life of retired) {
       const { file } = life
       life.isRetired = true
       const isSmall = file.capacity < this.#deps.settings.journalBytes && this.#free.length > 0
-      if (isSmall || !this.#isWhole(file) || this.#free.length >= freeCountMax)
+      if (isSmall || !this.#isUsable(file) || this.#free.length >= freeCountMax)
         await this.#discard(file)
       else await this.#addFree(file)
     }
     return true
   }
 
-  #wantedBytes(): number {
+  #nextFileBytes(): number {
     const largest = this.#generations.reduce((most, { file }) => Math.max(most, file.capacity), 0)
     const { journalBytes, journalFirstBytes } = this.#deps.settings
     return Math.min(journalBytes, Math.max(journalFirstBytes, largest * growthFactor))
@@ -330,7 +335,7 @@ export class JournalRing {
   }
 
   async #addFree(file: RingFile): Promise<void> {
-    const life = await this.#deps.mark.takeId('life')
+    const life = await this.#deps.mark.allocateId('life')
     this.#free.push({ ...file, life })
   }
 
@@ -340,7 +345,7 @@ export class JournalRing {
   }
 }
 
-export interface OpenRing {
+export interface OpenRingOptions {
   readonly mode: FlushMode
   /** Part of the CRC seed of the ring's groups. */
   readonly directoryId: DirectoryId

@@ -9,16 +9,16 @@
 import { hold } from '../../../base/lent-memory.ts'
 import { type Offset } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { SegmentReads } from '../files/segment-reads.ts'
+import { ReadScheduler } from '../files/segment-reads.ts'
 import { type Extent } from '../table/extent.ts'
 import { quarantine } from '../upkeep/quarantine.ts'
-import { type CorruptRange, type LogState, nameOf } from './log-state.ts'
+import { type CorruptRange, type LogState, logName } from './log-state.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import { extentBytesMax } from './placement.ts'
-import { ReadsAhead } from './reads-ahead.ts'
-import { RecentExtents } from './recent-extents.ts'
-import { RecentReads } from './recent-reads.ts'
-import { sliceRun, greater, isRun, lesser } from './run.ts'
+import { Prefetcher } from './reads-ahead.ts'
+import { ExtentCache } from './recent-extents.ts'
+import { ReadCache } from './recent-reads.ts'
+import { sliceRun, maxOffset, matchesRun, minOffset } from './run.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 
 /** Enough for several 1 MiB responses, even if the extents are small. */
@@ -35,36 +35,36 @@ export interface CheckedRange {
 
 export class LogReader {
   readonly #deps: TableDeps
-  readonly #recent = new RecentReads()
-  readonly #extents = new RecentExtents()
-  readonly #reads: SegmentReads
-  readonly #ahead: ReadsAhead
+  readonly #readCache = new ReadCache()
+  readonly #extentCache = new ExtentCache()
+  readonly #reads: ReadScheduler
+  readonly #readAhead: Prefetcher
 
   constructor(deps: TableDeps) {
     this.#deps = deps
-    this.#reads = new SegmentReads(deps.files)
-    this.#ahead = new ReadsAhead(deps, async (log, query) => this.#fromDisk(log, query))
+    this.#reads = new ReadScheduler(deps.files)
+    this.#readAhead = new Prefetcher(deps, async (log, query) => this.#fromDisk(log, query))
   }
 
   /** Returns synchronously if the batches are in memory, and otherwise reads them from disk. */
   read(log: LogState, query: LogQuery): LogRead | Promise<LogRead> {
-    const upTo = boundOf(log, query)
+    const upTo = readLimitOf(log, query)
     if (query.from >= upTo) {
-      assertInside(log, query.from)
-      return nothingAt(query.from)
+      assertInRange(log, query.from)
+      return emptyRead(query.from)
     }
     const fromMemory = log.tail.read(query, upTo)
     if (fromMemory !== undefined) return fromMemory
-    const readsAhead = query.readsAhead === true && query.provesBodies !== true
-    return readsAhead ? this.#withNext(log, query) : this.#fromDisk(log, query)
+    const readsAhead = query.readsAhead === true && query.verifiesBodies !== true
+    return readsAhead ? this.#readAndPrefetch(log, query) : this.#fromDisk(log, query)
   }
 
   /** Like `#fromDisk`, but also prefetches the next read for a lagging reader. */
-  async #withNext(log: LogState, query: LogQuery): Promise<LogRead> {
-    const read = (await this.#ahead.take(log, query)) ?? (await this.#fromDisk(log, query))
+  async #readAndPrefetch(log: LogState, query: LogQuery): Promise<LogRead> {
+    const read = (await this.#readAhead.take(log, query)) ?? (await this.#fromDisk(log, query))
     const isBehind = read.nextOffset < diskEndOf(log, query)
-    const isUsual = read.bytes > 0 && read.bytes <= query.bytesMax
-    if (isBehind && isUsual) this.#ahead.goOn(log, query, read)
+    const isWithinLimit = read.bytes > 0 && read.bytes <= query.bytesMax
+    if (isBehind && isWithinLimit) this.#readAhead.prefetch(log, query, read)
     return read
   }
 
@@ -73,8 +73,8 @@ export class LogReader {
     const read = await this.#readOnce(log, query)
     const slices = [...read.slices]
     let { nextOffset, bytes } = read
-    while (bytes < query.bytesMax && query.provesBodies !== true) {
-      const recent = this.#recent.find(log, nextOffset)
+    while (bytes < query.bytesMax && query.verifiesBodies !== true) {
+      const recent = this.#readCache.find(log, nextOffset)
       const bound = { upTo: diskEndOf(log, query), bytesMax: query.bytesMax - bytes }
       const more = recent && sliceRun(recent.bytes, nextOffset, { ...bound, atLeastOne: false })
       if (more === undefined || more.slice.length === 0) break
@@ -87,25 +87,25 @@ export class LogReader {
   }
 
   async #readOnce(log: LogState, query: LogQuery): Promise<LogRead> {
-    for (let tryCount = 1; ; tryCount++) {
+    for (let attempt = 1; ; attempt++) {
       const { layout } = log
-      assertInside(log, query.from)
-      const upTo = boundOf(log, query)
-      const fromMemory = query.from >= upTo ? nothingAt(query.from) : log.tail.read(query, upTo)
+      assertInRange(log, query.from)
+      const upTo = readLimitOf(log, query)
+      const fromMemory = query.from >= upTo ? emptyRead(query.from) : log.tail.read(query, upTo)
       if (fromMemory !== undefined) return fromMemory
       const limit = query.from < log.tableEnd ? log.tableEnd : log.placedEnd
       const end = diskEndOf(log, query)
       if (log.isCorruptAt(query.from)) throw corruptionFault(log, query.from)
-      const { from, provesBodies = false } = query
-      const recent = provesBodies ? undefined : this.#recent.find(log, from)
-      const again = recent && sliceRead(recent.bytes, query, end)
+      const { from, verifiesBodies = false } = query
+      const recent = verifiesBodies ? undefined : this.#readCache.find(log, from)
+      const cached = recent && sliceRead(recent.bytes, query, end)
       // A compacted extent may end with an offset gap after its last batch. The next batch is then in another extent.
-      if (again !== undefined && again.slices.length > 0) return again
+      if (cached !== undefined && cached.slices.length > 0) return cached
       // For a sequential reader, read a full 1 MiB however small its requests are. The next ones then hit the cache.
-      const bytesMax = this.#recent.endAt(log, from) ? extentBytesMax : query.bytesMax
+      const bytesMax = this.#readCache.hasRangeEndingAt(log, from) ? extentBytesMax : query.bytesMax
       const extents = await this.#extentsFor(log, { from, bytesMax })
       const spans = contiguousSpans(log, extents, { from, bytesMax })
-      const [bytes, ...following] = await this.#bytesOfAll(log, spans, { layout, provesBodies })
+      const [bytes, ...following] = await this.#readSpans(log, spans, { layout, verifiesBodies })
       // Retention advanced the start past `from` during the read. The bytes are still valid, so return them.
       const isStale = from < log.start
       if (isStale && bytes !== undefined) return sliceRead(bytes, query, end)
@@ -113,34 +113,34 @@ export class LogReader {
       if (bytes !== undefined) {
         const read = sliceRead(bytes, query, end)
         for (const [index, span] of [bytes, ...following].entries())
-          this.#keep(log, spans[index], { bytes: span, limit })
+          this.#cacheBytes(log, spans[index], { bytes: span, limit })
         return read
       }
       // The table may have changed since these extents were looked up.
-      this.#extents.forget(log)
-      if (tryCount < 3) continue
-      const missing = await this.#missing(log, query.from)
+      this.#extentCache.invalidate(log)
+      if (attempt < 3) continue
+      const missing = await this.#missingRange(log, query.from)
       if (layout !== log.layout) continue
       await quarantine(this.#deps, log, { range: missing })
       if (layout !== log.layout) continue
-      throw new StorageFault('corrupt', `no row for offset ${query.from} of ${nameOf(log)}`)
+      throw new StorageFault('corrupt', `no row for offset ${query.from} of ${logName(log)}`)
     }
   }
 
   /** Reads an entire extent and verifies it against its row. */
-  async bytesOfExtent(log: LogState, extent: Extent, provesBodies: boolean): Promise<Uint8Array> {
+  async bytesOfExtent(log: LogState, extent: Extent, verifiesBodies: boolean): Promise<Uint8Array> {
     if (log.isCorruptAt(extent.first)) throw corruptionFault(log, extent.first)
-    const how = { layout: log.layout, provesBodies }
-    const bytes = await this.#bytesOf(log, [extent], how)
+    const options = { layout: log.layout, verifiesBodies }
+    const bytes = await this.#readSpan(log, [extent], options)
     if (bytes === undefined)
-      throw new StorageFault('closed', `${nameOf(log)} was truncated during the read`)
+      throw new StorageFault('closed', `${logName(log)} was truncated during the read`)
     return bytes
   }
 
   /** Reads and fully verifies the data on disk at `from`, for the scrubber. Returns undefined if there is none. */
   async check(log: LogState, from: Offset, bytesMax: number): Promise<CheckedRange | undefined> {
     const { layout } = log
-    const at = greater(from, log.start)
+    const at = maxOffset(from, log.start)
     if (at >= log.tableEnd) return undefined
     const known = log.damaged.find(({ first, next }) => first <= at && at < next)
     if (known !== undefined) return checked([], known.next, true)
@@ -149,11 +149,11 @@ export class LogReader {
     const last = extents.at(-1)
     try {
       if (last === undefined) {
-        const range = await this.#missing(log, at)
+        const range = await this.#missingRange(log, at)
         if (layout === log.layout && at >= log.start) await quarantine(this.#deps, log, { range })
         return checked([], at, false)
       }
-      await this.#bytesOf(log, extents, { layout, provesBodies: true })
+      await this.#readSpan(log, extents, { layout, verifiesBodies: true })
       return layout === log.layout ? checked(extents, last.next, false) : checked([], at, false)
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'corrupt') throw cause
@@ -162,8 +162,8 @@ export class LogReader {
   }
 
   /** Returns the range from an offset that has no row up to the next valid row. */
-  async #missing(log: LogState, from: Offset): Promise<CorruptRange> {
-    const row = await this.#deps.table.nextSound(log.logId, from)
+  async #missingRange(log: LogState, from: Offset): Promise<CorruptRange> {
+    const row = await this.#deps.table.nextValidExtent(log.logId, from)
     return { first: from, next: row !== undefined && row.first > from ? row.first : log.tableEnd }
   }
 
@@ -171,59 +171,65 @@ export class LogReader {
    * Caches bytes for later reads unless they extend beyond `limit`. Rows beyond it await truncation, and other records
    * will reuse their offsets.
    */
-  #keep(
+  #cacheBytes(
     log: LogState,
     extents: readonly Extent[] | undefined,
     { bytes, limit }: { readonly bytes: Uint8Array | undefined; readonly limit: Offset },
   ): void {
     const [first, last] = [extents?.[0], extents?.at(-1)]
     if (bytes === undefined || first === undefined || last === undefined) return
-    if (last.next <= limit) this.#recent.keep(log, { first: first.first, next: last.next, bytes })
+    if (last.next <= limit) this.#readCache.put(log, { first: first.first, next: last.next, bytes })
   }
 
   /**
    * Reads all spans concurrently. Only a failure of the first span rejects. The others are read ahead, and yield
    * undefined on failure.
    */
-  async #bytesOfAll(
+  async #readSpans(
     log: LogState,
     [first = [], ...following]: readonly (readonly Extent[])[],
-    how: { readonly layout: number; readonly provesBodies: boolean },
+    options: { readonly layout: number; readonly verifiesBodies: boolean },
   ): Promise<readonly (Uint8Array | undefined)[]> {
     const others = following.map(async (extents) =>
-      this.#bytesOf(log, extents, how).catch(() => undefined),
+      this.#readSpan(log, extents, options).catch(() => undefined),
     )
-    return Promise.all([this.#bytesOf(log, first, how), ...others])
+    return Promise.all([this.#readSpan(log, first, options), ...others])
   }
 
   /**
    * Reads contiguous extents and verifies them against their rows. Returns undefined if that fails because the log
    * changed.
    */
-  async #bytesOf(
+  async #readSpan(
     log: LogState,
     extents: readonly Extent[],
-    how: { readonly layout: number; readonly provesBodies: boolean },
+    options: { readonly layout: number; readonly verifiesBodies: boolean },
   ): Promise<Uint8Array | undefined> {
-    const { layout, provesBodies } = how
+    const { layout, verifiesBodies } = options
     const [first] = extents
     const last = extents.at(-1)
     if (first === undefined || last === undefined) return undefined
     const length = last.position + last.length - first.position
     try {
       const bytes = await this.#reads.read(first.fileId, first.position, length)
-      const wrong = extents.find((extent) => {
+      const corrupt = extents.find((extent) => {
         const at = extent.position - first.position
-        return !isRun(bytes.subarray(at, at + extent.length), extent, provesBodies)
+        return !matchesRun(bytes.subarray(at, at + extent.length), extent, verifiesBodies)
       })
-      if (wrong === undefined) return bytes
-      await this.#lose(log, { extent: wrong, layout, why: 'do not match what was written' })
+      if (corrupt === undefined) return bytes
+      await this.#quarantineExtent(log, {
+        extent: corrupt,
+        layout,
+        reason: 'do not match what was written',
+      })
       return undefined
     } catch (cause) {
       if (layout !== log.layout) return undefined
-      const extent = isLoss(cause) ? await this.#firstLost(extents) : undefined
+      const extent = isUnreadable(cause) ? await this.#firstUnreadable(extents) : undefined
       if (extent === undefined && layout === log.layout) throw cause
-      return extent && this.#lose(log, { extent, layout, why: 'cannot be read', cause })
+      return (
+        extent && this.#quarantineExtent(log, { extent, layout, reason: 'cannot be read', cause })
+      )
     }
   }
 
@@ -231,35 +237,35 @@ export class LogReader {
    * Quarantines an extent and rejects. Returns undefined instead if the log was truncated or the extent was moved or
    * deleted, even if that happened before the read began.
    */
-  async #lose(
+  async #quarantineExtent(
     log: LogState,
     lost: {
       readonly extent: Extent
       readonly layout: number
-      readonly why: string
+      readonly reason: string
       readonly cause?: unknown
     },
   ): Promise<undefined> {
-    const { extent, layout, why, cause } = lost
+    const { extent, layout, reason, cause } = lost
     const { first, next, fileId, position } = extent
     const [now] = await this.#extentsAt(log, first, 1)
     const isSame = now?.fileId === fileId && now.position === position
     if (!isSame || next <= log.start || layout !== log.layout) return undefined
     await quarantine(this.#deps, log, { range: extent, extent })
     if (layout !== log.layout) return undefined
-    const where = `offsets ${first} to ${next - 1} of ${nameOf(log)}`
-    throw new StorageFault('corrupt', `${where} ${why}`, { cause })
+    const where = `offsets ${first} to ${next - 1} of ${logName(log)}`
+    throw new StorageFault('corrupt', `${where} ${reason}`, { cause })
   }
 
   /** Returns the extents starting at `from`: from the cache if it has enough, otherwise from one table seek. */
   async #extentsFor(log: LogState, { from, bytesMax }: LogQuery): Promise<readonly Extent[]> {
-    const known = this.#extents.find(log, from)
+    const known = this.#extentCache.find(log, from)
     if (lengthOf(known) >= Math.min(bytesMax, extentBytesMax)) return known
     const { layout, tableEnd } = log
     const extents = await this.#extentsAt(log, from, extentsPerSeek)
     // Do not cache rows beyond that end. They await truncation, and other records will reuse their offsets.
-    const lasting = extents.filter(({ next }) => next <= tableEnd)
-    if (lasting.length > 0) this.#extents.keep(log, { layout, extents: lasting })
+    const stable = extents.filter(({ next }) => next <= tableEnd)
+    if (stable.length > 0) this.#extentCache.put(log, { layout, extents: stable })
     return extents
   }
 
@@ -271,12 +277,12 @@ export class LogReader {
   }
 
   /** After a failed read, retries each extent alone and returns the first that fails again. */
-  async #firstLost(extents: readonly Extent[]): Promise<Extent | undefined> {
+  async #firstUnreadable(extents: readonly Extent[]): Promise<Extent | undefined> {
     for (const extent of extents)
       try {
         await this.#reads.read(extent.fileId, extent.position, extent.length)
       } catch (cause) {
-        if (isLoss(cause)) return extent
+        if (isUnreadable(cause)) return extent
         throw cause
       }
     return undefined
@@ -309,12 +315,12 @@ function contiguousSpans(
 }
 
 /** True if the fault means that a segment file, or part of it, is missing or unreadable. */
-function isLoss(cause: unknown): boolean {
+function isUnreadable(cause: unknown): boolean {
   return cause instanceof StorageFault && (cause.code === 'io' || cause.code === 'not-found')
 }
 
 function corruptionFault(log: LogState, from: Offset): StorageFault {
-  return new StorageFault('corrupt', `offset ${from} of ${nameOf(log)} is corrupt on disk`)
+  return new StorageFault('corrupt', `offset ${from} of ${logName(log)} is corrupt on disk`)
 }
 
 function checked(extents: readonly Extent[], next: Offset, isCorrupt: boolean): CheckedRange {
@@ -327,26 +333,29 @@ function lengthOf(extents: readonly Extent[]): number {
 
 function sliceRead(bytes: Uint8Array, { from, bytesMax }: LogQuery, upTo: Offset): LogRead {
   const found = sliceRun(bytes, from, { upTo, bytesMax, atLeastOne: true })
-  if (found === undefined) return nothingAt(from)
+  if (found === undefined) return emptyRead(from)
   hold(found.slice)
   return { slices: [found.slice], nextOffset: found.next, bytes: found.slice.length }
 }
 
-function nothingAt(from: Offset): LogRead {
+function emptyRead(from: Offset): LogRead {
   return { slices: [], nextOffset: from, bytes: 0 }
 }
 
 /** Returns the offset at which disk reads stop. Table rows beyond it await truncation. */
 function diskEndOf(log: LogState, query: LogQuery): Offset {
-  return lesser(boundOf(log, query), query.from < log.tableEnd ? log.tableEnd : log.placedEnd)
+  return minOffset(
+    readLimitOf(log, query),
+    query.from < log.tableEnd ? log.tableEnd : log.placedEnd,
+  )
 }
 
-function boundOf(log: LogState, { upTo }: LogQuery): Offset {
-  return upTo === undefined ? log.end : lesser(upTo, log.end)
+function readLimitOf(log: LogState, { upTo }: LogQuery): Offset {
+  return upTo === undefined ? log.end : minOffset(upTo, log.end)
 }
 
-function assertInside(log: LogState, from: Offset): void {
+function assertInRange(log: LogState, from: Offset): void {
   if (from >= log.start && from <= log.end) return
   const range = `${log.start} to ${log.end}`
-  throw new StorageFault('not-found', `offset ${from} is not in ${range} of ${nameOf(log)}`)
+  throw new StorageFault('not-found', `offset ${from} is not in ${range} of ${logName(log)}`)
 }

@@ -22,13 +22,13 @@ import { Notifier } from '../../runtime/bell.ts'
 import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { SegmentWriter, type SegmentFill, type SharedAllocator } from '../files/segment-writer.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
-import { type LogPolicy, plainPolicy } from '../log-policy.ts'
+import { type LogPolicy, sizeOnlyPolicy } from '../log-policy.ts'
 import { type ProducersSnapshot, type SegmentView } from '../log-query.ts'
 import { extentIndex, type Extent } from '../table/extent.ts'
 import { addToSegment, type LogTable, type Rewrite } from '../table/log-table.ts'
 import { ProducersSnapshots } from '../table/producers-snapshots.ts'
 import { emptySegment, type LogRow, type TableSegment } from '../table/rows.ts'
-import { greater, lesser, runOf, type RunSummary } from './run.ts'
+import { maxOffset, minOffset, runOf, type RunSummary } from './run.ts'
 import { type ChunkPool, LogTail, type TailEntry } from './tail.ts'
 
 /**
@@ -83,14 +83,14 @@ export interface CorruptRange {
 }
 
 /** The read-only view of a log's state that other components use. */
-export type LogState = Readonly<OwnState>
+export type LogState = Readonly<MutableLogState>
 
 /** Creates a log's state from its table rows. The log is `replaying` until `open` is called. */
-export function logStateOf(deps: LogDeps): LogState {
-  return new OwnState(deps)
+export function createLogState(deps: LogDeps): LogState {
+  return new MutableLogState(deps)
 }
 
-class OwnState {
+class MutableLogState {
   readonly logId: number
   readonly topicId: TopicId
   readonly partition: PartitionIndex
@@ -121,17 +121,17 @@ class OwnState {
   damaged: readonly CorruptRange[] = []
   heldBytes = 0
   /** True if the last appends were large enough to bypass the journal. The next direct write absorbs the held bytes. */
-  goesStraight = false
+  writesDirectly = false
   /** The number of appends, truncations and checkpoints in flight. */
   inFlightCount = 0
   #held: HeldEntry[] = []
   #placed: Extent[] = []
   /** The number of table changes that are queued or being written. */
-  #tableWorkCount = 0
+  #pendingTableChanges = 0
   /** The number of operations that want exclusive access, including the running one. */
-  #restCount = 0
+  #exclusiveCount = 0
   /** The highest `supersededBy` of any leader that this replica has fetched from. */
-  #fetchedUnder = offset(0)
+  #leaderSupersededBy = offset(0)
   /** True if the row is `unclean` only because of a corrupt range found during this incarnation. */
   #isUncleanByCorruption = false
 
@@ -148,7 +148,7 @@ class OwnState {
     this.topicId = row.topicId
     this.partition = row.partition
     this.row = row
-    this.policy = plainPolicy(row.flush, row.segmentBytes)
+    this.policy = sizeOnlyPolicy(row.flush, row.segmentBytes)
     this.table = table
     this.tail = new LogTail(pool)
     this.epochs = new EpochHistory(table.epochs())
@@ -170,8 +170,8 @@ class OwnState {
   }
 
   /** True if the log has no write, checkpoint or table change in flight. */
-  isQuiet(): boolean {
-    return this.inFlightCount === 0 && this.#tableWorkCount === 0 && this.#placed.length === 0
+  isIdle(): boolean {
+    return this.inFlightCount === 0 && this.#pendingTableChanges === 0 && this.#placed.length === 0
   }
 
   /** True if the log has held entries and may be checkpointed in the background. */
@@ -186,47 +186,47 @@ class OwnState {
   }
 
   /** Registers an operation that needs exclusive access. New appends are deferred from now on. */
-  rest(): void {
-    this.#restCount += 1
+  requestExclusive(): void {
+    this.#exclusiveCount += 1
     if (this.phase === 'open') this.phase = 'resting'
   }
 
   /** Starts the exclusive operation. The log must be idle. */
-  beAlone(): void {
+  beginExclusive(): void {
     assert(
-      this.isQuiet() && this.phase === 'resting',
+      this.isIdle() && this.phase === 'resting',
       `exclusive access needs an idle, resting log (phase ${this.phase})`,
     )
     this.phase = 'alone'
   }
 
   /** Ends an exclusive operation, whether it completed or was abandoned. */
-  goOn(): void {
-    this.#restCount -= 1
-    if (this.phase !== 'dropped') this.phase = this.#restCount === 0 ? 'open' : 'resting'
+  endExclusive(): void {
+    this.#exclusiveCount -= 1
+    if (this.phase !== 'dropped') this.phase = this.#exclusiveCount === 0 ? 'open' : 'resting'
     this.changed.notify()
   }
 
   /** Discards all records. `group` is the journal group that recorded the drop. */
   drop(group: number): void {
     this.restartAt(offset(0))
-    this.change({ droppedBy: group })
+    this.updateRow({ droppedBy: group })
     this.phase = 'dropped'
   }
 
   /** Counts an append, truncation or checkpoint as in flight. */
-  begin(): void {
+  beginOperation(): void {
     this.inFlightCount += 1
   }
 
   /** Completes an operation that `beginOperation` counted. */
-  finish(): void {
+  endOperation(): void {
     this.inFlightCount -= 1
     this.changed.notify()
   }
 
   /** Updates fields of the log's row in memory. The caller writes the row. */
-  change(fields: Partial<LogRow>): void {
+  updateRow(fields: Partial<LogRow>): void {
     this.row = { ...this.row, ...fields }
     if ('unclean' in fields) this.#isUncleanByCorruption = false
   }
@@ -235,16 +235,16 @@ class OwnState {
    * Marks the log unclean because an extent row is missing, until that range is removed. The caller writes the log's
    * row.
    */
-  lostRow(): void {
+  markRowLost(): void {
     this.#isUncleanByCorruption ||= this.row.unclean === undefined
     this.row = { ...this.row, unclean: 'corrupt' }
   }
 
   /** Applies the settings that can change immediately, which excludes the flush mode. */
-  adopt(policy: LogPolicy): void {
+  applyPolicy(policy: LogPolicy): void {
     this.policy = policy
     if (policy.segmentBytes !== this.row.segmentBytes)
-      this.change({ segmentBytes: policy.segmentBytes })
+      this.updateRow({ segmentBytes: policy.segmentBytes })
   }
 
   /**
@@ -252,11 +252,11 @@ class OwnState {
    * file yet.
    */
   segments(): readonly SegmentView[] {
-    const sums = this.#sums()
+    const sums = this.#segmentTotals()
     return sums.map((sum, index) => viewOf(sum, this.end, index === sums.length - 1))
   }
 
-  #sums(): readonly TableSegment[] {
+  #segmentTotals(): readonly TableSegment[] {
     const { segments, end } = this.table
     const sums = segments.filter(({ base }) => base < this.end).map(copyOf)
     const add = (run: RunSummary, segmentId = sums.at(-1)?.fileId ?? 0): void => {
@@ -272,7 +272,7 @@ class OwnState {
 
   /** Returns the size and age of one segment. */
   fillOf(segmentId: number): SegmentFill {
-    const segment = this.#sums().find(({ fileId }) => fileId === segmentId)
+    const segment = this.#segmentTotals().find(({ fileId }) => fileId === segmentId)
     const firstMs = segment?.firstTimestampMs ?? -1
     return { bytes: segment?.bytes ?? 0, firstMs: firstMs < 0 ? undefined : firstMs }
   }
@@ -300,19 +300,19 @@ class OwnState {
   }
 
   /** Records that everything below `end` is durable. */
-  survives(end: Offset): void {
+  setDurable(end: Offset): void {
     this.durable = end
   }
 
   /** Records whether the log's appends in this group are large enough to bypass the journal. */
-  goStraight(isLarge: boolean): void {
-    this.goesStraight = isLarge
+  setWritesDirectly(isLarge: boolean): void {
+    this.writesDirectly = isLarge
   }
 
   /** True if the journal holds enough of this log for a checkpoint. See `directCheckpointFactor`. */
   isCheckpointDue(settleBytes: number): boolean {
     return (
-      this.heldBytes >= (this.goesStraight ? directCheckpointFactor * settleBytes : settleBytes)
+      this.heldBytes >= (this.writesDirectly ? directCheckpointFactor * settleBytes : settleBytes)
     )
   }
 
@@ -367,16 +367,16 @@ class OwnState {
   }
 
   /** Counts a change of the log's rows that was queued for the table. */
-  rowsFollow(): void {
-    this.#tableWorkCount += 1
+  beginTableChange(): void {
+    this.#pendingTableChanges += 1
   }
 
   /**
    * Completes a table change. `placed` lists the oldest placed extents, which now have rows. If it is absent, existing
    * rows have changed.
    */
-  rowsAreWritten(placed?: readonly Extent[]): void {
-    this.#tableWorkCount -= 1
+  endTableChange(placed?: readonly Extent[]): void {
+    this.#pendingTableChanges -= 1
     if (placed === undefined) this.layout += 1
     const last = placed?.at(-1)
     if (last !== undefined) {
@@ -406,10 +406,10 @@ class OwnState {
   }
 
   /** Evicts cached batches that compaction has replaced, so that readers see the compacted records. */
-  wasRewritten({ isTaken, joined, from }: Rewrite): void {
+  applyRewrite({ isApplied, joined, from }: Rewrite): void {
     const [first] = from
     const last = from.at(-1)
-    if (!isTaken || joined === undefined || first === undefined || last === undefined) return
+    if (!isApplied || joined === undefined || first === undefined || last === undefined) return
     this.tail.dropBefore(last.next)
     // Compaction verified what it copied, so any corruption known in this range was in the old locations.
     this.#filterCorruptRanges((range) => range.next <= first.first || range.first >= last.next)
@@ -420,21 +420,21 @@ class OwnState {
    * from.
    */
   supersededBy(): Offset {
-    return greater(this.table.supersededBy, this.#fetchedUnder)
+    return maxOffset(this.table.supersededBy, this.#leaderSupersededBy)
   }
 
   /** See `PartitionLog.raiseSuperseded`. Returns true if the value changed. */
-  noteSuperseded(below: Offset): boolean {
-    if (below <= this.#fetchedUnder) return false
-    this.#fetchedUnder = below
+  raiseSuperseded(below: Offset): boolean {
+    if (below <= this.#leaderSupersededBy) return false
+    this.#leaderSupersededBy = below
     return true
   }
 
   /** See `PartitionLog.clampSuperseded`. Returns true if the value changed. */
-  noteWhole(): boolean {
+  clampSuperseded(): boolean {
     if (this.supersededBy() <= this.durable) return false
-    this.#fetchedUnder = lesser(this.#fetchedUnder, this.durable)
-    this.table.supersededBy = lesser(this.table.supersededBy, this.durable)
+    this.#leaderSupersededBy = minOffset(this.#leaderSupersededBy, this.durable)
+    this.table.supersededBy = minOffset(this.table.supersededBy, this.durable)
     return true
   }
 
@@ -445,9 +445,9 @@ class OwnState {
     this.epochs.truncateTo(end)
     this.producers.truncateTo(end)
     this.end = end
-    this.durable = lesser(this.durable, end)
-    this.tableEnd = lesser(this.tableEnd, end)
-    this.placedEnd = lesser(this.placedEnd, end)
+    this.durable = minOffset(this.durable, end)
+    this.tableEnd = minOffset(this.tableEnd, end)
+    this.placedEnd = minOffset(this.placedEnd, end)
     this.#filterCorruptRanges(({ first }) => first < end)
   }
 
@@ -459,7 +459,7 @@ class OwnState {
     this.durable = at
     this.tableEnd = at
     this.placedEnd = at
-    this.#fetchedUnder = at
+    this.#leaderSupersededBy = at
   }
 
   /**
@@ -470,12 +470,12 @@ class OwnState {
     if (this.damaged.length === 0) return
     this.damaged = this.damaged.filter(isKept)
     if (this.damaged.length === 0 && this.#isUncleanByCorruption)
-      this.change({ unclean: undefined })
+      this.updateRow({ unclean: undefined })
   }
 }
 
 /** Returns the name that identifies a log in messages and map keys. */
-export function nameOf(log: { readonly topicId: string; readonly partition: number }): string {
+export function logName(log: { readonly topicId: string; readonly partition: number }): string {
   return `${log.topicId}-${log.partition}`
 }
 
@@ -485,6 +485,6 @@ function copyOf(segment: TableSegment): TableSegment {
 
 function viewOf(sum: TableSegment, end: Offset, isActive: boolean): SegmentView {
   const { base, next, bytes, firstTimestampMs, maxTimestampMs } = sum
-  const until = isActive ? end : lesser(next, end)
+  const until = isActive ? end : minOffset(next, end)
   return { base, next: until, bytes, firstTimestampMs, maxTimestampMs, isActive }
 }

@@ -9,9 +9,9 @@ import { type Offset } from '../../../base/id.ts'
 import { maxTimestampMs } from '../../../core/record/batch-header.ts'
 import { type LogReader } from './log-reader.ts'
 import { type LogState } from './log-state.ts'
-import { type GreatestQuery, type TimeQuery } from '../log-query.ts'
+import { type MaxTimestampQuery, type TimeQuery } from '../log-query.ts'
 import { extentBytesMax } from './placement.ts'
-import { batchesOf, greater, lesser } from './run.ts'
+import { batchesOf, maxOffset, minOffset } from './run.ts'
 import { type SegmentTable } from '../table/segment-table.ts'
 
 export interface TimestampSearchDeps {
@@ -34,12 +34,12 @@ export async function batchAtTime(
 ): Promise<Uint8Array | undefined> {
   for (let at = from; ;) {
     const candidate = await findCandidateExtent(deps, log, {
-      from: greater(at, log.start),
+      from: maxOffset(at, log.start),
       timestampMs,
     })
-    at = greater(candidate.first, log.start)
+    at = maxOffset(candidate.first, log.start)
     if (at >= upTo || at >= log.end) return undefined
-    const query = { from: at, upTo, bytesMax: candidate.bytes, provesBodies: true }
+    const query = { from: at, upTo, bytesMax: candidate.bytes, verifiesBodies: true }
     const read = await deps.reader.read(log, query)
     for (const slice of read.slices) {
       const found = batchesOf(slice).find((batch) => maxTimestampMs(batch, 0) >= timestampMs)
@@ -56,21 +56,24 @@ export async function batchAtTime(
 export async function greatestTimestampMs(
   deps: TimestampSearchDeps,
   log: LogState,
-  { upTo, below }: GreatestQuery,
+  { upTo, below }: MaxTimestampQuery,
 ): Promise<number> {
-  const end = lesser(upTo, log.end)
-  const inMemory = { from: greater(log.tableEnd, log.start), upTo: end }
+  const end = minOffset(upTo, log.end)
+  const inMemory = { from: maxOffset(log.tableEnd, log.start), upTo: end }
   let bestMs = await greatestOfBatches(deps, log, { range: inMemory, below, bestMs: -1 })
-  for (let before = lesser(end, inMemory.from); before > log.start;) {
+  for (let before = minOffset(end, inMemory.from); before > log.start;) {
     const least = bestMs
     const segment = log.table.segments.findLast(
       (each) => each.base < before && each.maxTimestampMs > least,
     )
     if (segment === undefined || segment.next <= log.start) break
-    const range = { from: greater(segment.base, log.start), upTo: lesser(segment.next, before) }
-    const isWhole = segment.base >= log.start && segment.next <= before
+    const range = {
+      from: maxOffset(segment.base, log.start),
+      upTo: minOffset(segment.next, before),
+    }
+    const isInRange = segment.base >= log.start && segment.next <= before
     before = segment.base
-    if (isWhole && segment.maxTimestampMs < below) bestMs = segment.maxTimestampMs
+    if (isInRange && segment.maxTimestampMs < below) bestMs = segment.maxTimestampMs
     else bestMs = await greatestOfExtents(deps, log, { range, below, bestMs })
   }
   return bestMs
@@ -86,22 +89,22 @@ async function findCandidateExtent(
   { from, timestampMs }: { readonly from: Offset; readonly timestampMs: number },
 ): Promise<{ readonly first: Offset; readonly bytes: number }> {
   for (let at = from; at < log.tableEnd;) {
-    const wanted = at
+    const searchFrom = at
     const segment = log.table.segments.find(
-      (each) => each.next > wanted && each.maxTimestampMs >= timestampMs,
+      (each) => each.next > searchFrom && each.maxTimestampMs >= timestampMs,
     )
     if (segment === undefined) break
-    at = greater(at, segment.base)
+    at = maxOffset(at, segment.base)
     const extents = await table.extentsAt(log.logId, at, rowsPerScan)
     const found = extents.find((extent) => extent.maxTimestampMs >= timestampMs)
     if (found !== undefined && found.first < log.tableEnd)
-      return { first: greater(found.first, from), bytes: found.length }
+      return { first: maxOffset(found.first, from), bytes: found.length }
     const last = extents.at(-1)
     // A row is missing. Reading this offset will report the corruption.
     if (last === undefined) return { first: at, bytes: 1 }
     at = last.next
   }
-  return { first: greater(from, log.tableEnd), bytes: extentBytesMax }
+  return { first: maxOffset(from, log.tableEnd), bytes: extentBytesMax }
 }
 
 interface Search {
@@ -119,11 +122,11 @@ async function greatestOfExtents(
   let { bestMs } = search
   for (let at = range.from; at < range.upTo;) {
     const extents = await deps.table.extentsAt(log.logId, at, rowsPerScan)
-    for (const { first, next, maxTimestampMs: claimedMs } of extents) {
-      if (first >= range.upTo || claimedMs <= bestMs) continue
-      const isWhole = first >= range.from && next <= range.upTo
-      const part = { from: greater(first, range.from), upTo: lesser(next, range.upTo) }
-      if (isWhole && claimedMs < below) bestMs = claimedMs
+    for (const { first, next, maxTimestampMs: headerMaxMs } of extents) {
+      if (first >= range.upTo || headerMaxMs <= bestMs) continue
+      const isInRange = first >= range.from && next <= range.upTo
+      const part = { from: maxOffset(first, range.from), upTo: minOffset(next, range.upTo) }
+      if (isInRange && headerMaxMs < below) bestMs = headerMaxMs
       else bestMs = await greatestOfBatches(deps, log, { range: part, below, bestMs })
     }
     const last = extents.at(-1)
@@ -143,13 +146,13 @@ async function greatestOfBatches(
   for (let at = range.from; at < range.upTo;) {
     const { upTo } = range
     const read = await reader.read(log, {
-      from: greater(at, log.start),
+      from: maxOffset(at, log.start),
       upTo,
       bytesMax: extentBytesMax,
     })
     for (const batch of read.slices.flatMap(batchesOf)) {
-      const claimedMs = maxTimestampMs(batch, 0)
-      if (claimedMs < below && claimedMs > bestMs) bestMs = claimedMs
+      const headerMaxMs = maxTimestampMs(batch, 0)
+      if (headerMaxMs < below && headerMaxMs > bestMs) bestMs = headerMaxMs
     }
     if (read.nextOffset <= at) break
     at = read.nextOffset

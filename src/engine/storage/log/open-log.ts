@@ -16,22 +16,22 @@ import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type FlushMode, type LogPolicy } from '../log-policy.ts'
 import { isBehind } from '../log-query.ts'
 import { type TableDeps } from '../table/segment-table.ts'
-import { type Mover } from '../upkeep/mover.ts'
+import { type ExtentRewriter } from '../upkeep/mover.ts'
 import { type Checkpointer } from '../upkeep/settler.ts'
 import { type LogReader } from './log-reader.ts'
-import { type LogState, nameOf } from './log-state.ts'
+import { type LogState, logName } from './log-state.ts'
 import { sliceRun, runOf, type RunSummary } from './run.ts'
 import { type TailEntry } from './tail.ts'
 
 export interface OpenLogDeps extends TableDeps {
-  readonly commitOf: (mode: FlushMode) => Promise<GroupCommit>
+  readonly groupCommitFor: (mode: FlushMode) => Promise<GroupCommit>
   readonly checkpointer: Checkpointer
   readonly reader: LogReader
-  readonly mover: Mover
+  readonly rewriter: ExtentRewriter
 }
 
 /** An append that is in the log but is not committed until the exclusive operation completes. */
-interface Deferred {
+interface DeferredAppend {
   readonly entry: TailEntry
   readonly resolve: (end: Promise<Offset>) => void
   readonly reject: (cause: StorageFault) => void
@@ -42,9 +42,9 @@ export class OpenLog {
   readonly deps: OpenLogDeps
   #commit: GroupCommit
   /** Runs exclusive operations one at a time, in call order. */
-  readonly #turns = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #exclusiveLock = new Gate({ widthMax: 1, queueCountMax: Infinity })
   /** The appends since the last exclusive operation was requested. */
-  #deferred: Deferred[] = []
+  #deferred: DeferredAppend[] = []
 
   constructor(state: LogState, commit: GroupCommit, deps: OpenLogDeps) {
     this.state = state
@@ -73,17 +73,17 @@ export class OpenLog {
   /** See `PartitionLog.truncateTo`. */
   async truncateTo(offset: Offset): Promise<void> {
     // Check now, not when the operation runs: later appends also lie beyond the offset, and must not be removed.
-    if (offset < this.state.end) await this.#alone(async () => this.#truncate(offset))
+    if (offset < this.state.end) await this.#runExclusive(async () => this.#truncate(offset))
   }
 
   /** See `PartitionLog.restartAt`. */
   async restartAt(offset: Offset): Promise<void> {
-    await this.#alone(async () => this.#restart(offset))
+    await this.#runExclusive(async () => this.#restart(offset))
   }
 
   /** Drops the log. The drop is durable when this resolves, and the rows and files are removed later. */
   async drop(): Promise<void> {
-    await this.#alone(async () => {
+    await this.#runExclusive(async () => {
       const { number } = await this.#commit.commitTruncation(this.state, { kind: 'drop' })
       this.#dropTable(number)
       // In this mode the journal entry is not synced yet, so make the drop durable through the table.
@@ -100,11 +100,11 @@ export class OpenLog {
     if (offset > state.end)
       throw new StorageFault(
         'closed',
-        `${nameOf(state)} was truncated before its start offset moved`,
+        `${logName(state)} was truncated before its start offset moved`,
       )
     const isEmptied = offset >= state.end && state.segments().length > 0
-    if (isEmptied || state.producers.isAwaitedAt(offset))
-      await this.#alone(async () => this.#checkpointAndStartAt(offset))
+    if (isEmptied || state.producers.isPendingAt(offset))
+      await this.#runExclusive(async () => this.#checkpointAndStartAt(offset))
     else if (offset > state.start)
       await this.#commit.commitTruncation(state, { kind: 'start', offset })
     else if (state.table.droppableCount(false) > 0) this.#dropBelowStart()
@@ -113,9 +113,9 @@ export class OpenLog {
   /** See `PartitionLog.configure`. */
   async configure(policy: LogPolicy): Promise<void> {
     const { state } = this
-    state.adopt(policy)
+    state.applyPolicy(policy)
     if (state.row.flush === policy.flush && state.phase === 'open') return
-    await this.#alone(async () => this.#changeFlush(policy.flush))
+    await this.#runExclusive(async () => this.#changeFlush(policy.flush))
   }
 
   /** Queues a rewrite of the log's tail row, and of any producer snapshot that the table has reached. */
@@ -143,8 +143,10 @@ export class OpenLog {
     if (truncation.kind === 'drop') this.#dropTable(group)
     else if (truncation.kind === 'restart') this.replayRestart(truncation.offset, group)
     else {
-      const isWhole = truncation.offset >= state.end
-      const shortened = isWhole ? undefined : (await this.#boundaryOf(truncation.offset)).shortened
+      const removesNothing = truncation.offset >= state.end
+      const shortened = removesNothing
+        ? undefined
+        : (await this.#boundaryOf(truncation.offset)).shortened
       state.truncateTo(truncation.offset)
       this.#truncateTable(truncation.offset, shortened, group)
     }
@@ -157,24 +159,24 @@ export class OpenLog {
   }
 
   /** Runs `act` once earlier exclusive operations have completed and the log is idle. */
-  async #alone(act: () => Promise<void>): Promise<void> {
+  async #runExclusive(act: () => Promise<void>): Promise<void> {
     const { state, deps } = this
     deps.guard.assertWritable()
     const before = this.#deferred
     this.#deferred = []
-    state.rest()
-    await this.#turns.run(async () => {
+    state.requestExclusive()
+    await this.#exclusiveLock.run(async () => {
       try {
         this.#submit(before)
         // Check again in the same tick as `act`, because a checkpoint may have started while `#untilIdle` was
         // returning.
-        do await this.#untilQuiet()
-        while (!state.isQuiet())
+        do await this.#untilIdle()
+        while (!state.isIdle())
         if (state.phase === 'dropped') return
-        state.beAlone()
+        state.beginExclusive()
         await act()
       } finally {
-        state.goOn()
+        state.endExclusive()
         if (state.phase !== 'resting') this.#submit(this.#deferred.splice(0))
         deps.checkpointer.checkpointSoon(state)
       }
@@ -182,7 +184,7 @@ export class OpenLog {
   }
 
   /** Commits deferred appends in order, and rejects those that were truncated. */
-  #submit(deferred: readonly Deferred[]): void {
+  #submit(deferred: readonly DeferredAppend[]): void {
     for (const { entry, resolve, reject } of deferred)
       if (entry.isGone) reject(this.#truncatedFault())
       else resolve(this.#commit.append(this.state, entry))
@@ -193,14 +195,14 @@ export class OpenLog {
    * fault takes precedence, because it shows the caller whether the disk was merely full.
    */
   #truncatedFault(): StorageFault {
-    const message = `${nameOf(this.state)} was truncated before the append`
+    const message = `${logName(this.state)} was truncated before the append`
     return this.deps.guard.failure() ?? new StorageFault('closed', message)
   }
 
-  async #untilQuiet(): Promise<void> {
+  async #untilIdle(): Promise<void> {
     const { state } = this
     const { guard, checkpointer } = this.deps
-    while (!state.isQuiet()) {
+    while (!state.isIdle()) {
       guard.assertWritable()
       if (state.inFlightCount > 0) await state.changed.wait()
       else await checkpointer.publish(state)
@@ -208,13 +210,13 @@ export class OpenLog {
     guard.assertWritable()
   }
 
-  async #truncate(wanted: Offset): Promise<void> {
+  async #truncate(requested: Offset): Promise<void> {
     const { state } = this
-    if (wanted >= state.end) return
+    if (requested >= state.end) return
     const { boundary, shortened } =
-      wanted <= state.start
+      requested <= state.start
         ? { boundary: state.start, shortened: undefined }
-        : await this.#boundaryOf(wanted)
+        : await this.#boundaryOf(requested)
     if (boundary <= state.start) {
       await this.#restart(state.start)
       return
@@ -257,10 +259,10 @@ export class OpenLog {
     const entry = state.tail.find(offset)
     const first = extent?.first ?? entry?.run.first
     if (first === undefined)
-      throw new StorageFault('corrupt', `no row for offset ${offset} of ${nameOf(state)}`)
+      throw new StorageFault('corrupt', `no row for offset ${offset} of ${logName(state)}`)
     const bytes = extent ? await reader.bytesOfExtent(state, extent, false) : entry?.bytes
-    const bound = { upTo: offset, bytesMax: Infinity, atLeastOne: true }
-    const before = bytes && sliceRun(bytes, first, bound)
+    const limit = { upTo: offset, bytesMax: Infinity, atLeastOne: true }
+    const before = bytes && sliceRun(bytes, first, limit)
     if (before === undefined) return { boundary: first, shortened: undefined }
     return { boundary: before.next, shortened: extent && runOf([before.slice], first) }
   }
@@ -279,7 +281,7 @@ export class OpenLog {
     if (isBehind({ epoch: lastEpoch, endOffset: state.end }, marked)) return
     const epoch = state.epochs.epochAt(offsetOf(Math.max(0, boundary - 1)))
     const isEmptied = epoch === undefined || boundary <= state.start
-    mark.noteEnd(isEmptied ? undefined : { epoch, endOffset: boundary })
+    mark.recordEnd(isEmptied ? undefined : { epoch, endOffset: boundary })
     await mark.writeBoth()
   }
 
@@ -324,7 +326,7 @@ export class OpenLog {
   async #checkpointAndStartAt(offset: Offset): Promise<void> {
     const { state } = this
     await this.deps.checkpointer.checkpoint([state])
-    await this.#untilQuiet()
+    await this.#untilIdle()
     if (offset > state.end) return
     if (offset >= state.table.end) state.writer.abandon()
     await this.#commit.commitTruncation(state, { kind: 'start', offset })
@@ -341,10 +343,10 @@ export class OpenLog {
     const { state } = this
     if (state.row.flush === mode) return
     await this.deps.checkpointer.checkpoint([state])
-    await this.#untilQuiet()
-    this.#commit = await this.deps.commitOf(mode)
+    await this.#untilIdle()
+    this.#commit = await this.deps.groupCommitFor(mode)
     state.writer.abandon()
-    state.change({ flush: mode })
+    state.updateRow({ flush: mode })
     this.deps.table.enqueue({
       log: state,
       act: { type: 'extents', extents: [] },

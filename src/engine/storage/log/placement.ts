@@ -35,8 +35,8 @@ export function extentsOf(
   }
   for (const entry of entries) {
     const { length } = entry.bytes
-    const isOther = group[0] !== undefined && group[0].run.epoch !== entry.run.epoch
-    if (isOther || bytes + length > extentBytesMax) close()
+    const isNewEpoch = group[0] !== undefined && group[0].run.epoch !== entry.run.epoch
+    if (isNewEpoch || bytes + length > extentBytesMax) close()
     group.push(entry)
     bytes += length
   }
@@ -45,6 +45,6 @@ export function extentsOf(
 }
 
 /** Returns the maximum timestamp of the entries, or -1 if there is none. */
-export function newestOf(entries: readonly TailEntry[]): number {
+export function maxTimestampOf(entries: readonly TailEntry[]): number {
   return entries.reduce((newest, { run }) => Math.max(newest, run.maxTimestampMs), -1)
 }

@@ -13,7 +13,7 @@ import { type LogQuery, type LogRead } from '../log-query.ts'
 import { type LogState } from './log-state.ts'
 import { extentBytesMax } from './placement.ts'
 
-interface ReadAhead extends Pick<LogState, 'layout' | 'damaged'> {
+interface Prefetch extends Pick<LogState, 'layout' | 'damaged'> {
   readonly log: LogState
   readonly query: LogQuery
   readonly beganAtMs: number
@@ -24,13 +24,13 @@ interface ReadAhead extends Pick<LogState, 'layout' | 'damaged'> {
 /** The maximum number of prefetched reads, each at most 1 MiB. Additional readers get no prefetching. */
 const readCountMax = 16
 /** A prefetched read that is unclaimed for this long may be evicted by a new one. */
-const keptMs = 2000
+const expiryMs = 2000
 
-export class ReadsAhead {
+export class Prefetcher {
   readonly #deps: Pick<IncarnationDeps, 'clock' | 'lifecycle'>
   readonly #read: (log: LogState, query: LogQuery) => Promise<LogRead>
   /** Oldest first. */
-  readonly #waiting: ReadAhead[] = []
+  readonly #waiting: Prefetch[] = []
 
   constructor(
     deps: Pick<IncarnationDeps, 'clock' | 'lifecycle'>,
@@ -41,11 +41,11 @@ export class ReadsAhead {
   }
 
   /** Starts the read that follows `last`, if a slot is available. */
-  goOn(log: LogState, query: LogQuery, last: LogRead): void {
+  prefetch(log: LogState, query: LogQuery, last: LogRead): void {
     const { clock, lifecycle } = this.#deps
     const beganAtMs = clock.nowMs()
     if (this.#waiting.length === readCountMax) {
-      if (beganAtMs - (this.#waiting[0]?.beganAtMs ?? 0) < keptMs) return
+      if (beganAtMs - (this.#waiting[0]?.beganAtMs ?? 0) < expiryMs) return
       this.#waiting.shift()
     }
     const bytesMax = Math.min(query.bytesMax, extentBytesMax)
@@ -65,8 +65,8 @@ export class ReadsAhead {
     return ahead?.read.then((read) => {
       if (read === undefined) return undefined
       const isSame = ahead.layout === log.layout && ahead.damaged === log.damaged
-      const isInside = query.from >= log.start && read.nextOffset <= (query.upTo ?? log.end)
-      if (isSame && isInside && read.bytes > 0 && read.bytes <= query.bytesMax) return read
+      const isInRange = query.from >= log.start && read.nextOffset <= (query.upTo ?? log.end)
+      if (isSame && isInRange && read.bytes > 0 && read.bytes <= query.bytesMax) return read
       read.slices.forEach(letGo)
       return undefined
     })

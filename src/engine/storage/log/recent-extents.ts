@@ -6,38 +6,38 @@ import { type Offset } from '../../../base/id.ts'
 import { type Extent, extentIndex } from '../table/extent.ts'
 import { type LogState } from './log-state.ts'
 
-interface RecentRows {
+interface CachedExtents {
   readonly layout: number
   readonly extents: readonly Extent[]
 }
 
 const logCountMax = 64
 
-export class RecentExtents {
+export class ExtentCache {
   /** Ordered by lookup time, oldest first. */
-  readonly #found = new Map<LogState, RecentRows>()
+  readonly #byLog = new Map<LogState, CachedExtents>()
 
   /**
    * Returns the cached extents, starting with the one that contains `from`. Returns none if the log's layout has
    * changed.
    */
   find(log: LogState, from: Offset): readonly Extent[] {
-    const recent = this.#found.get(log)
-    if (recent?.layout !== log.layout) return []
-    const index = extentIndex(recent.extents, from)
-    return index < 0 ? [] : recent.extents.slice(index)
+    const cached = this.#byLog.get(log)
+    if (cached?.layout !== log.layout) return []
+    const index = extentIndex(cached.extents, from)
+    return index < 0 ? [] : cached.extents.slice(index)
   }
 
   /** Caches extents together with the layout version at which they were looked up. */
-  keep(log: LogState, recent: RecentRows): void {
-    this.#found.delete(log)
-    this.#found.set(log, recent)
-    const [oldest] = this.#found.keys()
-    if (this.#found.size > logCountMax && oldest !== undefined) this.#found.delete(oldest)
+  put(log: LogState, cached: CachedExtents): void {
+    this.#byLog.delete(log)
+    this.#byLog.set(log, cached)
+    const [oldest] = this.#byLog.keys()
+    if (this.#byLog.size > logCountMax && oldest !== undefined) this.#byLog.delete(oldest)
   }
 
   /** Forces the next read of the log to query the table. */
-  forget(log: LogState): void {
-    this.#found.delete(log)
+  invalidate(log: LogState): void {
+    this.#byLog.delete(log)
   }
 }

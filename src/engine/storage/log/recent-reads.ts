@@ -15,21 +15,21 @@ export interface ReadRange {
   readonly bytes: Uint8Array
 }
 
-interface RecentRange extends ReadRange {
+interface CachedRange extends ReadRange {
   readonly log: LogState
   readonly layout: number
   readonly damaged: LogState['damaged']
 }
 
 /** Enough for eight readers of 1 MiB each. A single larger range is still cached. */
-const heldBytesMax = 8_388_608
+const cachedBytesMax = 8_388_608
 /** Every read scans all ranges, and scanning thousands of small ones is slower than the disk. */
 const rangeCountMax = 64
 
-export class RecentReads {
+export class ReadCache {
   /** Least recently used first. */
-  readonly #ranges: RecentRange[] = []
-  #heldBytes = 0
+  readonly #ranges: CachedRange[] = []
+  #cachedBytes = 0
 
   /** Returns the cached range that contains `from`. */
   find(log: LogState, from: Offset): ReadRange | undefined {
@@ -42,29 +42,29 @@ export class RecentReads {
       this.#ranges.push(found)
       return found
     }
-    this.#heldBytes -= found.bytes.length
+    this.#cachedBytes -= found.bytes.length
     return undefined
   }
 
   /** True if a cached range ends at `from`, which indicates a sequential reader. */
-  endAt(log: LogState, from: Offset): boolean {
+  hasRangeEndingAt(log: LogState, from: Offset): boolean {
     return this.#ranges.some((range) => range.log === log && range.next === from)
   }
 
   /** Takes ownership of a range, and evicts the least recently used ranges if necessary. */
-  keep(log: LogState, range: ReadRange): void {
+  put(log: LogState, range: ReadRange): void {
     const { layout, damaged } = log
     this.#ranges.push({ ...range, log, layout, damaged })
-    this.#heldBytes += range.bytes.length
-    while (this.#isTooMuch()) {
+    this.#cachedBytes += range.bytes.length
+    while (this.#isOverLimit()) {
       const { bytes } = present(this.#ranges.shift(), 'a range to drop')
-      this.#heldBytes -= bytes.length
+      this.#cachedBytes -= bytes.length
       letGo(bytes)
     }
   }
 
-  #isTooMuch(): boolean {
+  #isOverLimit(): boolean {
     const { length } = this.#ranges
-    return length > rangeCountMax || (length > 1 && this.#heldBytes > heldBytesMax)
+    return length > rangeCountMax || (length > 1 && this.#cachedBytes > cachedBytesMax)
   }
 }

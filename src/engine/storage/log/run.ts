@@ -82,7 +82,7 @@ export function runOf(slices: readonly Uint8Array[], coveredFrom?: Offset): RunS
 }
 
 /** True if every batch passes its CRC check. */
-export function bodiesAreSound(bytes: Uint8Array): boolean {
+export function bodiesAreValid(bytes: Uint8Array): boolean {
   let at = 0
   while (at < bytes.length) {
     const length = wholeBatchBytes(bytes, at)
@@ -102,16 +102,16 @@ export function batchesOf(bytes: Uint8Array): readonly Uint8Array[] {
 }
 
 /** True if `bytes` match `run`, by the CRC of the headers and optionally by each batch's CRC. */
-export function isRun(bytes: Uint8Array, run: RunSummary, provesBodies: boolean): boolean {
+export function matchesRun(bytes: Uint8Array, run: RunSummary, provesBodies: boolean): boolean {
   const found = describeRun([bytes], run.first)
   if (found?.headersCrc !== run.headersCrc || found.next !== run.next) return false
-  return !provesBodies || bodiesAreSound(bytes)
+  return !provesBodies || bodiesAreValid(bytes)
 }
 
 /** Returns the byte position of the batch that contains `offset`, or the run's length if the run ends before it. */
 export function indexOfBatch(bytes: Uint8Array, offset: Offset): number {
   let at = 0
-  while (at < bytes.length && nextOffset(bytes, at) <= offset) at += wholeLength(bytes, at)
+  while (at < bytes.length && nextOffset(bytes, at) <= offset) at += batchLengthAt(bytes, at)
   return at
 }
 
@@ -136,31 +136,31 @@ export interface BatchSlice {
 export function sliceRun(
   bytes: Uint8Array,
   from: Offset,
-  bound: SliceLimit,
+  limit: SliceLimit,
 ): BatchSlice | undefined {
   const start = indexOfBatch(bytes, from)
   let end = start
   let next: Offset | undefined
   while (end < bytes.length) {
     const batchNext = nextOffset(bytes, end)
-    const batchEnd = end + wholeLength(bytes, end)
-    const isFree = next === undefined && bound.atLeastOne
-    if (batchNext > bound.upTo || (batchEnd - start > bound.bytesMax && !isFree)) break
+    const batchEnd = end + batchLengthAt(bytes, end)
+    const isExempt = next === undefined && limit.atLeastOne
+    if (batchNext > limit.upTo || (batchEnd - start > limit.bytesMax && !isExempt)) break
     end = batchEnd
     next = batchNext
   }
   return next === undefined ? undefined : { slice: bytes.subarray(start, end), next }
 }
 
-export function lesser(left: Offset, right: Offset): Offset {
+export function minOffset(left: Offset, right: Offset): Offset {
   return left < right ? left : right
 }
 
-export function greater(left: Offset, right: Offset): Offset {
+export function maxOffset(left: Offset, right: Offset): Offset {
   return left > right ? left : right
 }
 
-function wholeLength(bytes: Uint8Array, at: number): number {
+function batchLengthAt(bytes: Uint8Array, at: number): number {
   const length = wholeBatchBytes(bytes, at)
   assert(length !== undefined, 'a stored run does not end with a whole batch')
   return length

@@ -24,9 +24,9 @@ const chunkBytes = 256 * 1024
 const chunkedBytesMax = chunkBytes / 8
 const freeChunksMax = 64
 /** A view that covers at least this fraction of its buffer is kept. A smaller one is copied. */
-export const viewShareMin = 1 / 8
+export const viewFractionMin = 1 / 8
 
-const nothing = new Uint8Array(0)
+const emptyBytes = new Uint8Array(0)
 
 interface Chunk {
   readonly bytes: Uint8Array
@@ -65,7 +65,7 @@ export class ChunkPool {
       }
       this.#chunk = chunk
       this.#usedBytes = 0
-      if (full !== undefined) this.#giveBack(full)
+      if (full !== undefined) this.#recycle(full)
     }
     const at = this.#usedBytes
     chunk.bytes.set(bytes, at)
@@ -77,10 +77,10 @@ export class ChunkPool {
   /** Releases one entry's reference to a chunk. */
   release(chunk: Chunk): void {
     chunk.entryCount -= 1
-    this.#giveBack(chunk)
+    this.#recycle(chunk)
   }
 
-  #giveBack(chunk: Chunk): void {
+  #recycle(chunk: Chunk): void {
     if (chunk.entryCount > 0 || chunk.isShared || chunk === this.#chunk) return
     if (this.#free.length < freeChunksMax) this.#free.push(chunk.bytes)
   }
@@ -90,7 +90,7 @@ export class ChunkPool {
 export class LogTail {
   readonly #pool: ChunkPool
   #entries: TailEntry[] = []
-  #headAt = 0
+  #headIndex = 0
 
   constructor(pool: ChunkPool) {
     this.#pool = pool
@@ -114,7 +114,8 @@ export class LogTail {
     if (entry.isGone || entry.chunk !== undefined) return
     const { bytes } = entry
     if (bytes.length > chunkedBytesMax) {
-      if (bytes.length < bytes.buffer.byteLength * viewShareMin) entry.bytes = new Uint8Array(bytes)
+      if (bytes.length < bytes.buffer.byteLength * viewFractionMin)
+        entry.bytes = new Uint8Array(bytes)
       return
     }
     const { chunk, copy } = this.#pool.copy(bytes)
@@ -132,8 +133,8 @@ export class LogTail {
     for (; index < this.#entries.length; index++) {
       const entry = this.#entries[index]
       if (entry === undefined) break
-      const bound = { upTo, bytesMax: query.bytesMax - bytes, atLeastOne: bytes === 0 }
-      const part = sliceEntry(entry, next, bound)
+      const limit = { upTo, bytesMax: query.bytesMax - bytes, atLeastOne: bytes === 0 }
+      const part = sliceEntry(entry, next, limit)
       if (part === undefined) break
       if (entry.chunk !== undefined) entry.chunk.isShared = true
       bytes += part.slice.length
@@ -159,7 +160,7 @@ export class LogTail {
   /** Drops everything at or after `end`, which must be a batch boundary. */
   truncateTo(end: Offset): void {
     let last = this.#entries.length - 1
-    for (; last >= this.#headAt; last--) {
+    for (; last >= this.#headIndex; last--) {
       const entry = this.#entries[last]
       if (entry === undefined || entry.run.next <= end) break
       if (entry.chunk !== undefined) entry.chunk.isShared = true
@@ -169,10 +170,10 @@ export class LogTail {
         break
       }
       entry.isGone = true
-      entry.bytes = nothing
+      entry.bytes = emptyBytes
       this.#entries.pop()
     }
-    if (this.#headAt >= this.#entries.length) this.#reset()
+    if (this.#headIndex >= this.#entries.length) this.#reset()
   }
 
   /** Drops all entries, for a log that continues at another offset. */
@@ -186,22 +187,22 @@ export class LogTail {
    * compacted only occasionally.
    */
   dropFront(entry: TailEntry): void {
-    if (this.#entries[this.#headAt] !== entry) return
-    this.#headAt += 1
+    if (this.#entries[this.#headIndex] !== entry) return
+    this.#headIndex += 1
     entry.isGone = true
-    entry.bytes = nothing
+    entry.bytes = emptyBytes
     if (entry.chunk !== undefined) this.#pool.release(entry.chunk)
-    if (this.#headAt >= this.#entries.length) this.#reset()
-    else if (this.#headAt > 64 && this.#headAt * 2 > this.#entries.length) {
-      this.#entries = this.#entries.slice(this.#headAt)
-      this.#headAt = 0
+    if (this.#headIndex >= this.#entries.length) this.#reset()
+    else if (this.#headIndex > 64 && this.#headIndex * 2 > this.#entries.length) {
+      this.#entries = this.#entries.slice(this.#headIndex)
+      this.#headIndex = 0
     }
   }
 
   /** Evicts the entries that end at or before `end`, stopping at the first that is not yet in a segment file. */
   dropBefore(end: Offset): void {
     for (;;) {
-      const entry = this.#entries[this.#headAt]
+      const entry = this.#entries[this.#headIndex]
       if (entry?.cached === undefined || entry.run.next > end) return
       this.dropFront(entry)
     }
@@ -209,11 +210,11 @@ export class LogTail {
 
   #reset(): void {
     this.#entries = []
-    this.#headAt = 0
+    this.#headIndex = 0
   }
 
   #indexOf(offset: Offset): number {
-    let low = this.#headAt
+    let low = this.#headIndex
     let high = this.#entries.length
     while (low < high) {
       const middle = (low + high) >> 1
@@ -234,7 +235,7 @@ export class TailCache {
   /** The number of entries that view each buffer. A `Map` would retain deleted buffers (see `base/in-flight.ts`). */
   readonly #buffers = new WeakMap<ArrayBufferLike, number>()
   #entries: TailEntry[] = []
-  #headAt = 0
+  #headIndex = 0
   #bytes = 0
 
   constructor(bytesMax: number) {
@@ -250,12 +251,12 @@ export class TailCache {
     this.#buffers.set(buffer, count + 1)
     entry.cached = buffer
     this.#entries.push(entry)
-    while (this.#bytes > this.#bytesMax && this.#headAt < this.#entries.length) this.#evict()
+    while (this.#bytes > this.#bytesMax && this.#headIndex < this.#entries.length) this.#evict()
   }
 
   #evict(): void {
-    const entry = this.#entries[this.#headAt]
-    this.#headAt += 1
+    const entry = this.#entries[this.#headIndex]
+    this.#headIndex += 1
     if (entry?.cached !== undefined) {
       const count = (this.#buffers.get(entry.cached) ?? 1) - 1
       if (count > 0) this.#buffers.set(entry.cached, count)
@@ -266,18 +267,18 @@ export class TailCache {
       entry.cached = undefined
       entry.tail.dropFront(entry)
     }
-    if (this.#headAt > 1024 && this.#headAt * 2 > this.#entries.length) {
-      this.#entries = this.#entries.slice(this.#headAt)
-      this.#headAt = 0
+    if (this.#headIndex > 1024 && this.#headIndex * 2 > this.#entries.length) {
+      this.#entries = this.#entries.slice(this.#headIndex)
+      this.#headIndex = 0
     }
   }
 }
 
 /** Returns the part of an entry that is within the limits. If the entire entry fits, its batches are not parsed. */
-function sliceEntry(entry: TailEntry, from: Offset, bound: SliceLimit): BatchSlice | undefined {
+function sliceEntry(entry: TailEntry, from: Offset, limit: SliceLimit): BatchSlice | undefined {
   const { bytes, run } = entry
-  const isWhole = from <= run.first && run.next <= bound.upTo && bytes.length <= bound.bytesMax
-  return isWhole ? { slice: bytes, next: run.next } : sliceRun(bytes, from, bound)
+  const fitsEntirely = from <= run.first && run.next <= limit.upTo && bytes.length <= limit.bytesMax
+  return fitsEntirely ? { slice: bytes, next: run.next } : sliceRun(bytes, from, limit)
 }
 
 /** Appends a slice, merging it with the previous one if they are adjacent in the same buffer. */

@@ -16,14 +16,14 @@ import { type RingMark } from '../directory/commit-mark.ts'
 import { ringSeed, type JournalEntry } from '../journal/journal-group.ts'
 import { type RecoveredRing, type RingFile } from '../journal/journal-ring.ts'
 import { type FlushMode } from '../log-policy.ts'
-import { isRun } from '../log/run.ts'
-import { scanGroups, type FoundGroup } from './scan-journal.ts'
+import { matchesRun } from '../log/run.ts'
+import { scanGroups, type ScannedGroup } from './scan-journal.ts'
 
 /** The journal of one flush mode, as recovery found it. */
 export interface RingImage {
   readonly mode: FlushMode
   /** The valid groups, oldest first. They are contiguous unless `isHoled`. */
-  readonly groups: readonly FoundGroup[]
+  readonly groups: readonly ScannedGroup[]
   readonly ring: RecoveredRing
   /** True if acknowledged groups are missing or corrupt. */
   readonly isHoled: boolean
@@ -39,48 +39,48 @@ export interface RingContext {
   /** True if the page cache cannot be trusted. Only the groups that the commit mark covers are then valid. */
   readonly trustsOnlyMark: boolean
   /** Verifies the direct writes that a group references. */
-  readonly rangesAreSound: (group: FoundGroup) => Promise<boolean>
+  readonly rangesAreValid: (group: ScannedGroup) => Promise<boolean>
   /** The highest group number recorded in the table. */
   readonly lastCheckpointed: number
 }
 
-const filesAtOnce = 8
+const concurrentFilesMax = 8
 
 /** Opens and scans all journal files of one flush mode. */
 export async function readRing(
   files: FileStore,
-  where: {
+  location: {
     readonly directory: string
     readonly directoryId: DirectoryId
     readonly mode: FlushMode
     /** True to open the files for writing. */
-    readonly isOurs: boolean
+    readonly isWritable: boolean
   },
   context: RingContext,
 ): Promise<RingImage> {
-  const { mode, directory } = where
+  const { mode, directory } = location
   const names = (await files.list(directory)).filter((name) => name.startsWith(`${mode}-`))
   const numbers = names.map((name) => Number.parseInt(name.slice(mode.length + 1), 10))
   const found: RingFile[] = []
   for (const name of names) {
     const path = `${directory}/${name}`
-    const how = where.isOurs
+    const openOptions = location.isWritable
       ? ({ mode: 'write', durable: mode === 'ack' } as const)
       : ({ mode: 'read' } as const)
-    const file = await files.open(path, how)
+    const file = await files.open(path, openOptions)
     found.push({ path, file, capacity: await file.size() })
   }
   const fileCount = numbers.reduce((most, number) => Math.max(most, number), 0)
   const { floor } = context.mark
-  const seed = ringSeed(where.directoryId, mode)
+  const seed = ringSeed(location.directoryId, mode)
   const read = context.wasClean
     ? []
-    : await mapBounded(filesAtOnce, found, async (file) => scanGroups(file, floor, seed))
+    : await mapBounded(concurrentFilesMax, found, async (file) => scanGroups(file, floor, seed))
   const groups = read.flat()
   const lastGeneration = groups.reduce((most, { life }) => Math.max(most, life), 0)
   // Discarded groups remain in their files, so their numbers must also end up below the floor.
   const lastFound = groups.reduce((most, { number }) => Math.max(most, number), 0)
-  const chosen = await choose(chain(groups), context)
+  const chosen = await selectGroups(dropVoidGroups(groups), context)
   const last = chosen.groups.at(-1)
   const { mark, wasClean } = context
   const lastGroup = last?.number ?? Math.max(mark.floor - 1, wasClean ? mark.acknowledged : 0)
@@ -103,7 +103,7 @@ export async function readRing(
 }
 
 /** True if every batch in a group's bodies passes verification. */
-export async function bodiesOfAreSound(group: FoundGroup): Promise<boolean> {
+export async function groupBodiesAreValid(group: ScannedGroup): Promise<boolean> {
   const { file, bodiesPosition, bodiesBytes, entries } = group
   const bodies = await file.file.read(bodiesPosition, bodiesBytes)
   return entries.every((entry) => entry.kind !== 'held' || heldRun(entry, bodies) !== undefined)
@@ -115,15 +115,15 @@ export function heldRun(
   bodies: Uint8Array,
 ): Uint8Array | undefined {
   const bytes = bodies.subarray(position, position + run.length)
-  return isRun(bytes, run, true) ? bytes : undefined
+  return matchesRun(bytes, run, true) ? bytes : undefined
 }
 
 /** Sorts the groups into write order, and drops those that a later generation declared void. */
-function chain(groups: readonly FoundGroup[]): readonly FoundGroup[] {
+function dropVoidGroups(groups: readonly ScannedGroup[]): readonly ScannedGroup[] {
   const sorted = [...groups].sort((a, b) =>
     a.life === b.life ? b.number - a.number : b.life - a.life,
   )
-  const kept: FoundGroup[] = []
+  const kept: ScannedGroup[] = []
   let life: number | undefined
   let keptThrough = Infinity
   let limit = Infinity
@@ -139,13 +139,13 @@ function chain(groups: readonly FoundGroup[]): readonly FoundGroup[] {
   return kept.reverse()
 }
 
-async function choose(
-  groups: readonly FoundGroup[],
+async function selectGroups(
+  groups: readonly ScannedGroup[],
   context: RingContext,
 ): Promise<Pick<RingImage, 'groups' | 'isHoled'>> {
   if (context.wasClean) return { groups: [], isHoled: false }
   const { floor, acknowledged } = context.mark
-  const kept: FoundGroup[] = []
+  const kept: ScannedGroup[] = []
   let expected = floor
   let isHoled = false
   for (const group of groups) {
@@ -159,8 +159,8 @@ async function choose(
       return { groups: kept, isHoled }
     isHoled ||= isMissing
     // Replay verifies the bodies of acknowledged groups, and truncates a log where they are corrupt.
-    const isProven = group.number <= acknowledged || isFollowed(groups, group, context)
-    if (!isProven && !(await isComplete(group, context))) return { groups: kept, isHoled }
+    const isKnownComplete = group.number <= acknowledged || isFollowed(groups, group, context)
+    if (!isKnownComplete && !(await isComplete(group, context))) return { groups: kept, isHoled }
     kept.push(group)
     expected = group.number + 1
   }
@@ -168,14 +168,14 @@ async function choose(
 }
 
 /** Verifies all parts of a group: its bodies in the journal, and the segment file ranges that it references. */
-async function isComplete(group: FoundGroup, context: RingContext): Promise<boolean> {
-  return (await bodiesOfAreSound(group)) && (await context.rangesAreSound(group))
+async function isComplete(group: ScannedGroup, context: RingContext): Promise<boolean> {
+  return (await groupBodiesAreValid(group)) && (await context.rangesAreValid(group))
 }
 
 /** True if a later group proves that this one completed. A group starts only after the previous one is durable. */
 function isFollowed(
-  groups: readonly FoundGroup[],
-  group: FoundGroup,
+  groups: readonly ScannedGroup[],
+  group: ScannedGroup,
   context: RingContext,
 ): boolean {
   return !context.mayHaveHoles && (groups.at(-1)?.number ?? 0) > group.number

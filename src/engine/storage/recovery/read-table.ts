@@ -35,17 +35,17 @@ import {
   decodeTailRow,
   decodeSharedRow,
   emptySegment,
-  isDoomedRow,
-  missingRow,
+  isObsoleteFileRow,
+  missingLogsRow,
   segmentRow,
   sharedRow,
   type LogRow,
   type SegmentRow,
-  type SharedUse,
+  type SharedUsage,
   type TableSegment,
   type TailRow,
 } from '../table/rows.ts'
-import { allRows, type FoundTable } from '../table/segment-table.ts'
+import { allRows, type RecoveredTable } from '../table/segment-table.ts'
 import { SharedTally } from '../files/shared-tally.ts'
 
 /** One log, as loaded from the table. */
@@ -60,22 +60,22 @@ export interface TableLog {
 }
 
 /** The contents of the table. */
-export interface TableImage extends FoundTable {
+export interface TableImage extends RecoveredTable {
   readonly logs: readonly TableLog[]
   /** True if LevelDB lost a table batch, which makes every log unclean. */
-  readonly isHoled: boolean
+  readonly hasGap: boolean
   /**
    * True if this or an earlier recovery found that entire logs may be missing, and the controller has not yet recorded
    * it.
    */
   readonly mayMissLogs: boolean
   /** The live and written bytes of each shared file, by file ID. */
-  readonly sharedFiles: ReadonlyMap<number, SharedUse>
+  readonly sharedFiles: ReadonlyMap<number, SharedUsage>
   /** The operations that repair the table, including quarantining the discarded extents. */
   readonly repairs: readonly KeyValueOperation[]
 }
 
-const logsAtOnce = 8
+const concurrentLogsMax = 8
 
 /** Loads the entire table. `lastNumberMin` is the table batch number recorded in the commit mark. */
 export async function readTable(
@@ -96,14 +96,14 @@ export async function readTable(
   const known = new Set(rows.map(({ logId }) => logId))
   const lost = [...tails.keys()].filter((logId) => !known.has(logId))
   const numberRows = await allRows(store, rangeOfKind('batch'))
-  const numbers = readNumbers(numberRows, where.lastNumberMin)
-  const isHoled = numbers.isHoled || lost.length > 0
+  const numbers = checkBatchNumbers(numberRows, where.lastNumberMin)
+  const hasGap = numbers.hasGap || lost.length > 0
   const wasHoled = (await allRows(store, rangeOfKind('missing'))).length > 0
-  const doomed = (await allRows(store, rangeOfKind('doomed'))).filter(isDoomedRow)
-  const { files: sharedFiles, isCounted } = await readShared(store, isHoled)
+  const obsolete = (await allRows(store, rangeOfKind('doomed'))).filter(isObsoleteFileRow)
+  const { files: sharedFiles, isRecounted } = await readShared(store, hasGap)
   const live = rows.filter((row) => row.droppedBy === undefined)
   const discarded = new SharedTally()
-  const read = await mapBounded(logsAtOnce, live, async (row) =>
+  const read = await mapBounded(concurrentLogsMax, live, async (row) =>
     readLog(store, row, {
       discarded,
       tail: tails.get(row.logId)?.[0],
@@ -119,17 +119,19 @@ export async function readTable(
     }),
     dropped: rows.filter((row) => row.droppedBy !== undefined),
     ...numbers,
-    isHoled,
-    mayMissLogs: isHoled || wasHoled,
-    doomed: doomed.map(({ key }) => idOf(key)),
+    hasGap,
+    mayMissLogs: hasGap || wasHoled,
+    doomed: obsolete.map(({ key }) => idOf(key)),
     sharedFiles,
     repairs: [
-      ...(isHoled ? [put(missingRow())] : []),
-      ...(numbers.isHoled ? numberRows.map(remove) : []),
+      ...(hasGap ? [put(missingLogsRow())] : []),
+      ...(numbers.hasGap ? numberRows.map(remove) : []),
       ...lost.map((logId) => remove({ key: idKey('tail', logId) })),
       ...read.flatMap(({ repairs }) => repairs),
-      ...forget(discarded, sharedFiles),
-      ...(isCounted ? Array.from(sharedFiles, ([fileId, use]) => put(sharedRow(fileId, use))) : []),
+      ...subtractDiscarded(discarded, sharedFiles),
+      ...(isRecounted
+        ? Array.from(sharedFiles, ([fileId, use]) => put(sharedRow(fileId, use)))
+        : []),
     ],
   }
 }
@@ -138,15 +140,15 @@ export async function readTable(
 async function readShared(
   store: KeyValueStore,
   isHoled: boolean,
-): Promise<{ readonly files: Map<number, SharedUse>; readonly isCounted: boolean }> {
-  const found = new Map<number, SharedUse>()
+): Promise<{ readonly files: Map<number, SharedUsage>; readonly isRecounted: boolean }> {
+  const found = new Map<number, SharedUsage>()
   let isKnown = !isHoled
   for (const entry of await allRows(store, rangeOfKind('shared'))) {
     const use = decodeSharedRow(entry)
     isKnown &&= use !== undefined
     found.set(idOf(entry.key), use ?? { live: 0, written: 0 })
   }
-  if (isKnown) return { files: found, isCounted: false }
+  if (isKnown) return { files: found, isRecounted: false }
   const counted = new SharedTally()
   for (const entry of await allRows(store, rangeOfKind('extent'))) {
     const extent = decodeExtent(entry)
@@ -156,13 +158,13 @@ async function readShared(
     const live = counted.added.get(fileId) ?? 0
     found.set(fileId, { live, written: Math.max(live, found.get(fileId)?.written ?? 0) })
   }
-  return { files: found, isCounted: true }
+  return { files: found, isRecounted: true }
 }
 
 /** Subtracts the discarded extents from their shared files, and returns the updated rows. */
-function forget(
+function subtractDiscarded(
   { removed }: SharedTally,
-  sharedFiles: Map<number, SharedUse>,
+  sharedFiles: Map<number, SharedUsage>,
 ): readonly KeyValueOperation[] {
   return [...removed].map(([fileId, bytes]) => {
     const { live, written } = sharedFiles.get(fileId) ?? { live: bytes, written: bytes }
@@ -187,13 +189,13 @@ async function byLog<T>(
   return found
 }
 
-function readNumbers(
+function checkBatchNumbers(
   entries: readonly KeyValueEntry[],
   lastNumberMin: number,
-): Pick<TableImage, 'lastNumber' | 'denseFrom' | 'isHoled'> {
+): Pick<TableImage, 'lastNumber' | 'denseFrom' | 'hasGap'> {
   const last = entries.at(-1)
   if (last === undefined)
-    return { lastNumber: lastNumberMin, denseFrom: lastNumberMin + 1, isHoled: lastNumberMin > 0 }
+    return { lastNumber: lastNumberMin, denseFrom: lastNumberMin + 1, hasGap: lastNumberMin > 0 }
   const lastNumber = batchNumberOf(last.key)
   const denseFrom = decodeBatchRow(last)?.denseFrom ?? lastNumber
   const first = entries[0]
@@ -202,10 +204,10 @@ function readNumbers(
     first !== undefined &&
     batchNumberOf(first.key) === denseFrom &&
     entries.every((entry) => decodeBatchRow(entry) !== undefined)
-  const isHoled = !isDense || lastNumber < lastNumberMin
+  const hasGap = !isDense || lastNumber < lastNumberMin
   // After a gap, the contiguous range restarts, so that the next open does not report the gap again.
-  const goesOnAt = Math.max(lastNumber, lastNumberMin)
-  return { lastNumber: goesOnAt, denseFrom: isHoled ? goesOnAt + 1 : denseFrom, isHoled }
+  const resumeAt = Math.max(lastNumber, lastNumberMin)
+  return { lastNumber: resumeAt, denseFrom: hasGap ? resumeAt + 1 : denseFrom, hasGap }
 }
 
 interface LogRows {
@@ -217,28 +219,28 @@ interface LogRows {
   readonly discarded: SharedTally
 }
 
-interface ReadLog {
+interface LoadedLog {
   readonly log: Omit<TableLog, 'producers'>
   readonly repairs: readonly KeyValueOperation[]
 }
 
-async function readLog(store: KeyValueStore, row: LogRow, rows: LogRows): Promise<ReadLog> {
+async function readLog(store: KeyValueStore, row: LogRow, rows: LogRows): Promise<LoadedLog> {
   const { logId } = row
   if (!rows.hasTail && rows.segments.length === 0)
-    return soundLog(row, new LogTable(logId, offset(0)), [])
-  const missesRows = rows.quarantine.some(({ value }) => value.length === 0)
-  const table = missesRows ? undefined : await readSound(store, logId, rows)
-  const quarantined = await stillThere(store, rows.quarantine)
-  if (table !== undefined) return soundLog(row, table, quarantined)
+    return intactLog(row, new LogTable(logId, offset(0)), [])
+  const hasMissingRows = rows.quarantine.some(({ value }) => value.length === 0)
+  const table = hasMissingRows ? undefined : await readIntact(store, logId, rows)
+  const quarantined = await currentQuarantine(store, rows.quarantine)
+  if (table !== undefined) return intactLog(row, table, quarantined)
   return readCorrupt(store, row, { ...rows, quarantined })
 }
 
-function soundLog(row: LogRow, table: LogTable, quarantined: readonly Extent[]): ReadLog {
+function intactLog(row: LogRow, table: LogTable, quarantined: readonly Extent[]): LoadedLog {
   return { log: { row, table, isDamaged: false, quarantined }, repairs: [] }
 }
 
 /** Returns the quarantined extents that are still part of their log. */
-async function stillThere(
+async function currentQuarantine(
   store: KeyValueStore,
   quarantine: readonly KeyValueEntry[],
 ): Promise<readonly Extent[]> {
@@ -254,7 +256,7 @@ async function stillThere(
 }
 
 /** Builds a log's table state. Returns undefined if its segment, extent and tail rows are inconsistent. */
-async function readSound(
+async function readIntact(
   store: KeyValueStore,
   logId: number,
   { tail, segments }: LogRows,
@@ -267,7 +269,7 @@ async function readSound(
   for (const [index, { segment, isSealed }] of sorted.entries()) {
     if (next !== undefined && segment.base !== next) return undefined
     if (isSealed !== index < sorted.length - 1) return undefined
-    if (!isSealed && !(await addRest(store, logId, segment))) return undefined
+    if (!isSealed && !(await addRemainingExtents(store, logId, segment))) return undefined
     table.segments.push(segment)
     table.extentCount += segment.extentCount
     next = segment.next
@@ -285,18 +287,18 @@ async function readSound(
  * their file.
  */
 function inOrder(segments: LogRows['segments']): readonly SegmentRow[] | undefined {
-  const sound: SegmentRow[] = []
+  const valid: SegmentRow[] = []
   for (const row of segments) {
     if (row === undefined) return undefined
-    if (!row.isSealed || row.segment.extentCount > 0) sound.push(row)
+    if (!row.isSealed || row.segment.extentCount > 0) valid.push(row)
   }
-  return sound.sort((left, right) => left.segment.base - right.segment.base)
+  return valid.sort((left, right) => left.segment.base - right.segment.base)
 }
 
 /**
  * Adds the extents that follow those summarized in a segment's row. Returns false if they do not continue the segment.
  */
-async function addRest(
+async function addRemainingExtents(
   store: KeyValueStore,
   logId: number,
   segment: TableSegment,
@@ -319,7 +321,7 @@ async function readCorrupt(
     quarantined,
     discarded,
   }: LogRows & { readonly quarantined: readonly Extent[] },
-): Promise<ReadLog> {
+): Promise<LoadedLog> {
   const { logId } = row
   const entries = await allRows(store, rangeOfLog('extent', logId))
   const good: Extent[] = []

@@ -12,19 +12,19 @@ import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { CommitMark } from '../directory/commit-mark.ts'
 import { DirectoryIncarnation } from '../directory/directory-life.ts'
 import { type DirectorySpace } from '../directory/directory-space.ts'
-import { type OpenLogDirectory } from '../directory-options.ts'
+import { type OpenDirectoryOptions } from '../directory-options.ts'
 import { type LogState } from '../log/log-state.ts'
 import { put } from '../table/log-table.ts'
 import { markFailed, readMarker, writeMarker, type DirectoryMarker } from '../directory/marker.ts'
-import { Guard } from '../directory/guard.ts'
+import { WriteGuard } from '../directory/guard.ts'
 import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { readRing, type RingImage } from './read-journal.ts'
 import { readTable, type TableImage, type TableLog } from './read-table.ts'
 import { type Losses, replay } from './replay.ts'
 import { logRow, type LogRow } from '../table/rows.ts'
-import { isRun } from '../log/run.ts'
-import { type FoundGroup } from './scan-journal.ts'
+import { matchesRun } from '../log/run.ts'
+import { type ScannedGroup } from './scan-journal.ts'
 import { segmentHeaderBytes, SegmentFiles } from '../files/segment-files.ts'
 
 /** The result of a successful recovery. */
@@ -36,7 +36,7 @@ export interface Recovered {
   readonly strayFiles: readonly number[]
 }
 
-interface OpeningDirectory {
+interface RecoveryContext {
   readonly deps: IncarnationDeps
   readonly directoryId: DirectoryId
   readonly image: TableImage
@@ -51,17 +51,17 @@ interface OpeningDirectory {
 }
 
 const modes: readonly FlushMode[] = ['ack', 'interval']
-const syncsAtOnce = 8
+const concurrentSyncsMax = 8
 
 /** Recovers a directory whose lock the caller holds. Losses are added to `losses` even if recovery fails. */
 export async function recover(
-  options: OpenLogDirectory,
+  options: OpenDirectoryOptions,
   disk: DirectorySpace,
   losses: Losses = { logIds: new Set(), isTableHoled: false },
 ): Promise<Recovered> {
   const { ports, path } = options
   const marker = await readMarker(ports.files, path)
-  assertOurs(marker, options)
+  assertOwner(marker, options)
   const bootId = await ports.files.bootId()
   const wasClean = marker.state.type === 'stopped'
   const isOtherBoot = marker.state.type !== 'stopped' && marker.state.bootId !== bootId
@@ -70,7 +70,7 @@ export async function recover(
   if (wasClean) await writeMarker(ports.files, path, running)
   const closers: (() => Promise<void>)[] = []
   try {
-    const guard = new Guard(path, disk)
+    const guard = new WriteGuard(path, disk)
     const lifecycle = new Lifecycle(ports.telemetry, (_, cause) => {
       guard.fail(cause)
     })
@@ -106,15 +106,21 @@ export async function recover(
     const image = await readTable(store, { path, lastNumberMin: mark.state().tableNumber })
     const foundFiles = await files.list()
     const seen = { wasClean, isOtherBoot, hasFailed, foundFiles, losses }
-    const opening: OpeningDirectory = { deps, directoryId, image, rings: [], ...seen }
-    closers.push(async () => closeRings(opening.rings))
-    for (const mode of modes) opening.rings.push(await readMode(mode, opening))
-    await syncOrMark(opening, marker)
-    const { strayFiles, emptyFiles } = await findStrays(opening)
-    const doomed = [...image.doomed, ...emptyFiles]
-    const incarnation = new DirectoryIncarnation({ ...deps, ...image, directoryId, store, doomed })
+    const context: RecoveryContext = { deps, directoryId, image, rings: [], ...seen }
+    closers.push(async () => closeRings(context.rings))
+    for (const mode of modes) context.rings.push(await readJournal(mode, context))
+    await syncOrMarkFailed(context, marker)
+    const { strayFiles, emptyFiles } = await findStrays(context)
+    const obsolete = [...image.doomed, ...emptyFiles]
+    const incarnation = new DirectoryIncarnation({
+      ...deps,
+      ...image,
+      directoryId,
+      store,
+      doomed: obsolete,
+    })
     closers.push(async () => incarnation.close())
-    await bringBack(opening, incarnation)
+    await restoreLogs(context, incarnation)
     if (!wasClean) await writeMarker(ports.files, path, running)
     const uncleanLogs = incarnation.all().flatMap(({ state }) => uncleanLog(state))
     const report = { directoryId, wasClean, uncleanLogs, mayMissLogs: image.mayMissLogs }
@@ -125,7 +131,10 @@ export async function recover(
   }
 }
 
-function assertOurs(marker: DirectoryMarker, { path, clusterId, nodeId }: OpenLogDirectory): void {
+function assertOwner(
+  marker: DirectoryMarker,
+  { path, clusterId, nodeId }: OpenDirectoryOptions,
+): void {
   if (marker.clusterId !== clusterId)
     throw new StorageFault(
       'denied',
@@ -135,8 +144,8 @@ function assertOurs(marker: DirectoryMarker, { path, clusterId, nodeId }: OpenLo
     throw new StorageFault('denied', `${path} belongs to node ${marker.nodeId}, this is ${nodeId}`)
 }
 
-async function readMode(mode: FlushMode, opening: OpeningDirectory): Promise<RingImage> {
-  const { deps, image, wasClean, isOtherBoot, hasFailed } = opening
+async function readJournal(mode: FlushMode, context: RecoveryContext): Promise<RingImage> {
+  const { deps, image, wasClean, isOtherBoot, hasFailed } = context
   const { mark, files, fileStore, path } = deps
   const directory = `${path}/journal`
   const settledThrough = new Map<number, number>()
@@ -144,13 +153,13 @@ async function readMode(mode: FlushMode, opening: OpeningDirectory): Promise<Rin
     if (row.flush === mode) settledThrough.set(row.logId, table.settledThrough)
   return readRing(
     fileStore,
-    { directory, directoryId: opening.directoryId, mode, isOurs: true },
+    { directory, directoryId: context.directoryId, mode, isWritable: true },
     {
       mark: mark.state().rings[mode],
       wasClean,
       mayHaveHoles: mode === 'interval' && isOtherBoot,
       trustsOnlyMark: hasFailed,
-      rangesAreSound: async (group) => rangesAreSound(group, files, settledThrough),
+      rangesAreValid: async (group) => rangesAreValid(group, files, settledThrough),
       lastCheckpointed: lastCheckpointed(image, mode),
     },
   )
@@ -170,8 +179,8 @@ function lastCheckpointed({ logs, dropped }: TableImage, mode: FlushMode): numbe
  * Verifies a group's direct writes. Ranges that the table already covers are skipped, because their files may have been
  * deleted.
  */
-async function rangesAreSound(
-  group: FoundGroup,
+async function rangesAreValid(
+  group: ScannedGroup,
   files: SegmentFiles,
   settledThrough: ReadonlyMap<number, number>,
 ): Promise<boolean> {
@@ -182,7 +191,7 @@ async function rangesAreSound(
     const { run, position } = entry
     try {
       const bytes = await files.use(entry.fileId, async (file) => file.read(position, run.length))
-      if (!isRun(bytes, run, true)) return false
+      if (!matchesRun(bytes, run, true)) return false
     } catch (cause) {
       if (cause instanceof StorageFault && cause.code === 'not-found') return false
       throw cause
@@ -195,10 +204,10 @@ async function rangesAreSound(
  * Marks the directory as failed if a sync fails. The kernel treats the pages as clean after a failed fsync, so the next
  * open would sync nothing and trust them.
  */
-async function syncOrMark(opening: OpeningDirectory, found: DirectoryMarker): Promise<void> {
-  const { fileStore, path } = opening.deps
+async function syncOrMarkFailed(context: RecoveryContext, found: DirectoryMarker): Promise<void> {
+  const { fileStore, path } = context.deps
   try {
-    await syncAll(opening)
+    await syncAll(context)
   } catch (cause) {
     await markFailed(fileStore, path, found).catch(() => undefined) // Report the original failure instead.
     throw cause
@@ -208,13 +217,13 @@ async function syncOrMark(opening: OpeningDirectory, found: DirectoryMarker): Pr
 /**
  * Syncs everything that recovery relies on, because data that was read successfully may exist only in the page cache.
  */
-async function syncAll({ deps, rings, foundFiles }: OpeningDirectory): Promise<void> {
+async function syncAll({ deps, rings, foundFiles }: RecoveryContext): Promise<void> {
   const { files, fileStore, path } = deps
   const lives = rings.flatMap(({ ring }) => ring.lives)
-  await mapBounded(syncsAtOnce, lives, async ({ file }) => file.file.sync())
+  await mapBounded(concurrentSyncsMax, lives, async ({ file }) => file.file.sync())
   const present = new Set(foundFiles)
-  const named = [...filesNamedBy(rings)].filter((fileId) => present.has(fileId))
-  await mapBounded(syncsAtOnce, named, async (fileId) =>
+  const referenced = [...filesReferencedBy(rings)].filter((fileId) => present.has(fileId))
+  await mapBounded(concurrentSyncsMax, referenced, async (fileId) =>
     files.use(fileId, async (file) => file.sync()),
   )
   for (const directory of [`${path}/segments`, `${path}/journal`, path])
@@ -222,27 +231,27 @@ async function syncAll({ deps, rings, foundFiles }: OpeningDirectory): Promise<v
 }
 
 /** Includes each segment's dedicated file, which may still be empty or hold only a discarded write. */
-function filesNamedBy(rings: readonly RingImage[]): ReadonlySet<number> {
-  const named = new Set<number>()
+function filesReferencedBy(rings: readonly RingImage[]): ReadonlySet<number> {
+  const referenced = new Set<number>()
   const entries = rings.flatMap(({ groups }) => groups.flatMap((group) => group.entries))
   for (const entry of entries)
-    if (entry.kind === 'extent') named.add(entry.fileId).add(entry.segmentId)
-  return named
+    if (entry.kind === 'extent') referenced.add(entry.fileId).add(entry.segmentId)
+  return referenced
 }
 
 /** Starts new journal generations, then replays the journals into the logs. */
-async function bringBack(
-  opening: OpeningDirectory,
+async function restoreLogs(
+  context: RecoveryContext,
   incarnation: DirectoryIncarnation,
 ): Promise<void> {
-  const { image, rings, deps, losses } = opening
+  const { image, rings, deps, losses } = context
   const { mark, telemetry } = deps
-  const logs = image.logs.map((log) => ({ ...log, row: rowWithUncleanFlag(log, opening) }))
+  const logs = image.logs.map((log) => ({ ...log, row: rowWithUncleanFlag(log, context) }))
   // Persist the unclean flags before anything is permanently truncated, so that a later crash cannot lose them.
   const unclean = logs.filter(({ row }, index) => row !== image.logs[index]?.row)
-  logCorruption(opening, unclean.length)
+  logCorruption(context, unclean.length)
   for (const { row } of unclean) losses.logIds.add(row.logId)
-  losses.isTableHoled ||= image.isHoled
+  losses.isTableHoled ||= image.hasGap
   const operations = [...image.repairs, ...unclean.map(({ row }) => put(logRow(row)))]
   incarnation.table.enqueue({ rows: operations })
   await incarnation.table.flush()
@@ -251,7 +260,7 @@ async function bringBack(
     const isUsed = ring.mode === 'ack' || ring.ring.fileCount > 0
     if (isUsed) opened.push({ image: ring, ring: await incarnation.openRing(ring.mode, ring.ring) })
   }
-  for (const { row } of logs) await incarnation.commitOf(row.flush)
+  for (const { row } of logs) await incarnation.groupCommitFor(row.flush)
   const { table, checkpointer, shared } = incarnation
   const byId = new Map(logs.map((log) => [log.row.logId, incarnation.addLog(log)]))
   for (const each of opened) {
@@ -262,19 +271,16 @@ async function bringBack(
   const holding = incarnation.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
   if (rings.some(({ isHoled }) => isHoled)) await checkpointer.checkpoint(holding)
   await table.flush()
-  for (const { ring } of opened) mark.noteRing(ring.mode, { acknowledged: ring.lastGroup() })
+  for (const { ring } of opened) mark.recordRing(ring.mode, { acknowledged: ring.lastGroup() })
   await mark.writeBoth()
   for (const { ring } of opened) await ring.beginRetiring()
-  incarnation.begin()
+  incarnation.start()
 }
 
 /** Logs why logs are unclean. An unclean replica cannot become leader until it has caught up from an intact one. */
-function logCorruption(
-  { deps, image, rings, hasFailed }: OpeningDirectory,
-  logCount: number,
-): void {
+function logCorruption({ deps, image, rings, hasFailed }: RecoveryContext, logCount: number): void {
   const corrupt = rings.filter(({ isHoled }) => isHoled).map(({ mode }) => mode)
-  const why = image.isHoled
+  const why = image.hasGap
     ? 'rows of the segment table are missing'
     : corrupt.length > 0
       ? `acknowledged groups of the journal (${corrupt.join(', ')}) are missing`
@@ -286,10 +292,10 @@ function logCorruption(
 }
 
 /** Returns a log's row, marked unclean if the table, the journal or the marker file gives a reason. */
-function rowWithUncleanFlag({ row, isDamaged }: TableLog, opening: OpeningDirectory): LogRow {
-  const { image, rings, isOtherBoot, hasFailed } = opening
+function rowWithUncleanFlag({ row, isDamaged }: TableLog, context: RecoveryContext): LogRow {
+  const { image, rings, isOtherBoot, hasFailed } = context
   const isHoled = rings.some((ring) => ring.mode === row.flush && ring.isHoled)
-  if (isDamaged || image.isHoled || hasFailed || isHoled) return { ...row, unclean: 'corrupt' }
+  if (isDamaged || image.hasGap || hasFailed || isHoled) return { ...row, unclean: 'corrupt' }
   if (row.flush === 'interval' && isOtherBoot && row.unclean === undefined)
     return { ...row, unclean: 'interval' }
   return row
@@ -298,18 +304,19 @@ function rowWithUncleanFlag({ row, isDamaged }: TableLog, opening: OpeningDirect
 /**
  * Finds the files that neither the table nor the journal references, and separates those with batches from empty ones.
  */
-async function findStrays({ deps, image, rings, foundFiles }: OpeningDirectory): Promise<{
+async function findStrays({ deps, image, rings, foundFiles }: RecoveryContext): Promise<{
   readonly strayFiles: readonly number[]
   readonly emptyFiles: readonly number[]
 }> {
   const { files, telemetry, path } = deps
-  const named = new Set([...image.doomed, ...image.sharedFiles.keys()])
-  for (const { table } of image.logs) for (const { fileId } of table.segments) named.add(fileId)
-  for (const fileId of filesNamedBy(rings)) named.add(fileId)
+  const referenced = new Set([...image.doomed, ...image.sharedFiles.keys()])
+  for (const { table } of image.logs)
+    for (const { fileId } of table.segments) referenced.add(fileId)
+  for (const fileId of filesReferencedBy(rings)) referenced.add(fileId)
   const strayFiles: number[] = []
   const emptyFiles: number[] = []
   for (const fileId of foundFiles) {
-    if (named.has(fileId)) continue
+    if (referenced.has(fileId)) continue
     const isEmpty = (await files.use(fileId, async (file) => file.size())) <= segmentHeaderBytes
     if (isEmpty) emptyFiles.push(fileId)
     else strayFiles.push(fileId)

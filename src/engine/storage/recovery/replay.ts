@@ -6,14 +6,14 @@ import { type Telemetry } from '../../ports/telemetry.ts'
 import { type Extent, isShared } from '../table/extent.ts'
 import { type JournalEntry } from '../journal/journal-group.ts'
 import { type JournalGeneration, type JournalRing } from '../journal/journal-ring.ts'
-import { type HeldEntry, type LogState, nameOf } from '../log/log-state.ts'
+import { type HeldEntry, type LogState, logName } from '../log/log-state.ts'
 import { type OpenLog } from '../log/open-log.ts'
 import { heldRun, type RingImage } from './read-journal.ts'
-import { BodyReader, type FoundGroup } from './scan-journal.ts'
+import { BodyReader, type ScannedGroup } from './scan-journal.ts'
 import { type SegmentTable } from '../table/segment-table.ts'
 import { type Checkpointer } from '../upkeep/settler.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
-import { viewShareMin } from '../log/tail.ts'
+import { viewFractionMin } from '../log/tail.ts'
 
 /**
  * The logs in which recovery found records missing. A log is added here before its `unclean` flag is written, because
@@ -38,39 +38,43 @@ export interface ReplayDeps {
 export async function replay(image: RingImage, ring: JournalRing, deps: ReplayDeps): Promise<void> {
   const lives = new Map(ring.lives().map((life) => [life.file.path, life]))
   const broken = new Set<LogState>()
-  const needsBody = (entry: JournalEntry, group: FoundGroup): boolean =>
-    entry.kind === 'held' && isWanted(entry, group, image, deps)
+  const needsBody = (entry: JournalEntry, group: ScannedGroup): boolean =>
+    entry.kind === 'held' && needsReplay(entry, group, image, deps)
   const bodiesOf = new BodyReader(
     image.groups.filter((group) => group.entries.some((entry) => needsBody(entry, group))),
   )
   for (const group of image.groups) {
     const life = lives.get(group.file.path)
     if (life === undefined) continue
-    const wanted = group.entries.filter((entry) => isWanted(entry, group, image, deps))
-    if (wanted.length === 0) continue
-    const needsBodies = wanted.some(({ kind }) => kind === 'held')
+    const pending = group.entries.filter((entry) => needsReplay(entry, group, image, deps))
+    if (pending.length === 0) continue
+    const needsBodies = pending.some(({ kind }) => kind === 'held')
     const bodies = needsBodies ? await bodiesOf.read(group) : new Uint8Array(0)
-    const at = { life, group: group.number, bodies, mayKeepViews: isWellUsed(bodies, wanted) }
-    for (const [log, entries] of byLog(wanted, deps.logs)) {
+    const source = { life, group: group.number, bodies, mayKeepViews: isWellUsed(bodies, pending) }
+    for (const [log, entries] of byLog(pending, deps.logs)) {
       const { state } = log
-      if (broken.has(state) || (await replayEntries(entries, log, at, deps))) continue
+      if (broken.has(state) || (await replayEntries(entries, log, source, deps))) continue
       broken.add(state)
-      const where = { log: nameOf(state), offset: state.end, group: group.number }
+      const where = { log: logName(state), offset: state.end, group: group.number }
       deps.telemetry.log('error', 'log-damaged-in-journal', where)
     }
   }
   for (const { logId } of broken) deps.losses.logIds.add(logId)
   // Mark the logs first: once a log is truncated in the table, no later open can detect that it was broken.
-  if (broken.size > 0) await deps.table.change([...broken], { unclean: 'corrupt' })
-  for (const state of broken) await leaveBehind(state, image, deps)
-  for (const log of deps.logs.values()) leaveGap(log, image)
+  if (broken.size > 0) await deps.table.updateLogRows([...broken], { unclean: 'corrupt' })
+  for (const state of broken) await truncateBrokenLog(state, image, deps)
+  for (const log of deps.logs.values()) restartIfBehindStart(log, image)
 }
 
 /**
  * Truncates a broken log in the table too. Otherwise the next open could find the entries after the corruption and
  * mistake them for the continuation of newer appends.
  */
-async function leaveBehind(state: LogState, image: RingImage, deps: ReplayDeps): Promise<void> {
+async function truncateBrokenLog(
+  state: LogState,
+  image: RingImage,
+  deps: ReplayDeps,
+): Promise<void> {
   const last = image.groups.at(-1)
   if (last === undefined) return
   await deps.checkpointer.checkpoint([state])
@@ -83,7 +87,7 @@ async function leaveBehind(state: LogState, image: RingImage, deps: ReplayDeps):
 }
 
 /** Empties a log whose start offset was advanced past records that did not survive, and restarts it at that offset. */
-function leaveGap(log: OpenLog, image: RingImage): void {
+function restartIfBehindStart(log: OpenLog, image: RingImage): void {
   const { state } = log
   if (state.row.flush !== image.mode || state.phase === 'dropped') return
   if (state.end >= state.start) return
@@ -92,9 +96,9 @@ function leaveGap(log: OpenLog, image: RingImage): void {
 }
 
 /** True if the entry's log exists and uses this flush mode, and the table does not yet cover the entry. */
-function isWanted(
+function needsReplay(
   entry: JournalEntry,
-  group: FoundGroup,
+  group: ScannedGroup,
   image: RingImage,
   { logs }: ReplayDeps,
 ): boolean {
@@ -107,7 +111,7 @@ function isWanted(
   )
 }
 
-interface At {
+interface ReplayPosition {
   readonly life: JournalGeneration
   readonly group: number
   readonly bodies: Uint8Array
@@ -115,32 +119,32 @@ interface At {
   readonly mayKeepViews: boolean
 }
 
-function isWellUsed({ buffer }: Uint8Array, wanted: readonly JournalEntry[]): boolean {
+function isWellUsed({ buffer }: Uint8Array, pending: readonly JournalEntry[]): boolean {
   let bytes = 0
-  for (const entry of wanted) if (entry.kind === 'held') bytes += entry.run.length
-  return bytes >= buffer.byteLength * viewShareMin
+  for (const entry of pending) if (entry.kind === 'held') bytes += entry.run.length
+  return bytes >= buffer.byteLength * viewFractionMin
 }
 
 function byLog(
   entries: readonly JournalEntry[],
   logs: ReadonlyMap<number, OpenLog>,
 ): ReadonlyMap<OpenLog, readonly JournalEntry[]> {
-  const shares = new Map<OpenLog, JournalEntry[]>()
+  const entriesByLog = new Map<OpenLog, JournalEntry[]>()
   for (const entry of entries) {
     const log = logs.get(entry.logId)
     if (log === undefined) continue
-    const share = shares.get(log)
-    if (share === undefined) shares.set(log, [entry])
-    else share.push(entry)
+    const logEntries = entriesByLog.get(log)
+    if (logEntries === undefined) entriesByLog.set(log, [entry])
+    else logEntries.push(entry)
   }
-  return shares
+  return entriesByLog
 }
 
 /** Returns false if an entry does not continue at the log's end, truncates beyond the end, or has corrupt bytes. */
 async function replayEntries(
   entries: readonly JournalEntry[],
   log: OpenLog,
-  at: At,
+  source: ReplayPosition,
   deps: ReplayDeps,
 ): Promise<boolean> {
   const { state } = log
@@ -150,23 +154,23 @@ async function replayEntries(
       const { run, segmentId, fileId, position } = entry
       extents.push({ ...run, segmentId, fileId, position })
     } else if (entry.kind === 'held') {
-      if (!replayHeld(entry, state, at, deps)) return false
+      if (!replayHeld(entry, state, source, deps)) return false
     } else if (entry.kind === 'start') {
-      log.replayStart(entry.offset, at.life)
+      log.replayStart(entry.offset, source.life)
     } else if (state.phase !== 'dropped') {
       if (entry.kind === 'truncate' && entry.offset > state.end) return false
-      at.life.ring.hold(at.life)
-      state.hold({ life: at.life, group: at.group, entry: undefined, bytes: 0 })
-      await log.replay(entry, at.group)
+      source.life.ring.hold(source.life)
+      state.hold({ life: source.life, group: source.group, entry: undefined, bytes: 0 })
+      await log.replay(entry, source.group)
     }
   }
-  return extents.length === 0 || (await replayExtents(extents, state, at, deps))
+  return extents.length === 0 || (await replayExtents(extents, state, source, deps))
 }
 
 function replayHeld(
   held: Extract<JournalEntry, { kind: 'held' }>,
   state: LogState,
-  { life, group, bodies, mayKeepViews }: At,
+  { life, group, bodies, mayKeepViews }: ReplayPosition,
   deps: ReplayDeps,
 ): boolean {
   if (held.run.first !== state.end) return false
@@ -174,10 +178,10 @@ function replayHeld(
   if (bytes === undefined) return false
   const entry = state.appendRun(held.run, bytes)
   if (!mayKeepViews) state.tail.detach(entry)
-  state.survives(state.end)
+  state.setDurable(state.end)
   life.ring.hold(life)
   state.hold({ life, group, entry, bytes: bytes.length })
-  deps.checkpointer.holdsMore(bytes.length)
+  deps.checkpointer.addHeldBytes(bytes.length)
   return true
 }
 
@@ -188,7 +192,7 @@ function replayHeld(
 async function replayExtents(
   extents: readonly Extent[],
   state: LogState,
-  { life, group }: At,
+  { life, group }: ReplayPosition,
   deps: ReplayDeps,
 ): Promise<boolean> {
   const [head] = extents
@@ -202,11 +206,11 @@ async function replayExtents(
   state.truncateTo(first)
   for (const each of held) if (isBefore(each)) state.hold(each)
   const { segmentId } = head
-  state.writer.goOnIn(segmentId, true)
+  state.writer.resumeSegment(segmentId, true)
   await deps.checkpointer.checkpoint([state])
-  state.writer.goOnIn(segmentId, false)
+  state.writer.resumeSegment(segmentId, false)
   for (const extent of extents)
-    if (isShared(extent)) deps.shared.replayed(extent.fileId, extent.length)
+    if (isShared(extent)) deps.shared.recordReplayed(extent.fileId, extent.length)
   state.replayPlaced(extents)
   life.ring.hold(life)
   deps.table.enqueue({

@@ -6,13 +6,13 @@ import { Defect } from '../../../base/assert.ts'
 import {
   decodeGroup,
   groupAlignBytes,
-  tableBytesAt,
-  type ReadGroup,
+  groupHeadBytesAt,
+  type DecodedGroup,
 } from '../journal/journal-group.ts'
 import { type RingFile } from '../journal/journal-ring.ts'
 
 /** A decoded group and its location in a journal file. */
-export interface FoundGroup extends Omit<ReadGroup, 'bodiesAt' | 'endAt'> {
+export interface ScannedGroup extends Omit<DecodedGroup, 'bodiesAt' | 'endAt'> {
   readonly file: RingFile
   readonly bodiesPosition: number
 }
@@ -21,22 +21,22 @@ const windowBytesMin = 64 * 1024
 const windowBytesMax = 1024 * 1024
 const spanBytesMax = 256 * 1024
 const spansAhead = 4
-const nothing = new Uint8Array(0)
+const emptyBytes = new Uint8Array(0)
 
 /** Checks every boundary of a file, and returns the groups that have a valid CRC and are not below the floor. */
 export async function scanGroups(
   file: RingFile,
   floor: number,
   seed: number,
-): Promise<readonly FoundGroup[]> {
-  const groups: FoundGroup[] = []
-  const window = new Window(file)
+): Promise<readonly ScannedGroup[]> {
+  const groups: ScannedGroup[] = []
+  const window = new ReadWindow(file)
   let at = 0
   while (at < file.capacity) {
     if (!window.has(at, groupAlignBytes)) await window.moveTo(at)
-    const tableBytes = tableBytesAt(window.bytes, at - window.from) ?? 0
-    if (!window.has(at, tableBytes) && at + tableBytes <= file.capacity)
-      await window.moveTo(at, tableBytes)
+    const headBytes = groupHeadBytesAt(window.bytes, at - window.from) ?? 0
+    if (!window.has(at, headBytes) && at + headBytes <= file.capacity)
+      await window.moveTo(at, headBytes)
     const group = decodeGroup(window.bytes, at - window.from, seed)
     at += groupAlignBytes
     if (group === undefined) continue
@@ -50,9 +50,9 @@ export async function scanGroups(
 }
 
 /** A buffered part of a file. It is small after a seek, and doubles while the reads are sequential. */
-class Window {
+class ReadWindow {
   from = 0
-  bytes: Uint8Array = nothing
+  bytes: Uint8Array = emptyBytes
   readonly #file: RingFile
   #length = windowBytesMin
 
@@ -86,21 +86,21 @@ interface Span {
 
 /** Reads the bodies of groups in order, a few spans ahead, so that disk reads overlap with replay. */
 export class BodyReader {
-  readonly #groups: readonly FoundGroup[]
+  readonly #groups: readonly ScannedGroup[]
   readonly #spans: Span[] = []
   #next = 0
 
   /** `groups` lists every group that will be requested, in request order. */
-  constructor(groups: readonly FoundGroup[]) {
+  constructor(groups: readonly ScannedGroup[]) {
     this.#groups = groups
   }
 
   /** Returns the bodies of a group, which must come after the previously requested one. */
-  async read(group: FoundGroup): Promise<Uint8Array> {
+  async read(group: ScannedGroup): Promise<Uint8Array> {
     const { bodiesPosition, bodiesBytes } = group
     this.#readAhead()
     for (let [span] = this.#spans; span !== undefined; [span] = this.#spans) {
-      if (holds(span, group)) {
+      if (spanContains(span, group)) {
         const at = bodiesPosition - span.from
         return (await span.bytes).subarray(at, at + bodiesBytes)
       }
@@ -114,7 +114,7 @@ export class BodyReader {
     while (this.#spans.length < spansAhead) {
       const first = this.#groups[this.#next]
       if (first === undefined) return
-      const span = this.#begin(first)
+      const span = this.#startSpan(first)
       span.bytes.catch(() => undefined) // The error surfaces when `read` awaits the span.
       this.#next = span.next
       this.#spans.push(span)
@@ -122,7 +122,7 @@ export class BodyReader {
   }
 
   /** Starts a read that also covers the bodies of the following groups, up to 256 KiB. */
-  #begin({ file, bodiesPosition: from, bodiesBytes }: FoundGroup): Span {
+  #startSpan({ file, bodiesPosition: from, bodiesBytes }: ScannedGroup): Span {
     let end = from + bodiesBytes
     let next = this.#next + 1
     for (; next < this.#groups.length; next++) {
@@ -136,7 +136,7 @@ export class BodyReader {
   }
 }
 
-function holds({ file, from, end }: Span, group: FoundGroup): boolean {
+function spanContains({ file, from, end }: Span, group: ScannedGroup): boolean {
   const { bodiesPosition, bodiesBytes } = group
   return file === group.file && bodiesPosition >= from && bodiesPosition + bodiesBytes <= end
 }

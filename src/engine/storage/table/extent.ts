@@ -84,14 +84,14 @@ export function isShared({ segmentId, fileId }: Extent): boolean {
 }
 
 /** Returns the index of the extent that contains `target` in a gapless ascending list, or -1. */
-export function extentIndex(extents: readonly Extent[], wanted: Offset): number {
+export function extentIndex(extents: readonly Extent[], target: Offset): number {
   let low = 0
   let high = extents.length
   while (low < high) {
     const middle = (low + high) >> 1
-    if ((extents[middle]?.next ?? 0) <= wanted) low = middle + 1
+    if ((extents[middle]?.next ?? 0) <= target) low = middle + 1
     else high = middle
   }
   const found = extents[low]
-  return found !== undefined && found.first <= wanted ? low : -1
+  return found !== undefined && found.first <= target ? low : -1
 }

@@ -14,7 +14,7 @@ import { type EpochEntry } from '../../../core/record/epoch-history.ts'
 import { type KeyValueEntry, type KeyValueOperation } from '../../ports/key-value-store.ts'
 import { decodeExtent, extentRow, type Extent } from './extent.ts'
 import { lastOffsetOf, segmentKey } from './keys.ts'
-import { doomedRow, emptySegment, segmentRow, tailRow, type TableSegment } from './rows.ts'
+import { obsoleteFileRow, emptySegment, segmentRow, tailRow, type TableSegment } from './rows.ts'
 import { type RunSummary } from '../log/run.ts'
 import { type SharedTally } from '../files/shared-tally.ts'
 
@@ -22,7 +22,7 @@ import { type SharedTally } from '../files/shared-tally.ts'
  * The last segment's row is rewritten with updated totals every 128 extents, so that recovery reads only the extents
  * added since.
  */
-const extentsSummed = 128
+const summaryInterval = 128
 
 /** Replaces extents of a log with copies in another location. Compaction may have removed records from the copies. */
 export interface Rewrite {
@@ -33,14 +33,14 @@ export interface Rewrite {
   /** The operations that replace the rows. They are built before the rewrite is queued, because that can be slow. */
   readonly rows: readonly KeyValueOperation[]
   /** The sealed segments that compaction merged. Absent if the copies stay in their original segments. */
-  readonly joined?: JoinedSegments
+  readonly joined?: MergedSegments
   /** Set by the last rewrite of a compaction: everything below this offset is then compacted. */
   readonly cleanedTo?: Offset | undefined
   /** True if the table applied the rewrite. */
-  isTaken: boolean
+  isApplied: boolean
 }
 
-interface JoinedSegments {
+interface MergedSegments {
   readonly segments: readonly TableSegment[]
   /** The ID of the merged segment. */
   readonly segmentId: number
@@ -51,7 +51,7 @@ interface JoinedSegments {
 /** The row operations of a change, and the files that it makes obsolete. */
 export interface TablePlan {
   readonly operations: readonly KeyValueOperation[]
-  readonly doomed: readonly number[]
+  readonly obsolete: readonly number[]
   /** True if the change is incomplete and continues in the next table batch. */
   readonly isPartial?: boolean
 }
@@ -73,7 +73,7 @@ export class LogTable {
    */
   version = 0
   /** The number of extents that the last segment's row summarizes, as far as this process knows. */
-  #summedCount = 0
+  #summarizedCount = 0
 
   constructor(logId: number, start: Offset) {
     this.logId = logId
@@ -102,43 +102,43 @@ export class LogTable {
       this.extentCount += 1
     }
     const last = this.segments.at(-1)
-    if (last !== undefined && last.extentCount - this.#summedCount >= extentsSummed)
+    if (last !== undefined && last.extentCount - this.#summarizedCount >= summaryInterval)
       operations.push(put(this.#unsealedRow(last)))
-    return { operations, doomed: [] }
+    return { operations, obsolete: [] }
   }
 
   /** Empties the log and restarts it at `offset`. `rows` must be all of its extent rows. */
   planRestart(offset: Offset, rows: readonly KeyValueEntry[], shared: SharedTally): TablePlan {
     for (const row of rows) removeShared(row, shared)
-    const doomed = this.segments.map((segment) => segment.fileId)
-    const operations = [...rows.map(remove), ...doomed.flatMap((id) => this.#doom(id))]
+    const obsolete = this.segments.map((segment) => segment.fileId)
+    const operations = [...rows.map(remove), ...obsolete.flatMap((id) => this.#markObsolete(id))]
     this.segments = []
     this.extentCount = 0
     this.start = offset
     this.end = offset
     this.cleanedTo = offset
     this.supersededBy = offset
-    return { operations, doomed }
+    return { operations, obsolete }
   }
 
   /**
    * Points the rows at the copied extents, provided that `mayApply` is set and no row of the log has changed since they
    * were read. Otherwise the copies become dead bytes.
    */
-  planRewrite(rewrite: Rewrite, mayTake: boolean, shared: SharedTally): TablePlan {
+  planRewrite(rewrite: Rewrite, mayApply: boolean, shared: SharedTally): TablePlan {
     const { version, from, to, rows, joined, cleanedTo } = rewrite
-    const isTaken = mayTake && version === this.version
-    rewrite.isTaken = isTaken
+    const isApplied = mayApply && version === this.version
+    rewrite.isApplied = isApplied
     for (const extent of to) shared.add(extent)
-    for (const extent of isTaken ? from : to) shared.remove(extent)
-    if (!isTaken) return { operations: [], doomed: [] }
+    for (const extent of isApplied ? from : to) shared.remove(extent)
+    if (!isApplied) return { operations: [], obsolete: [] }
     this.cleanedTo = cleanedTo ?? this.cleanedTo
     this.extentCount += to.length - from.length
-    return joined === undefined ? { operations: rows, doomed: [] } : this.#join(joined, to, rows)
+    return joined === undefined ? { operations: rows, obsolete: [] } : this.#merge(joined, to, rows)
   }
 
-  #join(
-    { segments, segmentId, supersededBy }: JoinedSegments,
+  #merge(
+    { segments, segmentId, supersededBy }: MergedSegments,
     extents: readonly Extent[],
     rows: readonly KeyValueOperation[],
   ): TablePlan {
@@ -148,9 +148,9 @@ export class LogTable {
     assert(segment.next === last?.next, 'compaction left out the end of a segment')
     this.segments.splice(this.segments.indexOf(first), segments.length, segment)
     this.supersede(supersededBy)
-    const doomed = segments.map(({ fileId }) => fileId)
-    const dooming = doomed.flatMap((id) => this.#doom(id))
-    return { operations: [...rows, ...dooming, put(this.#sealedRow(segment))], doomed }
+    const obsolete = segments.map(({ fileId }) => fileId)
+    const obsoleteRows = obsolete.flatMap((id) => this.#markObsolete(id))
+    return { operations: [...rows, ...obsoleteRows, put(this.#sealedRow(segment))], obsolete }
   }
 
   /**
@@ -165,8 +165,8 @@ export class LogTable {
   ): TablePlan {
     const operations: KeyValueOperation[] = []
     const kept = this.segments.filter((segment) => segment.base < offset)
-    const doomed = this.segments.slice(kept.length).map((segment) => segment.fileId)
-    for (const fileId of doomed) operations.push(...this.#doom(fileId))
+    const obsolete = this.segments.slice(kept.length).map((segment) => segment.fileId)
+    for (const fileId of obsolete) operations.push(...this.#markObsolete(fileId))
     const last = kept.at(-1)
     const rebuilt = last === undefined ? undefined : emptySegment(last.fileId, last.base)
     for (const row of rows) {
@@ -191,7 +191,7 @@ export class LogTable {
     if (rebuilt !== undefined) operations.push(put(this.#unsealedRow(rebuilt)))
     this.end = rebuilt?.next ?? offset
     if (this.cleanedTo > this.end) this.cleanedTo = this.end
-    return { operations, doomed }
+    return { operations, obsolete }
   }
 
   /** Raises `supersededBy` to `offset`. */
@@ -225,12 +225,12 @@ export class LogTable {
     shared: SharedTally,
   ): TablePlan {
     const operations = rows.map(remove)
-    const doomed: number[] = []
-    const doomFirst = (first: TableSegment): void => {
+    const obsolete: number[] = []
+    const dropFirst = (first: TableSegment): void => {
       this.extentCount -= first.extentCount
       this.segments.shift()
-      doomed.push(first.fileId)
-      operations.push(...this.#doom(first.fileId))
+      obsolete.push(first.fileId)
+      operations.push(...this.#markObsolete(first.fileId))
     }
     for (const row of rows) {
       const [first] = this.segments
@@ -239,16 +239,16 @@ export class LogTable {
       first.bytes -= removeShared(row, shared)
       first.base = offsetOf(lastOffsetOf(row.key) + 1)
       this.extentCount -= 1
-      if (first.base >= first.next) doomFirst(first)
+      if (first.base >= first.next) dropFirst(first)
     }
-    const left = isLast ? count - doomed.length : 0
-    for (const first of this.segments.slice(0, left)) doomFirst(first)
+    const left = isLast ? count - obsolete.length : 0
+    for (const first of this.segments.slice(0, left)) dropFirst(first)
     const [first] = this.segments
     if (!isLast && first !== undefined) {
       const isOnly = this.segments.length === 1
       operations.push(put(isOnly ? this.#unsealedRow(first) : this.#sealedRow(first)))
     }
-    return { operations, doomed }
+    return { operations, obsolete }
   }
 
   /** Encodes the tail row as of the plans so far. */
@@ -261,7 +261,7 @@ export class LogTable {
    * Returns the base offset of the segment that contains the record before `offset`. A truncation reads rows from
    * there.
    */
-  baseOver(offset: Offset): Offset {
+  segmentBaseBefore(offset: Offset): Offset {
     return this.segments.findLast((segment) => segment.base < offset)?.base ?? this.start
   }
 
@@ -270,8 +270,8 @@ export class LogTable {
     return this.segments.flatMap((segment) => segment.epochs)
   }
 
-  #doom(fileId: number): KeyValueOperation[] {
-    return [{ type: 'delete', key: segmentKey(this.logId, fileId) }, put(doomedRow(fileId))]
+  #markObsolete(fileId: number): KeyValueOperation[] {
+    return [{ type: 'delete', key: segmentKey(this.logId, fileId) }, put(obsoleteFileRow(fileId))]
   }
 
   #sealedRow(segment: TableSegment): KeyValueEntry {
@@ -279,7 +279,7 @@ export class LogTable {
   }
 
   #unsealedRow(segment: TableSegment): KeyValueEntry {
-    this.#summedCount = segment.extentCount
+    this.#summarizedCount = segment.extentCount
     return segmentRow(this.logId, { segment, isSealed: false })
   }
 }

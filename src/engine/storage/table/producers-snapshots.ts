@@ -27,23 +27,23 @@ const keptCount = 4
 export class ProducersSnapshots {
   readonly #logId: number
   /** The snapshots in the table, in offset order. */
-  #kept: readonly ProducersSnapshot[]
+  #stored: readonly ProducersSnapshot[]
   /**
    * At most two snapshots that wait for the table, in offset order: the one that it will reach first, and the newest.
    */
   #waiting: readonly ProducersSnapshot[] = []
   /** Truncated snapshots, whose rows the next table batch removes. */
-  #gone: readonly ProducersSnapshot[] = []
+  #truncated: readonly ProducersSnapshot[] = []
 
   /** `stored` lists the snapshots that are already in the table. */
-  constructor(logId: number, found: readonly ProducersSnapshot[] = []) {
+  constructor(logId: number, stored: readonly ProducersSnapshot[] = []) {
     this.#logId = logId
-    this.#kept = found
+    this.#stored = stored
   }
 
   /** Returns the newest snapshot that is valid for the log. */
   newest(log: LogRange): ProducersSnapshot | undefined {
-    return [...this.#kept, ...this.#waiting].findLast((snapshot) => isOf(log, snapshot))
+    return [...this.#stored, ...this.#waiting].findLast((snapshot) => isValidFor(log, snapshot))
   }
 
   /** Queues a snapshot until `planWrites` finds that the table has reached it. */
@@ -55,41 +55,41 @@ export class ProducersSnapshots {
    * Returns the operations that write the newest snapshot that the table has reached, and that remove obsolete and
    * truncated snapshots. `log` describes the log as the table sees it.
    */
-  reached(log: LogRange, segmentOver: (end: Offset) => Offset): readonly KeyValueOperation[] {
+  planWrites(log: LogRange, segmentBaseOf: (end: Offset) => Offset): readonly KeyValueOperation[] {
     const isReached = ({ endOffset }: ProducersSnapshot): boolean => endOffset <= log.end
-    const newest = this.#waiting.findLast((each) => isReached(each) && isOf(log, each))
+    const newest = this.#waiting.findLast((each) => isReached(each) && isValidFor(log, each))
     this.#waiting = this.#waiting.filter((each) => !isReached(each))
-    const truncatedRows = this.#gone.map((each) => this.#remove(each))
-    this.#gone = []
+    const truncatedRows = this.#truncated.map((each) => this.#remove(each))
+    this.#truncated = []
     if (newest === undefined) return truncatedRows
-    const earlier = this.#kept.filter(
-      (kept) => isOf(log, kept) && kept.endOffset < newest.endOffset,
+    const earlier = this.#stored.filter(
+      (kept) => isValidFor(log, kept) && kept.endOffset < newest.endOffset,
     )
     const lastOfSegments = earlier.filter((each, index) => {
       const next = earlier[index + 1]
-      return next === undefined || segmentOver(next.endOffset) !== segmentOver(each.endOffset)
+      return next === undefined || segmentBaseOf(next.endOffset) !== segmentBaseOf(each.endOffset)
     })
     const kept = [...lastOfSegments.slice(-keptCount), newest]
-    const gone = this.#kept.filter(
+    const gone = this.#stored.filter(
       (each) => !kept.includes(each) && each.endOffset !== newest.endOffset,
     )
-    this.#kept = kept
+    this.#stored = kept
     const removed = gone.map((each) => this.#remove(each))
     return [...truncatedRows, ...removed, put(producersRow(this.#logId, newest))]
   }
 
   /** True if the records below `start` are covered only by a snapshot that is not yet in the table. */
-  isAwaitedAt(start: Offset): boolean {
+  isPendingAt(start: Offset): boolean {
     const isEnough = ({ endOffset }: ProducersSnapshot): boolean => endOffset >= start
-    return this.#waiting.some(isEnough) && !this.#kept.some(isEnough)
+    return this.#waiting.some(isEnough) && !this.#stored.some(isEnough)
   }
 
   /** Drops the snapshots beyond the truncation offset `end`. */
   truncateTo(end: Offset): void {
-    const isLeft = ({ endOffset }: ProducersSnapshot): boolean => endOffset <= end
-    this.#gone = [...this.#gone, ...this.#kept.filter((each) => !isLeft(each))]
-    this.#kept = this.#kept.filter(isLeft)
-    this.#waiting = this.#waiting.filter(isLeft)
+    const survives = ({ endOffset }: ProducersSnapshot): boolean => endOffset <= end
+    this.#truncated = [...this.#truncated, ...this.#stored.filter((each) => !survives(each))]
+    this.#stored = this.#stored.filter(survives)
+    this.#waiting = this.#waiting.filter(survives)
   }
 
   #remove({ endOffset }: ProducersSnapshot): KeyValueOperation {
@@ -97,7 +97,10 @@ export class ProducersSnapshots {
   }
 }
 
-function isOf({ start, end, epochs }: LogRange, { endOffset, epoch }: ProducersSnapshot): boolean {
+function isValidFor(
+  { start, end, epochs }: LogRange,
+  { endOffset, epoch }: ProducersSnapshot,
+): boolean {
   if (endOffset < start || endOffset > end) return false
   return endOffset === start || epochs.epochAt(offsetOf(endOffset - 1)) === epoch
 }

@@ -126,7 +126,7 @@ export interface ScrubCursor {
 }
 
 /** The byte counts of a shared segment file. */
-export interface SharedUse {
+export interface SharedUsage {
   /** Bytes that extents still reference. */
   readonly live: number
   readonly written: number
@@ -135,12 +135,12 @@ export interface SharedUse {
 /** Returns the row of a newly created log. */
 export function newLogRow(
   logId: number,
-  what: Pick<LogRow, 'topicId' | 'partition' | 'flush' | 'segmentBytes'> & {
+  options: Pick<LogRow, 'topicId' | 'partition' | 'flush' | 'segmentBytes'> & {
     readonly role?: LogRole
     readonly copy?: number
   },
 ): LogRow {
-  const { topicId, partition, flush, segmentBytes, role = 'current', copy = 0 } = what
+  const { topicId, partition, flush, segmentBytes, role = 'current', copy = 0 } = options
   const fresh = { unclean: undefined, droppedBy: undefined }
   return { logId, topicId, partition, flush, segmentBytes, role, copy, ...fresh }
 }
@@ -156,11 +156,11 @@ export function logRow(row: LogRow): KeyValueEntry {
     .int64(row.droppedBy ?? -1)
     .uint8(roles.indexOf(row.role))
     .uint32(row.copy)
-  return sealed(idKey('log', row.logId), writer)
+  return withChecksum(idKey('log', row.logId), writer)
 }
 
 export function decodeLogRow(entry: KeyValueEntry): LogRow | undefined {
-  return decoded(entry, (reader) => {
+  return decodeChecked(entry, (reader) => {
     const id = reader.text()
     if (!isUuid(id)) return undefined
     const partition = partitionIndex(reader.int32())
@@ -194,11 +194,11 @@ export function tailRow(row: TailRow): KeyValueEntry {
     .int64(row.settledThrough)
     .int64(row.cleanedTo)
     .int64(row.supersededBy)
-  return sealed(idKey('tail', row.logId), writer)
+  return withChecksum(idKey('tail', row.logId), writer)
 }
 
 export function decodeTailRow(entry: KeyValueEntry): TailRow | undefined {
-  return decoded(entry, (reader) => {
+  return decodeChecked(entry, (reader) => {
     const row = {
       logId: uint32At(entry.key, 1),
       start: offset(reader.int64()),
@@ -227,11 +227,11 @@ export function segmentRow(logId: number, { segment, isSealed }: SegmentRow): Ke
     writer.int64(segment.maxTimestampAt).uint32(epochs.length)
     for (const each of epochs) writer.int32(each.epoch).int64(each.startOffset)
   }
-  return sealed(segmentKey(logId, segment.fileId), writer)
+  return withChecksum(segmentKey(logId, segment.fileId), writer)
 }
 
 export function decodeSegmentRow(entry: KeyValueEntry): SegmentRow | undefined {
-  return decoded(entry, (reader) => {
+  return decodeChecked(entry, (reader) => {
     const segment = emptySegment(uint32At(entry.key, 5), offset(reader.int64()))
     const kind = reader.uint8()
     if (kind === 0) return { segment, isSealed: false }
@@ -253,11 +253,11 @@ export function batchRow(row: BatchRow): KeyValueEntry {
     .uint32(row.rowCount)
     .uint32(row.rowsCrc)
     .int64(row.denseFrom)
-  return sealed(batchKey(row.number), writer)
+  return withChecksum(batchKey(row.number), writer)
 }
 
 export function decodeBatchRow(entry: KeyValueEntry): Omit<BatchRow, 'number'> | undefined {
-  return decoded(entry, (reader) => ({
+  return decodeChecked(entry, (reader) => ({
     rowCount: reader.uint32(),
     rowsCrc: reader.uint32(),
     denseFrom: reader.int64(),
@@ -267,11 +267,11 @@ export function decodeBatchRow(entry: KeyValueEntry): Omit<BatchRow, 'number'> |
 export function producersRow(logId: number, snapshot: ProducersSnapshot): KeyValueEntry {
   const { endOffset, epoch: lastEpoch, bytes } = snapshot
   const writer = new ByteWriter(bytes.length + 8).uint8(formatNumber).int32(lastEpoch).bytes(bytes)
-  return sealed(producersKey(logId, endOffset), writer)
+  return withChecksum(producersKey(logId, endOffset), writer)
 }
 
 export function decodeProducersRow(entry: KeyValueEntry): ProducersSnapshot | undefined {
-  return decoded(entry, (reader) => {
+  return decodeChecked(entry, (reader) => {
     const lastEpoch = epoch(reader.int32())
     const bytes = reader.bytes(reader.remaining).slice()
     return { endOffset: lastOffsetOf(entry.key), epoch: lastEpoch, bytes }
@@ -289,11 +289,11 @@ export function scrubRow(cursor: ScrubCursor): KeyValueEntry {
     .int64(cursor.bytes)
     .int64(cursor.damagedCount)
     .int64(cursor.lastDamagedCount)
-  return sealed(idKey('scrub', 0), writer)
+  return withChecksum(idKey('scrub', 0), writer)
 }
 
 export function decodeScrubRow(entry: KeyValueEntry): ScrubCursor | undefined {
-  return decoded(entry, (reader) => {
+  return decodeChecked(entry, (reader) => {
     const startedAtMs = reader.int64()
     const lastEndedAtMs = reader.int64()
     return {
@@ -309,31 +309,31 @@ export function decodeScrubRow(entry: KeyValueEntry): ScrubCursor | undefined {
   })
 }
 
-export function sharedRow(fileId: number, { live, written }: SharedUse): KeyValueEntry {
+export function sharedRow(fileId: number, { live, written }: SharedUsage): KeyValueEntry {
   const writer = new ByteWriter(24).uint8(formatNumber).int64(live).int64(written)
-  return sealed(idKey('shared', fileId), writer)
+  return withChecksum(idKey('shared', fileId), writer)
 }
 
-export function decodeSharedRow(entry: KeyValueEntry): SharedUse | undefined {
-  return decoded(entry, (reader) => ({ live: reader.int64(), written: reader.int64() }))
+export function decodeSharedRow(entry: KeyValueEntry): SharedUsage | undefined {
+  return decodeChecked(entry, (reader) => ({ live: reader.int64(), written: reader.int64() }))
 }
 
 /** Encodes the row that marks a file as obsolete, so that it is deleted even after a restart. */
-export function doomedRow(fileId: number): KeyValueEntry {
-  return sealed(idKey('doomed', fileId), new ByteWriter(8).uint8(formatNumber))
+export function obsoleteFileRow(fileId: number): KeyValueEntry {
+  return withChecksum(idKey('doomed', fileId), new ByteWriter(8).uint8(formatNumber))
 }
 
 /** Encodes the row that says that entire logs may be missing. It is kept until the controller has recorded that. */
-export function missingRow(): KeyValueEntry {
-  return sealed(idKey('missing', 0), new ByteWriter(8).uint8(formatNumber))
+export function missingLogsRow(): KeyValueEntry {
+  return withChecksum(idKey('missing', 0), new ByteWriter(8).uint8(formatNumber))
 }
 
 /** True if an obsolete-file row passes its CRC check. With a corrupt key, the wrong file would be deleted. */
-export function isDoomedRow(entry: KeyValueEntry): boolean {
-  return decoded(entry, () => true) === true
+export function isObsoleteFileRow(entry: KeyValueEntry): boolean {
+  return decodeChecked(entry, () => true) === true
 }
 
-function sealed(key: Uint8Array, writer: ByteWriter): KeyValueEntry {
+function withChecksum(key: Uint8Array, writer: ByteWriter): KeyValueEntry {
   const body = writer.finish()
   const value = new Uint8Array(body.length + crcBytes)
   value.set(body)
@@ -341,7 +341,7 @@ function sealed(key: Uint8Array, writer: ByteWriter): KeyValueEntry {
   return { key, value }
 }
 
-function decoded<T>(
+function decodeChecked<T>(
   entry: KeyValueEntry,
   read: (reader: ByteReader) => T | undefined,
 ): T | undefined {

@@ -31,7 +31,7 @@ import { put, remove, type LogTable, type Rewrite, type TablePlan } from './log-
 import { batchRow, logRow, type LogRow } from './rows.ts'
 
 /** A change to one log's rows. */
-export interface TableWork {
+export interface TableChange {
   readonly log: LogState
   readonly act:
     | { readonly type: 'extents'; readonly extents: readonly Extent[] }
@@ -56,10 +56,10 @@ export interface TableWork {
 }
 
 /** A change to one log, or raw row operations. */
-type QueuedWork = TableWork | { readonly rows: readonly KeyValueOperation[] }
+type QueuedChange = TableChange | { readonly rows: readonly KeyValueOperation[] }
 
 /** A segment file that no row references any more. */
-export interface DoomedFile {
+export interface ObsoleteFile {
   readonly fileId: number
   readonly delayMs: number
 }
@@ -70,7 +70,7 @@ export interface TableDeps extends IncarnationDeps {
 }
 
 /** The recovered table state from which a new incarnation continues. */
-export interface FoundTable {
+export interface RecoveredTable {
   /** The number of the last batch. Batch rows exist from `denseFrom` up to this number. */
   readonly lastNumber: number
   readonly denseFrom: number
@@ -80,14 +80,14 @@ export interface FoundTable {
   readonly dropped: readonly LogRow[]
 }
 
-interface SegmentTableDeps extends IncarnationDeps, FoundTable {
+interface SegmentTableDeps extends IncarnationDeps, RecoveredTable {
   readonly store: KeyValueStore
   readonly shared: SharedSpace
 }
 
-const gatherMs = 50
-const gatherCountMax = 256
-const batchWorksMax = 512
+const lingerMs = 50
+const lingerCountMax = 256
+const batchChangesMax = 512
 /**
  * The number of batch rows to keep. It is more than LevelDB's two 1 MiB log files can hold, so a lost batch always
  * leaves a visible gap.
@@ -105,39 +105,39 @@ export class SegmentTable {
   readonly written = new Notifier()
   readonly #deps: SegmentTableDeps
   readonly #writing: Coalescer
-  readonly #queue: QueuedWork[] = []
-  readonly #doomed: DoomedFile[]
+  readonly #queue: QueuedChange[] = []
+  readonly #obsolete: ObsoleteFile[]
   /** Keyed by log ID. */
   readonly #dropped: Map<number, LogRow>
   #number: number
   #denseFrom: number
   readonly #arrival = new Notifier()
-  readonly #hurried = new Notifier()
+  readonly #expedited = new Notifier()
   /** True once the queued changes have lingered long enough. */
-  #isGathered = false
+  #hasLingered = false
 
   constructor(deps: SegmentTableDeps) {
     this.store = deps.store
     this.#deps = deps
     this.#number = deps.lastNumber
     this.#denseFrom = deps.denseFrom
-    this.#doomed = deps.doomed.map((fileId) => ({ fileId, delayMs: 0 }))
+    this.#obsolete = deps.doomed.map((fileId) => ({ fileId, delayMs: 0 }))
     this.#dropped = new Map(deps.dropped.map((row) => [row.logId, row]))
     this.#writing = new Coalescer(async () => this.#writeAll())
   }
 
   /** Queues a change, which is written within 50 ms. */
-  enqueue(work: QueuedWork): void {
-    this.#queue.push(work)
-    if ('log' in work) work.log.rowsFollow()
+  enqueue(change: QueuedChange): void {
+    this.#queue.push(change)
+    if ('log' in change) change.log.beginTableChange()
     if (this.#queue.length === 1) this.#arrival.notify()
-    if (this.#queue.length === gatherCountMax) this.hurry()
+    if (this.#queue.length === lingerCountMax) this.expedite()
   }
 
   /** Updates fields in the rows of the given logs. The change is durable when this resolves. */
-  async change(logs: readonly LogState[], fields: Partial<LogRow>): Promise<void> {
+  async updateLogRows(logs: readonly LogState[], fields: Partial<LogRow>): Promise<void> {
     for (const log of logs) {
-      log.change(fields)
+      log.updateRow(fields)
       this.enqueue({ log, act: { type: 'extents', extents: [] }, row: log.row })
     }
     await this.flushMarked()
@@ -155,14 +155,14 @@ export class SegmentTable {
   }
 
   /** Returns and clears the list of obsolete files. The caller must delete them. */
-  takeDoomed(): readonly DoomedFile[] {
-    return this.#doomed.splice(0)
+  takeObsolete(): readonly ObsoleteFile[] {
+    return this.#obsolete.splice(0)
   }
 
   /** Writes the queued changes without lingering. */
-  hurry(): void {
-    this.#isGathered = this.#queue.length > 0
-    this.#hurried.notify()
+  expedite(): void {
+    this.#hasLingered = this.#queue.length > 0
+    this.#expedited.notify()
   }
 
   /** Returns up to `countMax` extents of a log that end after `from`, stopping at the first corrupt row. */
@@ -178,14 +178,14 @@ export class SegmentTable {
   }
 
   /** Returns the first extent of a log that ends after `from` and has a valid row. */
-  async nextSound(logId: number, from: Offset): Promise<Extent | undefined> {
+  async nextValidExtent(logId: number, from: Offset): Promise<Extent | undefined> {
     const cursor = this.store.cursor(extentsFrom(logId, from))
     try {
       for (;;) {
         const rows = await cursor.next(scanCount)
         if (rows.length === 0) return undefined
-        const sound = rows.map(decodeExtent).find((extent) => extent !== undefined)
-        if (sound !== undefined) return sound
+        const valid = rows.map(decodeExtent).find((extent) => extent !== undefined)
+        if (valid !== undefined) return valid
       }
     } finally {
       await cursor.close()
@@ -195,15 +195,15 @@ export class SegmentTable {
   /** Writes queued changes until `signal` aborts, lingering for 50 ms unless the queue is long. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, guard } = this.#deps
-    const timeout = { clock, ms: gatherMs }
+    const timeout = { clock, ms: lingerMs }
     while (!signal.aborted && guard.failure() === undefined)
       if (this.#queue.length === 0) await this.#arrival.wait({ signal })
-      else if (this.#isGathered) {
-        this.#isGathered = false
+      else if (this.#hasLingered) {
+        this.#hasLingered = false
         await this.flush()
       } else {
-        await this.#hurried.wait({ signal, timeout })
-        this.#isGathered = true
+        await this.#expedited.wait({ signal, timeout })
+        this.#hasLingered = true
       }
   }
 
@@ -219,30 +219,31 @@ export class SegmentTable {
    * its log's rows waits for the next batch if this batch modifies that log, because unwritten rows cannot be read.
    */
   async #writeOne(countMax: number): Promise<number> {
-    const works: QueuedWork[] = []
+    const changes: QueuedChange[] = []
     const changed = new Set<LogState>()
     const rewritten = new Set<LogTable>()
     const operations: KeyValueOperation[] = []
-    const doomed: DoomedFile[] = []
+    const obsolete: ObsoleteFile[] = []
     const shared = new SharedTally()
     let isPartial = false
-    for (const work of this.#queue.slice(0, Math.min(batchWorksMax, countMax))) {
-      if ('rows' in work) {
+    for (const change of this.#queue.slice(0, Math.min(batchChangesMax, countMax))) {
+      if ('rows' in change) {
         // Push one at a time, because spreading a long array could exceed the argument limit.
-        for (const operation of work.rows) operations.push(operation)
-        works.push(work)
+        for (const operation of change.rows) operations.push(operation)
+        changes.push(change)
         continue
       }
-      const { log, act, row, settledThrough } = work
+      const { log, act, row, settledThrough } = change
       const { table, policy } = log
       const readsRows = act.type !== 'extents' && act.type !== 'rewrite'
       if (readsRows && (changed.has(log) || operations.length >= dropRowsMax)) break
-      const plan = await this.#plan(work, shared)
-      works.push(work)
+      const plan = await this.#plan(change, shared)
+      changes.push(change)
       changed.add(log)
       for (const operation of plan.operations) operations.push(operation)
       if (row !== undefined) operations.push(put(logRow(row)))
-      for (const fileId of plan.doomed) doomed.push({ fileId, delayMs: policy.fileDeleteDelayMs })
+      for (const fileId of plan.obsolete)
+        obsolete.push({ fileId, delayMs: policy.fileDeleteDelayMs })
       if (settledThrough !== undefined) table.settledThrough = settledThrough
       if (act.type === 'extents') table.supersede(log.supersededBy())
       else if (plan.operations.length > 0) {
@@ -252,37 +253,40 @@ export class SegmentTable {
       isPartial = plan.isPartial === true
       if (isPartial) break
     }
-    const done = this.#queue.splice(0, isPartial ? works.length - 1 : works.length)
+    const done = this.#queue.splice(0, isPartial ? changes.length - 1 : changes.length)
     for (const log of changed) operations.push(...rowsOf(log))
     operations.push(...this.#forgetDropped(changed))
-    const ofShared = this.#deps.shared.plan(shared)
-    operations.push(...ofShared.operations)
-    for (const fileId of ofShared.doomed) doomed.push({ fileId, delayMs: 0 })
-    await this.#commit(done, operations, doomed)
+    const sharedPlan = this.#deps.shared.plan(shared)
+    operations.push(...sharedPlan.operations)
+    for (const fileId of sharedPlan.obsolete) obsolete.push({ fileId, delayMs: 0 })
+    await this.#commit(done, operations, obsolete)
     for (const table of rewritten) table.version += 1
     return done.length
   }
 
-  async #plan({ log, act }: TableWork, shared: SharedTally): Promise<TablePlan> {
+  async #plan({ log, act }: TableChange, shared: SharedTally): Promise<TablePlan> {
     const { table, logId } = log
     if (act.type === 'extents') return table.planExtents(act.extents, shared)
     // Apply a rewrite only to an open log: a truncation in progress has already read the rows that would be replaced.
     if (act.type === 'rewrite') return table.planRewrite(act.rewrite, log.phase === 'open', shared)
-    let gone = rangeOfLog('quarantine', logId)
+    let quarantineRange = rangeOfLog('quarantine', logId)
     let plan: TablePlan
     if (act.type === 'truncate') {
-      const rows = await allRows(this.store, extentsFrom(logId, table.baseOver(act.offset)))
+      const rows = await allRows(
+        this.store,
+        extentsFrom(logId, table.segmentBaseBefore(act.offset)),
+      )
       plan = table.planTruncation(act.offset, rows, act.shortened, shared)
-      gone = { ...gone, from: extentKey('quarantine', logId, act.offset) }
+      quarantineRange = { ...quarantineRange, from: extentKey('quarantine', logId, act.offset) }
     } else if (act.type === 'restart') {
       const rows = await allRows(this.store, rangeOfLog('extent', logId))
       plan = table.planRestart(act.offset, rows, shared)
     } else {
       plan = await this.#planStart(table, act, shared)
-      gone = { ...gone, to: extentKey('quarantine', logId, table.start) }
+      quarantineRange = { ...quarantineRange, to: extentKey('quarantine', logId, table.start) }
     }
     // Remove the quarantine rows of the removed range, because other records may reuse its offsets.
-    const quarantine = await allRows(this.store, gone)
+    const quarantine = await allRows(this.store, quarantineRange)
     return { ...plan, operations: [...plan.operations, ...quarantine.map(remove)] }
   }
 
@@ -294,9 +298,9 @@ export class SegmentTable {
   ): Promise<TablePlan> {
     table.moveStart(act.offset)
     const count = table.droppableCount(act.mayDropLast)
-    const bound = table.segments[count]?.base
+    const firstKept = table.segments[count]?.base
     const whole = rangeOfLog('extent', table.logId)
-    const to = bound === undefined ? whole.to : extentsFrom(table.logId, bound).from
+    const to = firstKept === undefined ? whole.to : extentsFrom(table.logId, firstKept).from
     const rows = count <= 0 ? [] : await this.store.scan({ from: whole.from, to }, dropRowsMax)
     const isLast = rows.length < dropRowsMax
     return { ...table.planDrop(rows, { count, isLast }, shared), isPartial: !isLast }
@@ -306,17 +310,17 @@ export class SegmentTable {
   #forgetDropped(changed: ReadonlySet<LogState>): readonly KeyValueOperation[] {
     for (const { phase, row } of changed) if (phase === 'dropped') this.#dropped.set(row.logId, row)
     const { rings } = this.#deps.mark.state()
-    const gone = [...this.#dropped.values()].filter(
+    const quarantineRange = [...this.#dropped.values()].filter(
       ({ droppedBy = 0, flush }) => droppedBy < rings[flush].floor,
     )
-    for (const { logId } of gone) this.#dropped.delete(logId)
-    return gone.map(({ logId }) => remove({ key: idKey('log', logId) }))
+    for (const { logId } of quarantineRange) this.#dropped.delete(logId)
+    return quarantineRange.map(({ logId }) => remove({ key: idKey('log', logId) }))
   }
 
   async #commit(
-    works: readonly QueuedWork[],
+    changes: readonly QueuedChange[],
     operations: KeyValueOperation[],
-    doomed: readonly DoomedFile[],
+    obsolete: readonly ObsoleteFile[],
   ): Promise<void> {
     const number = this.#number + 1
     const lastToKeep = number - numberRowsKept
@@ -333,15 +337,15 @@ export class SegmentTable {
     operations.push(put(batchRow({ number, rowCount, rowsCrc, denseFrom: this.#denseFrom })))
     await this.store.batch(operations, { sync: true })
     this.#number = number
-    this.#deps.mark.noteTable(number)
-    for (const work of works) {
-      if ('rows' in work) continue
-      const { log, act, holds = [] } = work
+    this.#deps.mark.recordTable(number)
+    for (const change of changes) {
+      if ('rows' in change) continue
+      const { log, act, holds = [] } = change
       for (const life of holds) life.ring.release(life)
-      if (act.type === 'rewrite') log.wasRewritten(act.rewrite)
-      log.rowsAreWritten(act.type === 'extents' ? act.extents : undefined)
+      if (act.type === 'rewrite') log.applyRewrite(act.rewrite)
+      log.endTableChange(act.type === 'extents' ? act.extents : undefined)
     }
-    this.#doomed.push(...doomed)
+    this.#obsolete.push(...obsolete)
     this.written.notify()
   }
 }
@@ -354,11 +358,11 @@ export async function allRows(
   const cursor = store.cursor(range)
   const rows: KeyValueEntry[] = []
   for (
-    let some = await cursor.next(scanCount);
-    some.length > 0;
-    some = await cursor.next(scanCount)
+    let page = await cursor.next(scanCount);
+    page.length > 0;
+    page = await cursor.next(scanCount)
   )
-    for (const row of some) rows.push(row)
+    for (const row of page) rows.push(row)
   await cursor.close()
   return rows
 }
@@ -375,6 +379,8 @@ function rowsOf({
   producers,
 }: LogState): readonly KeyValueOperation[] {
   const tail = table.tail()
-  const reached = producers.reached({ start, end: table.end, epochs }, (end) => table.baseOver(end))
+  const reached = producers.planWrites({ start, end: table.end, epochs }, (end) =>
+    table.segmentBaseBefore(end),
+  )
   return [phase === 'dropped' ? remove(tail) : put(tail), ...reached]
 }

@@ -34,19 +34,19 @@ import { StorageFault } from '../../ports/fault.ts'
 import { Turns } from '../../runtime/turns.ts'
 import { type CompactionResult, type CompactionTask } from './compaction-task.ts'
 import { type LogReader } from '../log/log-reader.ts'
-import { type LogState, nameOf } from '../log/log-state.ts'
+import { type LogState, logName } from '../log/log-state.ts'
 import { extentBytesMax } from '../log/placement.ts'
 import { batchesOf, runOf } from '../log/run.ts'
 import { type Extent } from '../table/extent.ts'
 import { type TableSegment } from '../table/rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'
-import { type ExtentCopier, type Mover } from './mover.ts'
+import { type ExtentCopier, type ExtentRewriter } from './mover.ts'
 
 const extentsPerScan = 256
 
 interface CleanerDeps extends TableDeps {
   readonly reader: LogReader
-  readonly mover: Mover
+  readonly rewriter: ExtentRewriter
 }
 
 /**
@@ -59,11 +59,11 @@ export async function clean(
   task: CompactionTask,
 ): Promise<CompactionResult> {
   deps.guard.assertWritable()
-  return deps.mover.alone(log, async () => new Cleaning(deps, log, task).run())
+  return deps.rewriter.runExclusive(log, async () => new Compaction(deps, log, task).run())
 }
 
 /** Adjacent sealed segments that are merged into one. */
-interface Neighbours {
+interface SegmentGroup {
   readonly base: Offset
   readonly next: Offset
   /** The offset map is complete below this offset. */
@@ -72,7 +72,7 @@ interface Neighbours {
 }
 
 /** One compaction run on one log. */
-class Cleaning {
+class Compaction {
   readonly #deps: CleanerDeps
   readonly #log: LogState
   readonly #task: CompactionTask
@@ -98,33 +98,33 @@ class Cleaning {
     const sealed = this.#log.table.segments.slice(0, -1).filter(({ next }) => next <= upTo)
     const last = sealed.at(-1)
     if (last === undefined) return { cleanedTo: from, bytesBefore: 0, bytesAfter: 0 }
-    const noted = await this.#noteKeys(sealed, from)
-    const rewritten = sealed.filter(({ base }) => base < noted)
+    const mappedTo = await this.#buildOffsetMap(sealed, from)
+    const rewritten = sealed.filter(({ base }) => base < mappedTo)
     const groups = groupSegments(rewritten, { upTo: last.next, segmentBytes })
     let bytesAfter = 0
     for (const [index, segments] of groups.entries()) {
       const isLast = index === groups.length - 1
-      bytesAfter += await this.#rewrite(segments, noted, isLast ? noted : undefined)
+      bytesAfter += await this.#rewrite(segments, mappedTo, isLast ? mappedTo : undefined)
     }
     const bytesBefore = rewritten.reduce((sum, { bytes }) => sum + bytes, 0)
-    return { cleanedTo: noted, bytesBefore, bytesAfter }
+    return { cleanedTo: mappedTo, bytesBefore, bytesAfter }
   }
 
   /**
    * Maps each key to its newest offset. Returns the offset reached, which is earlier than planned if the map fills up.
    */
-  async #noteKeys(sealed: readonly TableSegment[], from: Offset): Promise<Offset> {
-    let noted = from
+  async #buildOffsetMap(sealed: readonly TableSegment[], from: Offset): Promise<Offset> {
+    let mappedTo = from
     for (const segment of sealed) {
       if (segment.next <= from) continue
       for await (const batch of this.#batchesOf(segment.base, segment.next, [])) {
         if (nextOffset(batch, 0) <= from || this.#transactions.isAborted(batch)) continue
-        const full = await this.#whenReadable(batch, (inflated) => noteKeys(inflated, this.#keys))
+        const full = await this.#walkRecords(batch, (inflated) => noteKeys(inflated, this.#keys))
         if (full !== undefined) return full
       }
-      noted = segment.next
+      mappedTo = segment.next
     }
-    return noted
+    return mappedTo
   }
 
   /** Replaces a group of segments with a copy of their surviving records. Returns the size of the copy. */
@@ -133,28 +133,28 @@ class Cleaning {
     upTo: Offset,
     cleanedTo: Offset | undefined,
   ): Promise<number> {
-    const { mark, mover } = this.#deps
+    const { mark, rewriter } = this.#deps
     const [first] = segments
     const last = segments.at(-1)
     if (first === undefined || last === undefined) return 0
-    const segmentId = await mark.takeId('file')
+    const segmentId = await mark.allocateId('file')
     const present = new Set(this.#log.table.segments)
     if (!segments.every((each) => present.has(each)))
-      throw this.#isOver('was truncated during compaction')
-    const copier = mover.beginCopy(this.#log)
+      throw this.#abortFault('was truncated during compaction')
+    const copier = rewriter.beginCopy(this.#log)
     try {
       const group = { base: first.base, next: last.next, upTo, segmentId }
       const { from, bytes, hasChanged } = await this.#copy(group, copier)
-      this.#assertGoesOn()
+      this.#assertNotAborted()
       const joined = { segments, segmentId, supersededBy: upTo }
-      const isTaken =
+      const isApplied =
         hasChanged || segments.length > 1
           ? await copier.replace(from, { joined, cleanedTo })
-          : await mover.beginCopy(this.#log).replace([], { cleanedTo })
-      if (!isTaken) throw this.#isOver('was truncated during compaction')
+          : await rewriter.beginCopy(this.#log).replace([], { cleanedTo })
+      if (!isApplied) throw this.#abortFault('was truncated during compaction')
       return bytes
     } finally {
-      await copier.giveUp()
+      await copier.discard()
     }
   }
 
@@ -163,7 +163,7 @@ class Cleaning {
    * run.
    */
   async #copy(
-    group: Neighbours,
+    group: SegmentGroup,
     copier: ExtentCopier,
   ): Promise<{
     readonly from: readonly Extent[]
@@ -202,26 +202,26 @@ class Cleaning {
       batchesBytes = 0
     }
     for await (const batch of this.#batchesOf(group.base, group.next, from)) {
-      const left = await this.#leftOf(batch, rules, ends)
-      hasChanged ||= left !== batch
-      if (left === undefined) continue
+      const compacted = await this.#compactBatch(batch, rules, ends)
+      hasChanged ||= compacted !== batch
+      if (compacted === undefined) continue
       const [head] = batches
-      const isOther = head !== undefined && leaderEpoch(head, 0) !== leaderEpoch(left, 0)
-      if (isOther || batchesBytes + left.length > extentBytesMax) await close()
-      batches.push(left)
-      batchesBytes += left.length
+      const isNewEpoch = head !== undefined && leaderEpoch(head, 0) !== leaderEpoch(compacted, 0)
+      if (isNewEpoch || batchesBytes + compacted.length > extentBytesMax) await close()
+      batches.push(compacted)
+      batchesBytes += compacted.length
     }
     await close()
     return { from, bytes, hasChanged }
   }
 
   /** Returns the compacted form of a batch, or undefined if the batch is removed. */
-  async #leftOf(
+  async #compactBatch(
     batch: Uint8Array,
     rules: SurvivalRules,
     ends: BatchEnds,
   ): Promise<Uint8Array | undefined> {
-    const thinned = await this.#whenReadable(batch, (inflated) => thinBatch(inflated, rules))
+    const thinned = await this.#walkRecords(batch, (inflated) => thinBatch(inflated, rules))
     if (thinned === undefined || thinned.type === 'whole') return batch
     if (thinned.type === 'empty') {
       if (!mustKeepHeader(batch, ends)) return undefined
@@ -236,7 +236,7 @@ class Cleaning {
    * Decompresses a batch and runs `walk` over its records. Returns undefined if the body cannot be decoded, in which
    * case the batch is kept unchanged.
    */
-  async #whenReadable<T>(
+  async #walkRecords<T>(
     batch: Uint8Array,
     walk: (inflated: InflatedBatch) => Generator<undefined, T>,
   ): Promise<T | undefined> {
@@ -263,10 +263,10 @@ class Cleaning {
     for (let at = from; at < to;) {
       const extents = await table.extentsAt(this.#log.logId, at, extentsPerScan)
       const last = extents.at(-1)
-      if (last === undefined) throw this.#isOver('lost an extent row during compaction')
+      if (last === undefined) throw this.#abortFault('lost an extent row during compaction')
       for (const extent of extents.filter(({ next }) => next <= to)) {
         await throttle.take(extent.length, signal)
-        this.#assertGoesOn()
+        this.#assertNotAborted()
         const bytes = await reader.bytesOfExtent(this.#log, extent, true)
         read.push(extent)
         for (const batch of batchesOf(bytes)) {
@@ -278,13 +278,13 @@ class Cleaning {
     }
   }
 
-  #assertGoesOn(): void {
+  #assertNotAborted(): void {
     this.#deps.guard.assertWritable()
-    if (this.#task.signal.aborted) throw this.#isOver('had its compaction aborted')
-    if (this.#log.phase === 'dropped') throw this.#isOver('was dropped')
+    if (this.#task.signal.aborted) throw this.#abortFault('had its compaction aborted')
+    if (this.#log.phase === 'dropped') throw this.#abortFault('was dropped')
   }
 
-  #isOver(why: string): StorageFault {
-    return new StorageFault('closed', `${nameOf(this.#log)} ${why}`)
+  #abortFault(reason: string): StorageFault {
+    return new StorageFault('closed', `${logName(this.#log)} ${reason}`)
   }
 }

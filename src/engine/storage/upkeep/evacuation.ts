@@ -12,7 +12,7 @@ import { type SharedSpace } from '../files/shared-space.ts'
 import { type LogReader } from '../log/log-reader.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type Extent } from '../table/extent.ts'
-import { type Mover, type ExtentRewriterDeps } from './mover.ts'
+import { type ExtentRewriter, type ExtentRewriterDeps } from './mover.ts'
 
 const extentsPerScan = 256
 /** A rate that does not noticeably affect producers and consumers. */
@@ -22,10 +22,10 @@ interface EvacuationDeps extends ExtentRewriterDeps {
   readonly logs: ReadonlySet<LogState>
   readonly shared: SharedSpace
   readonly reader: LogReader
-  readonly mover: Mover
+  readonly rewriter: ExtentRewriter
 }
 
-interface Task {
+interface EvacuationTask {
   readonly fileIds: ReadonlySet<number>
   /** The live bytes that could not be read, by file ID. */
   readonly unreadable: Map<number, number>
@@ -50,28 +50,31 @@ export class Evacuation {
   async run(signal: AbortSignal): Promise<void> {
     const { guard, shared, writers, table, disk } = this.#deps
     while (!signal.aborted && guard.isWritable()) {
-      writers.leaveWaste()
-      const fileIds = shared.wasteful(disk.level() === 'full')
+      writers.abandonWastedFiles()
+      const fileIds = shared.filesToEvacuate(disk.level() === 'full')
       if (fileIds.size > 0) await this.#evacuate({ fileIds, unreadable: new Map(), signal })
       else await Notifier.any([table.written, disk.changed], { signal })
     }
   }
 
-  async #evacuate(task: Task): Promise<void> {
-    const { shared, logs, mover } = this.#deps
+  async #evacuate(task: EvacuationTask): Promise<void> {
+    const { shared, logs, rewriter } = this.#deps
     // Handle logs that are being compacted last, because waiting for them can take a long time.
-    const rank = (log: LogState): number => (mover.isBusy(log) ? 1 : 0)
+    const rank = (log: LogState): number => (rewriter.isBusy(log) ? 1 : 0)
     for (const log of [...logs].sort((left, right) => rank(left) - rank(right)))
-      await mover.alone(log, async () => this.#empty(log, task))
-    shared.evacuated(task.fileIds, task.unreadable)
+      await rewriter.runExclusive(log, async () => this.#evacuateLog(log, task))
+    shared.recordEvacuation(task.fileIds, task.unreadable)
   }
 
   /** Moves one log's extents out of the task's files. */
-  async #empty(log: LogState, { fileIds, unreadable, signal }: Task): Promise<void> {
-    const { table, guard, mover } = this.#deps
+  async #evacuateLog(
+    log: LogState,
+    { fileIds, unreadable, signal }: EvacuationTask,
+  ): Promise<void> {
+    const { table, guard, rewriter } = this.#deps
     for (let at = log.start; at < log.tableEnd && log.phase !== 'dropped';) {
       if (signal.aborted || !guard.isWritable()) return
-      const copier = mover.beginCopy(log)
+      const copier = rewriter.beginCopy(log)
       const extents = await table.extentsAt(log.logId, at, extentsPerScan)
       const last = extents.at(-1)
       if (last === undefined) return // The row is corrupt. The next reader will quarantine the range.

@@ -23,7 +23,7 @@ export interface ExtentRewriterDeps extends TableDeps {
   readonly writers: SharedWriters
 }
 
-export class Mover {
+export class ExtentRewriter {
   readonly #deps: ExtentRewriterDeps
   readonly #busy = new Set<LogState>()
 
@@ -32,7 +32,7 @@ export class Mover {
   }
 
   /** Runs `work` once no other rewrite of the log is running. */
-  async alone<T>(log: LogState, work: () => Promise<T>): Promise<T> {
+  async runExclusive<T>(log: LogState, work: () => Promise<T>): Promise<T> {
     while (this.#busy.has(log)) await log.changed.wait()
     this.#busy.add(log)
     try {
@@ -85,7 +85,7 @@ export class ExtentCopier {
    */
   async replace(
     from: readonly Extent[],
-    more: Pick<Rewrite, 'joined' | 'cleanedTo'> = {},
+    options: Pick<Rewrite, 'joined' | 'cleanedTo'> = {},
   ): Promise<boolean> {
     const { guard, clock } = this.#deps
     await this.#write()
@@ -108,15 +108,15 @@ export class ExtentCopier {
       from,
       to: this.#to,
       rows,
-      ...more,
-      isTaken: false,
+      ...options,
+      isApplied: false,
     })
   }
 
   /** Marks the copies as dead. Does nothing after `replace`. */
-  async giveUp(): Promise<void> {
+  async discard(): Promise<void> {
     if (this.#handles.size === 0 || !this.#deps.guard.isWritable()) return
-    await this.#finish({ version: -1, from: [], to: this.#to, rows: [], isTaken: false })
+    await this.#finish({ version: -1, from: [], to: this.#to, rows: [], isApplied: false })
   }
 
   async #finish(rewrite: Rewrite): Promise<boolean> {
@@ -125,7 +125,7 @@ export class ExtentCopier {
     this.#handles.clear()
     table.enqueue({ log: this.#log, act: { type: 'rewrite', rewrite } })
     await table.flush()
-    return rewrite.isTaken
+    return rewrite.isApplied
   }
 
   async #write(): Promise<void> {
@@ -135,7 +135,7 @@ export class ExtentCopier {
     this.#runs = []
     this.#slices = []
     this.#bytes = 0
-    const { handle, position } = await writers.forMoving.write(slices, false)
+    const { handle, position } = await writers.forRewrites.write(slices, false)
     if (this.#handles.has(handle)) files.release(handle)
     this.#handles.add(handle)
     let at = position

@@ -3,7 +3,7 @@
  * before the caller continues, so that no restart serves the range again, and only then is memory updated. The bytes
  * stay on disk, and the offsets remain part of the log.
  */
-import { type CorruptRange, type LogState, nameOf } from '../log/log-state.ts'
+import { type CorruptRange, type LogState, logName } from '../log/log-state.ts'
 import { extentRow, type Extent } from '../table/extent.ts'
 import { extentKey } from '../table/keys.ts'
 import { put } from '../table/log-table.ts'
@@ -19,12 +19,12 @@ export async function quarantine(
 ): Promise<void> {
   const { layout, logId } = log
   const { first, next } = range
-  telemetry.log('error', 'extent-damaged', { log: nameOf(log), first, next })
+  telemetry.log('error', 'extent-damaged', { log: logName(log), first, next })
   if (guard.isWritable()) {
     const value = extent === undefined ? new Uint8Array(0) : extentRow(logId, extent).value
     table.enqueue({ rows: [put({ key: extentKey('quarantine', logId, next - 1), value })] })
-    if (extent === undefined) log.lostRow()
-    const written = extent === undefined ? table.change([log], {}) : table.flush()
+    if (extent === undefined) log.markRowLost()
+    const written = extent === undefined ? table.updateLogRows([log], {}) : table.flush()
     await written.catch(() => undefined) // A failed write fails the directory and is reported there.
   }
   if (layout === log.layout) log.addCorruptRange(range)

@@ -27,7 +27,7 @@ const readBytes = 256 * 1024
 const bytesPerMsMax = (16 * 1024 * 1024) / 1000
 const sleepMsMax = 60 * 60 * 1000
 const saveMs = 60_000
-const triesMax = 3
+const attemptsMax = 3
 
 export class Scrubber {
   readonly #deps: ScrubberDeps
@@ -52,11 +52,11 @@ export class Scrubber {
     if (settings.scrubIntervalMs <= 0) return
     const value = await table.store.get(scrubKey)
     const before = value && decodeScrubRow({ key: scrubKey, value })
-    this.#cursor = before ?? fresh(clock.wallMs())
+    this.#cursor = before ?? newCursor(clock.wallMs())
     this.#isSaved = before !== undefined
-    const passedMs = Math.max(0, clock.wallMs() - this.#cursor.startedAtMs)
-    this.#endsAtMs = clock.nowMs() + settings.scrubIntervalMs - passedMs
-    while (await this.#pass(this.#cursor, signal)) this.#cursor = this.#finished(this.#cursor)
+    const elapsedMs = Math.max(0, clock.wallMs() - this.#cursor.startedAtMs)
+    this.#endsAtMs = clock.nowMs() + settings.scrubIntervalMs - elapsedMs
+    while (await this.#pass(this.#cursor, signal)) this.#cursor = this.#finishPass(this.#cursor)
   }
 
   /** Queues the cursor for the next table batch. */
@@ -82,13 +82,13 @@ export class Scrubber {
         if (!(await this.#pause(pace, signal))) return false
         const found = await this.#check(log, next)
         failureCount = found === 'failed' ? failureCount + 1 : 0
-        if (found === undefined || failureCount >= triesMax) break
+        if (found === undefined || failureCount >= attemptsMax) break
         if (found === 'failed') continue
         next = offset(Math.max(found.next, next))
         pace.left -= found.extentCount
         pace.step = Math.max(1, found.extentCount)
         pace.bytes = found.bytes
-        this.#note(log, found)
+        this.#advanceCursor(log, found)
       }
     }
     return this.#pause({ left: 0, step: 1, bytes: 0 }, signal)
@@ -100,8 +100,8 @@ export class Scrubber {
     signal: AbortSignal,
   ): Promise<boolean> {
     const { clock, guard } = this.#deps
-    const restMs = Math.max(0, this.#endsAtMs - clock.nowMs())
-    const pauseMs = Math.max(bytes / bytesPerMsMax, (restMs * step) / Math.max(step, left))
+    const remainingMs = Math.max(0, this.#endsAtMs - clock.nowMs())
+    const pauseMs = Math.max(bytes / bytesPerMsMax, (remainingMs * step) / Math.max(step, left))
     const wakeAtMs = clock.nowMs() + pauseMs
     for (let ms = pauseMs; ms > 0 && !signal.aborted; ms = wakeAtMs - clock.nowMs())
       await sleep(clock, Math.min(sleepMsMax, ms), signal)
@@ -117,8 +117,8 @@ export class Scrubber {
     }
   }
 
-  #note(log: LogState, found: CheckedRange): void {
-    const cursor = this.#cursor ?? fresh(this.#deps.clock.wallMs())
+  #advanceCursor(log: LogState, found: CheckedRange): void {
+    const cursor = this.#cursor ?? newCursor(this.#deps.clock.wallMs())
     this.#cursor = {
       ...cursor,
       logId: log.logId,
@@ -131,20 +131,20 @@ export class Scrubber {
     if (this.#deps.clock.nowMs() - this.#savedAtMs >= saveMs) this.save()
   }
 
-  #finished({ extentCount, bytes, damagedCount }: ScrubCursor): ScrubCursor {
+  #finishPass({ extentCount, bytes, damagedCount }: ScrubCursor): ScrubCursor {
     const { clock, settings, telemetry, path } = this.#deps
     const nowMs = clock.wallMs()
     this.#endsAtMs = clock.nowMs() + settings.scrubIntervalMs
     if (extentCount > 0)
       telemetry.log('info', 'directory-scrubbed', { path, extentCount, bytes, damagedCount })
     this.#isSaved = false
-    return { ...fresh(nowMs), lastEndedAtMs: nowMs, lastDamagedCount: damagedCount }
+    return { ...newCursor(nowMs), lastEndedAtMs: nowMs, lastDamagedCount: damagedCount }
   }
 }
 
 const scrubKey = idKey('scrub', 0)
 
-function fresh(startedAtMs: number): ScrubCursor {
+function newCursor(startedAtMs: number): ScrubCursor {
   const none = { extentCount: 0, bytes: 0, damagedCount: 0, lastDamagedCount: 0 }
   return { startedAtMs, lastEndedAtMs: undefined, logId: 0, next: offset(0), ...none }
 }

@@ -9,7 +9,7 @@ import { type SharedWriter } from '../files/shared-writer.ts'
 import { type IntervalFlush, type PlacedExtents } from '../journal/interval-flush.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type HeldEntry, type LogState } from '../log/log-state.ts'
-import { extentsOf, newestOf } from '../log/placement.ts'
+import { extentsOf, maxTimestampOf } from '../log/placement.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
 import { type Extent } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
@@ -23,7 +23,7 @@ const roundBytesMax = 1024 * 1024
  * A round starts when the queued logs together hold 16 × `settleBytes`. With a round per log, a few busy logs cost 75
  * fsyncs per second, and the latency at 20,000 records/s on three brokers was 80 to 110 ms instead of 50 to 80 ms.
  */
-const roundWorth = 16
+const roundThresholdFactor = 16
 /** The maximum time to wait for a full round. */
 const lingerMs = 100
 /** More logs in one round would block the event loop. */
@@ -48,7 +48,7 @@ interface LogInRound {
 export class Checkpointer {
   readonly #deps: CheckpointerDeps
   readonly #queue = new Set<LogState>()
-  readonly #settling = new Set<LogState>()
+  readonly #checkpointing = new Set<LogState>()
   readonly #arrival = new Notifier()
   /** Notified when there is enough data for a round. */
   readonly #due = new Notifier()
@@ -66,7 +66,7 @@ export class Checkpointer {
   }
 
   /** Counts bytes that were added to the journal. */
-  holdsMore(bytes: number): void {
+  addHeldBytes(bytes: number): void {
     this.#uncheckpointedBytes += bytes
   }
 
@@ -76,8 +76,8 @@ export class Checkpointer {
   }
 
   /** True while a log's held entries are being written to a segment file. */
-  isSettling(log: LogState): boolean {
-    return this.#settling.has(log)
+  isCheckpointing(log: LogState): boolean {
+    return this.#checkpointing.has(log)
   }
 
   /**
@@ -122,11 +122,11 @@ export class Checkpointer {
   }
 
   #enqueue(log: LogState): void {
-    if (this.#mayTake(log) && this.#deps.guard.failure() === undefined) this.#queue.add(log)
+    if (this.#isEligible(log) && this.#deps.guard.failure() === undefined) this.#queue.add(log)
   }
 
-  #mayTake(log: LogState): boolean {
-    return log.mayCheckpoint() && !this.#settling.has(log)
+  #isEligible(log: LogState): boolean {
+    return log.mayCheckpoint() && !this.#checkpointing.has(log)
   }
 
   #wake(): void {
@@ -142,17 +142,17 @@ export class Checkpointer {
       bytes += heldBytes
       if (heldBytes >= policy.segmentBytes / 4) return true
     }
-    return bytes >= roundWorth * this.#deps.settings.checkpointBytes
+    return bytes >= roundThresholdFactor * this.#deps.settings.checkpointBytes
   }
 
   /** Checkpoints all held entries of the given logs now. Their rows are queued when this resolves. */
   async checkpoint(logs: readonly LogState[]): Promise<void> {
     for (;;) {
-      this.#deps.guard.assertSound()
-      const busy = logs.find((log) => this.#settling.has(log))
-      const left = logs.filter(({ held }) => held.length > 0)
+      this.#deps.guard.assertNotFailed()
+      const busy = logs.find((log) => this.#checkpointing.has(log))
+      const remaining = logs.filter(({ held }) => held.length > 0)
       if (busy !== undefined) await busy.changed.wait()
-      else if (left.length > 0) await this.#runRound(roundOf(left), true)
+      else if (remaining.length > 0) await this.#runRound(roundOf(remaining), true)
       else return
     }
   }
@@ -165,10 +165,10 @@ export class Checkpointer {
 
   /** Stops counting held entries that a truncation or a direct write has made obsolete. */
   forget(held: readonly HeldEntry[]): void {
-    this.#holdsLess(held.reduce((sum, { bytes }) => sum + bytes, 0))
+    this.#releaseHeldBytes(held.reduce((sum, { bytes }) => sum + bytes, 0))
   }
 
-  #holdsLess(bytes: number): void {
+  #releaseHeldBytes(bytes: number): void {
     this.#uncheckpointedBytes -= bytes
     this.#deps.capacityFreed.notify()
   }
@@ -179,37 +179,37 @@ export class Checkpointer {
     this.#isUrgent &&= this.#queue.size > 0
     const isDurable = logs.some(({ row }) => row.flush === 'ack')
     await this.#runRound(
-      logs.filter((log) => this.#mayTake(log)),
+      logs.filter((log) => this.#isEligible(log)),
       isDurable,
     )
   }
 
   /** With `isDurable`, the data is synced immediately. Otherwise `IntervalFlush` syncs it later. */
   async #runRound(logs: readonly LogState[], isDurable: boolean): Promise<void> {
-    const shares = logs.map(shareOf)
-    for (const log of logs) this.#settling.add(log)
+    const inputs = logs.map(takeRoundInput)
+    for (const log of logs) this.#checkpointing.add(log)
     const { guard, interval, output } = this.#deps
     await guard.run(async () => {
       const segmentIds = new Map<LogInRound, number>()
       const slices: Uint8Array[] = []
-      for (const share of shares) {
-        if (share.entries.length === 0) continue
-        segmentIds.set(share, await segmentFor(share))
-        for (const { bytes } of share.entries) slices.push(bytes)
+      for (const input of inputs) {
+        if (input.entries.length === 0) continue
+        segmentIds.set(input, await segmentFor(input))
+        for (const { bytes } of input.entries) slices.push(bytes)
       }
       const reservation = slices.length === 0 ? undefined : await output.write(slices, isDurable)
       let position = reservation?.position ?? 0
-      const placed = shares.map((share) => {
-        const segmentId = segmentIds.get(share)
+      const placed = inputs.map((input) => {
+        const segmentId = segmentIds.get(input)
         const at = { segmentId: segmentId ?? 0, fileId: reservation?.handle.fileId ?? 0, position }
-        position += share.bytes
-        return this.#place(share, segmentId === undefined ? [] : extentsOf(share.entries, at))
+        position += input.bytes
+        return this.#place(input, segmentId === undefined ? [] : extentsOf(input.entries, at))
       })
       if (reservation !== undefined) interval.addExtents(reservation.handle, placed, isDurable)
-      else for (const each of placed) interval.follow(each)
-      for (const { log } of shares) this.#finish(log)
+      else for (const each of placed) interval.addDurableExtents(each)
+      for (const { log } of inputs) this.#finish(log)
     })
-    this.#holdsLess(shares.reduce((sum, { heldBytes }) => sum + heldBytes, 0))
+    this.#releaseHeldBytes(inputs.reduce((sum, { heldBytes }) => sum + heldBytes, 0))
   }
 
   #place({ log, held, entries }: LogInRound, extents: readonly Extent[]): PlacedExtents {
@@ -220,8 +220,8 @@ export class Checkpointer {
   }
 
   #finish(log: LogState): void {
-    this.#settling.delete(log)
-    log.finish()
+    this.#checkpointing.delete(log)
+    log.endOperation()
     const [oldest] = log.held
     const ageMs = this.#deps.clock.nowMs() - (oldest?.atMs ?? Infinity)
     if (ageMs > log.policy.segmentMs) this.checkpointSoon(log)
@@ -247,8 +247,8 @@ function roundOf(logs: Iterable<LogState>): readonly LogState[] {
  * so into separate segments. Otherwise the old records of a low-volume log would never reach a sealed segment, where
  * they can be compacted and deleted.
  */
-function shareOf(log: LogState): LogInRound {
-  log.begin()
+function takeRoundInput(log: LogState): LogInRound {
+  log.beginOperation()
   const { heldBytes: before } = log
   const held = log.takeHeld(log.policy.segmentMs)
   const heldBytes = before - log.heldBytes
@@ -265,6 +265,6 @@ function shareOf(log: LogState): LogInRound {
 async function segmentFor({ log, entries, bytes }: LogInRound): Promise<number> {
   return log.writer.segmentFor({
     bytes,
-    newestMs: newestOf(entries),
+    newestMs: maxTimestampOf(entries),
   })
 }

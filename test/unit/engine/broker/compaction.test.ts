@@ -210,7 +210,7 @@ test('a compaction that ran out of disk space is retried', async () => {
       const pathPrefix = '/data/segments'
       faults.inject({ on: 'write', code: 'no-space', afterCount: 0, pathPrefix })
       const log = (): PartitionLog | undefined => stage.replica(1, 't')?.log
-      await stage.until(() => log()?.home().state() === 'full')
+      await stage.until(() => log()?.directory().state() === 'full')
       await stage.until(() => (log()?.cleanedTo() ?? 0) > 60)
       expect(valuesByKey(await readFrom(stage, 1)).size).toBe(9)
     },
@@ -287,11 +287,11 @@ for (const how of [
         await stage.until(() => (log(1)?.cleanedTo() ?? 0) > shortEnd + 60)
         const isMoved = how.startsWith('was moved')
         if (isMoved) {
-          const home = log(1)?.home().path
+          const home = log(1)?.directory().path
           const path = home === '/data' ? '/more' : '/data'
           const moves = [{ topic: 't', partition: partitionIndex(0), path }]
           await stage.request(1, 'alter-replica-log-dirs', { moves })
-          await stage.until(() => log(1)?.home().path === path)
+          await stage.until(() => log(1)?.directory().path === path)
         } else {
           stage.cluster.start(stage.node(3))
           const end = isHalf ? 20 : (log(1)?.endOffset() ?? 0)

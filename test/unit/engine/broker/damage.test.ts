@@ -37,7 +37,7 @@ async function isReadable(hosted: HostedPartition | undefined): Promise<boolean>
   if (hosted === undefined) return false
   for (let from = hosted.log.startOffset(); from < hosted.log.endOffset();) {
     try {
-      const query = { from, bytesMax: 1_000_000, provesBodies: true }
+      const query = { from, bytesMax: 1_000_000, verifiesBodies: true }
       from = (await hosted.log.read(query)).nextOffset
     } catch {
       return false
@@ -183,7 +183,7 @@ test('a log directory move detects a corrupt batch body and completes after the 
       const moves = [{ topic: 't', partition: partitionIndex(0), path: '/more' }]
       await stage.request(2, 'alter-replica-log-dirs', { moves })
       await stage.sleep(12_000)
-      expect(stage.replica(2, 't')?.log.home().path).toBe('/more')
+      expect(stage.replica(2, 't')?.log.directory().path).toBe('/more')
       expect(await isReadable(stage.replica(2, 't'))).toBe(true)
     },
     { ...settings, 'log.dirs': '/data,/more' },
@@ -266,7 +266,7 @@ test('replicas that are corrupt in different ranges keep the only intact copy of
       network.resetBetween(first, second)
       network.links.healAll()
       await stage.sleep(10_000)
-      const query = { bytesMax: 1, provesBodies: true }
+      const query = { bytesMax: 1, verifiesBodies: true }
       for (let from = 0; from < batchCount; from++) {
         const reads = replicas.map(async (one) => one?.log.read({ ...query, from: offset(from) }))
         expect((await Promise.allSettled(reads)).map(({ status }) => status)).toContain('fulfilled')

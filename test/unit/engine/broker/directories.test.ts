@@ -21,7 +21,7 @@ function fail(stage: BrokerStage, id: number, path: string): void {
 }
 
 function homeOf(stage: BrokerStage, id: number, topic: string): string | undefined {
-  return stage.replica(id, topic)?.log.home().path
+  return stage.replica(id, topic)?.log.directory().path
 }
 
 test('a failed directory takes only its own partitions offline, and their leadership moves', async () => {

@@ -142,7 +142,7 @@ test('a replica that is reassigned back to a broker gets a new log in a healthy 
     async (stage) => {
       const t = await stage.topic('t', [1, 2, 3])
       await stage.produce(1, t)
-      const home = stage.replica(3, 't')?.log.home()
+      const home = stage.replica(3, 't')?.log.directory()
       const fault = { code: 'io', afterCount: 0, isLasting: true } as const
       const pathPrefix = `${home?.path}/`
       stage.node(3).machine.disk.faults.inject({ ...fault, on: 'write', pathPrefix })
@@ -166,12 +166,12 @@ test('a replica that is reassigned back to a broker gets a new log in a healthy 
         )
       }
       await stage.produce(1, t)
-      expect(stage.replica(3, 't')?.log.home().path).not.toBe(home?.path)
+      expect(stage.replica(3, 't')?.log.directory().path).not.toBe(home?.path)
       stage.node(3).machine.disk.faults.clear()
       stage.cluster.stop(stage.node(3), 'power-loss')
       stage.cluster.start(stage.node(3))
       await stage.until(() => stage.replica(3, 't')?.log.endOffset() === 3)
-      expect(stage.replica(3, 't')?.log.home().path).not.toBe(home?.path)
+      expect(stage.replica(3, 't')?.log.directory().path).not.toBe(home?.path)
     },
     { 'log.dirs': '/data,/more' },
   )

@@ -24,7 +24,7 @@ test('a move whose future log was deleted as a stray does not restart when the r
     const id = await stage.topic('t', [1, 3])
     for (let count = 0; count < 20; count++)
       await stage.produce(1, id, { values: ['v'.repeat(6000)] })
-    const path = stage.replica(3, 't')?.log.home().path === '/data' ? '/more' : '/data'
+    const path = stage.replica(3, 't')?.log.directory().path === '/data' ? '/more' : '/data'
     await stage.request(3, 'alter-replica-log-dirs', { moves: [{ ...topicPartition, path }] })
     await stage.sleep(1000)
     cluster.stop(node, 'kill')

@@ -30,7 +30,7 @@ async function describe(stage: BrokerStage, id: number): Promise<readonly Descri
 }
 
 function homeOf(stage: BrokerStage, id: number, topic: string): string | undefined {
-  return stage.replica(id, topic)?.log.home().path
+  return stage.replica(id, topic)?.log.directory().path
 }
 
 function otherThan(path: string | undefined): string {
@@ -50,7 +50,7 @@ async function countLogs(stage: BrokerStage, id: number, topic: Topic): Promise<
   const homes = new Set<LogDirectory>()
   for (let count = 0; homes.size < 2; count++) {
     await stage.topic(`beside-${count}`, [id])
-    const home = stage.replica(id, `beside-${count}`)?.log.home()
+    const home = stage.replica(id, `beside-${count}`)?.log.directory()
     if (home instanceof LogDirectory) homes.add(home)
   }
   return [...homes].flatMap((home) => home.copies()).filter(({ state }) => state.topicId === topic)

@@ -12,7 +12,7 @@ async function movesBackAfterFault(afterCount: number): Promise<boolean> {
   const play = async (stage: BrokerStage): Promise<void> => {
     const { cluster } = stage
     const node = stage.node(3)
-    const home = (): string => stage.replica(3, 't')?.log.home().path ?? ''
+    const home = (): string => stage.replica(3, 't')?.log.directory().path ?? ''
     const move = async (path: string): Promise<void> => {
       const moves = [{ topic: 't', partition: partitionIndex(0), path }]
       const outcome = await stage.request(3, 'alter-replica-log-dirs', { moves })

@@ -31,7 +31,7 @@ async function move(stage: BrokerStage, replicas: readonly number[]): Promise<vo
 /** The log's ID in its directory. A recreated log has a different one. */
 function logIdOn(stage: BrokerStage, id: number): number | undefined {
   const log = stage.replica(id, 't')?.log
-  const home = log?.home()
+  const home = log?.directory()
   const copies = home instanceof LogDirectory ? home.copies() : []
   return copies.find(({ state }) => state.topicId === log?.topicId)?.state.row.logId
 }
@@ -101,7 +101,7 @@ async function comesBackUnheard(policy: string, isFailed: boolean): Promise<void
     const replicas = [leader, other, away]
     const id = await stage.topic('t', replicas, { 'cleanup.policy': policy })
     await stage.produce(leader, id, { bytes: keyedBatch(0, [['key', 'value']]) })
-    const home = stage.replica(away, 't')?.log.home()
+    const home = stage.replica(away, 't')?.log.directory()
     const before = [home?.path, logIdOn(stage, away)]
     if (isFailed) {
       const fault = {
@@ -129,7 +129,7 @@ async function comesBackUnheard(policy: string, isFailed: boolean): Promise<void
     await stage.sleep(5000)
     expect(dropCount(), 'log deletions').toBeLessThan(dropCountMax)
     await stage.until(() => stage.replica(leader, 't')?.state.registration()?.isr.length === 3)
-    const after = stage.replica(away, 't')?.log.home().path
+    const after = stage.replica(away, 't')?.log.directory().path
     expect([after, logIdOn(stage, away)]).not.toEqual(before)
   }
   await onBrokers(4, work, { 'log.dirs': '/data,/more' })
@@ -199,7 +199,7 @@ test('a broker keeps running when a compacted replica returns and its old log is
         stage.produce(1, id, { bytes: keyedBatch(0, [[key, 'value']]) })
       await produce('one')
       await stage.until(() => stage.replica(3, 't')?.log.endOffset() === 1)
-      const home = stage.replica(3, 't')?.log.home()
+      const home = stage.replica(3, 't')?.log.directory()
       const fault = { code: 'io', afterCount: 0, isLasting: true } as const
       const pathPrefix = `${home?.path}/`
       stage.node(3).machine.disk.faults.inject({ ...fault, on: 'write', pathPrefix })

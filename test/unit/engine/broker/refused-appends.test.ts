@@ -24,7 +24,7 @@ async function onFailedLeader(
       await stage.topic('t', [1], configs)
       await stage.topic('spare', [1]) // Lands in the other directory.
       const neighbour = await stage.topic('neighbour', [1])
-      const home = present(stage.replica(1, 't'), 'a replica').log.home()
+      const home = present(stage.replica(1, 't'), 'a replica').log.directory()
       for (const other of ['node-2', 'node-3']) {
         stage.cluster.network.links.cut('node-1', other)
         stage.cluster.network.links.cut(other, 'node-1')

@@ -28,7 +28,7 @@ function withHeartbeats(change: (moves: Moves) => Moves): PortsOfNode {
 }
 
 function homeOf(stage: BrokerStage): string {
-  return present(stage.replica(3, 't'), 'a replica').log.home().path
+  return present(stage.replica(3, 't'), 'a replica').log.directory().path
 }
 
 /** Restarts broker 3 without the directory of its log, and then broker 2. Returns the record count. */

@@ -11,7 +11,7 @@ async function moveAndRestart({ cluster, newClient, until }: Stage): Promise<voi
   const homeOf = (): string | undefined =>
     [...(node.node?.internals().hosted() ?? [])]
       .find(({ topicName }) => topicName === 'debits')
-      ?.log.home().path
+      ?.log.directory().path
   const path = homeOf() === '/data' ? '/more' : '/data'
   const client = newClient()
   await client.admin.moveReplica({ broker: 1, topic: 'debits', partition: 0, path })

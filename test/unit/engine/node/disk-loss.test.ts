@@ -256,7 +256,7 @@ test('after a recovery the election waits for a log directory that its broker ca
     await outage.stopInOrder(3, 2, 1)
     await outage.start(1)
     const [hosted] = outage.stage.cluster.partsOf(outage.node(1))?.hosted() ?? []
-    const { path } = present(hosted, 'the replica').log.home()
+    const { path } = present(hosted, 'the replica').log.directory()
     await outage.recover([3])
     const { faults } = outage.node(1).machine.disk
     faults.inject({ on: 'write', code: 'io', afterCount: 0, isLasting: true, pathPrefix: path })

@@ -82,7 +82,7 @@ test('when a compacted log is refetched, its future log keeps no record that the
       await hosted.follow(left.slice())
     },
     async (_, log) => {
-      expect(log.home().path).toBe('/b')
+      expect(log.directory().path).toBe('/b')
       expect(concatBytes(await readAll(log))).toEqual(left)
     },
   )

@@ -20,7 +20,7 @@ import { SnapshotFiles } from '../../../../src/engine/quorum/snapshot-files.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { ElectionStore } from '../../../../src/engine/storage/election-store.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import { metadataStorageSettings } from '../../../../src/engine/storage/storage-settings.ts'
 import { simCompressor } from '../../../../src/sim/sim-compressor.ts'
@@ -257,7 +257,7 @@ export class QuorumStage {
     const log = await directory.createLog({
       topicId: metadataTopicId,
       partition: metadataPartition,
-      policy: plainPolicy('ack', 1 << 30),
+      policy: sizeOnlyPolicy('ack', 1 << 30),
     })
     const voters = this.nodes
       .filter((one) => one.isVoter)

@@ -21,7 +21,7 @@ test('bit rot in a file that compaction replaces loses nothing', async () => {
       const { disk } = world.machine
       disk.flipBit(disk.filePaths().find((path) => path.endsWith('.segment')) ?? '', 64 + 300)
       const read = async () =>
-        log.read({ from: log.startOffset(), bytesMax: 1, provesBodies: true })
+        log.read({ from: log.startOffset(), bytesMax: 1, verifiesBodies: true })
       await expect(read()).rejects.toMatchObject({ code: 'corrupt' })
       expect((await compacting).cleanedTo).toBeGreaterThan(50)
       expect(log.corruptFrom()).toBeUndefined() // the new file is intact, so the log must not stay corrupt from 0

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
-import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import { type StorageSettings } from '../../../../src/engine/storage/storage-settings.ts'
 import {
@@ -63,7 +63,7 @@ test('the log end offset advances immediately for appends during a flush mode ch
     }
     for (const mode of ['interval', 'ack', 'interval'] as const) {
       append()
-      const changed = within(world, log.configure(plainPolicy(mode, 65_536)))
+      const changed = within(world, log.configure(sizeOnlyPolicy(mode, 65_536)))
       for (let count = 0; count < 40; count++) {
         const end = log.endOffset()
         append()
@@ -87,7 +87,7 @@ test('appends during a flush mode change stay ordered before a later truncation'
     const directory = await world.open()
     const log = await makeLog(directory, 1)
     for (let count = 0; count < 5; count++) await appendTo(log, 'a')
-    const changed = log.configure(plainPolicy('interval', 65_536))
+    const changed = log.configure(sizeOnlyPolicy('interval', 65_536))
     const appended = [appendTo(log, 'b'), appendTo(log, 'c')]
     const truncation = log.truncateTo(offset(6))
     expect(await within(world, Promise.all([changed, ...appended, truncation]))).toBe('resolved')
@@ -105,7 +105,7 @@ for (const [name, act] of [
   ['truncation', async (log: PartitionLog) => log.truncateTo(offset(3))],
   [
     'flush mode change',
-    async (log: PartitionLog) => log.configure(plainPolicy('interval', 65_536)),
+    async (log: PartitionLog) => log.configure(sizeOnlyPolicy('interval', 65_536)),
   ],
 ] as const)
   test(`a ${name} of a log under backpressure does not block the directory`, async () => {

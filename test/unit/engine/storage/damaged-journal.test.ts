@@ -13,7 +13,7 @@ import {
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
@@ -56,7 +56,7 @@ test('records appended after a corrupt journal was truncated survive the next op
   }
   await sim.run(async () => {
     await LogDirectory.format({ ...machine.start().ports, path: '/d', ...identity })
-    const first = await (await open()).createLog({ ...name, policy: plainPolicy('ack', 65_536) })
+    const first = await (await open()).createLog({ ...name, policy: sizeOnlyPolicy('ack', 65_536) })
     await append(first, 10, 1)
     await new Promise<void>((resolve) => sim.after(300, resolve))
     await append(first, 3, 1)
@@ -64,7 +64,7 @@ test('records appended after a corrupt journal was truncated survive the next op
 
     const recovered = await open()
     expect(recovered.report.uncleanLogs).toMatchObject([{ reason: 'corrupt', endOffset: 5 }])
-    await recovered.reportIsTaken()
+    await recovered.acknowledgeReport()
     const refetched = recovered.find(name.topicId, name.partition)
     if (refetched !== undefined) await append(refetched, 8, 2)
 
@@ -89,7 +89,7 @@ test('externally truncated journal files are not reused, and appends continue', 
       if (path.endsWith('.journal') && entry?.type === 'file') entry.inode.truncate(4096)
     }
     const directory = await world.open()
-    await directory.reportIsTaken()
+    await directory.acknowledgeReport()
     const log = await makeLog(directory, 0)
     let appendedCount = 0
     const appending = (async () => {

@@ -5,7 +5,7 @@ import { clusterId, nodeId, offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import {
   appendTo,
   makeBatch,
@@ -205,7 +205,7 @@ test('a log keeps its records when its flush mode changes back and forth', async
     for (const mode of ['interval', 'ack', 'interval', 'ack'] as const) {
       await appendTo(log, mode, { bytes: 900 })
       await appendTo(log, mode, { bytes: 6000 })
-      await log.configure(plainPolicy(mode, 65_536))
+      await log.configure(sizeOnlyPolicy(mode, 65_536))
     }
     world.powerOff()
     const again = await world.open()

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest'
 import { partitionIndex } from '../../../../src/base/id.ts'
 import { type LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { Throttle } from '../../../../src/engine/runtime/throttle.ts'
 import { compactionTask, keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
 import {
@@ -79,7 +79,7 @@ for (const isReopened of [false, true])
         const kept: Writer[] = []
         for (let topic = 0; topic < 12; topic++) {
           const log = new Writer(await makeLog(directory, topic, 'ack', 1e9))
-          const policy = plainPolicy('ack', 1e9)
+          const policy = sizeOnlyPolicy('ack', 1e9)
           const beside = { topicId: topicOf(topic), partition: neighbour, policy }
           const dropped = new Writer(await directory.createLog(beside))
           await log.append(2, 40 * kib)

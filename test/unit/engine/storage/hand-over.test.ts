@@ -8,7 +8,7 @@ import { clusterId, nodeId } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { LogDirectories } from '../../../../src/engine/storage/log-directories.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import {
   appendTo,
@@ -42,20 +42,20 @@ test('a promotion of a future log succeeds after one failure, and later appends 
       const [from, to] = directories.all()
       const log = await makeLog(present(from, 'a'), 0)
       await appendTo(log, 'before')
-      const futureLog = await directories.receive(log, present(to, 'b'))
+      const futureLog = await directories.createFutureLog(log, present(to, 'b'))
       await futureLog.append(makeBatch({ base: 0, tag: 'before' }))
       const fault = { on: 'write', code: 'no-space', afterCount, pathPrefix: '/b' } as const
       world.machine.disk.faults.inject(fault)
       const failed = await directories
-        .handOver(log, present(to, 'b'))
+        .promoteFutureLog(log, present(to, 'b'))
         .catch((cause: unknown) => cause)
       if (failed !== undefined) {
         await new Promise<void>((resolve) => world.scheduler.after(3000, resolve))
         expect(to?.state()).toBe('online')
         expect(directories.find(log.topicId, log.partition)).toBe(log)
-        const again = await directories.receive(log, present(to, 'b'))
+        const again = await directories.createFutureLog(log, present(to, 'b'))
         if (again.endOffset() === 0) await again.append(makeBatch({ base: 0, tag: 'before' }))
-        await directories.handOver(log, present(to, 'b'))
+        await directories.promoteFutureLog(log, present(to, 'b'))
       }
       world.machine.disk.faults.clear()
       await appendTo(log, 'after')
@@ -63,7 +63,7 @@ test('a promotion of a future log succeeds after one failure, and later appends 
       const after = await openBoth(world)
       expect(after.reports().flatMap(({ uncleanLogs }) => uncleanLogs)).toEqual([])
       const found = after.find(topicOf(0), partition)
-      expect(found?.home().path).toBe('/b')
+      expect(found?.directory().path).toBe('/b')
       expect(found?.endOffset()).toBe(2)
       await after.close()
     })
@@ -85,9 +85,9 @@ async function startsWithout(
     const [from, to] = directories.all()
     const log = await makeLog(present(from, 'a'), 0)
     await appendTo(log, 'moved')
-    const futureLog = await directories.receive(log, present(to, 'b'))
+    const futureLog = await directories.createFutureLog(log, present(to, 'b'))
     await futureLog.append(makeBatch({ base: 0, tag: 'moved' }))
-    if (isHandedOver) await directories.handOver(log, present(to, 'b'))
+    if (isHandedOver) await directories.promoteFutureLog(log, present(to, 'b'))
     else await from?.setRole(present(from.copies()[0], 'the log'), 'leaving')
     world.kill()
     const fault = { on: 'write', code: 'io', afterCount, pathPrefix: path } as const
@@ -97,14 +97,14 @@ async function startsWithout(
     const found = after.find(topicOf(0), partition)
     // Only `/b` knows whether the future log was promoted.
     const isOpen = after.unopened.every((each) => each.path !== home && each.path !== '/b')
-    if (isOpen) expect([found?.home().path, found?.endOffset()]).toEqual([home, 1])
+    if (isOpen) expect([found?.directory().path, found?.endOffset()]).toEqual([home, 1])
     else expect(found).toBeUndefined()
     expect(after.logs().length).toBeLessThan(2)
     await after.close()
     world.kill()
     world.machine.disk.faults.clear()
     const again = await openBoth(world)
-    expect(again.logs().map((each): string => each.home().path)).toEqual([home])
+    expect(again.logs().map((each): string => each.directory().path)).toEqual([home])
     const uncleanLogs = again.reports().flatMap((report) => report.uncleanLogs)
     if (path !== home) expect(uncleanLogs).toEqual([])
   })
@@ -126,9 +126,9 @@ test('an unclean log that one startup did not report is reported by the startup 
     const directories = await openBoth(world)
     const [from, to] = directories.all()
     const log = await makeLog(present(from, 'a'), 0)
-    await directories.receive(log, present(to, 'b'))
+    await directories.createFutureLog(log, present(to, 'b'))
     const opened = present(from?.copyOf(log), 'the log')
-    await from?.distrust(opened, 'corrupt')
+    await from?.markUnclean(opened, 'corrupt')
     await from?.setRole(opened, 'leaving')
     world.kill()
     const { faults } = world.machine.disk
@@ -141,7 +141,7 @@ test('an unclean log that one startup did not report is reported by the startup 
     })
     const without = await openBoth(world)
     expect(without.reports().map(({ uncleanLogs }) => uncleanLogs)).toEqual([[]])
-    await without.all()[0]?.reportIsTaken()
+    await without.all()[0]?.acknowledgeReport()
     world.kill()
     faults.clear()
     const after = await openBoth(world)
@@ -160,14 +160,14 @@ test('appends survive after both disks were full during a promotion', async () =
     const [from, to] = directories.all()
     const log = await makeLog(present(from, 'a'), 0)
     await appendTo(log, 'before')
-    const futureLog = await directories.receive(log, present(to, 'b'))
+    const futureLog = await directories.createFutureLog(log, present(to, 'b'))
     await futureLog.append(makeBatch({ base: 0, tag: 'before' }))
     const fault = { on: 'write', code: 'no-space' } as const
     // The future log becomes current on disk although the call fails. The write that would give the source log a higher
     // copy number then fails too.
     world.machine.disk.faults.inject({ ...fault, afterCount: 1, pathPrefix: '/b' })
     world.machine.disk.faults.inject({ ...fault, afterCount: 2, pathPrefix: '/a' })
-    await expect(directories.handOver(log, present(to, 'b'))).rejects.toThrow('/a/table')
+    await expect(directories.promoteFutureLog(log, present(to, 'b'))).rejects.toThrow('/a/table')
     await new Promise<void>((resolve) => world.scheduler.after(3000, resolve))
     await appendTo(log, 'after')
     world.powerOff()
@@ -186,19 +186,19 @@ test('a log created in a directory that held a future log of the same partition 
     const [from, to] = directories.all().map((each) => present(each, 'a directory'))
     const earlier = await makeLog(present(from, '/a'), 0)
     await appendTo(earlier, 'earlier')
-    await directories.receive(earlier, present(to, '/b'))
+    await directories.createFutureLog(earlier, present(to, '/b'))
     await from?.dropLog(earlier.topicId, earlier.partition)
     const log = await makeLog(present(to, '/b'), 0)
     await appendTo(log, 'new')
-    expect(directories.arriving()).toEqual([])
-    await directories.dropLeft(log)
+    expect(directories.futureLogs()).toEqual([])
+    await directories.dropMoveSources(log)
     world.powerOff()
     const after = await openBoth(world)
     expect(after.find(topicOf(0), partition)?.endOffset()).toBe(1)
   })
 })
 
-const policy = plainPolicy('ack', 64 * 1024)
+const policy = sizeOnlyPolicy('ack', 64 * 1024)
 
 /**
  * A partition left a broker while the failed directory `/a` kept its log, and then came back to `/b`. Returns what the
@@ -235,7 +235,7 @@ async function comesBack(of: {
     return after
       .logs()
       .map((found) => [
-        found.home().path,
+        found.directory().path,
         found.endOffset(),
         ...reasons.map(({ reason }) => reason),
       ])

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { type KeyValueStore } from '../../../../src/engine/ports/key-value-store.ts'
-import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { extentKey } from '../../../../src/engine/storage/table/keys.ts'
 import {
   appendTo,
@@ -100,7 +100,7 @@ test('a full disk while old unclean markers are cleared is not a loss', async ()
     await world.pass(200)
     const pathPrefix = `${world.path}/table`
     world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0, pathPrefix })
-    await expect(directory.reportIsTaken()).rejects.toMatchObject({ code: 'no-space' })
+    await expect(directory.acknowledgeReport()).rejects.toMatchObject({ code: 'no-space' })
     await world.pass(5000)
     expect(directory.state()).toBe('online')
   })
@@ -143,7 +143,7 @@ test('two truncations inside one append that is older than segment.ms are not a 
   const work = async (world: StorageWorld): Promise<void> => {
     const directory = await world.open()
     const [log, other] = [await makeLog(directory, 0), await makeLog(directory, 1)]
-    await log.configure({ ...plainPolicy('ack', mib), segmentMs: 1000 })
+    await log.configure({ ...sizeOnlyPolicy('ack', mib), segmentMs: 1000 })
     await log.append(Buffer.concat([0, 1, 2, 3, 4].map((base) => makeBatch({ base, tag: 'a' }))))
     for (const tag of ['x', 'y']) await appendTo(other, tag)
     await world.pass(2000)

@@ -65,7 +65,7 @@ test('whichever batch LevelDB loses, every log is unclean until the report is ac
         world.kill()
         const again = await world.open()
         expect(again.report).toMatchObject({ mayMissLogs: true })
-        await again.reportIsTaken()
+        await again.acknowledgeReport()
         await again.close()
         world.kill()
         const last = await world.open()
@@ -99,7 +99,7 @@ async function stateAfterDrops(lostBatch: number): Promise<string | undefined> {
     world.kill()
     if (!databaseOf(world).loseBatch(lostBatch)) return
     const holed = await world.open()
-    await holed.reportIsTaken()
+    await holed.acknowledgeReport()
     await holed.close()
     world.kill()
     const again = await world.open()

@@ -33,42 +33,42 @@ function kindsOf(operations: readonly KeyValueOperation[]): readonly string[] {
 test('a snapshot is written when the table reaches its offset, not before', () => {
   const snapshots = new ProducersSnapshots(1)
   snapshots.offer(snapshotAt(10))
-  expect(snapshots.reached(logTo(9), oneSegment)).toEqual([])
+  expect(snapshots.planWrites(logTo(9), oneSegment)).toEqual([])
   expect(snapshots.newest(logTo(10))).toEqual(snapshotAt(10))
-  expect(kindsOf(snapshots.reached(logTo(12), oneSegment))).toEqual(['put'])
-  expect(snapshots.reached(logTo(13), oneSegment)).toEqual([])
+  expect(kindsOf(snapshots.planWrites(logTo(12), oneSegment))).toEqual(['put'])
+  expect(snapshots.planWrites(logTo(13), oneSegment)).toEqual([])
 })
 
 test('while the table lags, only the oldest and the newest pending snapshot are kept', () => {
   const snapshots = new ProducersSnapshots(1)
   for (const end of [10, 20, 30, 40]) snapshots.offer(snapshotAt(end))
-  expect(kindsOf(snapshots.reached(logTo(15), oneSegment))).toEqual(['put'])
+  expect(kindsOf(snapshots.planWrites(logTo(15), oneSegment))).toEqual(['put'])
   expect(snapshots.newest(logTo(15))).toEqual(snapshotAt(10))
-  expect(kindsOf(snapshots.reached(logTo(40), oneSegment))).toEqual(['put'])
+  expect(kindsOf(snapshots.planWrites(logTo(40), oneSegment))).toEqual(['put'])
   expect(snapshots.newest(logTo(40))).toEqual(snapshotAt(40))
 })
 
 test('a snapshot of records that were truncated and replaced is not written', () => {
   const snapshots = new ProducersSnapshots(1)
   snapshots.offer(snapshotAt(10))
-  expect(snapshots.reached(logTo(12, 8), oneSegment)).toEqual([])
+  expect(snapshots.planWrites(logTo(12, 8), oneSegment)).toEqual([])
   expect(snapshots.newest(logTo(12, 8))).toBeUndefined()
 })
 
 test('a snapshot at the log start is valid, and is deleted by a truncation below it', () => {
   const snapshots = new ProducersSnapshots(1)
   snapshots.offer(snapshotAt(10))
-  expect(snapshots.isAwaitedAt(offset(10))).toBe(true)
-  expect(snapshots.isAwaitedAt(offset(11))).toBe(false)
+  expect(snapshots.isPendingAt(offset(10))).toBe(true)
+  expect(snapshots.isPendingAt(offset(11))).toBe(false)
   const emptied: LogRange = { start: offset(10), end: offset(10), epochs: new EpochHistory() }
-  expect(kindsOf(snapshots.reached(emptied, oneSegment))).toEqual(['put'])
-  expect(snapshots.isAwaitedAt(offset(10))).toBe(false)
+  expect(kindsOf(snapshots.planWrites(emptied, oneSegment))).toEqual(['put'])
+  expect(snapshots.isPendingAt(offset(10))).toBe(false)
   expect(snapshots.newest(emptied)).toEqual(snapshotAt(10))
   snapshots.truncateTo(offset(10))
-  expect(snapshots.reached(emptied, oneSegment)).toEqual([])
+  expect(snapshots.planWrites(emptied, oneSegment)).toEqual([])
   snapshots.truncateTo(offset(9))
   expect(snapshots.newest(emptied)).toBeUndefined()
-  expect(kindsOf(snapshots.reached(emptied, oneSegment))).toEqual(['delete'])
+  expect(kindsOf(snapshots.planWrites(emptied, oneSegment))).toEqual(['delete'])
 })
 
 test('the newest two snapshots are kept, plus the last one of a few earlier segments', () => {
@@ -77,7 +77,7 @@ test('the newest two snapshots are kept, plus the last one of a few earlier segm
   const rows = new Set<number>()
   for (let end = 10; end <= 1000; end += 10) {
     snapshots.offer(snapshotAt(end))
-    for (const { type, key } of snapshots.reached(logTo(end), segmentOver)) {
+    for (const { type, key } of snapshots.planWrites(logTo(end), segmentOver)) {
       const at = lastOffsetOf(key)
       if (type === 'put') rows.add(at)
       else rows.delete(at)

@@ -8,7 +8,7 @@ import { concatBytes, equalBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { type StorageFault } from '../../../../src/engine/ports/fault.ts'
-import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import {
   appendTo,
   makeBatch,
@@ -117,7 +117,7 @@ test('a log keeps its policy when its directory is reopened', async () => {
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const policy = { ...plainPolicy('ack', 1_000_000), segmentMs: 1000, fileDeleteDelayMs: 5000 }
+    const policy = { ...sizeOnlyPolicy('ack', 1_000_000), segmentMs: 1000, fileDeleteDelayMs: 5000 }
     const log = await directory.createLog({ topicId: topicOf(0), partition, policy })
     await appendTo(log, 'a', { bytes: 9000 })
     world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
@@ -242,7 +242,7 @@ test('truncated records are not corruption at the next startup, however far apar
   const world = new StorageWorld({ seed: 11, host })
   await world.scheduler.run(async () => {
     await world.format()
-    const policy = { ...plainPolicy('ack', 1_000_000), segmentMs: 20 }
+    const policy = { ...sizeOnlyPolicy('ack', 1_000_000), segmentMs: 20 }
     const log = await (await world.open()).createLog({ topicId: topicOf(0), partition, policy })
     for (const tag of ['kept', 'old']) await appendTo(log, tag)
     await world.pass(21)

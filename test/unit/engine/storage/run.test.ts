@@ -1,6 +1,6 @@
 /** Checks that `describeRun` and the body checksums together detect any single bit flip in a run of batches. */
 import { expect, test } from 'vitest'
-import { bodiesAreSound, describeRun } from '../../../../src/engine/storage/log/run.ts'
+import { bodiesAreValid, describeRun } from '../../../../src/engine/storage/log/run.ts'
 import { makeBatch } from '../../../../src/sim/storage/storage-world.ts'
 
 test('any flipped bit in a run fails the header or body check, and never throws', () => {
@@ -14,7 +14,7 @@ test('any flipped bit in a run fails the header or body check, and never throws'
     const at = bit >> 3
     rotten[at] = (rotten[at] ?? 0) ^ (1 << (bit & 7))
     const isSame =
-      describeRun([rotten])?.headersCrc === original?.headersCrc && bodiesAreSound(rotten)
+      describeRun([rotten])?.headersCrc === original?.headersCrc && bodiesAreValid(rotten)
     expect(isSame, `bit ${bit}`).toBe(false)
   }
 })

@@ -1,7 +1,10 @@
 /** Tests scanning a journal file for groups, and reading their bodies in few disk reads. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
-import { encodeGroup, tableBytes } from '../../../../src/engine/storage/journal/journal-group.ts'
+import {
+  encodeGroup,
+  groupHeadBytes,
+} from '../../../../src/engine/storage/journal/journal-group.ts'
 import { type File } from '../../../../src/engine/ports/file-store.ts'
 import { BodyReader, scanGroups } from '../../../../src/engine/storage/recovery/scan-journal.ts'
 
@@ -39,9 +42,9 @@ function journal(capacity: number, groups: readonly GroupSpec[]): Uint8Array {
     }
     const entries = Array.from({ length: entryCount }, () => entry)
     const group = encodeGroup(header, entries, { bodiesBytes, seed })
-    const end = at + tableBytes(entryCount) + bodiesBytes
+    const end = at + groupHeadBytes(entryCount) + bodiesBytes
     bytes.set(group.bytes.subarray(0, capacity - at), at)
-    bytes.fill(number, Math.min(at + tableBytes(entryCount), capacity), Math.min(end, capacity))
+    bytes.fill(number, Math.min(at + groupHeadBytes(entryCount), capacity), Math.min(end, capacity))
   }
   return bytes
 }
@@ -83,7 +86,7 @@ test('groups are found after corruption, after empty space, and with tables of a
   const groups = await scanGroups(fileOf(bytes), 2, seed)
   expect(groups.map(({ number }) => number)).toEqual([2, 4, 5, 6, 7])
   expect(groups[0]?.entries).toHaveLength(20_000)
-  expect(groups[2]?.bodiesPosition).toBe(2 * mib + 8192 + tableBytes(3))
+  expect(groups[2]?.bodiesPosition).toBe(2 * mib + 8192 + groupHeadBytes(3))
 })
 
 test('a group whose table or bodies extend past the end of the file is ignored', async () => {

@@ -7,7 +7,7 @@ import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { decodeExtent } from '../../../../src/engine/storage/table/extent.ts'
 import { extentKey } from '../../../../src/engine/storage/table/keys.ts'
 import { type LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
-import { plainPolicy } from '../../../../src/engine/storage/log-policy.ts'
+import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import { segmentFileName } from '../../../../src/engine/storage/files/segment-files.ts'
 import {
@@ -66,7 +66,7 @@ test('the scrubber finds a flipped bit in a body within its period, and the batc
     await expect(
       (async () => log?.read({ from: offset(from), bytesMax: 1 }))(),
     ).rejects.toMatchObject({ code: 'corrupt' })
-    expect(directory.scrubbed()?.lastEndedAtMs).toBeGreaterThan(0)
+    expect(directory.scrubCursor()?.lastEndedAtMs).toBeGreaterThan(0)
     world.powerOff()
     const again = await world.open()
     expect(again.report.uncleanLogs).toMatchObject([
@@ -80,7 +80,7 @@ test('without corruption, a pass reads everything once, spread over the period',
   await withLogs(async (world, directory, logs) => {
     const before = world.machine.disk.faults.count('read')
     await world.pass(intervalMs / 2)
-    const half = directory.scrubbed()?.bytes ?? 0
+    const half = directory.scrubCursor()?.bytes ?? 0
     await world.pass(intervalMs / 2)
     const whole = 2 * batchCount * 5000
     expect(half).toBeGreaterThan(whole / 4)
@@ -103,10 +103,10 @@ test('a pass takes one period even if the clock was an hour ahead at its start, 
         world.kill()
       }
       const present = restarts ? await world.open() : directory
-      const before = present.scrubbed()?.lastEndedAtMs
+      const before = present.scrubCursor()?.lastEndedAtMs
       world.machine.wallSkewMs = 0
       await world.pass(intervalMs * 1.1)
-      expect(present.scrubbed()?.lastEndedAtMs).not.toBe(before)
+      expect(present.scrubCursor()?.lastEndedAtMs).not.toBe(before)
       world.machine.wallSkewMs = 3_600_000
       await world.pass(intervalMs)
     }
@@ -116,12 +116,12 @@ test('a pass takes one period even if the clock was an hour ahead at its start, 
 test('the scrubber resumes from its cursor after a restart', async () => {
   await withLogs(async (world, directory) => {
     await world.pass(intervalMs * 0.6)
-    const before = directory.scrubbed()
+    const before = directory.scrubCursor()
     await directory.close()
     world.kill()
     const again = await world.open()
     await world.pass(1)
-    expect(again.scrubbed()).toEqual(before)
+    expect(again.scrubCursor()).toEqual(before)
     expect(before?.bytes).toBeGreaterThan(batchCount * 4000)
   })
 })
@@ -155,7 +155,7 @@ test('a log is clean again once its missing row is truncated away', async () => 
 test('a log that recovery finds unclean stays unclean, even if replay truncates its corruption', async () => {
   await withLogs(async (world, directory) => {
     const log = await makeLog(directory, 0)
-    await log.configure(plainPolicy('interval', 1024 * 1024))
+    await log.configure(sizeOnlyPolicy('interval', 1024 * 1024))
     flipBody(world, 7)
     await world.pass(intervalMs)
     expect(log.corruptFrom()).toBe(7)

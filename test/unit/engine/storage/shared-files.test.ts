@@ -40,20 +40,20 @@ test('a hundred small logs share a few files', async () => {
 
 test('a single mostly dead file is not evacuated yet, unless the disk is full', () => {
   const space = new SharedSpace(new Map([[7, { live: 10, written: 100 }]]), 1000)
-  expect(space.wasteful(true)).toEqual(new Set()) // the journal may still refer to more of the file
-  space.replayIsOver()
-  expect(space.wasteful(false)).toEqual(new Set())
-  expect(space.wasteful(true)).toEqual(new Set([7]))
+  expect(space.filesToEvacuate(true)).toEqual(new Set()) // the journal may still refer to more of the file
+  space.endReplay()
+  expect(space.filesToEvacuate(false)).toEqual(new Set())
+  expect(space.filesToEvacuate(true)).toEqual(new Set([7]))
 })
 
 // Found by seeds 179831010248222 and 179831010128099 of the `cluster` scenario: the node retried the evacuation
 // endlessly, and did nothing else.
 test('even on a full disk, an evacuated file is selected again only after a change', () => {
   const space = new SharedSpace(new Map([[7, { live: 10, written: 100 }]]), 1000)
-  space.replayIsOver()
+  space.endReplay()
   const evacuate = (): readonly number[] => {
-    const fileIds = space.wasteful(true)
-    space.evacuated(fileIds, new Map())
+    const fileIds = space.filesToEvacuate(true)
+    space.recordEvacuation(fileIds, new Map())
     return [...fileIds]
   }
   expect([evacuate(), evacuate()]).toEqual([[7], []])
@@ -67,8 +67,8 @@ test('even on a full disk, an evacuated file is selected again only after a chan
 test('a restarted process continues in the last shared file, unless that is mostly dead', () => {
   const spaceOf = (live: number): SharedSpace =>
     new SharedSpace(new Map([[7, { live, written: 100 }]]), 1000)
-  expect(spaceOf(90).lastFound()).toBe(7)
-  expect(spaceOf(10).lastFound()).toBeUndefined() // its live data would be moved into the same file
+  expect(spaceOf(90).resumableFile()).toBe(7)
+  expect(spaceOf(10).resumableFile()).toBeUndefined() // its live data would be moved into the same file
 })
 
 test('live data in mostly dead files is moved, and their space is reclaimed', async () => {

@@ -39,7 +39,7 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
   const fillDuringAppend = async (id: number): Promise<void> => {
     const { log } = replica(id)
     const { disk } = stage.node(id).machine
-    const home = log.home()
+    const home = log.directory()
     assert(home instanceof LogDirectory, 'a log lives in a directory')
     disk.slowness = 2000
     await stage.until(() => log.endOffset() > log.durableOffset())
