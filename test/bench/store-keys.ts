@@ -17,8 +17,8 @@ import { serde, StreamsBuilder, topic } from '../../src/app/streams/index.ts'
 import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { openDiskState } from '../../src/engine/streams/disk-state.ts'
-import { loggedRows } from '../../src/engine/streams/logged-rows.ts'
-import { Outputs } from '../../src/engine/streams/outputs.ts'
+import { changeLoggingRows } from '../../src/engine/streams/logged-rows.ts'
+import { RecordCollector } from '../../src/engine/streams/outputs.ts'
 import { memoryState, type TaskState } from '../../src/engine/streams/task-state.ts'
 
 const [
@@ -38,26 +38,27 @@ for (const keyCount of counts.split(',').map(Number)) {
   const builder = new StreamsBuilder()
   const words = topic('words', { key: serde.string, value: serde.string })
   builder.stream(words).groupByKey().count({ store: 'counts' })
-  const [part] = builder.build().subtopologies
-  if (part === undefined) throw new Error('the topology has no subtopology')
+  const [subtopology] = builder.build().subtopologies
+  if (subtopology === undefined) throw new Error('the topology has no subtopology')
   const directory = await mkdtemp(join(tmpdir(), 'sluice-store-keys-'))
-  const state = kind === 'disk' ? await onDisk(part.stores, directory) : memoryState(part.stores)
+  const state =
+    kind === 'disk' ? await onDisk(subtopology.stores, directory) : memoryState(subtopology.stores)
   const nobody = { sendMany: async () => Promise.resolve(), flush: async () => Promise.resolve() }
-  const outputs = new Outputs(nobody, { describeConfig: async () => Promise.resolve([]) })
+  const outputs = new RecordCollector(nobody, { describeConfig: async () => Promise.resolve([]) })
   const changelog = { topic: 'changelog', partition: 0, recordBytesMax: undefined, headers: [] }
   const task = new Task(
     {
-      part,
+      subtopology,
       partition: 0,
       emit: () => undefined,
       rowsMax,
-      isForgiving: false,
+      continuesAfterError: false,
       isCaching: false,
-      rows: (store) => loggedRows(state.rows(store), changelog, outputs),
+      rows: (store) => changeLoggingRows(state.rows(store), changelog, outputs),
     },
     0,
   )
-  const ends = new Map(part.stores.map((store) => [store, 0]))
+  const ends = new Map(subtopology.stores.map((store) => [store, 0]))
   await state.prepare()
   const work = async (count: number, keyOf: (index: number) => number): Promise<void> => {
     const value = new Uint8Array(1)

@@ -147,9 +147,9 @@ test.each(seeds)('ordered rows equal a sorted map, including after reopening (se
     }
   }
   const sorted = [...model].sort(([one], [other]) => (one < other ? -1 : 1))
-  expect([...ordered.range()].map(({ text, value }) => [text, value])).toEqual(sorted)
+  expect([...ordered.range()].map(({ sortKey, value }) => [sortKey, value])).toEqual(sorted)
   const some = sorted.filter(([text]) => text >= '2' && text < '3')
-  expect([...ordered.range('2', '3')].map(({ text, value }) => [text, value])).toEqual(some)
+  expect([...ordered.range('2', '3')].map(({ sortKey, value }) => [sortKey, value])).toEqual(some)
 })
 
 type Put = readonly [key: Uint8Array, value: Uint8Array | undefined]
@@ -176,8 +176,8 @@ function restored(changelog: Put[]) {
     }
     ordered.flush()
   }
-  const lines = (entries: Iterable<{ text: string; value: string }>): string[] =>
-    Array.from(entries, ({ text, value }) => `${text}=${value.trim()}`)
+  const lines = (entries: Iterable<{ sortKey: string; value: string }>): string[] =>
+    Array.from(entries, ({ sortKey, value }) => `${sortKey}=${value.trim()}`)
   const queried = (): string[] =>
     lines([...rows.entries()].flatMap((row) => ordered.readRow(...row))).sort()
   return { ordered, apply, queried, listed: () => lines(ordered.range()) }
@@ -232,7 +232,9 @@ test.each(seeds)(
       changelog = [
         ...new Map(changelog.slice(0, count).map((row) => [textOf(row[0]), row])).values(),
       ]
-      model = new Map(Array.from(restored(changelog).ordered.range(), (at) => [at.text, at.value]))
+      model = new Map(
+        Array.from(restored(changelog).ordered.range(), (at) => [at.sortKey, at.value]),
+      )
       running = restored(changelog)
     }
   },
@@ -273,7 +275,7 @@ test('ordered rows with long values are split into rows small enough for a chang
   const sizes = Array.from(rows.entries(), ([, value]) => value.length)
   expect(Math.max(...sizes)).toBeLessThan(66_000)
   const again = new OrderedRows({ rows, rowsMax: 64 }, serde.string)
-  expect([...again.range()].map(({ text }) => text)).toEqual(texts)
+  expect([...again.range()].map(({ sortKey }) => sortKey)).toEqual(texts)
 })
 
 test.each([0, 1, 2])('a byte map equals a plain map (seed %i)', (seed) => {

@@ -72,7 +72,7 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
       args: readonly never[],
     ) => {
       const view = app.store(store)
-      return (view[method] as (...given: readonly never[]) => Promise<unknown>)(...args)
+      return (view[method] as (...exported: readonly never[]) => Promise<unknown>)(...args)
     },
   }
   const handleCall = async ({ id, method, args }: PendingCall): Promise<void> => {
@@ -88,10 +88,12 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
 }
 
 /** Returns the module's topology. A CommonJS module nests its exports under `default`. */
-function topologyOf({ default: given }: TopologyModule, url: string): Topology {
-  const found =
-    typeof given === 'object' && given !== null && 'default' in given ? given.default : given
-  if (found instanceof Topology) return found
+function topologyOf({ default: exported }: TopologyModule, url: string): Topology {
+  const topology =
+    typeof exported === 'object' && exported !== null && 'default' in exported
+      ? exported.default
+      : exported
+  if (topology instanceof Topology) return topology
   throw new TopologyError(
     `${url} has no topology as its default export: end it with export default builder.build()`,
   )
@@ -101,8 +103,8 @@ function failureOf(cause: unknown): ThreadFailure {
   const message = cause instanceof Error ? cause.message : String(cause)
   if (cause instanceof OperatorError) {
     const { code, operator, phase } = cause
-    const why = cause.cause instanceof Error ? cause.cause.message : String(cause.cause)
-    return { code, message: why, operator, phase }
+    const causeMessage = cause.cause instanceof Error ? cause.cause.message : String(cause.cause)
+    return { code, message: causeMessage, operator, phase }
   }
   const { code } = cause as { readonly code?: unknown } // Sluice errors have a code
   return { code: typeof code === 'string' ? code : 'HANDLER_FAILED', message }

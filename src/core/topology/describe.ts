@@ -4,29 +4,29 @@
  */
 import { type GraphNode } from './graph.ts'
 
-interface DescribedPart {
+interface DescribedSubtopology {
   /** Negative for the subtopology of the global tables. */
   readonly id: number
   readonly nodes: readonly GraphNode[]
 }
 
-export function describeAsText(subtopologies: readonly DescribedPart[]): string {
-  return subtopologies.map(describePart).join('\n')
+export function describeAsText(subtopologies: readonly DescribedSubtopology[]): string {
+  return subtopologies.map(describeSubtopology).join('\n')
 }
 
-function titleOf({ id }: DescribedPart): string {
+function titleOf({ id }: DescribedSubtopology): string {
   return id < 0 ? 'Global tables' : `Subtopology ${id}`
 }
 
-function describePart(part: DescribedPart): string {
-  const lines = part.nodes.map((node) => {
+function describeSubtopology(subtopology: DescribedSubtopology): string {
+  const lines = subtopology.nodes.map((node) => {
     const stores = node.stores().map(({ name }) => name)
-    const kept = stores.length === 0 ? '' : ` (stores: ${stores.join(', ')})`
+    const storeList = stores.length === 0 ? '' : ` (stores: ${stores.join(', ')})`
     const children = node.children.map(({ name }) => name)
     const next = children.length === 0 ? '' : ` → ${children.join(', ')}`
-    return `  ${node.name}${topicOf(node)}${kept}${next}\n`
+    return `  ${node.name}${topicOf(node)}${storeList}${next}\n`
   })
-  return `${titleOf(part)}\n${lines.join('')}`
+  return `${titleOf(subtopology)}\n${lines.join('')}`
 }
 
 function topicOf({ role }: GraphNode): string {
@@ -36,7 +36,7 @@ function topicOf({ role }: GraphNode): string {
 }
 
 /** Renders a Mermaid flowchart with topics as rounded nodes, stores as cylinders and operators as boxes. */
-export function describeAsMermaid(subtopologies: readonly DescribedPart[]): string {
+export function describeAsMermaid(subtopologies: readonly DescribedSubtopology[]): string {
   const ids = new Map<string, string>()
   const idOf = (kind: string, name: string): string => {
     const key = `${kind}:${name}`
@@ -46,9 +46,11 @@ export function describeAsMermaid(subtopologies: readonly DescribedPart[]): stri
   }
   const lines = ['flowchart TD']
   const outside = new Set<string>()
-  for (const part of subtopologies) {
-    lines.push(`  subgraph ${part.id < 0 ? 'globals' : `part${part.id}`}["${titleOf(part)}"]`)
-    for (const node of part.nodes) {
+  for (const subtopology of subtopologies) {
+    lines.push(
+      `  subgraph ${subtopology.id < 0 ? 'globals' : `part${subtopology.id}`}["${titleOf(subtopology)}"]`,
+    )
+    for (const node of subtopology.nodes) {
       const id = idOf('n', node.name)
       lines.push(`    ${id}["${node.name}"]`)
       for (const store of node.stores()) {

@@ -11,7 +11,7 @@ import { checkFunctions, TopologyError } from './topology-error.ts'
 export type AnyOperator = Operator<unknown, unknown, unknown, unknown>
 
 /** Whether a node is a source, a sink or an intermediate operator. */
-export type TopicUse =
+export type NodeRole =
   | {
       readonly type: 'source'
       readonly topic: string
@@ -30,7 +30,7 @@ export type TopicUse =
 
 export interface GraphNode {
   readonly name: string
-  readonly role: TopicUse
+  readonly role: NodeRole
   readonly operator: AnyOperator
   readonly children: GraphNode[]
   /** Returns the stores that the node opens. Call it only after the topology is complete. */
@@ -45,14 +45,14 @@ export interface InternalTopic {
 }
 
 /** Topics that must be co-partitioned, and so need the same partition count. */
-export interface CoPartition {
+export interface CopartitionGroup {
   readonly operator: string
   readonly topics: readonly string[]
 }
 
 export interface NodeOptions {
   readonly name: string
-  readonly role?: TopicUse
+  readonly role?: NodeRole
   readonly parents?: readonly GraphNode[]
   readonly stores?: () => readonly StoreSpec[]
   /** The user's functions, which `add` validates. */
@@ -62,7 +62,7 @@ export interface NodeOptions {
 export class Graph {
   readonly nodes: GraphNode[] = []
   readonly internalTopics = new Map<string, InternalTopic>()
-  readonly coPartitions: CoPartition[] = []
+  readonly coPartitions: CopartitionGroup[] = []
   /** Callbacks that `build` runs once, in this order, after all nodes have been added. */
   readonly completions: (() => void)[] = []
   readonly #names = new Set<string>()

@@ -6,7 +6,7 @@
 import { type OutputRecord, type StreamRecord } from './record.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
 
-export type Process<K, V> = (record: StreamRecord<K, V>) => void
+export type RecordHandler<K, V> = (record: StreamRecord<K, V>) => void
 
 /** The two clocks of a task. */
 export interface TaskTime {
@@ -37,7 +37,7 @@ export interface Punctuation {
  */
 export interface OperatorContext<K, V> {
   /** Forwards a record to all children, in the order in which they were attached. */
-  readonly forward: Process<K, V>
+  readonly forward: RecordHandler<K, V>
   /** Forwards a record to the named child only. */
   readonly forwardTo: (child: string, record: StreamRecord<K, V>) => void
   /** Writes a record to a topic. */
@@ -70,4 +70,4 @@ export type DropReason =
   | 'they arrived too late'
   | 'their timestamp is too far in the future'
 
-export type Operator<K1, V1, K2, V2> = (context: OperatorContext<K2, V2>) => Process<K1, V1>
+export type Operator<K1, V1, K2, V2> = (context: OperatorContext<K2, V2>) => RecordHandler<K1, V1>

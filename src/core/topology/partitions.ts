@@ -2,12 +2,12 @@
  * Derives the partition counts of repartition topics and enforces co-partitioning, like `RepartitionTopics` and
  * `CopartitionedTopicsEnforcer` in Kafka Streams.
  */
-import { type CoPartition, type InternalTopic } from './graph.ts'
+import { type CopartitionGroup, type InternalTopic } from './graph.ts'
 import { TopologyError } from './topology-error.ts'
 
 interface TopologyTopics {
   readonly internalTopics: readonly InternalTopic[]
-  readonly coPartitions: readonly CoPartition[]
+  readonly coPartitions: readonly CopartitionGroup[]
   readonly subtopologies: readonly {
     readonly sourceTopics: readonly string[]
     readonly sinkTopics: readonly string[]
@@ -24,12 +24,13 @@ export function planPartitions(
   existing: ReadonlyMap<string, number>,
 ): ReadonlyMap<string, number> {
   const counts = new Map([...existing, ...explicitCounts(topology.internalTopics)])
-  const open = new Set(topology.internalTopics.map(({ name }) => name))
-  for (const name of counts.keys()) open.delete(name)
-  for (let isMoving = true; isMoving;) {
+  const unresolved = new Set(topology.internalTopics.map(({ name }) => name))
+  for (const name of counts.keys()) unresolved.delete(name)
+  for (let hasProgressed = true; hasProgressed;) {
     checkCopartitioning(topology.coPartitions, counts)
-    isMoving =
-      matchOthers(topology.coPartitions, counts, open) || followSources(topology, counts, open)
+    hasProgressed =
+      resolveFromCopartitions(topology.coPartitions, counts, unresolved) ||
+      resolveFromUpstream(topology, counts, unresolved)
   }
   return new Map(
     topology.internalTopics.map(({ name }) => {
@@ -53,7 +54,7 @@ export function explicitCounts(topics: readonly InternalTopic[]): ReadonlyMap<st
 
 /** Throws if co-partitioned topics are known to have different partition counts. */
 export function checkCopartitioning(
-  coPartitions: readonly CoPartition[],
+  coPartitions: readonly CopartitionGroup[],
   counts: ReadonlyMap<string, number>,
 ): void {
   for (const { operator, topics } of coPartitions) {
@@ -68,17 +69,17 @@ export function checkCopartitioning(
   }
 }
 
-function matchOthers(
-  coPartitions: readonly CoPartition[],
+function resolveFromCopartitions(
+  coPartitions: readonly CopartitionGroup[],
   counts: Map<string, number>,
-  open: Set<string>,
+  unresolved: Set<string>,
 ): boolean {
   let isFound = false
   for (const { topics } of coPartitions) {
     const count = topics.map((topic) => counts.get(topic)).find((known) => known !== undefined)
     if (count === undefined) continue
     for (const topic of topics) {
-      if (!open.delete(topic)) continue
+      if (!unresolved.delete(topic)) continue
       counts.set(topic, count)
       isFound = true
     }
@@ -90,10 +91,10 @@ function matchOthers(
  * Resolves a single topic, so that its co-partitioned topics can be matched to it next. Its count is the largest among
  * the topics upstream of it or of its co-partitioned topics.
  */
-function followSources(
+function resolveFromUpstream(
   { coPartitions, subtopologies }: TopologyTopics,
   counts: Map<string, number>,
-  open: Set<string>,
+  unresolved: Set<string>,
 ): boolean {
   const countOf = (topic: string): number | undefined => {
     const writers = subtopologies.filter(({ sinkTopics }) => sinkTopics.includes(topic))
@@ -103,13 +104,13 @@ function followSources(
       ? undefined
       : Math.max(...(known as number[]))
   }
-  for (const topic of open) {
+  for (const topic of unresolved) {
     const groups = coPartitions.filter(({ topics }) => topics.includes(topic))
     const matched = new Set([topic, ...groups.flatMap(({ topics }) => topics)])
     const needed = [...matched].map(countOf)
     if (needed.includes(undefined)) continue
     counts.set(topic, Math.max(...(needed as number[])))
-    open.delete(topic)
+    unresolved.delete(topic)
     return true
   }
   return false

@@ -35,7 +35,7 @@ export interface Change<V> {
 }
 
 /** A table row's value, with the timestamp of its last update. */
-export interface Stamped<V> {
+export interface ValueAndTimestamp<V> {
   readonly value: V
   readonly timestampMs: number
 }

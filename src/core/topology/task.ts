@@ -12,13 +12,13 @@ import { type GraphNode } from './graph.ts'
 import {
   type DropReason,
   type OperatorContext,
-  type Process,
+  type RecordHandler,
   type Punctuation,
 } from './operator.ts'
 import { type BytesRecord, type OutputRecord } from './record.ts'
 import { type Rows, RowTooLargeError } from './stores/rows.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
-import { blame, TopologyError } from './topology-error.ts'
+import { toOperatorError, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
 
 const keyLengthShown = 100
@@ -27,7 +27,7 @@ const aheadMsMax = 3_600_000
 
 export interface TaskOptions {
   /** The subtopology to run. The test driver passes the nodes of all subtopologies to a single task. */
-  readonly part: Pick<Subtopology, 'nodes'>
+  readonly subtopology: Pick<Subtopology, 'nodes'>
   readonly partition: number
   readonly emit: (record: OutputRecord) => void
   /** Opens the byte-level rows that back one of the task's stores. */
@@ -37,11 +37,11 @@ export interface TaskOptions {
   /** True if tables emit only the last change per key, when the task commits. */
   readonly isCaching: boolean
   /** Called for each record that is dropped with a reason. */
-  readonly dropped?: (operator: string, reason: DropReason) => void
+  readonly onDropped?: (operator: string, reason: DropReason) => void
   /** The time to check future timestamps against, if `nowMs` may be far in the past, as in the test driver. */
   readonly presentMs?: number
   /** True if the caller keeps calling `process` after it has thrown. */
-  readonly isForgiving: boolean
+  readonly continuesAfterError: boolean
   /** The task that maintains the global tables, if there are any. */
   readonly globals?: Task | undefined
 }
@@ -51,15 +51,15 @@ interface Schedule extends Punctuation {
   readonly call: (nowMs: number) => void
 }
 
-type AnyProcess = Process<unknown, unknown>
+type AnyHandler = RecordHandler<unknown, unknown>
 
 export class Task {
   readonly #options: TaskOptions
-  readonly #sources = new Map<string, AnyProcess[]>()
-  readonly #times = new Map<string, (record: BytesRecord) => number>()
-  readonly #processes = new Map<GraphNode, AnyProcess>()
+  readonly #sources = new Map<string, AnyHandler[]>()
+  readonly #timestampExtractors = new Map<string, (record: BytesRecord) => number>()
+  readonly #handlers = new Map<GraphNode, AnyHandler>()
   readonly #stores = new Map<StoreSpec, Store>()
-  readonly #commits: (() => void)[] = []
+  readonly #commitCallbacks: (() => void)[] = []
   #schedules: Schedule[] = []
   readonly #time = { nowMs: 0, streamTimeMs: -1 }
   #droppedCount = 0
@@ -69,8 +69,8 @@ export class Task {
     this.#options = options
     this.#time.nowMs = nowMs
     // Children are initialized before their parents, but must commit after them.
-    for (const node of options.part.nodes) this.#processOf(node)
-    this.#commits.reverse()
+    for (const node of options.subtopology.nodes) this.#handlerOf(node)
+    this.#commitCallbacks.reverse()
   }
 
   /** The number of records dropped so far, for example because they were late or lacked a required key. */
@@ -85,14 +85,14 @@ export class Task {
 
   /** True if a wall-clock punctuation is due, so that the caller should call `punctuate`. */
   isPunctuationDue(nowMs: number): boolean {
-    this.#see(nowMs)
+    this.#updateWallClock(nowMs)
     return this.#schedules.some(({ time, nextMs }) => time === 'wall-clock' && nextMs <= nowMs)
   }
 
   /** Returns a record's event time, which the runtime uses to process the oldest of several inputs first. */
   timeOf(topic: string, record: BytesRecord, nowMs: number): number {
     this.#time.nowMs = nowMs
-    const timestampMs = this.#times.get(topic)?.(record) ?? record.timestampMs
+    const timestampMs = this.#timestampExtractors.get(topic)?.(record) ?? record.timestampMs
     return this.#isTooFarAhead(timestampMs) ? record.timestampMs : timestampMs
   }
 
@@ -102,7 +102,7 @@ export class Task {
 
   /** Processes one record, then runs the stream-time punctuations that are due. */
   process(topic: string, record: BytesRecord, nowMs: number): void {
-    this.#see(nowMs)
+    this.#updateWallClock(nowMs)
     const sources = this.#sources.get(topic)
     if (sources === undefined) throw new TopologyError(`no operator of this task reads ${topic}`)
     for (const source of sources) source(record)
@@ -111,7 +111,7 @@ export class Task {
 
   /** Runs the wall-clock punctuations that are due. */
   punctuate(nowMs: number): void {
-    this.#see(nowMs)
+    this.#updateWallClock(nowMs)
     this.#punctuate('wall-clock', nowMs)
   }
 
@@ -120,25 +120,26 @@ export class Task {
    * to serialize. The next call writes the remaining rows.
    */
   commit(): void {
-    for (const commit of this.#commits) commit()
+    for (const commit of this.#commitCallbacks) commit()
     for (const [spec, store] of this.#stores) {
       try {
         store.flush()
       } catch (error) {
-        throw this.#blameFor(spec, store, error)
+        throw this.#flushError(spec, store, error)
       }
     }
   }
 
-  #blameFor(spec: StoreSpec, store: Store, error: unknown): unknown {
-    const owner = this.#options.part.nodes.find((node) => node.stores().includes(spec))
-    if (!(error instanceof RowTooLargeError)) return blame(owner?.name ?? spec.name, 'write', error)
+  #flushError(spec: StoreSpec, store: Store, error: unknown): unknown {
+    const owner = this.#options.subtopology.nodes.find((node) => node.stores().includes(spec))
+    if (!(error instanceof RowTooLargeError))
+      return toOperatorError(owner?.name ?? spec.name, 'write', error)
     const key = store.readRow(error.key, error.value)[0]?.key ?? textOf(error.key)
-    const shown = JSON.stringify(key).slice(0, keyLengthShown)
-    const cause = new Error(`the row of ${shown} in the store ${spec.name} ${error.message}`, {
+    const keyText = JSON.stringify(key).slice(0, keyLengthShown)
+    const cause = new Error(`the row of ${keyText} in the store ${spec.name} ${error.message}`, {
       cause: error,
     })
-    return blame(owner?.name ?? spec.name, 'write', cause)
+    return toOperatorError(owner?.name ?? spec.name, 'write', cause)
   }
 
   /** Returns the task's store or global store with this name, or undefined if there is none. */
@@ -148,7 +149,7 @@ export class Task {
   }
 
   #open(spec: StoreSpec): Store {
-    const opened = this.#stores.get(spec) ?? this.#options.globals?.opened(spec)
+    const opened = this.#stores.get(spec) ?? this.#options.globals?.openedStore(spec)
     if (opened !== undefined) return opened
     const { rows, rowsMax } = this.#options
     const store = spec.open({ rows: rows(spec), rowsMax })
@@ -157,37 +158,37 @@ export class Task {
   }
 
   /** Returns the store for `spec`, if this task has opened it. */
-  opened(spec: StoreSpec): Store | undefined {
+  openedStore(spec: StoreSpec): Store | undefined {
     return this.#stores.get(spec)
   }
 
-  #processOf(node: GraphNode): AnyProcess {
-    const known = this.#processes.get(node)
+  #handlerOf(node: GraphNode): AnyHandler {
+    const known = this.#handlers.get(node)
     if (known !== undefined) return known
-    const children = node.children.map((child) => this.#processOf(child))
-    const run = started(node, this.#contextOf(node, children))
-    const process: AnyProcess = (record) => {
+    const children = node.children.map((child) => this.#handlerOf(child))
+    const run = startOperator(node, this.#contextOf(node, children))
+    const process: AnyHandler = (record) => {
       try {
         run(record)
       } catch (error) {
-        throw blame(node.name, 'process', error)
+        throw toOperatorError(node.name, 'process', error)
       }
     }
-    this.#processes.set(node, process)
+    this.#handlers.set(node, process)
     const { role } = node
     if (role.type === 'source') {
       const sources = this.#sources.get(role.topic) ?? []
       // Although children are initialized first, sources are still reached in creation order.
       this.#sources.set(role.topic, [...sources, process])
-      if (role.timeOf !== undefined) this.#times.set(role.topic, role.timeOf)
+      if (role.timeOf !== undefined) this.#timestampExtractors.set(role.topic, role.timeOf)
     }
     return process
   }
 
-  #contextOf(node: GraphNode, children: readonly AnyProcess[]): OperatorContext<unknown, unknown> {
+  #contextOf(node: GraphNode, children: readonly AnyHandler[]): OperatorContext<unknown, unknown> {
     const names = new Map(node.children.map((child, at) => [child.name, children[at]]))
     return {
-      forward: toAll(children),
+      forward: forwardToAll(children),
       forwardTo: (name, record) => {
         const child = names.get(name)
         if (child === undefined) {
@@ -205,15 +206,15 @@ export class Task {
       schedule: (punctuation, call) => this.#schedule(node.name, punctuation, call),
       drop: (reason) => {
         this.#droppedCount++
-        if (reason !== undefined) this.#options.dropped?.(node.name, reason)
+        if (reason !== undefined) this.#options.onDropped?.(node.name, reason)
       },
       isTooFarAhead: (timestampMs) => this.#isTooFarAhead(timestampMs),
       partition: this.#options.partition,
       hasChildren: children.length > 0,
-      isForgiving: this.#options.isForgiving,
+      isForgiving: this.#options.continuesAfterError,
       isCaching: this.#options.isCaching,
       onCommit: (call) => {
-        this.#commits.push(call)
+        this.#commitCallbacks.push(call)
       },
     }
   }
@@ -248,7 +249,7 @@ export class Task {
    * Updates the wall-clock time. If the clock stepped backward, each punctuation keeps its remaining delay. A
    * punctuation with a `startMs` instead stays aligned to that start time.
    */
-  #see(nowMs: number): void {
+  #updateWallClock(nowMs: number): void {
     const backMs = this.#time.nowMs - nowMs
     this.#time.nowMs = nowMs
     if (backMs <= 0) return
@@ -264,15 +265,15 @@ export class Task {
   #punctuate(time: Punctuation['time'], nowMs: number): void {
     for (const schedule of this.#schedules) {
       if (schedule.time !== time || schedule.nextMs > nowMs) continue
-      const passed = Math.floor((nowMs - schedule.nextMs) / schedule.everyMs)
-      schedule.nextMs += (passed + 1) * schedule.everyMs
+      const missedCount = Math.floor((nowMs - schedule.nextMs) / schedule.everyMs)
+      schedule.nextMs += (missedCount + 1) * schedule.everyMs
       schedule.call(nowMs)
     }
   }
 }
 
 /** Initializes an operator. An invalid user processor, such as a class instead of a function, fails here. */
-function started(node: GraphNode, context: OperatorContext<unknown, unknown>): AnyProcess {
+function startOperator(node: GraphNode, context: OperatorContext<unknown, unknown>): AnyHandler {
   try {
     return node.operator(context)
   } catch (cause) {
@@ -282,7 +283,7 @@ function started(node: GraphNode, context: OperatorContext<unknown, unknown>): A
 }
 
 /** Returns a handler that gives each child its own copy of a record. Most operators have one child and need no copy. */
-function toAll(children: readonly AnyProcess[]): AnyProcess {
+function forwardToAll(children: readonly AnyHandler[]): AnyHandler {
   const [first, second] = children
   if (first === undefined) return () => undefined
   if (second === undefined) return first

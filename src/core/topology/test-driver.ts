@@ -60,15 +60,15 @@ export interface DriverOptions {
 }
 
 /** The topics that a record has passed through, most recent first. */
-interface Path {
+interface TopicPath {
   readonly topic: string
-  readonly before: Path | undefined
+  readonly before: TopicPath | undefined
   readonly length: number
 }
 
 interface Queue {
   readonly topic: string
-  readonly records: { readonly record: BytesRecord; readonly path: Path }[]
+  readonly records: { readonly record: BytesRecord; readonly path: TopicPath }[]
 }
 
 /**
@@ -88,12 +88,12 @@ export class TopologyTestDriver {
   readonly #sources: ReadonlySet<string>
   readonly #queues = new Map<string, Queue>()
   /** The topics with queued records, ordered by the timestamp of their first record. */
-  readonly #waiting = new Heap<Queue>((one, other) => headMs(one) < headMs(other))
+  readonly #nonEmptyQueues = new Heap<Queue>((one, other) => headMs(one) < headMs(other))
   /** Output for topics that the topology also reads. It is queued after the current record has been processed. */
-  #again: OutputRecord[] = []
+  #feedback: OutputRecord[] = []
   #unread: OutputRecord[] = []
   /** The path of the record being processed. Undefined during a wall-clock punctuation. */
-  #path: Path | undefined
+  #path: TopicPath | undefined
   #loopedCount = 0
   readonly #loopedCountMax: number
   #nowMs: number
@@ -104,24 +104,27 @@ export class TopologyTestDriver {
     this.#loopedCountMax = options.loopedCountMax ?? 10_000
     this.#internal = new Set(topology.internalTopics.map(({ name }) => name))
     this.#sources = new Set(topology.subtopologies.flatMap((part) => part.sourceTopics))
-    const common: Omit<TaskOptions, 'part'> = {
+    const common: Omit<TaskOptions, 'subtopology'> = {
       partition: 0,
       emit: (record) => {
-        this.#keep(record)
+        this.#collectOutput(record)
       },
       rows: (store) => this.#rowsOf(store),
       rowsMax: 0, // no caching: each row is deserialized again, as after a restart
-      isForgiving: true,
+      continuesAfterError: true,
       presentMs,
       isCaching: options.isCaching ?? false,
     }
     const { globals, subtopologies } = topology
     for (const serdes of topology.serdes()) rehearse(serdes)
-    this.#globals = globals && new Task({ ...common, part: globals }, this.#nowMs)
+    this.#globals = globals && new Task({ ...common, subtopology: globals }, this.#nowMs)
     const nodes = subtopologies.flatMap((part) => part.nodes)
     const order = new Map(topology.nodes.map((node, at) => [node, at]))
     nodes.sort((one, other) => (order.get(one) ?? 0) - (order.get(other) ?? 0))
-    this.#task = new Task({ ...common, part: { nodes }, globals: this.#globals }, this.#nowMs)
+    this.#task = new Task(
+      { ...common, subtopology: { nodes }, globals: this.#globals },
+      this.#nowMs,
+    )
   }
 
   /** The driver's wall clock. */
@@ -136,24 +139,24 @@ export class TopologyTestDriver {
   pipe<K, V>(topic: Topic<K, V>, record: PipedRecord<K, V>): void {
     const { key, value, timestampMs = this.#nowMs, headers = noHeaders } = record
     rehearse(topic)
-    this.#begin()
+    this.#resetLoopDetection()
     this.#send(topic.name, {
       key: key === undefined ? undefined : topic.key.serialize(key),
       value: value === undefined ? undefined : topic.value.serialize(value),
       timestampMs,
       headers,
     })
-    this.#finish()
+    this.#drainQueues()
   }
 
   /** Advances the wall clock and runs the punctuations that are due. */
   advanceWallClock(ms: number): void {
     this.#nowMs += ms
-    this.#begin()
+    this.#resetLoopDetection()
     this.#task.punctuate(this.#nowMs)
     this.#task.commit()
-    this.#sendAgain()
-    this.#finish()
+    this.#sendFeedback()
+    this.#drainQueues()
   }
 
   /** Returns the records written to a topic since the last read, deserialized with the topic's serdes. */
@@ -166,16 +169,16 @@ export class TopologyTestDriver {
   read(topic: Topic<unknown, unknown> | string): readonly ReadRecord[] {
     const name = typeof topic === 'string' ? topic : topic.name
     const serdes = typeof topic === 'string' ? undefined : topic
-    const taken = this.#unread.filter((record) => record.topic === name)
+    const records = this.#unread.filter((record) => record.topic === name)
     this.#unread = this.#unread.filter((record) => record.topic !== name)
-    return taken.map((record) => decoded(record, serdes))
+    return records.map((record) => decoded(record, serdes))
   }
 
   /** Returns the records written to any topic since the last read, in order. */
   readAll(): readonly ReadRecord[] {
-    const taken = this.#unread
+    const records = this.#unread
     this.#unread = []
-    return taken.map((record) => decoded(record, undefined))
+    return records.map((record) => decoded(record, undefined))
   }
 
   /** Returns a read-only view of a state store, identified by its name or its table. */
@@ -205,7 +208,7 @@ export class TopologyTestDriver {
     return this.#topology.describe(form)
   }
 
-  #begin(): void {
+  #resetLoopDetection(): void {
     this.#path = undefined
     this.#loopedCount = 0
   }
@@ -229,34 +232,38 @@ export class TopologyTestDriver {
     const path = { topic, before: this.#path, length: (this.#path?.length ?? 0) + 1 }
     // A path that is longer than the number of topics has visited one of them twice.
     if (path.length > this.#sources.size && ++this.#loopedCount > this.#loopedCountMax)
-      throw endless(path, this.#loopedCountMax)
+      throw infiniteLoopError(path, this.#loopedCountMax)
     queue.records.push({ record, path })
-    if (queue.records.length === 1) this.#waiting.push(queue)
+    if (queue.records.length === 1) this.#nonEmptyQueues.push(queue)
   }
 
   /** Processes the queued records one at a time, always from the topic whose first record is the oldest. */
-  #finish(): void {
-    for (let queue = this.#waiting.pop(); queue !== undefined; queue = this.#waiting.pop()) {
+  #drainQueues(): void {
+    for (
+      let queue = this.#nonEmptyQueues.pop();
+      queue !== undefined;
+      queue = this.#nonEmptyQueues.pop()
+    ) {
       const next = queue.records.shift()
-      if (queue.records.length > 0) this.#waiting.push(queue)
+      if (queue.records.length > 0) this.#nonEmptyQueues.push(queue)
       if (next === undefined) continue
       this.#path = next.path
       this.#task.process(queue.topic, next.record, this.#nowMs)
       this.#task.commit()
-      this.#sendAgain()
+      this.#sendFeedback()
     }
   }
 
-  #sendAgain(): void {
-    const records = this.#again
-    this.#again = []
+  #sendFeedback(): void {
+    const records = this.#feedback
+    this.#feedback = []
     for (const record of records) this.#send(record.topic, record)
   }
 
-  #keep(record: OutputRecord): void {
+  #collectOutput(record: OutputRecord): void {
     const { topic } = record
     if (!this.#internal.has(topic)) this.#unread.push(record)
-    if (this.#isGlobal(topic) || this.#sources.has(topic)) this.#again.push(record)
+    if (this.#isGlobal(topic) || this.#sources.has(topic)) this.#feedback.push(record)
   }
 
   #isGlobal(topic: string): boolean {
@@ -275,9 +282,9 @@ function headMs(queue: Queue): number {
 }
 
 /** Creates the error for an infinite loop. It lists the end of the path, back to the first repeated topic. */
-function endless(path: Path, countMax: number): TopologyError {
+function infiniteLoopError(path: TopicPath, countMax: number): TopologyError {
   const topics: string[] = []
-  for (let at: Path | undefined = path; at !== undefined; at = at.before) {
+  for (let at: TopicPath | undefined = path; at !== undefined; at = at.before) {
     const known = topics.indexOf(at.topic)
     topics.unshift(at.topic)
     if (known !== -1) {

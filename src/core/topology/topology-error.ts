@@ -25,8 +25,8 @@ export class OperatorError extends Error {
   readonly phase: 'read' | 'process' | 'write'
 
   constructor(operator: string, phase: 'read' | 'process' | 'write', cause: unknown) {
-    const why = cause instanceof Error ? cause.message : String(cause)
-    super(`${operator} could not ${phase} a record: ${why}`, { cause })
+    const causeMessage = cause instanceof Error ? cause.message : String(cause)
+    super(`${operator} could not ${phase} a record: ${causeMessage}`, { cause })
     this.operator = operator
     this.phase = phase
   }
@@ -36,7 +36,7 @@ export class OperatorError extends Error {
  * Wraps an error in an `OperatorError`. An `OperatorError` or `TopologyError` is returned unchanged, so the error names
  * the innermost operator.
  */
-export function blame(
+export function toOperatorError(
   operator: string,
   phase: 'read' | 'process' | 'write',
   error: unknown,
@@ -47,7 +47,7 @@ export function blame(
 }
 
 /** Returns the result of a user function. Throws if it is a promise, because operators never await. */
-export function atOnce<T>(result: T): T {
+export function requireSync<T>(result: T): T {
   if (result instanceof Promise) {
     result.catch(() => undefined) // avoids an unhandled rejection
     throw new TypeError(
@@ -61,8 +61,8 @@ export function atOnce<T>(result: T): T {
  * Returns the `[key, value]` result of a user function. Without this check, an object would be read as a tombstone with
  * no key, and a string as its first two characters.
  */
-export function pairOf<T extends readonly [unknown, unknown]>(result: T): T {
-  const given: unknown = atOnce(result) // untyped JavaScript may return anything
+export function requirePair<T extends readonly [unknown, unknown]>(result: T): T {
+  const given: unknown = requireSync(result) // untyped JavaScript may return anything
   if (Array.isArray(given)) return result
   throw new TypeError(
     `its function must return [key, value], but returned a value of type ${typeof given}`,

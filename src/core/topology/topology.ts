@@ -3,7 +3,7 @@
  * one task per partition. A topology holds no state, so any number of tasks can share it.
  */
 import { describeAsText, describeAsMermaid } from './describe.ts'
-import { type CoPartition, type Graph, type GraphNode, type InternalTopic } from './graph.ts'
+import { type CopartitionGroup, type Graph, type GraphNode, type InternalTopic } from './graph.ts'
 import { explicitCounts, checkCopartitioning } from './partitions.ts'
 import { type SerdePair, type StoreSpec } from './stores/store.ts'
 import { TopologyError } from './topology-error.ts'
@@ -31,7 +31,7 @@ export class Topology {
   /** The application's internal topics. In the cluster, their names are prefixed with the application ID. */
   readonly internalTopics: readonly InternalTopic[]
   /** The groups of topics that must have the same partition count. */
-  readonly coPartitions: readonly CoPartition[]
+  readonly coPartitions: readonly CopartitionGroup[]
 
   /** Called by `StreamsBuilder.build`. Throws `TopologyError` if the graph is invalid. */
   constructor(graph: Graph) {
@@ -43,7 +43,7 @@ export class Topology {
     this.coPartitions = [...graph.coPartitions]
     const isGlobal = ({ role }: GraphNode): boolean => role.type === 'source' && role.isGlobal
     const globals = graph.nodes.filter(isGlobal).flatMap((node) => [node, ...node.children])
-    this.globals = globals.length === 0 ? undefined : subtopologyOf(-1, globals, new Set())
+    this.globals = globals.length === 0 ? undefined : createSubtopology(-1, globals, new Set())
     const globalStores = new Set(this.globals?.stores)
     const rest = graph.nodes.filter((node) => !globals.includes(node))
     if (!rest.some(({ role }) => role.type === 'source')) {
@@ -52,7 +52,7 @@ export class Topology {
       )
     }
     this.subtopologies = connectedComponents(rest, globalStores).map((nodes, id) =>
-      subtopologyOf(id, nodes, globalStores),
+      createSubtopology(id, nodes, globalStores),
     )
   }
 
@@ -76,7 +76,7 @@ export function changelogTopic(applicationId: string, store: Pick<StoreSpec, 'na
   return `${applicationId}-${store.name}-changelog`
 }
 
-function subtopologyOf(
+function createSubtopology(
   id: number,
   nodes: readonly GraphNode[],
   globals: ReadonlySet<StoreSpec>,

@@ -10,7 +10,7 @@ export interface AppRunner {
    * Resolves once the tasks assigned to this process are running. `onFailure` receives the error that stops them,
    * during or after startup.
    */
-  readonly start: (failed: (cause: unknown) => void) => Promise<void>
+  readonly start: (onFailure: (cause: unknown) => void) => Promise<void>
   /** Commits, then leaves the group so that other processes take over the tasks. */
   readonly close: () => Promise<void>
   readonly describe: (form: 'text' | 'mermaid') => string

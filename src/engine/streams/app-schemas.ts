@@ -18,7 +18,7 @@ export interface AppSchemas {
   /**
    * Loads every schema version of the application's stores and internal topics, including those from newer processes.
    */
-  readonly learnOwn: (signal: AbortSignal | undefined) => Promise<void>
+  readonly loadInternalSchemas: (signal: AbortSignal | undefined) => Promise<void>
   /** Releases the serdes when the application stops. */
   readonly release: () => void
 }
@@ -35,32 +35,37 @@ interface WrittenSchema {
   readonly use: SchemaUse<unknown>
   readonly subject: string
   /** True for an internal topic or changelog, whose schemas are always registered. */
-  readonly isOwn: boolean
+  readonly isInternal: boolean
 }
 
 const sides = ['key', 'value'] as const
-const learnMsMax = 60_000
+const loadMsMax = 60_000
 
 /** True if any serde uses a schema, so that `registerSchemas` is needed. */
 export function usesSchemas(topology: Topology): boolean {
   return topology.serdes().some(hasSchemas)
 }
 
-export async function holdSchemas(topology: Topology, deps: SchemasDeps): Promise<AppSchemas> {
+export async function registerSchemas(topology: Topology, deps: SchemasDeps): Promise<AppSchemas> {
   const { cluster, fullNameOf, deadline } = deps
   const known = knownSchemas(cluster)
-  const written = writtenBy(topology, deps)
+  const written = writtenSchemas(topology, deps)
   const ids = new Map<SchemaUse<unknown>, number>()
-  for (const { use, subject, isOwn } of written) {
-    const id = await known.idOf(use.codec, { subject, registers: isOwn || use.registers, deadline })
+  for (const { use, subject, isInternal } of written) {
+    const id = await known.idOf(use.codec, {
+      subject,
+      registers: isInternal || use.registers,
+      deadline,
+    })
     await known.learn(id, deadline)
     ids.set(use, ids.get(use) ?? id)
   }
-  const learnOwn: AppSchemas['learnOwn'] = async (signal) => {
-    const until = { atMs: cluster.ports.clock.nowMs() + learnMsMax, ...(signal && { signal }) }
-    for (const { subject, isOwn } of written) if (isOwn) await known.learnSubject(subject, until)
+  const loadInternalSchemas: AppSchemas['loadInternalSchemas'] = async (signal) => {
+    const until = { atMs: cluster.ports.clock.nowMs() + loadMsMax, ...(signal && { signal }) }
+    for (const { subject, isInternal } of written)
+      if (isInternal) await known.learnSubject(subject, until)
   }
-  await learnOwn(deadline.signal)
+  await loadInternalSchemas(deadline.signal)
   const sources = new Map<string, SchemaSides>()
   for (const { role } of topology.nodes)
     if (role.type === 'source' && hasSchemas(role.serdes))
@@ -79,23 +84,29 @@ export async function holdSchemas(topology: Topology, deps: SchemasDeps): Promis
     release()
     throw cause
   }
-  return { ofSource: (topic) => sources.get(topic), learnOwn, release }
+  return { ofSource: (topic) => sources.get(topic), loadInternalSchemas, release }
 }
 
 /** User topics come first. A serde with several schema IDs writes with the first, which those topics may validate. */
-function writtenBy(
+function writtenSchemas(
   topology: Topology,
   { applicationId, fullNameOf }: SchemasDeps,
 ): readonly WrittenSchema[] {
   const of = (
     topic: string,
     serdes: SchemaSides | undefined,
-    isOwn: boolean,
+    isInternal: boolean,
   ): readonly WrittenSchema[] =>
     sides.flatMap((side) => {
       const use = serdes && useIn(serdes[side])
       if (use === undefined) return []
-      return [{ use, isOwn, subject: isOwn ? subjectOf(topic, side) : use.subjectFor(topic, side) }]
+      return [
+        {
+          use,
+          isInternal,
+          subject: isInternal ? subjectOf(topic, side) : use.subjectFor(topic, side),
+        },
+      ]
     })
   const topics = topology.nodes.flatMap(({ role }) => {
     if (role.type !== 'sink' || role.topic === undefined) return []
@@ -106,5 +117,7 @@ function writtenBy(
   const rows = [...stores].flatMap((store) =>
     of(changelogTopic(applicationId, store), store.written ?? store.serdes, true),
   )
-  return [...topics, ...rows].sort((one, other) => Number(one.isOwn) - Number(other.isOwn))
+  return [...topics, ...rows].sort(
+    (one, other) => Number(one.isInternal) - Number(other.isInternal),
+  )
 }

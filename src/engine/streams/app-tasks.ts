@@ -10,13 +10,13 @@ import { type KeyValueStore } from '../ports/key-value-store.ts'
 import { keepAlive } from '../runtime/background.ts'
 import { type AppRunner } from './app-runner.ts'
 import { lockStateDirectory, stateDirectoryOf } from './state-folder.ts'
-import { type StoreView, viewOf } from './store-view.ts'
+import { type StoreView, createStoreView } from './store-view.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
-import { StreamsWorker } from './streams-worker.ts'
+import { StreamThread } from './streams-worker.ts'
 import { type TaskMetrics } from './task-host.ts'
 import { planTasks } from './task-plan.ts'
 import { type TaskPlan } from './planned-tasks.ts'
-import { holdSchemas, usesSchemas } from './app-schemas.ts'
+import { registerSchemas, usesSchemas } from './app-schemas.ts'
 
 /** The time limit for validating and creating topics. */
 const prepareMsMax = 60_000
@@ -27,12 +27,12 @@ export interface LocalRunnerDeps {
   readonly options: Required<ProcessStreamsOptions>
 }
 
-export class AppTasks implements AppRunner {
+export class LocalRunner implements AppRunner {
   readonly #deps: LocalRunnerDeps
   readonly #stop = new AbortController()
   #starting: Promise<void> | undefined
   #running: Promise<void> | undefined
-  #worker: StreamsWorker | undefined
+  #worker: StreamThread | undefined
   #plan: TaskPlan | undefined
   #isPaused = false
 
@@ -40,15 +40,15 @@ export class AppTasks implements AppRunner {
     this.#deps = deps
   }
 
-  async start(failed: (cause: unknown) => void): Promise<void> {
+  async start(onFailure: (cause: unknown) => void): Promise<void> {
     // Waiting for records from the network would not keep the process alive.
-    const staying = keepAlive(this.#deps.client.connection().ports.clock)
-    this.#starting = this.#begin(failed)
+    const keepAliveTimer = keepAlive(this.#deps.client.connection().ports.clock)
+    this.#starting = this.#startWorker(onFailure)
     try {
       await this.#starting
     } finally {
       const ended = this.#running ?? Promise.resolve()
-      ended.finally(() => staying?.cancel()).catch(() => undefined) // `ended` never rejects
+      ended.finally(() => keepAliveTimer?.cancel()).catch(() => undefined) // `ended` never rejects
     }
   }
 
@@ -80,20 +80,20 @@ export class AppTasks implements AppRunner {
         `there is no store ${name ?? 'for this table'}: materialize the operator's result, as in { store: 'counts' }`,
       )
     }
-    const worker = (): StreamsWorker => {
+    const worker = (): StreamThread => {
       if (this.#worker !== undefined) return this.#worker
       const message = 'the application has not started: await app.start() first'
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
-    return viewOf(spec, {
+    return createStoreView(spec, {
       planned: () => this.#plan?.tasks ?? [],
-      here: (task) => worker().task(task),
+      localTask: (task) => worker().task(task),
       globals: () => worker().globals,
       queryRemote: async (task, query) => worker().query(task, query),
     })
   }
 
-  async #begin(failed: (cause: unknown) => void): Promise<void> {
+  async #startWorker(onFailure: (cause: unknown) => void): Promise<void> {
     const { signal } = this.#stop
     const { client, options, topology } = this.#deps
     const cluster = client.connection()
@@ -106,29 +106,29 @@ export class AppTasks implements AppRunner {
       const parts = { cluster, admin: client.admin, applicationId, deadline, deadLetter }
       const plan = await planTasks(topology, parts)
       this.#plan = usesSchemas(topology)
-        ? { ...plan, schemas: await holdSchemas(topology, { ...parts, ...plan }) }
+        ? { ...plan, schemas: await registerSchemas(topology, { ...parts, ...plan }) }
         : plan
     } catch (cause) {
       await directory?.close()
       throw cause
     }
     const isPaused = (): boolean => this.#isPaused
-    const worker = new StreamsWorker({ client, topology, plan: this.#plan, options, isPaused })
+    const worker = new StreamThread({ client, topology, plan: this.#plan, options, isPaused })
     this.#worker = worker
-    let ending: { readonly cause: unknown } | undefined
+    let failure: { readonly cause: unknown } | undefined
     this.#running = worker
       .run(signal)
       .catch((cause: unknown) => {
-        ending = { cause }
-        failed(cause)
+        failure = { cause }
+        onFailure(cause)
         worker.changed.notify()
       })
       .finally(async () => {
         this.#plan?.schemas?.release()
         return directory?.close()
       })
-    await worker.changed.until(() => ending !== undefined || worker.areTasksRunning(), { signal })
-    if (ending !== undefined) throw ending.cause
+    await worker.changed.until(() => failure !== undefined || worker.areTasksRunning(), { signal })
+    if (failure !== undefined) throw failure.cause
   }
 
   async #lockStateDirectory(): Promise<KeyValueStore | undefined> {

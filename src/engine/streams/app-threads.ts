@@ -20,20 +20,20 @@ export interface ThreadedRunnerDeps {
 }
 
 /** The worker threads of one `StreamsApp`. */
-export class AppThreads implements AppRunner {
+export class ThreadedRunner implements AppRunner {
   readonly #deps: ThreadedRunnerDeps
   readonly #metrics: (readonly TaskMetrics[])[] = []
   #threads: readonly Thread[] = []
-  #texts: Readonly<Record<'text' | 'mermaid', string>> | undefined
+  #descriptions: Readonly<Record<'text' | 'mermaid', string>> | undefined
   #isClosed = false
 
   constructor(deps: ThreadedRunnerDeps) {
     this.#deps = deps
   }
 
-  async start(failed: (cause: unknown) => void): Promise<void> {
+  async start(onFailure: (cause: unknown) => void): Promise<void> {
     const { count } = this.#deps
-    this.#threads = Array.from({ length: count }, (_, index) => this.#startOne(index, failed))
+    this.#threads = Array.from({ length: count }, (_, index) => this.#startOne(index, onFailure))
     await Promise.all(
       this.#threads.map(async (thread, index) => {
         // The thread's `start` method returns its initial metrics.
@@ -42,7 +42,7 @@ export class AppThreads implements AppRunner {
     )
     const describe = async (form: string): Promise<string> =>
       String(await call(this.#first(), 'describe', form))
-    this.#texts = { text: await describe('text'), mermaid: await describe('mermaid') }
+    this.#descriptions = { text: await describe('text'), mermaid: await describe('mermaid') }
   }
 
   async close(): Promise<void> {
@@ -61,7 +61,7 @@ export class AppThreads implements AppRunner {
   }
 
   describe(form: 'text' | 'mermaid'): string {
-    if (this.#texts !== undefined) return this.#texts[form]
+    if (this.#descriptions !== undefined) return this.#descriptions[form]
     throw new SluiceError(
       'INVALID_ARGUMENT',
       'the topology is not available until its worker threads start: await app.start() first',
@@ -89,23 +89,26 @@ export class AppThreads implements AppRunner {
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
 
-  #startOne(index: number, failed: (cause: unknown) => void): Thread {
+  #startOne(index: number, onFailure: (cause: unknown) => void): Thread {
     const { threads, module, options, onEvent } = this.#deps
     const { stateDir } = options
     // Each thread needs a separate directory, because one may run a task while another keeps its standby.
-    const own =
+    const overrides =
       typeof stateDir === 'string' && stateDir !== ''
         ? { stateDir: `${stateDir}/thread-${index + 1}` }
         : {}
     return threads.start({
       module,
-      options: { ...options, ...own },
-      heard: (news) => {
+      options: { ...options, ...overrides },
+      heard: (message) => {
         // The thread's `StreamsApp` produces both message types.
-        if (news.type === 'metrics') this.#metrics[index] = news.metrics as readonly TaskMetrics[]
-        else if (news.type === 'event') onEvent(news.event as StreamsEvent)
+        if (message.type === 'metrics')
+          this.#metrics[index] = message.metrics as readonly TaskMetrics[]
+        else if (message.type === 'event') onEvent(message.event as StreamsEvent)
         else if (!this.#isClosed)
-          failed(errorOf(news.failure ?? { code: 'CLOSED', message: 'a worker thread has exited' }))
+          onFailure(
+            errorOf(message.failure ?? { code: 'CLOSED', message: 'a worker thread has exited' }),
+          )
       },
     })
   }

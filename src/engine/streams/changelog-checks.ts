@@ -19,7 +19,7 @@ import { existingTopic } from '../client/ask-any-broker.ts'
 import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { readStableOffsets } from '../client/group/stable-offsets.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type TaskHost } from './task-host.ts'
+import { type TaskContext } from './task-host.ts'
 import { type PlannedTask, type PlanDeps, type TaskTopic } from './planned-tasks.ts'
 
 /** A new leader's high watermark may lag briefly, so a changelog that looks too short is checked again. */
@@ -65,8 +65,8 @@ export class ChangelogTopicCheck {
     const { cluster, applicationId } = deps
     const { signal = new AbortController().signal } = deps.deadline
     const calls = new CoordinatorCalls(cluster, { type: 'group', key: applicationId })
-    const how = { clock: cluster.ports.clock, signal, isAwaited: () => false }
-    const offsets = inputOffsetsOf(await readStableOffsets(calls, how), inputs)
+    const options = { clock: cluster.ports.clock, signal, isAwaited: () => false }
+    const offsets = inputOffsetsOf(await readStableOffsets(calls, options), inputs)
     const isLegacyStore = hasLegacyProgress(offsets) ? await legacyStores(calls, deps) : () => false
     return new ChangelogTopicCheck(applicationId, offsets, isLegacyStore)
   }
@@ -80,7 +80,7 @@ export class ChangelogTopicCheck {
   check(store: StoreSpec, name: string, topic: TaskTopic | undefined): TaskTopic {
     if (topic !== undefined && !isRecreated(this.#offsets, topic)) return topic
     const problem = topic === undefined ? 'does not exist' : 'was deleted and created again'
-    throw stateLost(this.#applicationId, store, `${name} ${problem}`)
+    throw stateLostError(this.#applicationId, store, `${name} ${problem}`)
   }
 }
 
@@ -105,31 +105,31 @@ async function legacyStores(
 export async function checkChangelogs(
   { changelogs, partition }: PlannedTask,
   offsets: readonly InputOffset[],
-  host: TaskHost,
+  context: TaskContext,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<StoreSpec, CheckedChangelog>> {
   const checked = Array.from(changelogs, async ([store, topic]) => {
     const { fullName } = topic
     const required = requiredRange(offsets, topic)
     const [start, firstEnd] = await Promise.all([
-      startOf(host.admin, fullName, partition, signal),
-      host.endOf(fullName, partition, signal),
+      startOf(context.admin, fullName, partition, signal),
+      context.endOffsetOf(fullName, partition, signal),
     ])
     const requiredEnd = required?.end ?? firstEnd
     let end = firstEnd
     for (let attempt = 1; end < requiredEnd && attempt < endAttemptCountMax; attempt++) {
-      await sleep(host.clock, endRetryMs, signal)
-      end = await host.endOf(fullName, partition, signal)
+      await sleep(context.clock, endRetryMs, signal)
+      end = await context.endOffsetOf(fullName, partition, signal)
     }
     const name = `${fullName}-${partition}`
     if (end < requiredEnd) {
       const problem = `${name} ends at offset ${end} but had reached offset ${requiredEnd}`
-      throw stateLost(host.applicationId, store, problem)
+      throw stateLostError(context.applicationId, store, problem)
     }
     const isTruncated = start > (required?.start ?? start) && store.retentionMs === undefined
-    if (isTruncated && !(await hasOwnRetention(host.admin, fullName)))
-      throw stateLost(
-        host.applicationId,
+    if (isTruncated && !(await hasRetentionOverride(context.admin, fullName)))
+      throw stateLostError(
+        context.applicationId,
         store,
         `${name} has lost its records below offset ${start}`,
       )
@@ -144,13 +144,13 @@ async function startOf(
   partition: number,
   signal: AbortSignal,
 ): Promise<number> {
-  const only = { partitions: [partition], signal }
-  const [first] = await admin.listOffsets(topic, { type: 'earliest' }, only)
+  const options = { partitions: [partition], signal }
+  const [first] = await admin.listOffsets(topic, { type: 'earliest' }, options)
   return first?.offset ?? 0
 }
 
 /** True if an administrator set a retention limit on the changelog, and so chose to let old rows expire. */
-async function hasOwnRetention(admin: Admin, name: string): Promise<boolean> {
+async function hasRetentionOverride(admin: Admin, name: string): Promise<boolean> {
   const entries = await admin.describeConfig({ type: 'topic', name })
   return entries.some(
     ({ key, value, source }) =>
@@ -158,7 +158,7 @@ async function hasOwnRetention(admin: Admin, name: string): Promise<boolean> {
   )
 }
 
-function stateLost(applicationId: string, store: StoreSpec, problem: string): TopologyError {
+function stateLostError(applicationId: string, store: StoreSpec, problem: string): TopologyError {
   return new TopologyError(
     `Application ${applicationId} cannot resume from its committed offsets, because the state of store ${store.name} is lost: the changelog ${problem}. Restore the changelog, or rebuild the state from the input topics: sluice streams reset ${applicationId}`,
   )

@@ -7,7 +7,7 @@ import { present } from '../../base/assert.ts'
 import { encodeOffsetMetadata } from '../../core/topology/offset-metadata.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { type CheckedChangelog } from './changelog-checks.ts'
-import { type TaskHost } from './task-host.ts'
+import { type TaskContext } from './task-host.ts'
 import { type PlannedTask, type TaskTopic } from './planned-tasks.ts'
 
 interface Progress {
@@ -29,7 +29,7 @@ export class ChangelogProgress {
   constructor(
     { changelogs, partition }: PlannedTask,
     checked: ReadonlyMap<StoreSpec, CheckedChangelog>,
-    { plan, isTransactional }: TaskHost,
+    { plan, isTransactional }: TaskContext,
   ) {
     this.#stores = new Map(
       Array.from(changelogs, ([store, topic]) => {

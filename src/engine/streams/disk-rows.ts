@@ -25,8 +25,8 @@ export interface UnwrittenRows {
 }
 
 /** The `ByteMap` marks of in-memory rows: equal to the database, pending a write, or pending a delete. */
-const written = 0
-const changed = 1
+const clean = 0
+const dirty = 1
 const deleted = 2
 const noValue = new Uint8Array(0)
 
@@ -67,7 +67,7 @@ export class DiskRows implements Rows {
   }
 
   put(key: Uint8Array, value: Uint8Array | undefined): void {
-    this.#changes.set(key, value ?? noValue, value === undefined ? deleted : changed)
+    this.#changes.set(key, value ?? noValue, value === undefined ? deleted : dirty)
   }
 
   putLast(key: Uint8Array, value: Uint8Array): void {
@@ -88,7 +88,7 @@ export class DiskRows implements Rows {
   }
 
   /** Loads the page keys, which an ordered store reads synchronously when it opens. */
-  async findPageKeys(): Promise<void> {
+  async loadPageKeys(): Promise<void> {
     const keys: Uint8Array[] = []
     await this.visit(this.#cursor({ from: Uint8Array.of(1), to: Uint8Array.of(2) }), (key) => {
       keys.push(key.slice())
@@ -111,7 +111,7 @@ export class DiskRows implements Rows {
     let [keys, count, seenCount] = [new ByteWriter(), 0, 0]
     for (const [key, value, mark] of this.#changes.entries()) {
       if (++seenCount % stepCount === 0) yield
-      if ((this.#cached.set(key, value, mark) ?? written) !== written) continue
+      if ((this.#cached.set(key, value, mark) ?? clean) !== clean) continue
       keys.varint(key.length).bytes(key)
       if (++count < batchCountMax) continue
       all.push({ keys: keys.finish().slice(), count })
@@ -125,26 +125,26 @@ export class DiskRows implements Rows {
   /** Writes the latest committed values of these rows to the database. */
   async write({ keys }: UnwrittenRows): Promise<void> {
     const operations: KeyValueOperation[] = []
-    const gone: Uint8Array[] = []
+    const deletedKeys: Uint8Array[] = []
     for (const reader = new ByteReader(keys); reader.remaining > 0;) {
       const key = reader.bytes(reader.varint())
       const value = this.#cached.get(key)
       if (value === undefined) continue // removed by a range deletion
       if (this.#cached.markOf(key) === deleted) {
-        operations.push({ type: 'delete', key: this.#full(key) })
-        gone.push(key)
+        operations.push({ type: 'delete', key: this.#databaseKey(key) })
+        deletedKeys.push(key)
       } else {
-        operations.push({ type: 'put', key: this.#full(key), value })
-        this.#cached.set(key, value, written)
+        operations.push({ type: 'put', key: this.#databaseKey(key), value })
+        this.#cached.set(key, value, clean)
       }
     }
     if (operations.length > 0) await this.#database.batch(operations, { sync: false })
     // The tombstones had to stay cached until now, or a read would have found the old row in the database.
-    for (const key of gone) this.#cached.delete(key)
+    for (const key of deletedKeys) this.#cached.delete(key)
   }
 
   /** Evicts all committed rows from memory. They must all have been written. */
-  forget(): void {
+  clearCache(): void {
     this.#cached = new ByteMap()
   }
 
@@ -161,15 +161,15 @@ export class DiskRows implements Rows {
   }
 
   /** Calls `visitor` for each row of the cursor, then closes the cursor. */
-  async visit(cursor: KeyValueCursor, each: RowVisitor): Promise<void> {
+  async visit(cursor: KeyValueCursor, visitor: RowVisitor): Promise<void> {
     for await (const entries of pagesOf(cursor)) {
-      for (const { key, value } of entries) each(key.subarray(this.#prefix.length), value)
+      for (const { key, value } of entries) visitor(key.subarray(this.#prefix.length), value)
     }
   }
 
   #read(key: Uint8Array): Uint8Array | undefined {
-    const value = this.#database.getNow(this.#full(key))
-    if (value !== undefined) this.#cached.set(key, value, written)
+    const value = this.#database.getNow(this.#databaseKey(key))
+    if (value !== undefined) this.#cached.set(key, value, clean)
     return value
   }
 
@@ -181,18 +181,18 @@ export class DiskRows implements Rows {
   }
 
   #cursor({ from, to }: KeyRange): KeyValueCursor {
-    return this.#database.cursor({ from: this.#full(from), to: this.#full(to) })
+    return this.#database.cursor({ from: this.#databaseKey(from), to: this.#databaseKey(to) })
   }
 
   /**
    * Uses pooled memory, because V8 would have to move a small standalone array off the heap before LevelDB could read
    * it.
    */
-  #full(key: Uint8Array): Uint8Array {
-    const full = pooledBytes(this.#prefix.length + key.length)
-    full.set(this.#prefix)
-    full.set(key, this.#prefix.length)
-    return full
+  #databaseKey(key: Uint8Array): Uint8Array {
+    const databaseKey = pooledBytes(this.#prefix.length + key.length)
+    databaseKey.set(this.#prefix)
+    databaseKey.set(key, this.#prefix.length)
+    return databaseKey
   }
 }
 

@@ -32,7 +32,7 @@ import { DiskRows, type UnwrittenRows } from './disk-rows.ts'
 import { type RowVisitor, type TaskState } from './task-state.ts'
 
 /** The memory budget for cached rows, divided equally among the active tasks of a thread. */
-export interface RowMemory {
+export interface MemoryBudget {
   readonly bytesMax: number
   taskCount: number
 }
@@ -57,19 +57,19 @@ const commitRowCount = 32_768
  * Above this share of its budget, a task writes two rows for each newly cached row, so that few are pending when the
  * memory is full.
  */
-const shortPart = 1 / 2
+const lowMemoryRatio = 1 / 2
 /** Above this share, a commit clears the cache. The remainder is headroom for the changes until the next commit. */
-const fullPart = 7 / 8
+const fullRatio = 7 / 8
 
 interface DiskStateContext {
   readonly changelogs: ReadonlyMap<StoreSpec, ChangelogEnd>
-  readonly memory: RowMemory
+  readonly memory: MemoryBudget
   readonly clock: Clock
   readonly telemetry: Telemetry
 }
 
 /** A batch that has not been written to the database yet. */
-type Unwritten =
+type PendingBatch =
   | ({ readonly type: 'rows'; readonly rows: DiskRows } & UnwrittenRows)
   | { readonly type: 'checkpoint'; readonly operations: readonly KeyValueOperation[] }
 
@@ -86,17 +86,17 @@ export async function openDiskState(
   const checkpoints = new Map<StoreSpec, Checkpoint>()
   try {
     for (const [store, changelog] of context.changelogs) {
-      const known = await readCheckpoint(database, store)
-      const isGood =
-        known?.topicId === changelog.topicId &&
-        known.offset <= changelog.endOffset &&
-        isRecent(known, context.clock.wallMs())
-      if (isGood) {
-        checkpoints.set(store, known)
+      const saved = await readCheckpoint(database, store)
+      const isValid =
+        saved?.topicId === changelog.topicId &&
+        saved.offset <= changelog.endOffset &&
+        isRecent(saved, context.clock.wallMs())
+      if (isValid) {
+        checkpoints.set(store, saved)
         continue
       }
       // Delete the checkpoint first. It could look valid again later, once the changelog has grown.
-      if (known !== undefined)
+      if (saved !== undefined)
         await database.batch([{ type: 'delete', key: checkpointKey(store) }], { sync: true })
       await new DiskRows(database, store.name).clear()
     }
@@ -111,15 +111,15 @@ class DiskState implements TaskState {
   readonly #database: KeyValueStore
   readonly #checkpoints: ReadonlyMap<StoreSpec, Checkpoint>
   readonly #context: DiskStateContext
-  readonly #all: ReadonlyMap<StoreSpec, DiskRows>
+  readonly #rowsByStore: ReadonlyMap<StoreSpec, DiskRows>
   /**
    * Serializes the writes of commits and queries. The queue is limited in practice: at most one commit waits here, and
    * each query has a waiting caller.
    */
   readonly #writing = new Gate({ widthMax: 1, queueCountMax: Infinity })
   /** In commit order. */
-  readonly #unwritten: Unwritten[] = []
-  #unwrittenCheckpointCount = 0
+  readonly #pending: PendingBatch[] = []
+  #pendingCheckpointCount = 0
   /** In the `copy` phase (restoring or standby), no rows are kept in memory. */
   #phase: 'copy' | 'running' | 'closed' = 'copy'
   /** The number of rows in memory after the last commit. */
@@ -135,11 +135,11 @@ class DiskState implements TaskState {
     this.#checkpoints = checkpoints
     this.#context = context
     const stores = [...context.changelogs.keys()]
-    this.#all = new Map(stores.map((store) => [store, new DiskRows(database, store.name)]))
+    this.#rowsByStore = new Map(stores.map((store) => [store, new DiskRows(database, store.name)]))
   }
 
   rows(store: StoreSpec): DiskRows {
-    return present(this.#all.get(store), `the rows of ${store.name}`)
+    return present(this.#rowsByStore.get(store), `the rows of ${store.name}`)
   }
 
   checkpoint(store: StoreSpec): number | undefined {
@@ -150,22 +150,22 @@ class DiskState implements TaskState {
     return Math.min(...Array.from(this.#checkpoints.values(), ({ savedAtMs }) => savedAtMs))
   }
 
-  held(store: StoreSpec): string | undefined {
+  storedFormat(store: StoreSpec): string | undefined {
     return this.#checkpoints.get(store)?.holds
   }
 
   isFull(): boolean {
-    return this.#usedPart() > 1
+    return this.#usedRatio() > 1
   }
 
   async save(ends?: ReadonlyMap<StoreSpec, number>, completeAtMs?: number): Promise<void> {
     const savedAtMs = completeAtMs ?? this.#context.clock.wallMs() // read now, because the process may stall before the write
-    await this.#alone(async () => {
+    await this.#exclusively(async () => {
       const turns = new Turns(this.#context.clock)
-      for (const rows of this.#all.values()) {
+      for (const rows of this.#rowsByStore.values()) {
         await rows.deleteOldRows()
         for (const part of await turns.walk(rows.commit()))
-          this.#unwritten.push({ type: 'rows', rows, ...part })
+          this.#pending.push({ type: 'rows', rows, ...part })
       }
       if (ends !== undefined) this.#addCheckpoint(ends, savedAtMs)
       await this.#writeDue()
@@ -174,19 +174,19 @@ class DiskState implements TaskState {
   }
 
   async prepare(): Promise<void> {
-    for (const [store, rows] of this.#all) if (store.isOrdered) await rows.findPageKeys()
+    for (const [store, rows] of this.#rowsByStore) if (store.isOrdered) await rows.loadPageKeys()
     this.#phase = 'running'
     this.#context.memory.taskCount += 1
   }
 
-  async visit(store: StoreSpec, each: RowVisitor): Promise<void> {
+  async visit(store: StoreSpec, visitor: RowVisitor): Promise<void> {
     if (this.#phase === 'closed') throw new StorageFault('closed', `${store.name} is closed`)
     const rows = this.rows(store)
-    const cursor = await this.#alone(async () => {
+    const cursor = await this.#exclusively(async () => {
       await this.#writeWhile(() => true)
       return rows.snapshot()
     })
-    await rows.visit(cursor, each)
+    await rows.visit(cursor, visitor)
   }
 
   /** Writes the pending checkpoints before closing, so that the next start need not restore their rows. */
@@ -194,7 +194,7 @@ class DiskState implements TaskState {
     if (this.#phase === 'running') this.#context.memory.taskCount -= 1
     this.#phase = 'closed'
     try {
-      await this.#alone(async () => this.#writeWhile(() => this.#unwrittenCheckpointCount > 0))
+      await this.#exclusively(async () => this.#writeWhile(() => this.#pendingCheckpointCount > 0))
     } catch (cause) {
       // No data is lost: the database has an older checkpoint, and the changelogs have the rest.
       this.#context.telemetry.log('warn', 'streams-checkpoint-not-written', { cause })
@@ -210,42 +210,42 @@ class DiskState implements TaskState {
       const value = utf8(JSON.stringify(checkpoint))
       return { type: 'put' as const, key: checkpointKey(store), value }
     })
-    this.#unwritten.push({ type: 'checkpoint', operations })
-    this.#unwrittenCheckpointCount += 1
+    this.#pending.push({ type: 'checkpoint', operations })
+    this.#pendingCheckpointCount += 1
   }
 
   /** Writes this commit's share of the pending batches, and clears the cache if memory is full. */
   async #writeDue(): Promise<void> {
-    const usedPart = this.#usedPart()
-    if (this.#phase !== 'running' || usedPart > fullPart) {
+    const usedRatio = this.#usedRatio()
+    if (this.#phase !== 'running' || usedRatio > fullRatio) {
       await this.#writeWhile(() => true)
-      for (const rows of this.#all.values()) rows.forget()
+      for (const rows of this.#rowsByStore.values()) rows.clearCache()
       return
     }
     const addedCount = this.#sum((rows) => rows.cachedCount) - this.#cachedCount
     await this.#writeWhile(
       (rowCount) =>
-        this.#unwrittenCheckpointCount > (rowCount < commitRowCount ? 0 : 1) ||
-        (usedPart > shortPart && rowCount < 2 * addedCount),
+        this.#pendingCheckpointCount > (rowCount < commitRowCount ? 0 : 1) ||
+        (usedRatio > lowMemoryRatio && rowCount < 2 * addedCount),
     )
   }
 
   /** Writes pending batches, oldest first, while `isDue` returns true for the number of rows written so far. */
   async #writeWhile(isDue: (rowCount: number) => boolean): Promise<void> {
     for (let rowCount = 0; isDue(rowCount);) {
-      const next = this.#unwritten.shift()
+      const next = this.#pending.shift()
       if (next === undefined) return
       if (next.type === 'rows') {
         await next.rows.write(next)
         rowCount += next.count
       } else {
         await this.#database.batch(next.operations, { sync: false })
-        this.#unwrittenCheckpointCount -= 1
+        this.#pendingCheckpointCount -= 1
       }
     }
   }
 
-  async #alone<T>(work: () => Promise<T>): Promise<T> {
+  async #exclusively<T>(work: () => Promise<T>): Promise<T> {
     return this.#writing.run(async () => {
       if (this.#failure !== undefined) throw this.#failure.cause
       try {
@@ -258,14 +258,14 @@ class DiskState implements TaskState {
   }
 
   /** The fraction of this task's memory budget that is in use. */
-  #usedPart(): number {
+  #usedRatio(): number {
     const { bytesMax, taskCount } = this.#context.memory
     return (this.#sum((rows) => rows.bytes) * taskCount) / bytesMax
   }
 
   #sum(of: (rows: DiskRows) => number): number {
     let sum = 0
-    for (const rows of this.#all.values()) sum += of(rows)
+    for (const rows of this.#rowsByStore.values()) sum += of(rows)
     return sum
   }
 }
@@ -279,14 +279,14 @@ export async function storedOffset(
   path: string,
   context: { readonly changelogs: ReadonlyMap<StoreSpec, TopicId>; readonly wallMs: () => number },
 ): Promise<number | undefined> {
-  const database = await openIfWhole(stores, path)
+  const database = await tryOpen(stores, path)
   if (database instanceof StorageFault) return undefined
   try {
     let sum: number | undefined
     for (const [store, topicId] of context.changelogs) {
-      const known = await readCheckpoint(database, store)
-      if (known?.topicId !== topicId) continue
-      if (isRecent(known, context.wallMs())) sum = (sum ?? 0) + known.offset
+      const saved = await readCheckpoint(database, store)
+      if (saved?.topicId !== topicId) continue
+      if (isRecent(saved, context.wallMs())) sum = (sum ?? 0) + saved.offset
     }
     return sum
   } finally {
@@ -320,7 +320,7 @@ async function openOrReplace(
   path: string,
   telemetry: Telemetry,
 ): Promise<KeyValueStore> {
-  const found = await openIfWhole(stores, path)
+  const found = await tryOpen(stores, path)
   if (!(found instanceof StorageFault)) return found
   if (found.code === 'corrupt') {
     const reason = `The stores in ${path} are corrupt and will be restored from their changelogs: ${found.message}`
@@ -330,7 +330,7 @@ async function openOrReplace(
 }
 
 /** Returns the fault instead of throwing it if the database is missing or corrupt. */
-async function openIfWhole(
+async function tryOpen(
   stores: KeyValueStores,
   path: string,
 ): Promise<KeyValueStore | StorageFault> {

@@ -8,24 +8,24 @@ import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { deadLetterHeaders, locationOnlyHeaders } from '../client/handler/dead-letter.ts'
 import { SluiceError } from '../client/errors.ts'
-import { type Outputs } from './outputs.ts'
+import { type RecordCollector } from './outputs.ts'
 import { bytesRecordOf } from './partition-input.ts'
 import { type StreamsOptions, type FailedRecord } from './streams-options.ts'
 
 /** Consults `onError` about a failed record and applies its decision. Throws if the application must stop. */
 export function handleFailure(
   { error, record }: { readonly error: unknown; readonly record: FailedRecord | undefined },
-  by: {
+  context: {
     readonly applicationId: string
     readonly onError: Required<StreamsOptions>['onError']
     readonly telemetry: Telemetry
-    readonly outputs: Outputs
+    readonly outputs: RecordCollector
     readonly clock: Pick<Clock, 'wallMs'>
   },
 ): void {
   if (!(error instanceof OperatorError)) throw error
   const { phase, operator, cause } = error
-  const { applicationId, onError, telemetry, outputs, clock } = by
+  const { applicationId, onError, telemetry, outputs: collector, clock } = context
   const original = record && copyOf(bytesRecordOf(record)) // copied because the handler may modify the record
   const readAt = { offset: record?.offset }
   const failure = { phase, operator, error: cause, record }
@@ -35,11 +35,11 @@ export function handleFailure(
   const place = record && `${record.topic}-${record.partition} at offset ${record.offset}`
   telemetry.log('warn', 'streams-record-failed', { operator, phase, place, cause })
   if (decision === 'skip' || record === undefined || original === undefined) return
-  const why = { error: cause, operator, group: applicationId }
-  const headers = [...original.headers, ...deadLetterHeaders(record, why)]
-  const shortHeaders = locationOnlyHeaders(record, why)
-  const whole = { ...original, headers, topic: decision.deadLetter }
-  outputs.addDeadLetter({ whole, shortHeaders, failedAtMs: clock.wallMs() })
+  const origin = { error: cause, operator, group: applicationId }
+  const headers = [...original.headers, ...deadLetterHeaders(record, origin)]
+  const shortHeaders = locationOnlyHeaders(record, origin)
+  const complete = { ...original, headers, topic: decision.deadLetter }
+  collector.addDeadLetter({ complete, shortHeaders, failedAtMs: clock.wallMs() })
 }
 
 /**
@@ -55,7 +55,7 @@ export function checkedDecision(
   }
   const deadLetter: unknown = given?.name ?? given
   if (typeof deadLetter === 'string' && deadLetter !== '') return { deadLetter }
-  const shown = decision instanceof Promise ? 'a promise' : JSON.stringify(decision)
-  const message = `onError returned ${shown}: expected 'fail', 'skip' or { deadLetter: 'topic' }, synchronously`
+  const description = decision instanceof Promise ? 'a promise' : JSON.stringify(decision)
+  const message = `onError returned ${description}: expected 'fail', 'skip' or { deadLetter: 'topic' }, synchronously`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }

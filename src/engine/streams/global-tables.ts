@@ -7,9 +7,9 @@ import { Task } from '../../core/topology/task.ts'
 import { type Subtopology } from '../../core/topology/topology.ts'
 import { Turns } from '../runtime/turns.ts'
 import { bytesRecordOf, type PartitionInput } from './partition-input.ts'
-import { LeftOut } from './left-out.ts'
-import { readWhole } from './read-whole.ts'
-import { type TaskHost } from './task-host.ts'
+import { DroppedRecordLog } from './left-out.ts'
+import { readToEnd } from './read-whole.ts'
+import { type TaskContext } from './task-host.ts'
 import { type FailedRecord } from './streams-options.ts'
 import { type TaskTopic } from './planned-tasks.ts'
 import { memoryState, type TaskState } from './task-state.ts'
@@ -18,59 +18,59 @@ import { memoryState, type TaskState } from './task-state.ts'
 export class GlobalTables {
   readonly task: Task
   readonly state: TaskState
-  readonly #host: TaskHost
-  readonly #leftOut: LeftOut
+  readonly #context: TaskContext
+  readonly #droppedRecords: DroppedRecordLog
   /** The record being processed. */
   #current: FailedRecord | undefined
   #inputs: readonly (readonly [topic: string, input: PartitionInput])[] = []
   #freshness: CatchUp | undefined
 
-  private constructor(part: Subtopology, host: TaskHost) {
-    this.#host = host
-    this.#leftOut = new LeftOut(host.telemetry)
-    this.state = memoryState(part.stores)
+  private constructor(subtopology: Subtopology, context: TaskContext) {
+    this.#context = context
+    this.#droppedRecords = new DroppedRecordLog(context.telemetry)
+    this.state = memoryState(subtopology.stores)
     const emit = (): void => undefined // a global table has no downstream sinks
     this.task = new Task(
       {
-        part,
+        subtopology,
         partition: 0,
         emit,
         isCaching: false,
         rows: (store) => this.state.rows(store),
-        rowsMax: host.rowsMax,
-        isForgiving: host.isForgiving,
-        dropped: (operator, reason) => {
-          this.#leftOut.saw(operator, reason, this.#current)
+        rowsMax: context.rowsMax,
+        continuesAfterError: context.continuesAfterError,
+        onDropped: (operator, reason) => {
+          this.#droppedRecords.dropped(operator, reason, this.#current)
         },
       },
-      host.wallMs(),
+      context.wallMs(),
     )
   }
 
   /** Reads the topics up to their current end offsets. */
-  static async fill(
-    part: Subtopology,
+  static async load(
+    subtopology: Subtopology,
     topics: readonly TaskTopic[],
-    how: { readonly host: TaskHost; readonly signal: AbortSignal },
+    options: { readonly host: TaskContext; readonly signal: AbortSignal },
   ): Promise<GlobalTables> {
-    const { host, signal } = how
-    const tables = new GlobalTables(part, host)
-    const startedAtMs = host.wallMs()
+    const { host: context, signal } = options
+    const tables = new GlobalTables(subtopology, context)
+    const startedAtMs = context.wallMs()
     const partitions = topics.flatMap(({ name, fullName, partitionCount }) =>
       Array.from({ length: partitionCount }, (_, partition) => ({ name, fullName, partition })),
     )
-    const wholes = await Promise.all(
+    const reads = await Promise.all(
       partitions.map(async ({ name, fullName: topic, partition }) => ({
         topic,
         partition,
-        schemas: host.plan.schemas?.ofSource(topic),
-        endOffset: await host.endOf(topic, partition, signal),
-        take: (record: FailedRecord) => {
-          tables.#take(name, record)
+        schemas: context.plan.schemas?.ofSource(topic),
+        endOffset: await context.endOffsetOf(topic, partition, signal),
+        onRecord: (record: FailedRecord) => {
+          tables.#process(name, record)
         },
       })),
     )
-    const inputs = await readWhole(host.reading, wholes, { clock: host.clock, signal })
+    const inputs = await readToEnd(context.reading, reads, { clock: context.clock, signal })
     tables.task.commit()
     tables.#inputs = inputs.map((input, at) => [partitions[at]?.name ?? '', input])
     tables.#freshness = new CatchUp(
@@ -87,38 +87,38 @@ export class GlobalTables {
 
   /** Stops reading. */
   close(): void {
-    for (const [, { reader }] of this.#inputs) this.#host.reading.fetcher.remove(reader)
+    for (const [, { reader }] of this.#inputs) this.#context.reading.fetcher.remove(reader)
   }
 
   /** True if `work` has records to process. */
   isReady(): boolean {
-    return this.#inputs.some(([, input]) => input.isWaiting())
+    return this.#inputs.some(([, input]) => input.needsRefill())
   }
 
   /** Applies the records that have been fetched. */
   async work(): Promise<void> {
-    const turns = new Turns(this.#host.clock)
+    const turns = new Turns(this.#context.clock)
     const hasRead = this.isReady()
     for (const [topic, input] of this.#inputs) {
-      if (input.isWaiting()) await input.refill()
+      if (input.needsRefill()) await input.refill()
       for (let record = input.peek(); record !== undefined; record = input.peek()) {
-        this.#take(topic, record)
+        this.#process(topic, record)
         input.take()
         if (turns.isPauseDueAfterStep()) await turns.pause()
       }
     }
     this.task.commit()
-    const { clock } = this.#host
+    const { clock } = this.#context
     this.#freshness?.update({ wallMs: clock.wallMs(), nowMs: clock.nowMs() }, hasRead)
   }
 
-  #take(topic: string, record: FailedRecord): void {
+  #process(topic: string, record: FailedRecord): void {
     this.#current = record
     try {
-      this.task.process(topic, bytesRecordOf(record), this.#host.wallMs())
+      this.task.process(topic, bytesRecordOf(record), this.#context.wallMs())
     } catch (error) {
-      this.#host.failed(error, record)
-      this.#leftOut.failed(error, record)
+      this.#context.onFailure(error, record)
+      this.#droppedRecords.failed(error, record)
     }
   }
 }

@@ -4,15 +4,15 @@ import { reasonOf } from '../client/handler/dead-letter.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type FailedRecord } from './streams-options.ts'
 
-interface Cause {
+interface DropStats {
   /** The location of the first dropped record. */
   readonly first: string
   count: number
 }
 
-export class LeftOut {
+export class DroppedRecordLog {
   readonly #telemetry: Telemetry
-  readonly #causes = new Map<string, Cause>()
+  readonly #causes = new Map<string, DropStats>()
 
   constructor(telemetry: Telemetry) {
     this.#telemetry = telemetry
@@ -22,18 +22,23 @@ export class LeftOut {
   failed(error: unknown, record: FailedRecord | undefined): void {
     if (!(error instanceof OperatorError)) return // any other error stops the application
     const { operator, phase, cause } = error
-    this.saw(operator, phase, record, `it could not ${phase} them: ${reasonOf(cause)}`)
+    this.dropped(operator, phase, record, `it could not ${phase} them: ${reasonOf(cause)}`)
   }
 
   /** Counts a dropped record. Logs the 1st, 10th, 100th and so on for each operator and cause. */
-  saw(operator: string, cause: string, record: FailedRecord | undefined, why = cause): void {
+  dropped(
+    operator: string,
+    cause: string,
+    record: FailedRecord | undefined,
+    description = cause,
+  ): void {
     const key = `${operator}: ${cause}`
     const known = this.#causes.get(key) ?? { first: positionText(record), count: 0 }
     this.#causes.set(key, known)
     known.count += 1
     if (!Number.isInteger(Math.log10(known.count))) return
     const { first, count } = known
-    const reason = `${operator} is dropping records: ${why}; ${count} so far, first: ${first}`
+    const reason = `${operator} is dropping records: ${description}; ${count} so far, first: ${first}`
     this.#telemetry.log('warn', 'streams-records-left-out', { operator, count, first, reason })
   }
 }

@@ -4,12 +4,12 @@
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import { noHeaders, type RecordHeader } from '../../core/topology/record.ts'
-import { fitsHeld } from '../../core/topology/stores/held-data.ts'
+import { isFormatCompatible } from '../../core/topology/stores/held-data.ts'
 import { type Rows, RowTooLargeError } from '../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
-import { type Outputs } from './outputs.ts'
-import { batchBytes } from './topic-limits.ts'
+import { type RecordCollector } from './outputs.ts'
+import { batchOverheadBytes } from './topic-limits.ts'
 
 /** The changelog partition of one store of one task. */
 export interface Changelog {
@@ -29,7 +29,11 @@ export interface Changelog {
  * Returns rows that log each write to the changelog. Range deletions are not logged: the changelog's retention removes
  * those rows.
  */
-export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): Rows {
+export function changeLoggingRows(
+  rows: Rows,
+  changelog: Changelog,
+  collector: RecordCollector,
+): Rows {
   const { topic, partition, headers, recordBytesMax = Infinity, stage = 0, onRow } = changelog
   const headerBytes = headers.reduce(
     (sum, { name, value }) => sum + name.length + (value?.length ?? 0) + 4,
@@ -38,7 +42,7 @@ export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): 
   return {
     get: (key) => rows.get(key),
     put: (key, value) => {
-      const bytes = key.length + (value?.length ?? 0) + batchBytes
+      const bytes = key.length + (value?.length ?? 0) + batchOverheadBytes
       if (value !== undefined && bytes > recordBytesMax) {
         const message = `has ${bytes} bytes, but ${topic} accepts at most ${recordBytesMax} (max.message.bytes)`
         throw new RowTooLargeError(message, { key, value })
@@ -46,12 +50,12 @@ export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): 
       rows.put(key, value)
       const headersFit = bytes + headerBytes <= recordBytesMax
       const row = { topic, partition, key, value, headers: headersFit ? headers : noHeaders }
-      outputs.addRow(row, stage)
+      collector.addRow(row, stage)
       onRow?.()
     },
     putLast: (key, value) => {
       rows.put(key, value)
-      outputs.addLast({ topic, partition, key, value, headers })
+      collector.addLast({ topic, partition, key, value, headers })
       onRow?.()
     },
     deleteRange: (from, to) => {
@@ -61,28 +65,33 @@ export function loggedRows(rows: Rows, changelog: Changelog, outputs: Outputs): 
   }
 }
 
-const holdsHeader = 'holds'
+const formatHeader = 'holds'
 
 /** Returns the headers for the records of a store's changelog. */
 export function changelogHeaders({ holds }: StoreSpec): readonly RecordHeader[] {
-  return holds === undefined ? [] : [{ name: holdsHeader, value: utf8(holds) }]
+  return holds === undefined ? [] : [{ name: formatHeader, value: utf8(holds) }]
 }
 
 /** Returns the format of the store that wrote a changelog record. Undefined for a record from an older version. */
-export function holderOf({
+export function storeFormatOf({
   headers,
 }: {
   readonly headers: readonly RecordHeader[]
 }): string | undefined {
-  const value = headers.find(({ name }) => name === holdsHeader)?.value
+  const value = headers.find(({ name }) => name === formatHeader)?.value
   return value === undefined ? undefined : textOf(value)
 }
 
 /** Throws if the stored data has a format that the store would misread. */
-export function checkHeld(store: StoreSpec, held: string | undefined, applicationId: string): void {
+export function checkStoreFormat(
+  store: StoreSpec,
+  storedFormat: string | undefined,
+  applicationId: string,
+): void {
   const { name, holds } = store
-  if (held === undefined || holds === undefined || fitsHeld(held, holds)) return
+  if (storedFormat === undefined || holds === undefined || isFormatCompatible(storedFormat, holds))
+    return
   throw new TopologyError(
-    `the store ${name} contains ${held}, but this topology expects ${holds}: a different topology ran as ${applicationId}. Rename the store, or reset the application: sluice streams reset ${applicationId}`,
+    `the store ${name} contains ${storedFormat}, but this topology expects ${holds}: a different topology ran as ${applicationId}. Rename the store, or reset the application: sluice streams reset ${applicationId}`,
   )
 }

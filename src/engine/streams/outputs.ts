@@ -9,7 +9,7 @@ import { type Admin } from '../client/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type ProducerRecord } from '../client/records.ts'
 import { type BytesTopic, topic } from '../client/topic-handle.ts'
-import { batchBytesOf, limitsOf, type TopicLimits } from './topic-limits.ts'
+import { batchBytesOf, fetchLimits, type TopicLimits } from './topic-limits.ts'
 
 /** Changelog records are buffered until the commit or until they reach this size. Each early send stalls the tasks. */
 const rowsBytesMax = 8 * 1024 * 1024
@@ -28,7 +28,7 @@ export type Output = Pick<BytesRecord, 'key' | 'value'> &
 
 /** A dead-letter record, and the minimal headers to send instead if it is too large for its topic. */
 interface DeadLetter {
-  readonly whole: BytesRecord & { readonly topic: string }
+  readonly complete: BytesRecord & { readonly topic: string }
   readonly shortHeaders: BytesRecord['headers']
   /** When the record failed. Used as the timestamp if the topic would reject the original one. */
   readonly failedAtMs: number
@@ -43,10 +43,10 @@ export interface OutputWriter {
 }
 
 /** Buffers the records of all tasks in a thread. */
-export class Outputs {
+export class RecordCollector {
   readonly #writer: OutputWriter
-  #waiting = new Map<string, BytesInput[]>()
-  #waitingCount = 0
+  #pending = new Map<string, BytesInput[]>()
+  #pendingCount = 0
   /** Changelog records, grouped by the stage of their store (`changelogStages`). */
   #rows = new Map<number, Output[]>()
   /** The size of the records in stages above 0. `#rowsBytes` counts those of stage 0. */
@@ -65,14 +65,14 @@ export class Outputs {
   }
 
   /** The number of records waiting for `send`. */
-  get waitingCount(): number {
-    return this.#waitingCount
+  get pendingCount(): number {
+    return this.#pendingCount
   }
 
   add({ topic: name, key, value, timestampMs, headers, partition }: Output): void {
-    const records = this.#waiting.get(name) ?? []
-    if (records.length === 0) this.#waiting.set(name, records)
-    this.#waitingCount += 1
+    const records = this.#pending.get(name) ?? []
+    if (records.length === 0) this.#pending.set(name, records)
+    this.#pendingCount += 1
     // Nearly all records take the first branch, which avoids the object spreads.
     if (timestampMs !== undefined && headers !== undefined && partition === undefined)
       records.push({ key, value, timestampMs, headers })
@@ -123,38 +123,38 @@ export class Outputs {
    * producer's buffer is full.
    */
   async send(): Promise<void> {
-    await (this.#rowsBytes < rowsBytesMax ? this.#sendWaiting() : this.#sendRows(0))
+    await (this.#rowsBytes < rowsBytesMax ? this.#sendPending() : this.#sendRows(0))
   }
 
   async #sendRows(stage: number): Promise<void> {
     const rows = this.#rows.get(stage) ?? []
     this.#rows.delete(stage)
     if (stage === 0) this.#rowsBytes = 0
-    await this.#sendWaiting()
+    await this.#sendPending()
     if (rows.length === 0) return
     await this.#writer.flush()
     for (const row of rows) this.add(row)
-    await this.#sendWaiting()
+    await this.#sendPending()
   }
 
-  async #sendWaiting(): Promise<void> {
+  async #sendPending(): Promise<void> {
     for (
       let deadLetter = this.#deadLetters.shift();
       deadLetter;
       deadLetter = this.#deadLetters.shift()
     )
-      this.add(await this.#fitting(deadLetter))
-    const waiting = this.#waiting
-    if (waiting.size === 0) return
-    this.#waiting = new Map()
-    this.#waitingCount = 0
-    for (const [name, records] of waiting) await this.#writer.sendMany(topic(name), records)
+      this.add(await this.#fitToTopic(deadLetter))
+    const pending = this.#pending
+    if (pending.size === 0) return
+    this.#pending = new Map()
+    this.#pendingCount = 0
+    for (const [name, records] of pending) await this.#writer.sendMany(topic(name), records)
   }
 
   /** Drops the records that have not been passed to the producer. */
   discard(): void {
-    this.#waiting = new Map()
-    this.#waitingCount = 0
+    this.#pending = new Map()
+    this.#pendingCount = 0
     this.#rows = new Map()
     this.#rowsBytes = 0
     this.#stagedBytes = 0
@@ -163,7 +163,7 @@ export class Outputs {
   }
 
   /** Like `flush`, but keeps the changelog records of stages above 0. Call it before the stores are flushed. */
-  async flushResults(): Promise<void> {
+  async flushOutput(): Promise<void> {
     await this.#sendRows(0)
     await this.#writer.flush()
   }
@@ -176,14 +176,14 @@ export class Outputs {
     await this.#writer.flush()
   }
 
-  async #fitting({ whole, shortHeaders, failedAtMs }: DeadLetter): Promise<Output> {
-    const { topic } = whole
-    if (!this.#limits.has(topic)) await this.#learnLimits(topic)
+  async #fitToTopic({ complete, shortHeaders, failedAtMs }: DeadLetter): Promise<Output> {
+    const { topic } = complete
+    if (!this.#limits.has(topic)) await this.#loadLimits(topic)
     const { recordBytesMax = Infinity, behindMsMax = Infinity } = this.#limits.get(topic) ?? {}
     // Half of the limit is reserved for the time until the broker receives the record.
-    const isTooOld = failedAtMs - whole.timestampMs > behindMsMax / 2
-    const timestampMs = isTooOld ? failedAtMs : Math.min(whole.timestampMs, failedAtMs)
-    if (batchBytesOf(whole) <= recordBytesMax) return { ...whole, timestampMs }
+    const isTooOld = failedAtMs - complete.timestampMs > behindMsMax / 2
+    const timestampMs = isTooOld ? failedAtMs : Math.min(complete.timestampMs, failedAtMs)
+    if (batchBytesOf(complete) <= recordBytesMax) return { ...complete, timestampMs }
     return { topic, key: undefined, value: undefined, timestampMs, headers: shortHeaders }
   }
 
@@ -191,9 +191,9 @@ export class Outputs {
    * An application may have permission to write to a topic but not to describe its configuration. After a retriable
    * error, the next dead-letter record tries again.
    */
-  async #learnLimits(topic: string): Promise<void> {
+  async #loadLimits(topic: string): Promise<void> {
     try {
-      this.#limits.set(topic, await limitsOf(topic, this.#admin))
+      this.#limits.set(topic, await fetchLimits(topic, this.#admin))
     } catch (cause) {
       if (!(cause instanceof SluiceError)) throw cause
       if (!cause.isRetriable) this.#limits.set(topic, undefined)

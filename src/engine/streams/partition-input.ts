@@ -36,7 +36,7 @@ export class PartitionInput {
   }
 
   /** True if a fetched batch is waiting for `refill` to open it. */
-  isWaiting(): boolean {
+  needsRefill(): boolean {
     return this.peek() === undefined && this.reader.peek() !== undefined
   }
 
@@ -77,13 +77,13 @@ export class PartitionInput {
     const stored = reader.peek()
     const { generation, position } = reader
     if (this.#open !== undefined || stored === undefined || position === undefined) return
-    const part = await this.#reading.open(stored)
-    if (this.#schemas !== undefined && !(await this.#reading.schemas.learn(this.#schemas, [part])))
+    const batch = await this.#reading.open(stored)
+    if (this.#schemas !== undefined && !(await this.#reading.schemas.learn(this.#schemas, [batch])))
       return
     if (reader.generation !== generation) return
     const source = { topic: this.#topic, partition: reader.partition }
     const range = { from: position, to: stored.nextOffset }
-    this.#open = { stored, generation, records: new BatchIterator(source, [part], range) }
+    this.#open = { stored, generation, records: new BatchIterator(source, [batch], range) }
   }
 }
 

@@ -10,7 +10,7 @@ import { type ProducerRecord } from '../client/records.ts'
 import { type BytesTopic } from '../client/topic-handle.ts'
 import { type OutputWriter } from './outputs.ts'
 
-export class PlainWriter implements OutputWriter {
+export class AtLeastOnceWriter implements OutputWriter {
   readonly #newProducer: () => Producer
   #producer: Producer
   /** True from `drop` to `resume`. */

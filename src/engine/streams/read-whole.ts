@@ -12,48 +12,52 @@ import { type SchemaSides } from '../client/schemas/reading.ts'
 const earliest = { type: 'earliest' } as const
 
 /** A partition to read, and the callback that receives its records. */
-export interface WholePartition {
+export interface PartitionRead {
   readonly topic: string
   readonly partition: number
   readonly endOffset: number
   readonly schemas?: SchemaSides | undefined
-  readonly take: (record: FailedRecord) => void
+  readonly onRecord: (record: FailedRecord) => void
 }
 
 /** Resolves with the inputs once each has reached its end offset. Rejects if `signal` aborts. */
-export async function readWhole(
+export async function readToEnd(
   reading: Reading,
-  partitions: readonly WholePartition[],
+  partitions: readonly PartitionRead[],
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<readonly PartitionInput[]> {
-  const inputs = partitions.map((whole) => {
-    const reader = new PartitionReader(whole.topic, partitionIndex(whole.partition))
+  const inputs = partitions.map((read) => {
+    const reader = new PartitionReader(read.topic, partitionIndex(read.partition))
     reading.fetcher.add(reader, earliest)
-    return { whole, input: new PartitionInput(reading, reader, whole.schemas) }
+    return { whole: read, input: new PartitionInput(reading, reader, read.schemas) }
   })
   const turns = new Turns(clock)
-  let open = inputs
-  while (open.length > 0) {
+  let unfinished = inputs
+  while (unfinished.length > 0) {
     if (signal.aborted) throw cancelled('loading a global table', 'refused')
     const failure = reading.fetcher.takeFailure()
     if (failure !== undefined) throw failure
-    for (const { whole, input } of open) await takeAll(input, whole, turns)
-    open = open.filter(({ whole, input }) => {
+    for (const { whole: read, input } of unfinished) await consumeBatch(input, read, turns)
+    unfinished = unfinished.filter(({ whole: read, input }) => {
       input.reader.peek() // skips batches without records
-      return (input.reader.position ?? -1) < whole.endOffset
+      return (input.reader.position ?? -1) < read.endOffset
     })
-    const hasMore = (): boolean => open.some(({ input }) => input.isWaiting())
-    if (open.length > 0 && !hasMore()) await reading.fetcher.arrived.wait({ signal })
+    const hasMore = (): boolean => unfinished.some(({ input }) => input.needsRefill())
+    if (unfinished.length > 0 && !hasMore()) await reading.fetcher.arrived.wait({ signal })
   }
   return inputs.map(({ input }) => input)
 }
 
 /** Consumes the records of the next batch. */
-async function takeAll(input: PartitionInput, whole: WholePartition, turns: Turns): Promise<void> {
+async function consumeBatch(
+  input: PartitionInput,
+  read: PartitionRead,
+  turns: Turns,
+): Promise<void> {
   await input.refill()
   for (let record = input.peek(); record !== undefined; record = input.peek()) {
     input.take()
-    whole.take(record)
+    read.onRecord(record)
     if (turns.isPauseDueAfterStep()) await turns.pause()
   }
 }

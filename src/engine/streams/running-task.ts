@@ -17,14 +17,14 @@ import { StorageFault } from '../ports/fault.ts'
 import { type Turns } from '../runtime/turns.ts'
 import { type CheckedChangelog } from './changelog-checks.ts'
 import { ChangelogProgress } from './changelog-progress.ts'
-import { LeftOut } from './left-out.ts'
-import { type Changelog, changelogHeaders, loggedRows } from './logged-rows.ts'
+import { DroppedRecordLog } from './left-out.ts'
+import { type Changelog, changelogHeaders, changeLoggingRows } from './logged-rows.ts'
 import { bytesRecordOf, PartitionInput } from './partition-input.ts'
 import { changelogEnds, type ChangelogEnds, type StoreRestorer } from './store-copy.ts'
-import { type TaskHost, type TaskMetrics } from './task-host.ts'
+import { type TaskContext, type TaskMetrics } from './task-host.ts'
 import { type FailedRecord } from './streams-options.ts'
 import { type PlannedTask, type TaskTopic } from './planned-tasks.ts'
-import { checkFits, type TopicLimits } from './topic-limits.ts'
+import { checkLimits, type TopicLimits } from './topic-limits.ts'
 import { type TaskState } from './task-state.ts'
 import { TransactionUndone } from './transactional-writer.ts'
 
@@ -41,17 +41,17 @@ interface Source {
   next?: { readonly record: FailedRecord; readonly timeMs: number }
 }
 
-export class RunningTask {
+export class StreamTask {
   readonly planned: PlannedTask
   readonly state: TaskState
   readonly task: Task
-  readonly #host: TaskHost
+  readonly #context: TaskContext
   readonly #sources: readonly Source[]
   readonly #progress: ChangelogProgress
-  readonly #isCareful: boolean
+  readonly #flushesEachRecord: boolean
   #recordCount = 0
   #failedCount = 0
-  readonly #leftOut: LeftOut
+  readonly #droppedRecords: DroppedRecordLog
   /** The record being processed. */
   #current: FailedRecord | undefined
   /**
@@ -62,23 +62,23 @@ export class RunningTask {
 
   private constructor(
     planned: PlannedTask,
-    host: TaskHost,
+    context: TaskContext,
     state: TaskState,
     progress: ChangelogProgress,
   ) {
     this.#progress = progress
     this.planned = planned
     this.state = state
-    this.#host = host
-    this.#isCareful = host.careful.has(planned.id)
-    this.#leftOut = new LeftOut(host.telemetry)
-    const { outputs, plan, globals } = host
-    const { part, partition } = planned
-    this.#latestMs = host.wallMs()
+    this.#context = context
+    this.#flushesEachRecord = context.flushEachRecord.has(planned.id)
+    this.#droppedRecords = new DroppedRecordLog(context.telemetry)
+    const { collector, plan, globals } = context
+    const { part: subtopology, partition } = planned
+    this.#latestMs = context.wallMs()
     const sinks = new Map<string, SinkTopic>()
     this.task = new Task(
       {
-        part,
+        subtopology,
         partition,
         emit: (record) => {
           let sink = sinks.get(record.topic)
@@ -88,26 +88,26 @@ export class RunningTask {
             sinks.set(record.topic, sink)
           }
           const { topic, limits } = sink
-          checkFits(record, topic, limits, this.#latestMs)
-          const { key, value, timestampMs, headers, partition: given } = record
-          outputs.add({ topic, key, value, timestampMs, headers, partition: given })
+          checkLimits(record, topic, limits, this.#latestMs)
+          const { key, value, timestampMs, headers, partition: explicitPartition } = record
+          collector.add({ topic, key, value, timestampMs, headers, partition: explicitPartition })
         },
-        rows: (store) => loggedRows(state.rows(store), this.#changelogOf(store), outputs),
-        rowsMax: host.rowsMax,
-        isForgiving: host.isForgiving,
-        dropped: (operator, reason) => {
-          this.#leftOut.saw(operator, reason, this.#current)
+        rows: (store) => changeLoggingRows(state.rows(store), this.#changelogOf(store), collector),
+        rowsMax: context.rowsMax,
+        continuesAfterError: context.continuesAfterError,
+        onDropped: (operator, reason) => {
+          this.#droppedRecords.dropped(operator, reason, this.#current)
         },
         isCaching: false,
         globals,
       },
-      host.wallMs(),
+      context.wallMs(),
     )
     this.#sources = planned.topics.map((topic) => {
       const reader = new PartitionReader(topic.fullName, partitionIndex(partition))
       return {
         topic,
-        input: new PartitionInput(host.reading, reader, plan.schemas?.ofSource(topic.fullName)),
+        input: new PartitionInput(context.reading, reader, plan.schemas?.ofSource(topic.fullName)),
         partition: new GroupPartition(reader, topic.id, {
           commit: async () => Promise.resolve(false), // the task commits all of its partitions together
           marked: () => undefined,
@@ -121,19 +121,19 @@ export class RunningTask {
   static async begin(
     restorer: StoreRestorer,
     changelogs: ReadonlyMap<StoreSpec, CheckedChangelog>,
-    host: TaskHost,
+    context: TaskContext,
     signal: AbortSignal,
-  ): Promise<RunningTask> {
-    const progress = new ChangelogProgress(restorer.planned, changelogs, host)
-    return new RunningTask(restorer.planned, host, await restorer.finish(signal), progress)
+  ): Promise<StreamTask> {
+    const progress = new ChangelogProgress(restorer.planned, changelogs, context)
+    return new StreamTask(restorer.planned, context, await restorer.finish(signal), progress)
   }
 
   #changelogOf(store: StoreSpec): Changelog {
-    const topic = changelogTopic(this.#host.applicationId, store)
+    const topic = changelogTopic(this.#context.applicationId, store)
     return {
       topic,
       partition: this.planned.partition,
-      recordBytesMax: this.#host.plan.limits.get(topic)?.recordBytesMax,
+      recordBytesMax: this.#context.plan.limits.get(topic)?.recordBytesMax,
       headers: changelogHeaders(store),
       stage: changelogStages(this.planned.part).get(store) ?? 0,
       onRow: this.#progress.counterOf(store),
@@ -141,8 +141,8 @@ export class RunningTask {
   }
 
   /** Fetches the end offsets of the task's changelogs, to pass to `save` after the commit. */
-  async ends(signal: AbortSignal): Promise<ChangelogEnds> {
-    return changelogEnds(this.planned, this.#host, signal)
+  async changelogEnds(signal: AbortSignal): Promise<ChangelogEnds> {
+    return changelogEnds(this.planned, this.#context, signal)
   }
 
   /**
@@ -167,12 +167,12 @@ export class RunningTask {
       // An offset with outdated metadata is committed again, even if no record arrives.
       partition.committed = committed?.metadata === partition.commitMetadata() ? start : undefined
       const startAt = start === undefined ? earliest : ({ type: 'offset', offset: start } as const)
-      this.#host.reading.fetcher.add(input.reader, startAt)
+      this.#context.reading.fetcher.add(input.reader, startAt)
     }
   }
 
   /** Returns the committed offsets in repartition topics. Records below `before` can be deleted. */
-  finished(): readonly {
+  purgeableOffsets(): readonly {
     readonly topic: string
     readonly partition: number
     readonly before: number
@@ -199,14 +199,14 @@ export class RunningTask {
 
   /** Stops fetching and closes the stores. */
   async close(): Promise<void> {
-    for (const { input } of this.#sources) this.#host.reading.fetcher.remove(input.reader)
+    for (const { input } of this.#sources) this.#context.reading.fetcher.remove(input.reader)
     await this.state.close()
   }
 
   /** True if `process` can make progress. */
   isReady(): boolean {
     const inputs = this.#sources.map(({ input }) => input)
-    if (inputs.some((input) => input.isWaiting())) return true
+    if (inputs.some((input) => input.needsRefill())) return true
     return (
       inputs.some((input) => input.peek() !== undefined) &&
       inputs.every((input) => input.peek() !== undefined || input.isAtEnd())
@@ -216,24 +216,24 @@ export class RunningTask {
   /**
    * Processes one step of records, or fewer if the event loop needs a turn, then runs the due wall-clock punctuations.
    */
-  async work(turns: Turns): Promise<void> {
-    for (const { input } of this.#sources) if (input.isWaiting()) await input.refill()
-    const nowMs = this.#host.wallMs()
+  async process(turns: Turns): Promise<void> {
+    for (const { input } of this.#sources) if (input.needsRefill()) await input.refill()
+    const nowMs = this.#context.wallMs()
     this.#latestMs = Math.max(this.#latestMs, nowMs)
     for (let count = 0; count < stepRecordCountMax; count++) {
-      const source = this.#oldest()
+      const source = this.#nextSource()
       const record = source?.input.peek()
       if (source === undefined || record === undefined) break
       this.#current = record
       try {
         this.task.process(source.topic.name, bytesRecordOf(record), nowMs)
-        if (this.#isCareful) this.#commitEach()
+        if (this.#flushesEachRecord) this.#flushRecord()
       } catch (error) {
-        this.#failed(error, record)
+        this.#handleFailure(error, record)
       }
       source.input.take()
       this.#recordCount++
-      if (this.#host.outputs.waitingCount >= stepRecordCountMax || turns.isPauseDue()) break
+      if (this.#context.collector.pendingCount >= stepRecordCountMax || turns.isPauseDue()) break
     }
     this.#current = undefined
     this.punctuate()
@@ -241,16 +241,16 @@ export class RunningTask {
 
   /** Runs the wall-clock punctuations that are due. */
   punctuate(): void {
-    const nowMs = this.#host.wallMs()
+    const nowMs = this.#context.wallMs()
     if (!this.task.isPunctuationDue(nowMs)) return
     // The group fences a transaction by its offsets, and there are none until an input position is known.
     const hasPosition = this.#sources.some(({ input }) => input.reader.position !== undefined)
-    if (this.#host.isTransactional && !hasPosition) return
+    if (this.#context.isTransactional && !hasPosition) return
     try {
       this.task.punctuate(nowMs)
-      if (this.#isCareful) this.#commitEach()
+      if (this.#flushesEachRecord) this.#flushRecord()
     } catch (error) {
-      this.#failed(error, undefined)
+      this.#handleFailure(error, undefined)
     }
   }
 
@@ -259,7 +259,7 @@ export class RunningTask {
     try {
       this.task.commit()
     } catch (error) {
-      this.#failed(error, undefined)
+      this.#handleFailure(error, undefined)
     }
     // New rows change the metadata, so even offsets that have not moved are committed.
     if (this.#progress.commit())
@@ -267,32 +267,32 @@ export class RunningTask {
   }
 
   /** Flushes the rows that one record changed. If some fail, it writes all others and then throws the first error. */
-  #commitEach(): void {
+  #flushRecord(): void {
     const failures: unknown[] = []
     for (let isDone = false; !isDone;) {
       try {
         this.task.commit()
         isDone = true
       } catch (error) {
-        if (!isOfRow(error)) throw error
+        if (!isRowError(error)) throw error
         failures.push(error)
       }
     }
     if (failures.length > 0) throw failures[0]
   }
 
-  #failed(error: unknown, record: FailedRecord | undefined): void {
+  #handleFailure(error: unknown, record: FailedRecord | undefined): void {
     // A disk fault would affect the next record too, so it is never a reason to skip a record.
     const fault = causesOf(error).find((cause) => cause instanceof StorageFault)
     if (fault !== undefined) throw fault
-    if (!isOfRow(error) || this.#isCareful) {
-      this.#host.failed(error, record)
+    if (!isRowError(error) || this.#flushesEachRecord) {
+      this.#context.onFailure(error, record)
       this.#failedCount += 1
-      this.#leftOut.failed(error, record)
+      this.#droppedRecords.failed(error, record)
       return
     }
     // Several records may have changed the row. Reprocess them with a flush after each one to find the culprit.
-    this.#host.careful.add(this.planned.id)
+    this.#context.flushEachRecord.add(this.planned.id)
     const cause = new SluiceError('INVALID_RECORD', String(error), { cause: error })
     throw new TransactionUndone('a row cannot be written', { cause })
   }
@@ -300,7 +300,11 @@ export class RunningTask {
   /** Returns the event time of a partition's next record. The result is cached, so the extractor runs once here. */
   #timeOf(source: Source, record: FailedRecord): number {
     if (source.next?.record !== record) {
-      const timeMs = this.task.timeOf(source.topic.name, bytesRecordOf(record), this.#host.wallMs())
+      const timeMs = this.task.timeOf(
+        source.topic.name,
+        bytesRecordOf(record),
+        this.#context.wallMs(),
+      )
       source.next = { record, timeMs }
     }
     return source.next.timeMs
@@ -310,7 +314,7 @@ export class RunningTask {
    * Returns the partition with the oldest next record, or undefined while an empty one may still deliver an older
    * record.
    */
-  #oldest(): Source | undefined {
+  #nextSource(): Source | undefined {
     if (this.#sources.length === 1) return this.#sources[0]
     let oldest: Source | undefined
     let oldestMs = Infinity
@@ -327,7 +331,7 @@ export class RunningTask {
 }
 
 /** True if the error was caused by a store row that could not be written. */
-function isOfRow(error: unknown): boolean {
+function isRowError(error: unknown): boolean {
   return causesOf(error).some(
     (cause) => cause instanceof RowTooLargeError || cause instanceof RowSerializationError,
   )

@@ -4,7 +4,7 @@
  */
 import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
-import { type StoreRestorer, type StoreProgress } from './store-copy.ts'
+import { type StoreRestorer, type RestoreProgress } from './store-copy.ts'
 
 /**
  * Phases: `reading` follows the changelogs, `ending` has been asked to stop, and `over` has stopped, so that the caller
@@ -17,10 +17,10 @@ interface Standby {
 }
 
 /** Tasks are identified by their index in the plan. */
-export class Standbys {
+export class StandbyTasks {
   readonly #lifecycle: Lifecycle
   readonly #open: (task: number, signal: AbortSignal) => Promise<StoreRestorer>
-  readonly #kept = new Map<number, Standby>()
+  readonly #standbys = new Map<number, Standby>()
   readonly #changed = new Notifier()
 
   constructor(
@@ -32,48 +32,48 @@ export class Standbys {
   }
 
   /** Returns the restoration progress of each standby task. It is undefined until the end offsets are known. */
-  progress(): ReadonlyMap<number, StoreProgress | undefined> {
+  progress(): ReadonlyMap<number, RestoreProgress | undefined> {
     return new Map(
-      Array.from(this.#kept, ([task, { copy: restorer }]) => [task, restorer?.progress]),
+      Array.from(this.#standbys, ([task, { copy: restorer }]) => [task, restorer?.progress]),
     )
   }
 
   /** Starts standbys for `tasks` and stops all others, except those that are about to become active. */
-  keep(tasks: ReadonlySet<number>, aboutToRun: ReadonlySet<number>): void {
-    for (const [task, standby] of this.#kept) {
+  reconcile(tasks: ReadonlySet<number>, aboutToRun: ReadonlySet<number>): void {
+    for (const [task, standby] of this.#standbys) {
       if (tasks.has(task) || aboutToRun.has(task) || standby.phase !== 'reading') continue
       this.#lifecycle.spawn('end-standby', async () => {
-        await (await this.#end(standby))?.close()
-        this.#forget(task)
+        await (await this.#stop(standby))?.close()
+        this.#remove(task)
       })
     }
     for (const task of tasks) {
-      if (!this.#kept.has(task) && !aboutToRun.has(task)) this.#begin(task)
+      if (!this.#standbys.has(task) && !aboutToRun.has(task)) this.#start(task)
     }
   }
 
   /** Stops a standby and returns its restorer, which the caller must finish or close. Undefined if there is none. */
   async take(task: number): Promise<StoreRestorer | undefined> {
-    const standby = this.#kept.get(task)
+    const standby = this.#standbys.get(task)
     if (standby === undefined) return undefined
     if (standby.phase !== 'reading') {
-      await this.#changed.until(() => this.#kept.get(task) !== standby) // its files are closed by then
+      await this.#changed.until(() => this.#standbys.get(task) !== standby) // its files are closed by then
       return undefined
     }
-    const restorer = await this.#end(standby)
-    this.#forget(task)
+    const restorer = await this.#stop(standby)
+    this.#remove(task)
     return restorer
   }
 
   /** Closes all standbys. */
   async close(): Promise<void> {
-    for (const task of [...this.#kept.keys()]) await (await this.take(task))?.close()
+    for (const task of [...this.#standbys.keys()]) await (await this.take(task))?.close()
   }
 
-  #begin(task: number): void {
+  #start(task: number): void {
     const abort = new AbortController()
     const standby: Standby = { phase: 'reading', abort, copy: undefined }
-    this.#kept.set(task, standby)
+    this.#standbys.set(task, standby)
     this.#lifecycle.spawn('standby', async () => {
       try {
         do {
@@ -87,7 +87,7 @@ export class Standbys {
       } catch (cause) {
         if (abort.signal.aborted) return
         await standby.copy?.close()
-        this.#forget(task)
+        this.#remove(task)
         throw cause
       } finally {
         standby.phase = 'over'
@@ -96,15 +96,15 @@ export class Standbys {
     })
   }
 
-  async #end(standby: Standby): Promise<StoreRestorer | undefined> {
+  async #stop(standby: Standby): Promise<StoreRestorer | undefined> {
     standby.phase = 'ending'
     standby.abort.abort()
     await this.#changed.until(() => standby.phase === 'over')
     return standby.copy
   }
 
-  #forget(task: number): void {
-    this.#kept.delete(task)
+  #remove(task: number): void {
+    this.#standbys.delete(task)
     this.#changed.notify()
   }
 }

@@ -7,14 +7,14 @@ import { textOf, utf8 } from '../../base/bytes.ts'
 import { SluiceError } from '../client/errors.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type KeyValueStore, type KeyValueStores } from '../ports/key-value-store.ts'
-import { type RowMemory } from './disk-state.ts'
+import { type MemoryBudget } from './disk-state.ts'
 
 const clusterKey = utf8('cluster')
 
 /** Where an application's task databases are, how to open them, and the memory budget for their rows. */
 export interface StateDirectory extends KeyValueStores {
   readonly directory: string
-  readonly memory: RowMemory
+  readonly memory: MemoryBudget
 }
 
 interface DirectoryOptions {
@@ -42,21 +42,24 @@ export async function lockStateDirectory(
   path: string,
   clusterId: string,
 ): Promise<KeyValueStore> {
-  const owner = await open(stores, path)
-  const known = await owner.get(clusterKey)
-  if (known === undefined) {
-    await owner.batch([{ type: 'put', key: clusterKey, value: utf8(clusterId) }], { sync: false })
-  } else if (textOf(known) !== clusterId) {
-    await owner.close()
-    const message = `${path} contains stores from cluster ${textOf(known)}, but this is cluster ${clusterId}: use another stateDir, or delete the directory`
+  const lock = await openLock(stores, path)
+  const storedId = await lock.get(clusterKey)
+  if (storedId === undefined) {
+    await lock.batch([{ type: 'put', key: clusterKey, value: utf8(clusterId) }], { sync: false })
+  } else if (textOf(storedId) !== clusterId) {
+    await lock.close()
+    const message = `${path} contains stores from cluster ${textOf(storedId)}, but this is cluster ${clusterId}: use another stateDir, or delete the directory`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
-  return owner
+  return lock
 }
 
-async function open(stores: Pick<KeyValueStores, 'open'>, path: string): Promise<KeyValueStore> {
+async function openLock(
+  stores: Pick<KeyValueStores, 'open'>,
+  path: string,
+): Promise<KeyValueStore> {
   try {
-    return await openOrMake(stores, `${path}/owner`)
+    return await openOrCreate(stores, `${path}/owner`)
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
     const message =
@@ -67,7 +70,7 @@ async function open(stores: Pick<KeyValueStores, 'open'>, path: string): Promise
   }
 }
 
-async function openOrMake(stores: KeyValueStores, path: string): Promise<KeyValueStore> {
+async function openOrCreate(stores: KeyValueStores, path: string): Promise<KeyValueStore> {
   try {
     return await stores.open(path, { create: false })
   } catch (cause) {

@@ -7,13 +7,13 @@ import { offset, partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
 import { CatchUp } from '../../core/client/catch-up.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
-import { oldBucketDropper } from '../../core/topology/stores/time-rows.ts'
+import { expiredBucketDropper } from '../../core/topology/stores/time-rows.ts'
 import { cancelled } from '../client/waiting.ts'
 import { Turns } from '../runtime/turns.ts'
 import { openDiskState } from './disk-state.ts'
-import { checkHeld, holderOf } from './logged-rows.ts'
+import { checkStoreFormat, storeFormatOf } from './logged-rows.ts'
 import { PartitionInput } from './partition-input.ts'
-import { type TaskHost } from './task-host.ts'
+import { type TaskContext } from './task-host.ts'
 import { type FailedRecord } from './streams-options.ts'
 import { type PlannedTask } from './planned-tasks.ts'
 import { memoryState, type TaskState } from './task-state.ts'
@@ -24,7 +24,7 @@ const earliest = { type: 'earliest' } as const
 export type ChangelogEnds = ReadonlyMap<StoreSpec, number>
 
 /** The restored offsets and the end offsets, each summed over a task's changelogs. */
-export interface StoreProgress {
+export interface RestoreProgress {
   readonly offset: number
   readonly end: number
 }
@@ -32,7 +32,7 @@ export interface StoreProgress {
 /** The stores of one task, and their positions in their changelogs. */
 export class StoreRestorer {
   readonly planned: PlannedTask
-  readonly #host: TaskHost
+  readonly #context: TaskContext
   readonly #state: TaskState
   readonly #turns: Turns
   readonly #checked = new Set<StoreSpec>()
@@ -40,15 +40,15 @@ export class StoreRestorer {
   readonly #droppers: readonly (() => void)[]
   readonly #freshness: CatchUp
 
-  private constructor(planned: PlannedTask, host: TaskHost, state: TaskState) {
+  private constructor(planned: PlannedTask, context: TaskContext, state: TaskState) {
     this.planned = planned
-    this.#host = host
+    this.#context = context
     this.#state = state
-    this.#turns = new Turns(host.clock)
+    this.#turns = new Turns(context.clock)
     this.#droppers = [...planned.changelogs.keys()].flatMap((store) =>
       store.bucketLifeMs === undefined
         ? []
-        : oldBucketDropper(state.rows(store), store.bucketLifeMs),
+        : expiredBucketDropper(state.rows(store), store.bucketLifeMs),
     )
     this.#inputs = new Map(
       Array.from(planned.changelogs, ([store, { fullName }]) => {
@@ -56,27 +56,27 @@ export class StoreRestorer {
         const from = state.checkpoint(store)
         const start =
           from === undefined ? earliest : ({ type: 'offset', offset: offset(from) } as const)
-        host.restoring.fetcher.add(reader, start)
-        return [store, new PartitionInput(host.restoring, reader)]
+        context.restoring.fetcher.add(reader, start)
+        return [store, new PartitionInput(context.restoring, reader)]
       }),
     )
     const readers = Array.from(this.#inputs.values(), ({ reader }) => reader)
-    this.#freshness = new CatchUp(readers, Math.min(host.wallMs(), state.checkpointAtMs))
+    this.#freshness = new CatchUp(readers, Math.min(context.wallMs(), state.checkpointAtMs))
   }
 
   /** Opens the task's local state and starts fetching each changelog from its checkpoint. */
   static async open(
     planned: PlannedTask,
-    host: TaskHost,
+    context: TaskContext,
     signal: AbortSignal,
   ): Promise<StoreRestorer> {
-    const ends = await changelogEnds(planned, host, signal)
-    const state = await openState(planned, host, ends)
+    const ends = await changelogEnds(planned, context, signal)
+    const state = await openState(planned, context, ends)
     try {
       for (const store of planned.changelogs.keys()) {
-        checkHeld(store, state.held(store), host.applicationId)
+        checkStoreFormat(store, state.storedFormat(store), context.applicationId)
       }
-      return new StoreRestorer(planned, host, state)
+      return new StoreRestorer(planned, context, state)
     } catch (cause) {
       await state.close()
       throw cause
@@ -94,9 +94,9 @@ export class StoreRestorer {
   /** Keeps the stores up to date until `signal` aborts or the restorer is outdated. */
   async follow(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.#take()
+      await this.#applyFetched()
       if (this.isOutdated) return
-      if (!this.#isWaiting()) await this.#host.restoring.fetcher.arrived.wait({ signal })
+      if (!this.#needsRefill()) await this.#context.restoring.fetcher.arrived.wait({ signal })
     }
   }
 
@@ -104,29 +104,29 @@ export class StoreRestorer {
   async finish(signal: AbortSignal): Promise<TaskState> {
     if (await this.#catchUp(signal)) return this.#state
     await this.close()
-    return (await StoreRestorer.open(this.planned, this.#host, signal)).finish(signal)
+    return (await StoreRestorer.open(this.planned, this.#context, signal)).finish(signal)
   }
 
   /** Catches up and prepares the stores for their task. Returns false if the restorer is outdated. */
   async #catchUp(signal: AbortSignal): Promise<boolean> {
     try {
-      const ends = await changelogEnds(this.planned, this.#host, signal)
+      const ends = await changelogEnds(this.planned, this.#context, signal)
       const isBehind = (): boolean =>
         [...this.#inputs].some(([store, { reader }]) => {
           reader.peek() // skips batches without records
           return (reader.position ?? -1) < (ends.get(store) ?? 0)
         })
       for (;;) {
-        await this.#take()
+        await this.#applyFetched()
         if (this.isOutdated) return false
         if (!isBehind()) break
         if (signal.aborted) throw cancelled('reading a changelog', 'refused')
-        if (!this.#isWaiting()) await this.#host.restoring.fetcher.arrived.wait({ signal })
+        if (!this.#needsRefill()) await this.#context.restoring.fetcher.arrived.wait({ signal })
       }
       this.#stopReading()
       // A newer process may have written rows with a schema that this one has not loaded.
-      const { schemas } = this.#host.plan
-      if (schemas !== undefined) await schemas.learnOwn(signal)
+      const { schemas } = this.#context.plan
+      if (schemas !== undefined) await schemas.loadInternalSchemas(signal)
       await this.#state.prepare()
       return true
     } catch (cause) {
@@ -136,7 +136,7 @@ export class StoreRestorer {
   }
 
   /** The restoration progress, or undefined until every leader has reported its high watermark. */
-  get progress(): StoreProgress | undefined {
+  get progress(): RestoreProgress | undefined {
     let offset = 0
     let end = 0
     for (const { reader } of this.#inputs.values()) {
@@ -155,23 +155,23 @@ export class StoreRestorer {
   }
 
   #stopReading(): void {
-    for (const { reader } of this.#inputs.values()) this.#host.restoring.fetcher.remove(reader)
+    for (const { reader } of this.#inputs.values()) this.#context.restoring.fetcher.remove(reader)
   }
 
-  #isWaiting(): boolean {
-    return [...this.#inputs.values()].some((input) => input.isWaiting())
+  #needsRefill(): boolean {
+    return [...this.#inputs.values()].some((input) => input.needsRefill())
   }
 
   /** Applies the changelog records that have been fetched. */
-  async #take(): Promise<void> {
-    const failure = this.#host.restoring.fetcher.takeFailure()
+  async #applyFetched(): Promise<void> {
+    const failure = this.#context.restoring.fetcher.takeFailure()
     if (failure !== undefined) throw failure
     let isChanged = false
     for (const [store, input] of this.#inputs) {
       await input.refill()
       const rows = this.#state.rows(store)
       for (let record = input.peek(); record !== undefined; record = input.peek()) {
-        this.#check(store, record)
+        this.#checkFormat(store, record)
         const { key, value } = record.raw()
         input.take()
         if (key !== undefined) rows.put(key, value)
@@ -179,7 +179,7 @@ export class StoreRestorer {
         if (this.#turns.isPauseDueAfterStep()) await this.#turns.pause()
       }
     }
-    const { clock } = this.#host
+    const { clock } = this.#context
     this.#freshness.update({ wallMs: clock.wallMs(), nowMs: clock.nowMs() }, isChanged)
     if (!isChanged || this.isOutdated) return
     for (const dropOldBuckets of this.#droppers) dropOldBuckets()
@@ -187,11 +187,11 @@ export class StoreRestorer {
   }
 
   /** Checks the store's format against the first record that has a format header. */
-  #check(store: StoreSpec, record: FailedRecord): void {
+  #checkFormat(store: StoreSpec, record: FailedRecord): void {
     if (this.#checked.has(store)) return
-    const held = holderOf(record)
-    checkHeld(store, held, this.#host.applicationId)
-    if (held !== undefined) this.#checked.add(store)
+    const storedFormat = storeFormatOf(record)
+    checkStoreFormat(store, storedFormat, this.#context.applicationId)
+    if (storedFormat !== undefined) this.#checked.add(store)
   }
 
   #positions(): ChangelogEnds {
@@ -202,18 +202,18 @@ export class StoreRestorer {
 /** Fetches the end offsets of a task's changelogs. */
 export async function changelogEnds(
   { changelogs, partition }: PlannedTask,
-  host: TaskHost,
+  context: TaskContext,
   signal: AbortSignal,
 ): Promise<ChangelogEnds> {
   const found = Array.from(changelogs, async ([store, { fullName }]) => {
-    return [store, await host.endOf(fullName, partition, signal)] as const
+    return [store, await context.endOffsetOf(fullName, partition, signal)] as const
   })
   return new Map(await Promise.all(found))
 }
 
 async function openState(
   { id, changelogs }: PlannedTask,
-  { stores, clock, telemetry }: TaskHost,
+  { stores, clock, telemetry }: TaskContext,
   ends: ChangelogEnds,
 ): Promise<TaskState> {
   if (stores === undefined || changelogs.size === 0) return memoryState([...changelogs.keys()])

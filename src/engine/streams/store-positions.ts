@@ -8,7 +8,7 @@ import { partitionIndex } from '../../base/id.ts'
 import { type KeyValueStores } from '../ports/key-value-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { storedOffset } from './disk-state.ts'
-import { type ChangelogEnds, type StoreProgress } from './store-copy.ts'
+import { type ChangelogEnds, type RestoreProgress } from './store-copy.ts'
 import { type PlannedTask } from './planned-tasks.ts'
 
 /** The number of databases that are opened concurrently at startup. */
@@ -21,7 +21,7 @@ export interface ReportedOffsets {
 }
 
 /** Tasks are identified by their index in the plan. */
-export class StorePositions {
+export class TaskOffsetTracker {
   readonly #tasks: readonly PlannedTask[]
   /** The sum of each task's changelog offsets. */
   readonly #offsets = new Map<number, number>()
@@ -47,7 +47,7 @@ export class StorePositions {
   }
 
   /** Records that a task's stores are complete up to these changelog offsets. */
-  reached(task: number, ends: Iterable<number>): void {
+  update(task: number, ends: Iterable<number>): void {
     if ((this.#tasks[task]?.changelogs.size ?? 0) > 0) this.#offsets.set(task, sumOf(ends))
   }
 
@@ -58,12 +58,12 @@ export class StorePositions {
   }
 
   /** Forgets a task whose stores no longer exist in this process. */
-  forget(task: number): void {
+  remove(task: number): void {
     this.#offsets.delete(task)
   }
 
   /** Returns the offsets for a heartbeat, including the progress of the standby tasks. */
-  report(standbys: ReadonlyMap<number, StoreProgress | undefined>): ReportedOffsets {
+  report(standbys: ReadonlyMap<number, RestoreProgress | undefined>): ReportedOffsets {
     const offsets = new Map(this.#offsets)
     const ends = new Map<number, number>()
     for (const [task, progress] of standbys) {
@@ -71,10 +71,10 @@ export class StorePositions {
       offsets.set(task, progress.offset)
       ends.set(task, progress.end)
     }
-    return { taskOffsets: this.#listed(offsets), taskEndOffsets: this.#listed(ends) }
+    return { taskOffsets: this.#toTaskOffsets(offsets), taskEndOffsets: this.#toTaskOffsets(ends) }
   }
 
-  #listed(offsets: ReadonlyMap<number, number>): readonly TaskOffset[] {
+  #toTaskOffsets(offsets: ReadonlyMap<number, number>): readonly TaskOffset[] {
     return [...offsets].flatMap(([index, offset]) => {
       const task = this.#tasks[index]
       if (task === undefined) return []

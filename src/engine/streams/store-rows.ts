@@ -27,21 +27,21 @@ export interface StoreQuery {
 }
 
 /** A task whose stores can be queried. */
-export interface StoreHolder {
+export interface QueryableTask {
   readonly task: Task
   readonly state: TaskState
 }
 
 /** A store that is not internal to its operator. */
-export type ReadableStore = StoreSpec & { readonly serdes: StoreSerdes }
+export type QueryableStore = StoreSpec & { readonly serdes: StoreSerdes }
 
 /**
  * Runs a query. A key lookup sees the current state, and a scan sees the last commit. Returns undefined if the task is
  * closed during the query.
  */
 export async function findRows(
-  holder: StoreHolder,
-  spec: ReadableStore,
+  holder: QueryableTask,
+  spec: QueryableStore,
   query: StoreQuery,
 ): Promise<readonly StoreRow[] | undefined> {
   try {
@@ -53,11 +53,11 @@ export async function findRows(
 }
 
 async function rowsOf(
-  { task, state }: StoreHolder,
-  spec: ReadableStore,
+  { task, state }: QueryableTask,
+  spec: QueryableStore,
   query: StoreQuery,
 ): Promise<readonly StoreRow[]> {
-  const store = task.opened(spec)
+  const store = task.openedStore(spec)
   const { key, fromKey, toKey } = query
   if (key !== undefined)
     return store?.find?.(spec.serdes.key.deserialize(key) as never, query) ?? []
@@ -74,22 +74,22 @@ async function rowsOf(
 }
 
 /** Serializes a row's key, without its window. */
-export function keyBytes(spec: ReadableStore, row: StoreRow): Uint8Array {
+export function keyBytes(spec: QueryableStore, row: StoreRow): Uint8Array {
   const key = windowOf(spec, row)?.key ?? row.key
   return spec.serdes.key.serialize(key) ?? new Uint8Array(0)
 }
 
 /** Encodes a store name and a query as JSON. */
-export function writeQuery(store: string, { key, fromKey, toKey, ...times }: StoreQuery): string {
+export function encodeQuery(store: string, { key, fromKey, toKey, ...times }: StoreQuery): string {
   const texts = [key, fromKey, toKey].map((bytes) =>
     bytes === undefined ? null : textFromBytes(bytes),
   )
   return JSON.stringify([store, ...texts, times.fromMs, times.toMs])
 }
 
-function readQuery(text: string): { readonly store: string; readonly query: StoreQuery } {
-  type Written = [string, string | null, string | null, string | null, number, number]
-  const [store, key, fromKey, toKey, fromMs, toMs] = JSON.parse(text) as Written // written by `encodeQuery`
+function decodeQuery(text: string): { readonly store: string; readonly query: StoreQuery } {
+  type EncodedQuery = [string, string | null, string | null, string | null, number, number]
+  const [store, key, fromKey, toKey, fromMs, toMs] = JSON.parse(text) as EncodedQuery // written by `encodeQuery`
   return {
     store,
     query: {
@@ -107,26 +107,26 @@ function readQuery(text: string): { readonly store: string; readonly query: Stor
  * have the task or its store.
  */
 export async function serveQuery(
-  holder: (StoreHolder & { readonly planned: Pick<PlannedTask, 'changelogs'> }) | undefined,
+  holder: (QueryableTask & { readonly planned: Pick<PlannedTask, 'changelogs'> }) | undefined,
   text: string,
 ): Promise<string | undefined> {
-  const { store, query } = readQuery(text)
+  const { store, query } = decodeQuery(text)
   const spec = [...(holder?.planned.changelogs.keys() ?? [])].find(({ name }) => name === store)
   if (holder === undefined || spec?.serdes === undefined) return undefined
-  const readable = spec as ReadableStore // checked above: the store has serdes
-  const rows = await findRows(holder, readable, query)
-  return rows && writeRows(readable, rows)
+  const queryable = spec as QueryableStore // checked above: the store has serdes
+  const rows = await findRows(holder, queryable, query)
+  return rows && encodeRows(queryable, rows)
 }
 
-type WrittenRow = [
+type EncodedRow = [
   key: string,
   value: string,
   timestampMs: number | null,
   window?: [number, number],
 ]
 
-function writeRows(spec: ReadableStore, rows: readonly StoreRow[]): string {
-  const written = rows.map((row): WrittenRow => {
+function encodeRows(spec: QueryableStore, rows: readonly StoreRow[]): string {
+  const encoded = rows.map((row): EncodedRow => {
     const value = spec.serdes.value.serialize(row.value) ?? new Uint8Array(0)
     const texts = [textFromBytes(keyBytes(spec, row)), textFromBytes(value)] as const
     const { timestampMs = null } = row
@@ -135,13 +135,13 @@ function writeRows(spec: ReadableStore, rows: readonly StoreRow[]): string {
       ...texts,
       timestampMs,
       ...(window ? [[window.startMs, window.endMs] as const] : []),
-    ] as WrittenRow
+    ] as EncodedRow
   })
-  return JSON.stringify(written)
+  return JSON.stringify(encoded)
 }
 
-export function readRows({ serdes }: ReadableStore, text: string): readonly StoreRow[] {
-  return (JSON.parse(text) as WrittenRow[]).map(([keyText, value, timestampMs, window]) => {
+export function decodeRows({ serdes }: QueryableStore, text: string): readonly StoreRow[] {
+  return (JSON.parse(text) as EncodedRow[]).map(([keyText, value, timestampMs, window]) => {
     const key = serdes.key.deserialize(bytesFromText(keyText))
     return {
       key: window === undefined ? key : { key, startMs: window[0], endMs: window[1] },
@@ -156,7 +156,7 @@ export function readRows({ serdes }: ReadableStore, text: string): readonly Stor
  * retention.
  */
 function windowOf(
-  { retentionMs }: ReadableStore,
+  { retentionMs }: QueryableStore,
   { key }: StoreRow,
 ): Windowed<unknown> | undefined {
   return retentionMs === undefined ? undefined : (key as Windowed<unknown>)

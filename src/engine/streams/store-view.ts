@@ -10,11 +10,11 @@ import { mapBounded } from '../runtime/gate.ts'
 import {
   findRows,
   keyBytes,
-  type ReadableStore,
-  readRows,
-  type StoreHolder,
+  type QueryableStore,
+  decodeRows,
+  type QueryableTask,
   type StoreQuery,
-  writeQuery,
+  encodeQuery,
 } from './store-rows.ts'
 import { type PlannedTask } from './planned-tasks.ts'
 
@@ -38,9 +38,9 @@ export interface StoreView<K, V> {
 export interface TaskLocator {
   readonly planned: () => readonly PlannedTask[]
   /** Returns the task with this index in the plan, if it runs in this process. */
-  readonly here: (task: number) => StoreHolder | undefined
+  readonly localTask: (task: number) => QueryableTask | undefined
   /** Returns the global tables, which every process has. */
-  readonly globals: () => StoreHolder | undefined
+  readonly globals: () => QueryableTask | undefined
   readonly queryRemote: (task: number, query: string) => Promise<string>
 }
 
@@ -48,8 +48,11 @@ const anyTime = { fromMs: 0, toMs: Number.MAX_SAFE_INTEGER }
 /** The maximum number of tasks that are queried concurrently. */
 const concurrentQueryMax = 16
 
-export function viewOf(store: StoreSpec, locator: TaskLocator): StoreView<unknown, unknown> {
-  if (!isReadable(store)) {
+export function createStoreView(
+  store: StoreSpec,
+  locator: TaskLocator,
+): StoreView<unknown, unknown> {
+  if (!isQueryable(store)) {
     throw new TopologyError(
       `the store ${store.name} is internal to its operator and cannot be queried`,
     )
@@ -75,39 +78,41 @@ export function viewOf(store: StoreSpec, locator: TaskLocator): StoreView<unknow
   }
 }
 
-function isReadable(store: StoreSpec): store is ReadableStore {
+function isQueryable(store: StoreSpec): store is QueryableStore {
   return store.serdes !== undefined
 }
 
 async function findEverywhere(
-  store: ReadableStore,
+  store: QueryableStore,
   locator: TaskLocator,
   query: StoreQuery,
 ): Promise<readonly StoreRow[]> {
   const globals = locator.globals()
-  if (globals?.task.opened(store) !== undefined)
+  if (globals?.task.openedStore(store) !== undefined)
     return (await findRows(globals, store, query)) ?? []
-  const having = [...locator.planned().entries()].filter(([, { changelogs }]) =>
+  const owners = [...locator.planned().entries()].filter(([, { changelogs }]) =>
     changelogs.has(store),
   )
-  const findIn = async (tasks: typeof having): Promise<readonly StoreRow[]> => {
+  const findIn = async (tasks: typeof owners): Promise<readonly StoreRow[]> => {
     const found = await mapBounded(concurrentQueryMax, tasks, async ([task]) => {
-      const holder = locator.here(task)
+      const holder = locator.localTask(task)
       const rows = holder && (await findRows(holder, store, query))
-      return rows ?? readRows(store, await locator.queryRemote(task, writeQuery(store.name, query)))
+      return (
+        rows ?? decodeRows(store, await locator.queryRemote(task, encodeQuery(store.name, query)))
+      )
     })
     return found.flat()
   }
   const { key } = query
-  if (key === undefined) return findIn(having)
+  if (key === undefined) return findIn(owners)
   // Try the key's default partition first. A source topic may have been written with a custom partitioner.
-  const likely = having.filter(
-    ([, { partition }]) => partition === partitionOfKey(key, having.length),
+  const likely = owners.filter(
+    ([, { partition }]) => partition === partitionOfKey(key, owners.length),
   )
   const found = await findIn(likely)
-  const isCertain = having.some(([, { topics }]) =>
+  const isRepartitioned = owners.some(([, { topics }]) =>
     topics.some(({ name, fullName }) => name !== fullName),
   )
-  if (found.length > 0 || isCertain) return found
-  return findIn(having.filter((one) => !likely.includes(one)))
+  if (found.length > 0 || isRepartitioned) return found
+  return findIn(owners.filter((one) => !likely.includes(one)))
 }

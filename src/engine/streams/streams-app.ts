@@ -12,8 +12,8 @@ import { Topology } from '../../core/topology/topology.ts'
 import { withDefaults } from '../client/client.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type AppRunner } from './app-runner.ts'
-import { AppTasks } from './app-tasks.ts'
-import { AppThreads } from './app-threads.ts'
+import { LocalRunner } from './app-tasks.ts'
+import { ThreadedRunner } from './app-threads.ts'
 import { checkedDecision } from './failures.ts'
 import { type StoreView } from './store-view.ts'
 import {
@@ -45,7 +45,7 @@ export class StreamsApp {
    */
   readonly finished: Promise<void>
   readonly #runner: AppRunner
-  readonly #ending: Resolvers
+  readonly #finishedResolvers: Resolvers
   #isClosed = false
   #starting: Promise<void> | undefined
 
@@ -56,13 +56,13 @@ export class StreamsApp {
    */
   constructor(client: StreamsClient, topology: Topology | ModuleUrl, options: StreamsOptions) {
     checkName((options as StreamsOptions | undefined)?.applicationId, 'the application')
-    const full = withDefaults<ProcessStreamsOptions>(streamsDefaults, options)
-    if (typeof full.onError !== 'function') checkedDecision(full.onError)
-    this.#runner = runnerOf(client, topology, full)
-    const ending: Resolvers = { resolve: () => undefined, reject: () => undefined }
-    this.#ending = ending
+    const resolved = withDefaults<ProcessStreamsOptions>(streamsDefaults, options)
+    if (typeof resolved.onError !== 'function') checkedDecision(resolved.onError)
+    this.#runner = runnerOf(client, topology, resolved)
+    const resolvers: Resolvers = { resolve: () => undefined, reject: () => undefined }
+    this.#finishedResolvers = resolvers
     this.finished = new Promise<void>((resolve, reject) => {
-      Object.assign(ending, { resolve, reject })
+      Object.assign(resolvers, { resolve, reject })
     })
   }
 
@@ -80,7 +80,7 @@ export class StreamsApp {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#runner.close()
-    this.#ending.resolve()
+    this.#finishedResolvers.resolve()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -130,10 +130,10 @@ export class StreamsApp {
 
   async #start(): Promise<void> {
     try {
-      await this.#runner.start(this.#ending.reject)
+      await this.#runner.start(this.#finishedResolvers.reject)
     } catch (cause) {
       this.finished.catch(() => undefined) // the caller of `start` receives this error
-      this.#ending.reject(cause)
+      this.#finishedResolvers.reject(cause)
       throw cause
     }
   }
@@ -160,7 +160,7 @@ function runnerOf(
         'the topology is missing: pass builder.build(), or the URL of a module that exports it',
       )
     }
-    if (workers === 0) return new AppTasks({ client, topology, options })
+    if (workers === 0) return new LocalRunner({ client, topology, options })
     const message = `functions cannot be sent to ${workers} threads: pass the URL of a module whose default export is the topology, new URL('./topology.ts', import.meta.url)`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
@@ -176,15 +176,15 @@ function runnerOf(
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
   const processId = client.connection().ports.entropy.uuid()
-  const sent = {
+  const threadOptions = {
     ...others,
     processId,
     ...(typeof onError !== 'function' && { onError: checkedDecision(onError) }),
   }
-  return new AppThreads({
+  return new ThreadedRunner({
     threads,
     module: topology.href,
-    options: sent,
+    options: threadOptions,
     count: Math.max(1, workers),
     onEvent,
   })

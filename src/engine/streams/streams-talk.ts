@@ -19,25 +19,25 @@ import {
 } from '../client/group/membership.ts'
 import { type ReportedOffsets } from './store-positions.ts'
 import { type PlannedTask } from './planned-tasks.ts'
-import { betweenTasksConfig, changelogConfig } from './task-plan.ts'
+import { repartitionTopicConfig, changelogConfig } from './task-plan.ts'
 
 /** The tasks assigned to one member, as indexes in the plan. */
-export interface TaskShare {
+export interface TaskAssignment {
   readonly active: ReadonlySet<number>
   /** The standby tasks, including the warm-up tasks. */
-  readonly copied: ReadonlySet<number>
+  readonly standby: ReadonlySet<number>
   /** The warm-up tasks: standbys that become active here once they have caught up. */
-  readonly warming: ReadonlySet<number>
+  readonly warmup: ReadonlySet<number>
 }
 
 /** Receives a member's assignments and reports the tasks that it owns. */
-export interface TaskHolder {
+export interface AssignmentListener {
   /** Returns the active tasks: those that are assigned, and those that are revoked but not yet released. */
   readonly owned: () => ReadonlySet<number>
-  readonly share: (tasks: TaskShare, recoveryLagMax: number) => void
-  readonly lost: (why: Rejection) => void
+  readonly assign: (tasks: TaskAssignment, recoveryLagMax: number) => void
+  readonly lost: (rejection: Rejection) => void
   /** Receives the statuses in each heartbeat response. */
-  readonly heard: (statuses: readonly StreamsStatus[]) => void
+  readonly onStatuses: (statuses: readonly StreamsStatus[]) => void
 }
 
 /** The member's metadata for its heartbeats. */
@@ -52,17 +52,17 @@ export interface ProcessOptions {
 
 export class StreamsProtocol implements MemberProtocol {
   readonly #calls: CoordinatorCalls
-  readonly #holder: TaskHolder
+  readonly #listener: AssignmentListener
   readonly #options: ProcessOptions
   readonly #indexes: ReadonlyMap<string, number>
   /** Standby tasks are reported as released as soon as they are revoked, because no other member waits for them. */
   #standbys: Omit<TaskSets, 'active'> = { standby: [], warmup: [] }
   #reportedOffsets = ''
-  #hasShare = false
+  #hasAssignment = false
 
-  constructor(calls: CoordinatorCalls, holder: TaskHolder, options: ProcessOptions) {
+  constructor(calls: CoordinatorCalls, listener: AssignmentListener, options: ProcessOptions) {
     this.#calls = calls
-    this.#holder = holder
+    this.#listener = listener
     this.#options = options
     this.#indexes = new Map(options.tasks.map(({ id }, index) => [id, index]))
   }
@@ -90,29 +90,30 @@ export class StreamsProtocol implements MemberProtocol {
     this.#reportedOffsets = offsetsText
     const { assignment, statuses, recoveryLagMax, ...response } = outcome.value
     const take = (): boolean => {
-      this.#holder.heard(statuses)
+      this.#listener.onStatuses(statuses)
       // The coordinator may learn of newly created internal topics slightly later than this process.
-      const isEarly = !this.#hasShare && statuses.some(({ type }) => type.startsWith('missing-'))
-      if (assignment !== undefined && !isEarly) this.#take(assignment, recoveryLagMax)
+      const isEarly =
+        !this.#hasAssignment && statuses.some(({ type }) => type.startsWith('missing-'))
+      if (assignment !== undefined && !isEarly) this.#applyAssignment(assignment, recoveryLagMax)
       return !isEarly
     }
     return { ok: true, value: { ...response, take } }
   }
 
-  lost(why: Rejection): void {
+  lost(rejection: Rejection): void {
     this.#standbys = { standby: [], warmup: [] }
-    this.#holder.lost(why)
+    this.#listener.lost(rejection)
   }
 
-  #take({ active, standby, warmup }: TaskSets, recoveryLagMax: number): void {
+  #applyAssignment({ active, standby, warmup }: TaskSets, recoveryLagMax: number): void {
     this.#standbys = { standby, warmup }
-    this.#hasShare = true
+    this.#hasAssignment = true
     const share = {
       active: this.#indexesOf(active),
-      copied: this.#indexesOf([...standby, ...warmup]),
-      warming: this.#indexesOf(warmup),
+      standby: this.#indexesOf([...standby, ...warmup]),
+      warmup: this.#indexesOf(warmup),
     }
-    this.#holder.share(share, recoveryLagMax)
+    this.#listener.assign(share, recoveryLagMax)
   }
 
   /** Ignores unknown tasks. They belong to partitions added since startup, and run after this process restarts. */
@@ -125,7 +126,7 @@ export class StreamsProtocol implements MemberProtocol {
 
   #owned(): TaskSets {
     const active = new Map<string, PartitionIndex[]>()
-    for (const index of [...this.#holder.owned()].sort((one, other) => one - other)) {
+    for (const index of [...this.#listener.owned()].sort((one, other) => one - other)) {
       const task = this.#options.tasks[index]
       if (task === undefined) continue
       const id = String(task.part.id)
@@ -141,26 +142,29 @@ export class StreamsProtocol implements MemberProtocol {
 
 /** Describes a topology to the group coordinator. Internal topics get their full names. */
 export function topologySpec(topology: Topology, applicationId: string): TopologySpec {
-  const own = new Map(topology.internalTopics.map((topic) => [topic.name, topic]))
-  const fullNameOf = (name: string): string => (own.has(name) ? `${applicationId}-${name}` : name)
-  const subtopologies = topology.subtopologies.map((part) => ({
-    id: String(part.id),
-    sourceTopics: part.sourceTopics.filter((name) => !own.has(name)),
+  const internal = new Map(topology.internalTopics.map((topic) => [topic.name, topic]))
+  const fullNameOf = (name: string): string =>
+    internal.has(name) ? `${applicationId}-${name}` : name
+  const subtopologies = topology.subtopologies.map((subtopology) => ({
+    id: String(subtopology.id),
+    sourceTopics: subtopology.sourceTopics.filter((name) => !internal.has(name)),
     sourcePatterns: [],
-    repartitionSinkTopics: part.sinkTopics.filter((name) => own.has(name)).map(fullNameOf),
-    repartitionSourceTopics: part.sourceTopics.flatMap((name) => {
-      const partitionCount = own.get(name)?.partitionCount
-      const topic = { name: fullNameOf(name), configs: betweenTasksConfig }
-      return own.has(name)
+    repartitionSinkTopics: subtopology.sinkTopics
+      .filter((name) => internal.has(name))
+      .map(fullNameOf),
+    repartitionSourceTopics: subtopology.sourceTopics.flatMap((name) => {
+      const partitionCount = internal.get(name)?.partitionCount
+      const topic = { name: fullNameOf(name), configs: repartitionTopicConfig }
+      return internal.has(name)
         ? [{ ...topic, ...(partitionCount !== undefined && { partitionCount }) }]
         : []
     }),
-    changelogTopics: part.stores.map((store) => ({
+    changelogTopics: subtopology.stores.map((store) => ({
       name: changelogTopic(applicationId, store),
       configs: changelogConfig(store),
     })),
     copartitionGroups: topology.coPartitions
-      .filter(({ topics }) => topics.every((name) => part.sourceTopics.includes(name)))
+      .filter(({ topics }) => topics.every((name) => subtopology.sourceTopics.includes(name)))
       .map(({ topics }) => ({ topics: topics.map(fullNameOf), patterns: [] })),
   }))
   return { epoch: 0, subtopologies }

@@ -22,29 +22,33 @@ import { sleep } from '../runtime/sleep.ts'
 import { Turns } from '../runtime/turns.ts'
 import { checkChangelogs } from './changelog-checks.ts'
 import { GlobalTables } from './global-tables.ts'
-import { Outputs } from './outputs.ts'
-import { PlainWriter } from './plain-writer.ts'
-import { RunningTask } from './running-task.ts'
-import { Standbys } from './standbys.ts'
+import { RecordCollector } from './outputs.ts'
+import { AtLeastOnceWriter } from './plain-writer.ts'
+import { StreamTask } from './running-task.ts'
+import { StandbyTasks } from './standbys.ts'
 import { type StateDirectory, stateDirectoryOf } from './state-folder.ts'
 import { StoreRestorer } from './store-copy.ts'
-import { serveQuery, type StoreHolder } from './store-rows.ts'
+import { serveQuery, type QueryableTask } from './store-rows.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
-import { StorePositions } from './store-positions.ts'
+import { TaskOffsetTracker } from './store-positions.ts'
 import { TaskGroup, type TaskMove } from './task-group.ts'
 import { topologySpec } from './streams-talk.ts'
-import { type TaskHost, taskHostOf, type TaskMetrics } from './task-host.ts'
-import { TaskMail } from './task-mail.ts'
+import { type TaskContext, createTaskContext, type TaskMetrics } from './task-host.ts'
+import { QueryChannel } from './task-mail.ts'
 import { type TaskPlan } from './planned-tasks.ts'
-import { abortOthers, TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
+import {
+  abortTransactions,
+  TransactionalWriter,
+  TransactionUndone,
+} from './transactional-writer.ts'
 
 /** The number of steps, of up to 256 records each, that one task runs before the next task's turn. */
 const turnStepCountMax = 16
 const sliceMsMax = 20 // then the loop yields to heartbeats, timers and signals
 /** Changelog and query readers are mostly idle, so they long-poll for longer than input readers do. */
-const patient = { ...consumerDefaults, fetchWaitMsMax: 5000 } as const
+const longPollOptions = { ...consumerDefaults, fetchWaitMsMax: 5000 } as const
 /** Records linger for up to 50 ms while a request is in flight. With 5 ms, the brokers do a third more work. */
-const writing = { ...producerDefaults, lingerMs: 50 } as const
+const producerOptions = { ...producerDefaults, lingerMs: 50 } as const
 /** The longest sleep while no records arrive, and so the maximum delay of a wall-clock punctuation. */
 const idleMsMax = 100
 /**
@@ -53,9 +57,9 @@ const idleMsMax = 100
  */
 const transactionTimeoutMs = 10_000
 /** The application fails if no transaction has committed for this long. */
-const undoneMsMax = 120_000
+const rollbackMsMax = 120_000
 /** The interval between checkpoints, and between purges of processed records from repartition topics. */
-const forgetIntervalMs = 30_000
+const purgeIntervalMs = 30_000
 
 export interface StreamThreadDeps {
   readonly client: StreamsClient
@@ -67,37 +71,37 @@ export interface StreamThreadDeps {
 }
 
 /** Runs the tasks of one group member. */
-export class StreamsWorker {
+export class StreamThread {
   /** Notified when a task starts or closes here, and when the group has no task for this member. */
   readonly changed = new Notifier()
   readonly #deps: StreamThreadDeps
   readonly #cluster: ClusterView
   readonly #lifecycle: Lifecycle
   /** Undefined with exactly-once. */
-  readonly #plain: PlainWriter | undefined
-  readonly #outputs: Outputs
+  readonly #atLeastOnceWriter: AtLeastOnceWriter | undefined
+  readonly #collector: RecordCollector
   /** Set only with exactly-once. */
   readonly #transactions: TransactionalWriter | undefined
   readonly #turns: Turns
   readonly #reading: Reading
   readonly #restoring: Reading
   readonly #group: TaskGroup
-  readonly #tasks = new Map<number, RunningTask>()
-  readonly #careful = new Set<string>()
+  readonly #tasks = new Map<number, StreamTask>()
+  readonly #flushEachRecord = new Set<string>()
   /** Tasks whose stores are being restored. */
   readonly #starting = new Map<number, AbortController>()
-  readonly #standbys: Standbys
-  readonly #positions: StorePositions
+  readonly #standbys: StandbyTasks
+  readonly #taskOffsets: TaskOffsetTracker
   readonly #stores: StateDirectory | undefined
   /** The warm-up tasks that have been reported to the coordinator as caught up. */
-  readonly #announced = new Set<number>()
-  readonly #mail: TaskMail
+  readonly #reportedWarmups = new Set<number>()
+  readonly #queries: QueryChannel
   /** This reader and producer carry interactive queries between processes. */
-  readonly #mailReading: Reading
-  readonly #mailProducer: Producer
+  readonly #queryReading: Reading
+  readonly #queryProducer: Producer
   #globals: GlobalTables | undefined
   #seenLossCount = 0
-  #forgetAtMs = 0
+  #purgeAtMs = 0
   #committedAtMs = 0
   #failure: { readonly cause: unknown } | undefined
 
@@ -111,78 +115,84 @@ export class StreamsWorker {
       this.#fail(cause)
     })
     const { applicationId, standbyReplicas } = options
-    this.#positions = new StorePositions(plan.tasks)
+    this.#taskOffsets = new TaskOffsetTracker(plan.tasks)
     this.#stores = stateDirectoryOf(cluster.ports.stores, options)
-    const own = {
+    const groupOptions = {
       applicationId,
       tasksTopic: plan.tasksTopic,
       tasks: plan.tasks,
       topology: topologySpec(deps.topology, applicationId),
       processId: options.processId === '' ? cluster.ports.entropy.uuid() : options.processId,
       standbyCount: standbyReplicas,
-      offsets: () => this.#positions.report(this.#standbys.progress()),
+      offsets: () => this.#taskOffsets.report(this.#standbys.progress()),
     }
-    this.#group = new TaskGroup(cluster, own, {
+    this.#group = new TaskGroup(cluster, groupOptions, {
       partitions: () => [...this.#tasks.values()].flatMap((task) => task.partitions()),
-      moved: this.#reportMove.bind(this),
-      spare: this.changed.notify.bind(this.changed),
+      onTasksMoved: this.#reportMove.bind(this),
+      onNoTasks: this.changed.notify.bind(this.changed),
       lost: () => {
-        this.#lifecycle.spawn('drop-records', async () => this.#plain?.drop())
+        this.#lifecycle.spawn('drop-records', async () => this.#atLeastOnceWriter?.drop())
       },
-      left: (memberIds) => {
-        this.#lifecycle.spawn('end-transactions', async () => this.#endTransactions(memberIds))
+      onMembersLeft: (memberIds) => {
+        this.#lifecycle.spawn('end-transactions', async () => this.#abortTransactions(memberIds))
       },
-      hindered: (status) => {
+      onStatus: (status) => {
         cluster.ports.telemetry.log('warn', 'streams-tasks-hindered', { ...status })
       },
     })
-    const isExact = options.guarantee === 'exactly-once'
-    if (isExact) {
+    const isExactlyOnce = options.guarantee === 'exactly-once'
+    if (isExactlyOnce) {
       const transactionalId = this.#transactionalIdOf(this.#group.memberId)
       const timeoutMs = Math.max(transactionTimeoutMs, 3 * options.commitIntervalMs)
-      const how = { lingerMs: writing.lingerMs, transactionalId, transactionTimeoutMs: timeoutMs }
+      const how = {
+        lingerMs: producerOptions.lingerMs,
+        transactionalId,
+        transactionTimeoutMs: timeoutMs,
+      }
       this.#transactions = new TransactionalWriter(client.producer(how))
-      this.#outputs = new Outputs(this.#transactions, client.admin)
+      this.#collector = new RecordCollector(this.#transactions, client.admin)
     } else {
       const { writePermit: guard } = this.#group
-      this.#plain = new PlainWriter(() => new Producer(cluster, writing, { guard }))
-      this.#outputs = new Outputs(this.#plain, client.admin)
+      this.#atLeastOnceWriter = new AtLeastOnceWriter(
+        () => new Producer(cluster, producerOptions, { guard }),
+      )
+      this.#collector = new RecordCollector(this.#atLeastOnceWriter, client.admin)
     }
     const isOver = (): boolean => this.#lifecycle.isClosing
     this.#reading = new Reading(cluster, consumerDefaults, { isOver })
-    const isolation = isExact ? 'committed' : 'uncommitted'
-    this.#restoring = new Reading(cluster, { ...patient, isolation }, { isOver })
-    this.#standbys = new Standbys(this.#lifecycle, this.#openRestorer.bind(this))
-    this.#mailReading = new Reading(cluster, patient, { isOver })
-    this.#mailProducer = client.producer({ lingerMs: 0 })
-    this.#mail = new TaskMail({
+    const isolation = isExactlyOnce ? 'committed' : 'uncommitted'
+    this.#restoring = new Reading(cluster, { ...longPollOptions, isolation }, { isOver })
+    this.#standbys = new StandbyTasks(this.#lifecycle, this.#openRestorer.bind(this))
+    this.#queryReading = new Reading(cluster, longPollOptions, { isOver })
+    this.#queryProducer = client.producer({ lingerMs: 0 })
+    this.#queries = new QueryChannel({
       cluster,
       lifecycle: this.#lifecycle,
       tasksTopic: plan.tasksTopic,
-      producer: this.#mailProducer,
-      reading: this.#mailReading,
+      producer: this.#queryProducer,
+      reading: this.#queryReading,
       answer: async (task, text) => serveQuery(this.#tasks.get(task), text),
     })
   }
 
   /** Returns the active tasks. */
-  tasks(): readonly RunningTask[] {
+  tasks(): readonly StreamTask[] {
     return [...this.#tasks.values()]
   }
 
   /** Returns the active task with this index in the plan, if it runs here. */
-  task(index: number): RunningTask | undefined {
+  task(index: number): StreamTask | undefined {
     return this.#tasks.get(index)
   }
 
   /** The global tables, once they are loaded. */
-  get globals(): StoreHolder | undefined {
+  get globals(): QueryableTask | undefined {
     return this.#globals
   }
 
   /** Queries the stores of a task, in whichever process it runs. */
   async query(task: number, query: string): Promise<string> {
-    return this.#mail.ask(task, query)
+    return this.#queries.ask(task, query)
   }
 
   /** Returns the metrics of the active, restoring and standby tasks. */
@@ -202,10 +212,11 @@ export class StreamsWorker {
 
   /** True once every task that is assigned to this member is running. */
   areTasksRunning(): boolean {
-    const { wanted } = this.#group
+    const { assigned } = this.#group
     const { tasks } = this.#deps.plan
     return (
-      wanted !== undefined && [...wanted].every((at) => at >= tasks.length || this.#tasks.has(at))
+      assigned !== undefined &&
+      [...assigned].every((at) => at >= tasks.length || this.#tasks.has(at))
     )
   }
 
@@ -214,56 +225,58 @@ export class StreamsWorker {
     const stopMember = new AbortController()
     try {
       await this.#loadGlobals(signal)
-      const { stores, wallMs } = this.#host()
-      if (stores !== undefined) await this.#positions.load(stores, wallMs)
+      const { stores, wallMs } = this.#taskContext()
+      if (stores !== undefined) await this.#taskOffsets.load(stores, wallMs)
       this.#lifecycle.spawn('streams-member', async () => this.#group.run(stopMember.signal))
       const { standbyReplicas } = this.#deps.options
       this.#lifecycle.spawn('streams-group', async () =>
         this.#group.watch(stopMember.signal, standbyReplicas),
       )
-      await this.#work(signal)
-      await this.#commit({ isWhole: true }).catch(async (cause: unknown) => this.#beginAnew(cause))
+      await this.#runLoop(signal)
+      await this.#commit({ withCheckpoint: true }).catch(async (cause: unknown) =>
+        this.#rollBack(cause),
+      )
     } finally {
-      await this.#end(stopMember)
+      await this.#shutDown(stopMember)
     }
   }
 
   /** Closes everything. Send errors are ignored: they were already reported, or affect only uncommitted records. */
-  async #end(stopMember: AbortController): Promise<void> {
+  async #shutDown(stopMember: AbortController): Promise<void> {
     for (const abort of this.#starting.values()) abort.abort()
-    await this.#plain?.close().catch(() => undefined) // heartbeats must still run, to confirm that it may write
+    await this.#atLeastOnceWriter?.close().catch(() => undefined) // heartbeats must still run, to confirm that it may write
     stopMember.abort()
     await this.#transactions?.abort()
     for (const task of this.#tasks.values()) await task.close()
     this.#tasks.clear()
     await this.#group.leave()
     await this.#standbys.close()
-    const readings = [this.#reading, this.#restoring, this.#mailReading]
+    const readings = [this.#reading, this.#restoring, this.#queryReading]
     await Promise.all(readings.map(async ({ fetcher }) => fetcher.close()))
     await this.#lifecycle.close()
-    for (const producer of [this.#transactions, this.#mailProducer])
+    for (const producer of [this.#transactions, this.#queryProducer])
       await producer?.close().catch(() => undefined)
     this.changed.notify()
   }
 
-  async #work(signal: AbortSignal): Promise<void> {
+  async #runLoop(signal: AbortSignal): Promise<void> {
     const { clock } = this.#cluster.ports
     let commitAtMs = clock.nowMs() + this.#deps.options.commitIntervalMs
     this.#committedAtMs = clock.nowMs()
     while (!signal.aborted) {
       this.#throwFailure()
       try {
-        await this.#follow()
+        await this.#reconcileTasks()
         await this.#globals?.work()
         if (this.#globals?.isOutdated === true) await this.#reloadGlobals(signal)
-        await this.#letTasksWork()
-        const isFull = this.#outputs.isFull() || this.tasks().some(({ state }) => state.isFull())
+        await this.#processTasks()
+        const isFull = this.#collector.isFull() || this.tasks().some(({ state }) => state.isFull())
         if (clock.nowMs() >= commitAtMs || isFull) {
-          await this.#commit({ isWhole: clock.nowMs() >= this.#forgetAtMs })
+          await this.#commit({ withCheckpoint: clock.nowMs() >= this.#purgeAtMs })
           commitAtMs = clock.nowMs() + this.#deps.options.commitIntervalMs
         }
       } catch (cause) {
-        await this.#beginAnew(cause)
+        await this.#rollBack(cause)
       }
       if (this.#isReady()) {
         await sleep(clock, 0) // yields to socket I/O and heartbeats
@@ -278,8 +291,8 @@ export class StreamsWorker {
   async #loadGlobals(signal: AbortSignal): Promise<void> {
     const { topology, plan } = this.#deps
     if (topology.globals === undefined) return
-    const how = { host: this.#host(), signal }
-    this.#globals = await GlobalTables.fill(topology.globals, plan.globalTopics, how)
+    const options = { host: this.#taskContext(), signal }
+    this.#globals = await GlobalTables.load(topology.globals, plan.globalTopics, options)
   }
 
   /** Reloads the global tables. Tasks keep a reference to the tables that they started with, so all of them restart. */
@@ -288,16 +301,16 @@ export class StreamsWorker {
     await this.#loadGlobals(signal).catch((cause: unknown) => {
       if (!signal.aborted) throw cause
     })
-    await this.#follow({ restartsAll: true })
+    await this.#reconcileTasks({ restartsAll: true })
   }
 
-  async #letTasksWork(): Promise<void> {
+  async #processTasks(): Promise<void> {
     for (const task of this.#tasks.values()) {
       for (let step = 0; step < turnStepCountMax; step++) {
         if (this.#isLost() || this.#deps.isPaused()) return
-        await task.work(this.#turns)
-        await this.#outputs.send()
-        if (!task.isReady() || this.#turns.isPauseDue() || this.#outputs.isFull()) break
+        await task.process(this.#turns)
+        await this.#collector.send()
+        if (!task.isReady() || this.#turns.isPauseDue() || this.#collector.isFull()) break
       }
       await this.#turns.pause()
     }
@@ -312,74 +325,80 @@ export class StreamsWorker {
    * Recovers from a failed transaction. The stores hold uncommitted changes, so all tasks are closed, then restored,
    * and reprocess their input. Rethrows any other error.
    */
-  async #beginAnew(cause: unknown): Promise<void> {
+  async #rollBack(cause: unknown): Promise<void> {
     const { clock, telemetry } = this.#cluster.ports
     if (!(cause instanceof TransactionUndone)) throw cause
-    if (clock.nowMs() - this.#committedAtMs > undoneMsMax)
+    if (clock.nowMs() - this.#committedAtMs > rollbackMsMax)
       throw sluiceErrorOf(cause.cause, 'a commit')
     telemetry.log('warn', 'streams-tasks-begin-anew', { cause: cause.cause })
     await this.#transactions?.abort()
-    this.#outputs.discard()
-    for (const index of [...this.#tasks.keys()]) await this.#endTask(index)
+    this.#collector.discard()
+    for (const index of [...this.#tasks.keys()]) await this.#closeTask(index)
   }
 
   /** Starts and closes tasks to match the current assignment. */
-  async #follow({ restartsAll = false } = {}): Promise<void> {
-    const { wanted, lossCount } = this.#group
+  async #reconcileTasks({ restartsAll = false } = {}): Promise<void> {
+    const { assigned, lossCount } = this.#group
     const isLost = lossCount !== this.#seenLossCount
     this.#seenLossCount = lossCount
     const endsAll = isLost || restartsAll
-    const leaving = [...this.#tasks.keys()].filter((at) => endsAll || wanted?.has(at) !== true)
+    const revoked = [...this.#tasks.keys()].filter((at) => endsAll || assigned?.has(at) !== true)
     for (const [index, abort] of this.#starting) {
-      if (endsAll || wanted?.has(index) !== true) abort.abort()
+      if (endsAll || assigned?.has(index) !== true) abort.abort()
     }
     // A transaction may be open although no task is left, if fencing interrupted the commit before the last task
     // closed.
     if (isLost) await this.#transactions?.abort()
-    else if (leaving.length > 0) await this.#commit({ isWhole: true })
-    for (const index of leaving) await this.#endTask(index)
+    else if (revoked.length > 0) await this.#commit({ withCheckpoint: true })
+    for (const index of revoked) await this.#closeTask(index)
     if (isLost) {
-      this.#outputs.discard()
-      if (!this.#isLost()) this.#plain?.resume()
+      this.#collector.discard()
+      if (!this.#isLost()) this.#atLeastOnceWriter?.resume()
     }
-    for (const index of wanted ?? []) {
-      if (!this.#tasks.has(index) && !this.#starting.has(index)) this.#beginTask(index)
+    for (const index of assigned ?? []) {
+      if (!this.#tasks.has(index) && !this.#starting.has(index)) this.#startTask(index)
     }
     const { tasks } = this.#deps.plan
-    const copied = [...this.#group.standbys].filter((index) => {
+    const standbyTasks = [...this.#group.standbys].filter((index) => {
       const isHere = this.#tasks.has(index) || this.#starting.has(index)
       return !isHere && (tasks[index]?.changelogs.size ?? 0) > 0
     })
-    this.#standbys.keep(new Set(copied), new Set([...(wanted ?? []), ...this.#starting.keys()]))
+    this.#standbys.reconcile(
+      new Set(standbyTasks),
+      new Set([...(assigned ?? []), ...this.#starting.keys()]),
+    )
     this.#reportWarmups()
-    this.#mail.listen(this.#tasks.keys())
+    this.#queries.listen(this.#tasks.keys())
   }
 
   /** Sends a heartbeat as soon as a warm-up task has caught up, so that the coordinator can make it active. */
   #reportWarmups(): void {
-    const { warming, recoveryLagMax } = this.#group
-    for (const task of this.#announced) if (!warming.has(task)) this.#announced.delete(task)
-    if (warming.size === this.#announced.size) return
+    const { warmups, recoveryLagMax } = this.#group
+    for (const task of this.#reportedWarmups)
+      if (!warmups.has(task)) this.#reportedWarmups.delete(task)
+    if (warmups.size === this.#reportedWarmups.size) return
     const progress = this.#standbys.progress()
-    const ready = [...warming].filter((task) => {
+    const ready = [...warmups].filter((task) => {
       const at = progress.get(task)
-      return !this.#announced.has(task) && at !== undefined && at.end - at.offset <= recoveryLagMax
+      return (
+        !this.#reportedWarmups.has(task) && at !== undefined && at.end - at.offset <= recoveryLagMax
+      )
     })
-    for (const task of ready) this.#announced.add(task)
+    for (const task of ready) this.#reportedWarmups.add(task)
     if (ready.length > 0) this.#group.reportSoon()
   }
 
-  async #endTask(index: number): Promise<void> {
+  async #closeTask(index: number): Promise<void> {
     const task = this.#tasks.get(index)
     this.#tasks.delete(index)
     await task?.close()
-    if (this.#stores === undefined) this.#positions.forget(index)
-    this.#group.letGo(index)
+    if (this.#stores === undefined) this.#taskOffsets.remove(index)
+    this.#group.release(index)
     this.changed.notify()
   }
 
   /** Restores and starts a task in the background, while the other tasks keep running. */
-  #beginTask(index: number): void {
+  #startTask(index: number): void {
     const planned = this.#deps.plan.tasks[index]
     if (planned === undefined) return
     const abort = new AbortController()
@@ -390,10 +409,10 @@ export class StreamsWorker {
       try {
         const committed = await this.#group.committed(planned, signal)
         // Check before opening the stores, because opening deletes local rows that are ahead of their changelog.
-        const changelogs = await checkChangelogs(planned, committed, this.#host(), signal)
+        const changelogs = await checkChangelogs(planned, committed, this.#taskContext(), signal)
         const restorer =
           (await this.#standbys.take(index)) ?? (await this.#openRestorer(index, signal))
-        const task = await RunningTask.begin(restorer, changelogs, this.#host(), signal)
+        const task = await StreamTask.begin(restorer, changelogs, this.#taskContext(), signal)
         if (signal.aborted) {
           await task.close()
           return
@@ -404,47 +423,52 @@ export class StreamsWorker {
         if (!signal.aborted) throw cause
       } finally {
         this.#starting.delete(index)
-        if (!this.#tasks.has(index)) this.#group.letGo(index)
+        if (!this.#tasks.has(index)) this.#group.release(index)
         this.changed.notify()
       }
     })
   }
 
-  async #commit(how: { readonly isWhole: boolean }): Promise<void> {
-    const working = [...this.#tasks] // a snapshot: more tasks may start during the commit
+  async #commit(options: { readonly withCheckpoint: boolean }): Promise<void> {
+    const active = [...this.#tasks] // a snapshot: more tasks may start during the commit
     // Without a transaction, a crash may preserve only some records. Output therefore precedes the store rows that
     // would keep it from being emitted again, and those rows precede the stream times that would reject the input as
     // late.
-    if (this.#transactions === undefined) await this.#outputs.flushResults()
+    if (this.#transactions === undefined) await this.#collector.flushOutput()
     if (this.#isLost()) return
-    for (const [, task] of working) task.commit()
-    await this.#outputs.flush()
-    await this.#outputs.flushLast()
+    for (const [, task] of active) task.commit()
+    await this.#collector.flush()
+    await this.#collector.flushLast()
     const { signal } = this.#lifecycle
-    const ends = how.isWhole ? working.map(async ([, task]) => task.ends(signal)) : []
-    const known = await Promise.all(ends)
+    const ends = options.withCheckpoint
+      ? active.map(async ([, task]) => task.changelogEnds(signal))
+      : []
+    const endOffsets = await Promise.all(ends)
     if (this.#isLost()) return
-    const isHeard = await this.#group.commit(this.#transactions)
+    const isAccepted = await this.#group.commit(this.#transactions)
     // The end offsets may include a new owner's rows, unless this member was still in the group after they were
     // fetched.
-    const isGrown = working.some(([index], at) => this.#positions.isBehind(index, known[at]))
-    const isOwn = isHeard || !isGrown || this.#stores === undefined || (await this.#group.confirm())
+    const hasGrown = active.some(([index], at) => this.#taskOffsets.isBehind(index, endOffsets[at]))
+    const ownsEnds =
+      isAccepted || !hasGrown || this.#stores === undefined || (await this.#group.confirm())
     if (this.#isLost()) return
-    for (const [at, [index, task]] of working.entries()) {
-      const reached = isOwn ? known[at] : undefined
+    for (const [at, [index, task]] of active.entries()) {
+      const reached = ownsEnds ? endOffsets[at] : undefined
       await task.save(reached)
-      if (reached !== undefined) this.#positions.reached(index, reached.values())
+      if (reached !== undefined) this.#taskOffsets.update(index, reached.values())
     }
     const nowMs = this.#cluster.ports.clock.nowMs()
     this.#committedAtMs = nowMs
-    if (nowMs < this.#forgetAtMs) return
-    this.#forgetAtMs = nowMs + forgetIntervalMs
+    if (nowMs < this.#purgeAtMs) return
+    this.#purgeAtMs = nowMs + purgeIntervalMs
     this.#lifecycle.spawn('forget-records', async () => this.#purgeRepartitionTopics(signal))
   }
 
   /** Deletes the processed records of repartition topics. A failure in one partition does not stop the others. */
   async #purgeRepartitionTopics(signal: AbortSignal): Promise<void> {
-    for (const { topic, partition, before } of this.tasks().flatMap((task) => task.finished())) {
+    for (const { topic, partition, before } of this.tasks().flatMap((task) =>
+      task.purgeableOffsets(),
+    )) {
       try {
         await this.#deps.client.admin.deleteRecords(topic, [{ partition, before }], { signal })
       } catch (cause) {
@@ -458,20 +482,20 @@ export class StreamsWorker {
     return this.#group.lossCount !== this.#seenLossCount
   }
 
-  #host(): TaskHost {
-    return taskHostOf(this.#deps, {
+  #taskContext(): TaskContext {
+    return createTaskContext(this.#deps, {
       reading: this.#reading,
       restoring: this.#restoring,
-      outputs: this.#outputs,
+      collector: this.#collector,
       stores: this.#stores,
       globals: this.#globals?.task,
-      careful: this.#careful,
+      flushEachRecord: this.#flushEachRecord,
     })
   }
 
   async #openRestorer(task: number, signal: AbortSignal): Promise<StoreRestorer> {
     const planned = this.#deps.plan.tasks[task]
-    return StoreRestorer.open(present(planned, `task ${task}`), this.#host(), signal)
+    return StoreRestorer.open(present(planned, `task ${task}`), this.#taskContext(), signal)
   }
 
   #reportMove({ taken, given, why }: TaskMove): void {
@@ -494,10 +518,10 @@ export class StreamsWorker {
   }
 
   /** Aborts the open transactions of departed members. Otherwise, consumers would be blocked until those time out. */
-  async #endTransactions(memberIds: readonly string[]): Promise<void> {
+  async #abortTransactions(memberIds: readonly string[]): Promise<void> {
     if (this.#transactions === undefined) return
     const ids = memberIds.map((memberId) => this.#transactionalIdOf(memberId))
-    await abortOthers(ids, this.#deps.client.admin, this.#cluster.ports.telemetry)
+    await abortTransactions(ids, this.#deps.client.admin, this.#cluster.ports.telemetry)
   }
 
   #fail(cause: unknown): void {

@@ -27,8 +27,8 @@ import { inputOffsetsOf } from './changelog-checks.ts'
 import {
   type ProcessOptions,
   StreamsProtocol,
-  type TaskHolder,
-  type TaskShare,
+  type AssignmentListener,
+  type TaskAssignment,
 } from './streams-talk.ts'
 import { type PlannedTask, type TaskTopic } from './planned-tasks.ts'
 import { type TransactionalWriter, TransactionUndone } from './transactional-writer.ts'
@@ -42,19 +42,19 @@ const leaveTimeoutMs = 10_000
 const confirmTimeoutMs = 1000
 
 /** The callbacks that a `TaskGroup` invokes when the group changes. */
-export interface TaskGroupHost {
+export interface TaskGroupListener {
   /** Returns the input partitions of this member's tasks. */
   readonly partitions: () => Iterable<GroupPartition>
   /** Called when tasks were assigned to or revoked from this member. */
-  readonly moved: (move: TaskMove) => void
+  readonly onTasksMoved: (move: TaskMove) => void
   /** Called when other members have all the tasks, and none is about to move here. */
-  readonly spare: () => void
+  readonly onNoTasks: () => void
   /** Called when this member was fenced. Its tasks may already be running elsewhere. */
   readonly lost: () => void
   /** Called when members have left. Their open transactions may block the remaining members. */
-  readonly left: (memberIds: readonly string[]) => void
+  readonly onMembersLeft: (memberIds: readonly string[]) => void
   /** Called with a coordinator status that explains why tasks cannot run. */
-  readonly hindered: (status: StreamsStatus) => void
+  readonly onStatus: (status: StreamsStatus) => void
 }
 
 /** Identifies the application and the process. */
@@ -71,7 +71,7 @@ export interface TaskMove {
 }
 
 /** One member of the application's group. Tasks are identified by their index in the plan. */
-export class TaskGroup implements TaskHolder {
+export class TaskGroup implements AssignmentListener {
   /** Notified after each change of the assignment. */
   readonly changed = new Notifier()
   readonly #cluster: ClusterView
@@ -81,20 +81,20 @@ export class TaskGroup implements TaskHolder {
   readonly #commits: Commits
   readonly #deps: CommitDeps
   readonly #held = new Set<number>()
-  readonly #listener: TaskGroupHost
-  #wanted: ReadonlySet<number> | undefined
+  readonly #listener: TaskGroupListener
+  #assigned: ReadonlySet<number> | undefined
   #standbys: ReadonlySet<number> = new Set()
-  #warming: ReadonlySet<number> = new Set()
+  #warmups: ReadonlySet<number> = new Set()
   #recoveryLagMax = 0
   /** True if the coordinator assigns standby tasks too. Members of a consumer group compute those themselves. */
   #isStreamsGroup = false
-  #hindrance = ''
+  #lastStatus = ''
   #lossCount = 0
 
-  constructor(cluster: ClusterView, options: TaskGroupOptions, host: TaskGroupHost) {
+  constructor(cluster: ClusterView, options: TaskGroupOptions, listener: TaskGroupListener) {
     const { applicationId, tasksTopic } = options
     this.#cluster = cluster
-    this.#listener = host
+    this.#listener = listener
     this.#topic = tasksTopic
     this.#calls = new CoordinatorCalls(cluster, { type: 'group', key: applicationId })
     const consumer = { topicNames: [tasksTopic.fullName], assignor: undefined, rebalanceTimeoutMs }
@@ -102,7 +102,7 @@ export class TaskGroup implements TaskHolder {
       cluster,
       [
         new StreamsProtocol(this.#calls, this, { ...options, rebalanceTimeoutMs }),
-        new ConsumerProtocol(this.#calls, this.#partitionHost(), consumer),
+        new ConsumerProtocol(this.#calls, this.#consumerListener(), consumer),
       ],
       { groupId: applicationId, instanceId: undefined },
     )
@@ -110,15 +110,15 @@ export class TaskGroup implements TaskHolder {
       ports: cluster.ports,
       calls: this.#calls,
       membership: () => this.#membership,
-      partitions: host.partitions,
+      partitions: listener.partitions,
       timeoutMs: commitTimeoutMs,
     }
     this.#commits = new Commits(this.#deps)
   }
 
   /** The active tasks assigned to this member. Undefined until the first assignment. */
-  get wanted(): ReadonlySet<number> | undefined {
-    return this.#wanted
+  get assigned(): ReadonlySet<number> | undefined {
+    return this.#assigned
   }
 
   /** The standby tasks, which this member would take over if their owners failed. */
@@ -127,8 +127,8 @@ export class TaskGroup implements TaskHolder {
   }
 
   /** The standby tasks that become active here once their lag is at most `recoveryLagMax`. */
-  get warming(): ReadonlySet<number> {
-    return this.#warming
+  get warmups(): ReadonlySet<number> {
+    return this.#warmups
   }
 
   /** The maximum lag at which a warm-up task has caught up, like `acceptable.recovery.lag` in Kafka Streams. */
@@ -157,8 +157,8 @@ export class TaskGroup implements TaskHolder {
 
   /** Describes the group after each rebalance and notifies the listener, until `signal` aborts. */
   async watch(signal: AbortSignal, standbyCount: number): Promise<void> {
-    let seen:
-      | { readonly epoch: number; readonly wanted: ReadonlySet<number> | undefined }
+    let previous:
+      | { readonly epoch: number; readonly assigned: ReadonlySet<number> | undefined }
       | undefined
     let before: readonly DescribedMember[] = []
     let why = ''
@@ -167,24 +167,25 @@ export class TaskGroup implements TaskHolder {
       const isNew = (): boolean => {
         const claim = this.#membership.claim()
         return (
-          claim !== undefined && (claim.memberEpoch !== seen?.epoch || this.#wanted !== seen.wanted)
+          claim !== undefined &&
+          (claim.memberEpoch !== previous?.epoch || this.#assigned !== previous.assigned)
         )
       }
       if (!(await this.#membership.changed.until(isNew, { signal }))) return
       const epoch = this.#membership.claim()?.memberEpoch ?? 0
       const members = await this.#members(signal)
       if (members === undefined) return
-      const left = before.filter(({ memberId }) => !has(members, memberId))
-      if (left.length > 0) this.#listener.left(left.map(({ memberId }) => memberId))
-      if (!this.#isStreamsGroup) this.#standbys = this.#inheritance(members, standbyCount)
+      const left = before.filter(({ memberId }) => !hasMember(members, memberId))
+      if (left.length > 0) this.#listener.onMembersLeft(left.map(({ memberId }) => memberId))
+      if (!this.#isStreamsGroup) this.#standbys = this.#standbysOf(members, standbyCount)
       this.changed.notify()
-      const wanted = this.#wanted
-      const taken = [...(wanted ?? [])].filter((task) => seen?.wanted?.has(task) !== true)
-      const given = [...(seen?.wanted ?? [])].filter((task) => wanted?.has(task) !== true)
-      why = reasonOf(before, members, this.memberId) ?? why
-      if (taken.length + given.length > 0) this.#listener.moved({ taken, given, why })
-      if (isSpare(members, this.memberId)) this.#listener.spare()
-      seen = { epoch, wanted }
+      const assigned = this.#assigned
+      const taken = [...(assigned ?? [])].filter((task) => previous?.assigned?.has(task) !== true)
+      const given = [...(previous?.assigned ?? [])].filter((task) => assigned?.has(task) !== true)
+      why = rebalanceReason(before, members, this.memberId) ?? why
+      if (taken.length + given.length > 0) this.#listener.onTasksMoved({ taken, given, why })
+      if (hasNoTasks(members, this.memberId)) this.#listener.onNoTasks()
+      previous = { epoch, assigned }
       before = members
     }
   }
@@ -205,7 +206,7 @@ export class TaskGroup implements TaskHolder {
     }
   }
 
-  #inheritance(members: readonly DescribedMember[], depth: number): ReadonlySet<number> {
+  #standbysOf(members: readonly DescribedMember[], depth: number): ReadonlySet<number> {
     const { id: topic, partitionCount } = this.#topic
     const input = members.map(({ memberId, target }) => ({
       id: memberId,
@@ -219,7 +220,7 @@ export class TaskGroup implements TaskHolder {
   /** Releases all tasks and leaves the group, so that the other members take over. */
   async leave(): Promise<void> {
     this.#held.clear()
-    this.#wanted = new Set()
+    this.#assigned = new Set()
     try {
       await this.#membership.leave(leaveTimeoutMs)
     } catch (cause) {
@@ -238,7 +239,7 @@ export class TaskGroup implements TaskHolder {
   }
 
   /** Releases a task, so that another member can run it. */
-  letGo(task: number): void {
+  release(task: number): void {
     this.#held.delete(task)
     this.#membership.reportSoon()
   }
@@ -263,7 +264,7 @@ export class TaskGroup implements TaskHolder {
     if (transactions?.isOpen === true && this.forTransaction().isEmpty()) this.#repeatOffset()
     const hasOffsets = !this.forTransaction().isEmpty()
     await (transactions?.commit(this) ?? this.#commits.flush())
-    return hasOffsets && !this.#isRobbed()
+    return hasOffsets && !this.#hasLostPartitions()
   }
 
   /**
@@ -284,20 +285,20 @@ export class TaskGroup implements TaskHolder {
    * whether this member was fenced.
    */
   async confirm(): Promise<boolean> {
-    const late = new AbortController()
+    const timeout = new AbortController()
     const timer = this.#cluster.ports.clock.after(confirmTimeoutMs, () => {
-      late.abort()
+      timeout.abort()
     })
     this.#membership.reportAll() // the coordinator responds to a full heartbeat without long polling
-    await this.#membership.confirm(late.signal)
+    await this.#membership.confirm(timeout.signal)
     timer.cancel()
-    return !late.signal.aborted
+    return !timeout.signal.aborted
   }
 
   /** Returns the positions of all partitions, for a transaction to commit together with the output records. */
   forTransaction(): TransactionalOffsets {
     // The records of a task that was lost in the meantime must not be committed without their offsets.
-    const isRobbed = this.#isRobbed()
+    const isRobbed = this.#hasLostPartitions()
     // If the transaction fails, all tasks restart, so no reader needs to be rewound.
     return new TransactionalOffsets({
       ...this.#deps,
@@ -306,32 +307,32 @@ export class TaskGroup implements TaskHolder {
     })
   }
 
-  #isRobbed(): boolean {
+  #hasLostPartitions(): boolean {
     return [...this.#deps.partitions()].some(({ phase }) => phase === 'lost')
   }
 
   owned(): ReadonlySet<number> {
-    return new Set([...(this.#wanted ?? []), ...this.#held])
+    return new Set([...(this.#assigned ?? []), ...this.#held])
   }
 
-  share({ active, copied, warming }: TaskShare, recoveryLagMax: number): void {
+  assign({ active, standby, warmup }: TaskAssignment, recoveryLagMax: number): void {
     this.#isStreamsGroup = true
-    this.#wanted = active
-    this.#standbys = copied
-    this.#warming = warming
+    this.#assigned = active
+    this.#standbys = standby
+    this.#warmups = warmup
     this.#recoveryLagMax = recoveryLagMax
     this.changed.notify()
   }
 
-  heard(statuses: readonly StreamsStatus[]): void {
-    const hindrance = statuses.map(({ detail }) => detail).join(' ')
-    if (hindrance === this.#hindrance) return
-    this.#hindrance = hindrance
-    for (const status of statuses) this.#listener.hindered(status)
+  onStatuses(statuses: readonly StreamsStatus[]): void {
+    const statusText = statuses.map(({ detail }) => detail).join(' ')
+    if (statusText === this.#lastStatus) return
+    this.#lastStatus = statusText
+    for (const status of statuses) this.#listener.onStatus(status)
   }
 
   /** In a consumer group, each task is a partition of the tasks topic. */
-  #partitionHost(): MemberHost {
+  #consumerListener(): MemberHost {
     return {
       owned: () => {
         const all = [...this.owned()].sort((one, two) => one - two)
@@ -341,8 +342,8 @@ export class TaskGroup implements TaskHolder {
       assign: (lists) => {
         const own = lists.filter(({ topicId }) => topicId === this.#topic.id)
         this.#isStreamsGroup = false
-        this.#wanted = new Set(own.flatMap(({ partitions }) => partitions))
-        this.#warming = new Set()
+        this.#assigned = new Set(own.flatMap(({ partitions }) => partitions))
+        this.#warmups = new Set()
         this.changed.notify()
       },
       lost: () => {
@@ -352,7 +353,7 @@ export class TaskGroup implements TaskHolder {
   }
 
   lost(): void {
-    this.#wanted = new Set()
+    this.#assigned = new Set()
     this.#held.clear()
     this.#lossCount += 1
     for (const partition of this.#deps.partitions()) partition.lose()
@@ -361,37 +362,38 @@ export class TaskGroup implements TaskHolder {
   }
 }
 
-function has(members: readonly DescribedMember[], id: string): boolean {
+function hasMember(members: readonly DescribedMember[], id: string): boolean {
   return members.some(({ memberId }) => memberId === id)
 }
 
 /** True if the tasks have been assigned and this member's target assignment is empty. */
-function isSpare(members: readonly DescribedMember[], id: string): boolean {
-  const getting = members.filter(({ target, streams }) => {
+function hasNoTasks(members: readonly DescribedMember[], id: string): boolean {
+  const withTasks = members.filter(({ target, streams }) => {
     const { active = [], warmup = [] } = streams?.targetTasks ?? {}
     return [...target, ...active, ...warmup].some(({ partitions }) => partitions.length > 0)
   })
-  return getting.length > 0 && !has(getting, id)
+  return withTasks.length > 0 && !hasMember(withTasks, id)
 }
 
 /** Describes the group change that moved tasks. Returns undefined if there was no such change. */
-function reasonOf(
+function rebalanceReason(
   before: readonly DescribedMember[],
   members: readonly DescribedMember[],
   ownId: string,
 ): string | undefined {
-  const name = ({ clientId, host, memberId }: DescribedMember): string =>
-    memberId === ownId ? 'this process' : `${clientId} at ${host}`
-  const joined = members.filter(({ memberId }) => !has(before, memberId))
-  const left = before.filter(({ memberId }) => !has(members, memberId))
+  const name = ({ clientId, host: listener, memberId }: DescribedMember): string =>
+    memberId === ownId ? 'this process' : `${clientId} at ${listener}`
+  const joined = members.filter(({ memberId }) => !hasMember(before, memberId))
+  const left = before.filter(({ memberId }) => !hasMember(members, memberId))
   const parts = [
-    ...(has(before, ownId) ? joined : joined.filter(({ memberId }) => memberId === ownId)).map(
-      (member) => `${name(member)} joined`,
-    ),
+    ...(hasMember(before, ownId)
+      ? joined
+      : joined.filter(({ memberId }) => memberId === ownId)
+    ).map((member) => `${name(member)} joined`),
     ...left.map((member) => `${name(member)} left`),
     ...members.flatMap((member) => {
-      const was = before.find(({ memberId }) => memberId === member.memberId)
-      const tasks = namesOf(was?.streams?.targetTasks.warmup)
+      const earlier = before.find(({ memberId }) => memberId === member.memberId)
+      const tasks = namesOf(earlier?.streams?.targetTasks.warmup)
       const own = new Set(namesOf(member.streams?.targetTasks.active))
       const ready = tasks.filter((task) => own.has(task))
       return ready.length === 0 ? [] : [`${name(member)} has caught up with ${ready.join(', ')}`]

@@ -6,7 +6,7 @@ import { type Reading } from '../client/reading.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { handleFailure } from './failures.ts'
-import { type Outputs } from './outputs.ts'
+import { type RecordCollector } from './outputs.ts'
 import { type StateDirectory } from './state-folder.ts'
 import {
   type FailedRecord,
@@ -16,7 +16,7 @@ import {
 import { type TaskPlan } from './planned-tasks.ts'
 
 /** The services and settings that all tasks of a thread share. */
-export interface TaskHost {
+export interface TaskContext {
   readonly applicationId: string
   readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits' | 'schemas' | 'tasks'>
   readonly admin: Admin
@@ -26,37 +26,40 @@ export interface TaskHost {
   readonly reading: Reading
   /** Fetches changelog records only. */
   readonly restoring: Reading
-  readonly outputs: Outputs
+  readonly collector: RecordCollector
   /** Undefined if the stores are in memory. */
   readonly stores: StateDirectory | undefined
   readonly globals: Task | undefined
   /** The maximum number of deserialized rows that each store caches. */
   readonly rowsMax: number
   /** True if `onError` may let tasks continue after a failed record. */
-  readonly isForgiving: boolean
+  readonly continuesAfterError: boolean
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly wallMs: () => number
   /** Fetches the end offset of a partition, as consumers see it. */
-  readonly endOf: (topic: string, partition: number, signal: AbortSignal) => Promise<number>
+  readonly endOffsetOf: (topic: string, partition: number, signal: AbortSignal) => Promise<number>
   /**
    * The IDs of the tasks that flush their stores after every record. A row of such a task could not be written, and
    * flushing each time is the only way to identify the record that causes it.
    */
-  readonly careful: Set<string>
+  readonly flushEachRecord: Set<string>
   /** Handles a record that made an operator fail. Throws if the application must stop. */
-  readonly failed: (error: unknown, record: FailedRecord | undefined) => void
+  readonly onFailure: (error: unknown, record: FailedRecord | undefined) => void
 }
 
 /** Combines the thread's shared services with those derived from the application's options. */
-export function taskHostOf(
+export function createTaskContext(
   app: {
     readonly client: StreamsClient
     readonly plan: TaskPlan
     readonly options: Required<ProcessStreamsOptions>
   },
-  shared: Pick<TaskHost, 'reading' | 'restoring' | 'outputs' | 'stores' | 'globals' | 'careful'>,
-): TaskHost {
+  shared: Pick<
+    TaskContext,
+    'reading' | 'restoring' | 'collector' | 'stores' | 'globals' | 'flushEachRecord'
+  >,
+): TaskContext {
   const { plan, options, client } = app
   const { applicationId, onError } = options
   const { clock, telemetry } = client.connection().ports
@@ -67,18 +70,18 @@ export function taskHostOf(
     admin: client.admin,
     isTransactional: options.guarantee === 'exactly-once',
     rowsMax: options.cachedRowsMax,
-    isForgiving: onError !== 'fail' && onError !== streamsDefaults.onError,
+    continuesAfterError: onError !== 'fail' && onError !== streamsDefaults.onError,
     clock,
     telemetry,
     wallMs: () => clock.wallMs(),
-    endOf: async (topic, partition, signal) => {
-      const only = { partitions: [partition], signal }
-      const [end] = await client.admin.listOffsets(topic, { type: 'latest' }, only)
+    endOffsetOf: async (topic, partition, signal) => {
+      const listOptions = { partitions: [partition], signal }
+      const [end] = await client.admin.listOffsets(topic, { type: 'latest' }, listOptions)
       return end?.offset ?? 0
     },
-    failed: (error, record) => {
-      const by = { applicationId, onError, telemetry, outputs: shared.outputs, clock }
-      handleFailure({ error, record }, by)
+    onFailure: (error, record) => {
+      const handlerContext = { applicationId, onError, telemetry, outputs: shared.collector, clock }
+      handleFailure({ error, record }, handlerContext)
     },
   }
 }

@@ -18,10 +18,10 @@ import { PartitionInput } from './partition-input.ts'
 import { type TaskTopic } from './planned-tasks.ts'
 
 /** The timeout of one attempt, and the overall timeout of a query. */
-const attemptMs = 1500
+const attemptTimeoutMs = 1500
 const timeoutMs = 10_000
 /** The maximum number of response characters per record. */
-const pieceLengthMax = 200_000
+const chunkLengthMax = 200_000
 
 interface QueryRequest {
   readonly ask: string
@@ -39,7 +39,7 @@ interface ResponseChunk {
 
 interface PendingResponse {
   text: string
-  isWhole: boolean
+  isComplete: boolean
 }
 
 export interface QueryChannelDeps {
@@ -53,28 +53,28 @@ export interface QueryChannelDeps {
 }
 
 /** Sends and serves the queries of one group member. */
-export class TaskMail {
+export class QueryChannel {
   readonly #deps: QueryChannelDeps
   readonly #inputs = new Map<number, PartitionInput>()
-  readonly #waiting = new Map<string, PendingResponse>()
+  readonly #pending = new Map<string, PendingResponse>()
   readonly #responded = new Notifier()
   /** The randomly chosen partition on which this member receives responses. */
-  readonly #own: number
+  readonly #replyPartition: number
 
   constructor(deps: QueryChannelDeps) {
     this.#deps = deps
     const { cluster, tasksTopic, lifecycle } = deps
-    this.#own = Math.floor(cluster.ports.entropy.random() * tasksTopic.partitionCount)
+    this.#replyPartition = Math.floor(cluster.ports.entropy.random() * tasksTopic.partitionCount)
     lifecycle.spawn('task-mail', async (signal) => this.#read(signal))
   }
 
   /** Serves queries for exactly these tasks from now on. */
   listen(tasks: Iterable<number>): void {
-    const wanted = new Set(tasks)
-    if (this.#inputs.has(this.#own)) wanted.add(this.#own)
-    for (const task of wanted) if (!this.#inputs.has(task)) this.#open(task)
+    const partitions = new Set(tasks)
+    if (this.#inputs.has(this.#replyPartition)) partitions.add(this.#replyPartition)
+    for (const task of partitions) if (!this.#inputs.has(task)) this.#open(task)
     for (const [task, { reader }] of this.#inputs) {
-      if (wanted.has(task)) continue
+      if (partitions.has(task)) continue
       this.#deps.reading.fetcher.remove(reader)
       this.#inputs.delete(task)
     }
@@ -87,19 +87,19 @@ export class TaskMail {
     const { cluster, reading, lifecycle, tasksTopic } = this.#deps
     const { clock, entropy } = cluster.ports
     const { signal } = lifecycle
-    const { reader } = this.#inputs.get(this.#own) ?? this.#open(this.#own)
+    const { reader } = this.#inputs.get(this.#replyPartition) ?? this.#open(this.#replyPartition)
     const endAtMs = clock.nowMs() + timeoutMs
     await reading.fetcher.arrived.until(() => reader.position !== undefined, { signal })
     while (clock.nowMs() < endAtMs && !signal.aborted) {
       const id = entropy.uuid()
-      const waiting: PendingResponse = { text: '', isWhole: false }
-      this.#waiting.set(id, waiting)
-      const request: QueryRequest = { ask: id, task, answerTo: this.#own, query }
+      const pending: PendingResponse = { text: '', isComplete: false }
+      this.#pending.set(id, pending)
+      const request: QueryRequest = { ask: id, task, answerTo: this.#replyPartition, query }
       await this.#send(task, request)
-      const timeout = { clock, ms: attemptMs }
-      await this.#responded.until(() => waiting.isWhole, { signal, timeout })
-      this.#waiting.delete(id)
-      if (waiting.isWhole) return waiting.text
+      const timeout = { clock, ms: attemptTimeoutMs }
+      await this.#responded.until(() => pending.isComplete, { signal, timeout })
+      this.#pending.delete(id)
+      if (pending.isComplete) return pending.text
     }
     const message = `no process responded for task ${task} of ${tasksTopic.fullName}: the application may be starting or rebalancing`
     throw new SluiceError('REQUEST_TIMED_OUT', message)
@@ -128,33 +128,33 @@ export class TaskMail {
         await input.refill()
         for (let record = input.peek(); record !== undefined; record = input.peek()) {
           input.take()
-          this.#take(record.raw().value)
+          this.#handleMessage(record.raw().value)
         }
       }
-      if (!inputs.some((input) => input.isWaiting())) await fetcher.arrived.wait({ signal })
+      if (!inputs.some((input) => input.needsRefill())) await fetcher.arrived.wait({ signal })
     }
   }
 
-  #take(bytes: Uint8Array | undefined): void {
+  #handleMessage(bytes: Uint8Array | undefined): void {
     if (bytes === undefined) return
     const message = JSON.parse(textOf(bytes)) as QueryRequest | ResponseChunk // only `#send` writes to this topic
     if ('ask' in message) {
       this.#deps.lifecycle.spawn('answer-question', async () => this.#respond(message))
       return
     }
-    const waiting = this.#waiting.get(message.answer)
-    if (waiting === undefined) return
-    waiting.text += message.text
-    waiting.isWhole = message.isLast
+    const pending = this.#pending.get(message.answer)
+    if (pending === undefined) return
+    pending.text += message.text
+    pending.isComplete = message.isLast
     if (message.isLast) this.#responded.notify()
   }
 
   async #respond({ ask, task, answerTo, query }: QueryRequest): Promise<void> {
     const text = await this.#deps.answer(task, query)
     if (text === undefined) return
-    for (let at = 0; at === 0 || at < text.length; at += pieceLengthMax) {
-      const isLast = at + pieceLengthMax >= text.length
-      await this.#send(answerTo, { answer: ask, text: text.slice(at, at + pieceLengthMax), isLast })
+    for (let at = 0; at === 0 || at < text.length; at += chunkLengthMax) {
+      const isLast = at + chunkLengthMax >= text.length
+      await this.#send(answerTo, { answer: ask, text: text.slice(at, at + chunkLengthMax), isLast })
     }
   }
 }

@@ -10,12 +10,12 @@ import { SluiceError } from '../client/errors.ts'
 import { requirePermissions } from '../client/missing-rights.ts'
 import { awaitTopic } from '../client/topic-lookup.ts'
 import { mapBounded } from '../runtime/gate.ts'
-import { limitsOf } from './topic-limits.ts'
+import { fetchLimits } from './topic-limits.ts'
 import { ChangelogTopicCheck } from './changelog-checks.ts'
 import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './planned-tasks.ts'
 
 /** The configuration of repartition topics. Records are purged once processed, never because of their timestamps. */
-export const betweenTasksConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const
+export const repartitionTopicConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const
 /** Changelogs retain windows for a day longer than stores do, because an application may be stopped for a while. */
 const extraRetentionMs = 86_400_000
 /** The maximum number of topic configurations that are described concurrently. */
@@ -33,9 +33,11 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   const found = new Map<string, TaskTopic>()
   const { subtopologies, globals } = topology
   const all = [...subtopologies, ...(globals === undefined ? [] : [globals])]
-  const ofUser = (side: 'sourceTopics' | 'sinkTopics'): readonly string[] =>
-    [...new Set(all.flatMap((part) => part[side]))].filter((name) => !internal.has(name))
-  const named = { topics: ofUser('sourceTopics'), sinks: ofUser('sinkTopics') }
+  const userTopics = (side: 'sourceTopics' | 'sinkTopics'): readonly string[] =>
+    [...new Set(all.flatMap((subtopology) => subtopology[side]))].filter(
+      (name) => !internal.has(name),
+    )
+  const named = { topics: userTopics('sourceTopics'), sinks: userTopics('sinkTopics') }
   // Transactional IDs end in a member ID, which is not known yet.
   const used = { group: applicationId, deadLetter: deps.deadLetter, transactionalId: undefined }
   await requirePermissions(deps.cluster, { ...named, ...used }, deps.deadline.signal)
@@ -45,23 +47,34 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   if (deps.deadLetter !== undefined) await findTopic(deps.deadLetter, deps.deadLetter, deps)
   const counts = new Map([...found].map(([name, { partitionCount }]) => [name, partitionCount]))
   for (const [name, partitionCount] of planPartitions(topology, counts)) {
-    const wanted = { name, fullName: fullNameOf(name), partitionCount, config: betweenTasksConfig }
-    found.set(name, await makeTopic(wanted, deps))
+    const spec = {
+      name,
+      fullName: fullNameOf(name),
+      partitionCount,
+      config: repartitionTopicConfig,
+    }
+    found.set(name, await ensureTopic(spec, deps))
   }
-  const topicsOf = (part: Subtopology): readonly TaskTopic[] =>
-    part.sourceTopics.flatMap((name) => found.get(name) ?? [])
+  const topicsOf = (subtopology: Subtopology): readonly TaskTopic[] =>
+    subtopology.sourceTopics.flatMap((name) => found.get(name) ?? [])
   const check = await ChangelogTopicCheck.load(subtopologies.flatMap(topicsOf), deps)
   const tasks: PlannedTask[] = []
-  for (const part of subtopologies) {
-    const topics = topicsOf(part)
+  for (const subtopology of subtopologies) {
+    const topics = topicsOf(subtopology)
     const taskCount = Math.max(...topics.map(({ partitionCount }) => partitionCount))
     const changelogs = new Map<StoreSpec, TaskTopic>()
-    for (const store of part.stores) {
-      changelogs.set(store, await makeChangelog(store, taskCount, check, deps))
+    for (const store of subtopology.stores) {
+      changelogs.set(store, await ensureChangelog(store, taskCount, check, deps))
     }
     for (let partition = 0; partition < taskCount; partition++) {
       const own = topics.filter(({ partitionCount }) => partition < partitionCount)
-      tasks.push({ id: `${part.id}_${partition}`, part, partition, topics: own, changelogs })
+      tasks.push({
+        id: `${subtopology.id}_${partition}`,
+        part: subtopology,
+        partition,
+        topics: own,
+        changelogs,
+      })
     }
   }
   // The assignor gives adjacent tasks to the same member. With this order, each member gets some tasks of every
@@ -71,7 +84,7 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
       ? one.part.id - other.part.id
       : one.partition - other.partition,
   )
-  const tasksTopic = await makeTasksTopic(tasks.length, deps)
+  const tasksTopic = await ensureTasksTopic(tasks.length, deps)
   const changelogs = tasks.flatMap((task) => [...task.changelogs.values()])
   const written = new Set([
     ...subtopologies.flatMap(({ sinkTopics }) => sinkTopics).map(fullNameOf),
@@ -79,14 +92,14 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   ])
   const limits = new Map(
     await mapBounded(concurrentDescribeMax, [...written], async (name) => {
-      return [name, await limitsOf(name, deps.admin)] as const
+      return [name, await fetchLimits(name, deps.admin)] as const
     }),
   )
   return { tasks, tasksTopic, globalTopics: globals ? topicsOf(globals) : [], fullNameOf, limits }
 }
 
 /** Creates the tasks topic, or adds partitions to it if the topology has grown. Surplus partitions have no task. */
-async function makeTasksTopic(taskCount: number, deps: PlanDeps): Promise<TaskTopic> {
+async function ensureTasksTopic(taskCount: number, deps: PlanDeps): Promise<TaskTopic> {
   const { admin, applicationId } = deps
   const name = `${applicationId}-tasks`
   // Query requests and responses (`query-channel.ts`) are useless after a minute.
@@ -98,7 +111,7 @@ async function makeTasksTopic(taskCount: number, deps: PlanDeps): Promise<TaskTo
   return { ...topic, partitionCount: taskCount }
 }
 
-async function makeChangelog(
+async function ensureChangelog(
   store: StoreSpec,
   partitionCount: number,
   check: ChangelogTopicCheck,
@@ -106,13 +119,13 @@ async function makeChangelog(
 ): Promise<TaskTopic> {
   const name = changelogTopic(deps.applicationId, store)
   const config = changelogConfig(store)
-  const wanted = { name, fullName: name, partitionCount, config }
-  if (!check.isRequired(name)) return makeTopic(wanted, deps)
+  const spec = { name, fullName: name, partitionCount, config }
+  if (!check.isRequired(name)) return ensureTopic(spec, deps)
   const existing = await findTopic(name, name, deps).catch((cause: unknown) => {
     if (isUnknownTopic(cause)) return undefined
     throw cause
   })
-  return withPartitionCount(check.check(store, name, existing), partitionCount, deps)
+  return checkPartitionCount(check.check(store, name, existing), partitionCount, deps)
 }
 
 /** Returns the topic configuration of a store's changelog. */
@@ -120,21 +133,21 @@ export function changelogConfig({ retentionMs }: StoreSpec): Readonly<Record<str
   if (retentionMs === undefined || !Number.isFinite(retentionMs)) {
     return { 'cleanup.policy': 'compact' }
   }
-  const keptMs = retentionMs + extraRetentionMs
-  return { 'cleanup.policy': 'compact,delete', 'retention.ms': String(keptMs) }
+  const topicRetentionMs = retentionMs + extraRetentionMs
+  return { 'cleanup.policy': 'compact,delete', 'retention.ms': String(topicRetentionMs) }
 }
 
-async function makeTopic(
-  wanted: Omit<TaskTopic, 'id'> & { readonly config: Readonly<Record<string, string>> },
+async function ensureTopic(
+  spec: Omit<TaskTopic, 'id'> & { readonly config: Readonly<Record<string, string>> },
   deps: PlanDeps,
 ): Promise<TaskTopic> {
-  const { name, fullName, partitionCount, config } = wanted
+  const { name, fullName, partitionCount, config } = spec
   const options = { partitions: partitionCount, config, ifNotExists: true }
   await deps.admin.createTopic(fullName, options)
-  return withPartitionCount(await findTopic(name, fullName, deps), partitionCount, deps)
+  return checkPartitionCount(await findTopic(name, fullName, deps), partitionCount, deps)
 }
 
-function withPartitionCount(topic: TaskTopic, partitionCount: number, deps: PlanDeps): TaskTopic {
+function checkPartitionCount(topic: TaskTopic, partitionCount: number, deps: PlanDeps): TaskTopic {
   if (topic.partitionCount === partitionCount) return topic
   throw new TopologyError(
     `${topic.fullName} has ${topic.partitionCount} partitions, but this topology needs ${partitionCount}: a different topology ran as ${deps.applicationId}, or partitions were added to its topics. Use another application ID, or reset the application: sluice streams reset ${deps.applicationId}`,

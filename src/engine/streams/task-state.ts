@@ -15,7 +15,7 @@ export interface TaskState {
   /** The wall-clock time as of which the oldest checkpoint is complete; Infinity without one. */
   readonly checkpointAtMs: number
   /** Returns the format of the store that saved the rows. Undefined if there are none or no format was recorded. */
-  readonly held: (store: StoreSpec) => string | undefined
+  readonly storedFormat: (store: StoreSpec) => string | undefined
   /**
    * Marks the rows written so far as committed. With `ends`, it also records a checkpoint: the rows include the
    * changelogs up to these offsets, and so every record written before `completeAtMs` (default: now).
@@ -26,7 +26,7 @@ export interface TaskState {
   /** True if the rows exceed their memory budget. `save` frees the memory. */
   readonly isFull: () => boolean
   /** Calls `visitor` for every row of a store, for interactive queries. */
-  readonly visit: (store: StoreSpec, each: RowVisitor) => Promise<void>
+  readonly visit: (store: StoreSpec, visitor: RowVisitor) => Promise<void>
   readonly close: () => Promise<void>
 }
 
@@ -38,12 +38,12 @@ export function memoryState(stores: readonly StoreSpec[]): TaskState {
     rows: rowsOf,
     checkpoint: () => undefined,
     checkpointAtMs: Infinity,
-    held: () => undefined,
+    storedFormat: () => undefined,
     save: async () => Promise.resolve(),
     prepare: async () => Promise.resolve(),
     isFull: () => false,
-    visit: async (store, each) => {
-      for (const [key, value] of rowsOf(store).entries()) each(key, value)
+    visit: async (store, visitor) => {
+      for (const [key, value] of rowsOf(store).entries()) visitor(key, value)
       return Promise.resolve()
     },
     close: async () => Promise.resolve(),

@@ -7,7 +7,7 @@ import { type Admin } from '../client/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 
 /** The size of a single-record batch, excluding the key, value and headers. */
-export const batchBytes = 90
+export const batchOverheadBytes = 90
 
 /** A topic rejects records that exceed these limits. */
 export interface TopicLimits {
@@ -19,21 +19,21 @@ export interface TopicLimits {
 }
 
 /** Reads the limits from a topic's configuration. */
-export async function limitsOf(
+export async function fetchLimits(
   name: string,
   admin: Pick<Admin, 'describeConfig'>,
 ): Promise<TopicLimits> {
   const entries = await admin.describeConfig({ type: 'topic', name })
   // With LogAppendTime, the broker overwrites the timestamp, so neither timestamp limit applies.
-  const hasOwnTimes = entries.some(({ value }) => value === 'LogAppendTime')
-  const valueOf = (wanted: string): number => {
-    const value = Number(entries.find(({ key }) => key === wanted)?.value)
+  const usesLogAppendTime = entries.some(({ value }) => value === 'LogAppendTime')
+  const valueOf = (name: string): number => {
+    const value = Number(entries.find(({ key }) => key === name)?.value)
     return value >= 0 ? value : Infinity
   }
   return {
     recordBytesMax: valueOf('max.message.bytes'),
-    aheadMsMax: hasOwnTimes ? Infinity : valueOf('message.timestamp.after.max.ms'),
-    behindMsMax: hasOwnTimes ? Infinity : valueOf('message.timestamp.before.max.ms'),
+    aheadMsMax: usesLogAppendTime ? Infinity : valueOf('message.timestamp.after.max.ms'),
+    behindMsMax: usesLogAppendTime ? Infinity : valueOf('message.timestamp.before.max.ms'),
   }
 }
 
@@ -47,11 +47,11 @@ export function batchBytesOf({
     (sum, header) => sum + 3 * header.name.length + (header.value?.length ?? 0) + 10,
     0,
   )
-  return (key?.length ?? 0) + (value?.length ?? 0) + headerBytes + batchBytes
+  return (key?.length ?? 0) + (value?.length ?? 0) + headerBytes + batchOverheadBytes
 }
 
 /** Throws if the topic would reject the record, so that its operator fails and `onError` can skip it. */
-export function checkFits(
+export function checkLimits(
   record: OutputRecord,
   topic: string,
   limits: TopicLimits | undefined,

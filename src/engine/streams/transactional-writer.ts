@@ -43,7 +43,7 @@ export class TransactionalWriter {
     topic: BytesTopic,
     records: readonly ProducerRecord<Uint8Array, Uint8Array | undefined>[],
   ): Promise<void> {
-    await this.#orUndone(async () => {
+    await this.#abortOnError(async () => {
       this.#open ??= await this.#begin()
       await this.#open.transaction.sendMany(topic, records)
     })
@@ -57,7 +57,7 @@ export class TransactionalWriter {
   /** Commits the written records together with these offsets. */
   async commit(offsets: OffsetSource): Promise<void> {
     if (this.#open === undefined && offsets.forTransaction().isEmpty()) return
-    await this.#orUndone(async () => {
+    await this.#abortOnError(async () => {
       const open = (this.#open ??= await this.#begin())
       // A transaction that failed to begin throws here, and must be aborted like any other.
       open.transaction.commitOffsets(offsets)
@@ -80,7 +80,7 @@ export class TransactionalWriter {
     await this.#producer.close()
   }
 
-  async #orUndone(work: () => Promise<void>): Promise<void> {
+  async #abortOnError(work: () => Promise<void>): Promise<void> {
     try {
       await work()
     } catch (cause) {
@@ -107,7 +107,7 @@ export class TransactionalWriter {
 }
 
 /** Aborts the open transactions of other processes. A transaction that cannot be aborted is left to time out. */
-export async function abortOthers(
+export async function abortTransactions(
   transactionalIds: readonly string[],
   admin: Admin,
   telemetry: Telemetry,

@@ -17,7 +17,15 @@ import { windows } from '../../../src/core/topology/builder/windows.ts'
 import { type StoreHandle } from '../../../src/core/topology/operators/processor.ts'
 import { type Topic } from '../../../src/core/topology/operators/topics.ts'
 import { type Topology } from '../../../src/core/topology/topology.ts'
-import { lists, named, ofRecord, tests, textOf, twoIntoOne, type Item } from './functions.ts'
+import {
+  flatMappers,
+  functionNamed,
+  mappers,
+  predicates,
+  textOf,
+  combiners,
+  type Item,
+} from './functions.ts'
 import { itemSerde } from './item-serde.ts'
 import { processorOf, type ProcessorFields } from './processors.ts'
 
@@ -25,12 +33,12 @@ import { processorOf, type ProcessorFields } from './processors.ts'
 export type CaseOperator = Readonly<Record<string, unknown>> & { readonly op: string }
 
 /** Receives the records that reach `peek` and `foreach`. */
-export type Seen = (id: string, value: Item, key: Item) => void
+export type PeekListener = (id: string, value: Item, key: Item) => void
 
 type Stream = KStream<Item, Item>
 type Table = KTable<Item, Exclude<Item, undefined>>
 /** Any DSL object that an ID can refer to. The case determines which of these methods are valid. */
-type Anything = Stream &
+type AnyDslObject = Stream &
   Table &
   KGroupedStream<Item, Item> &
   KGroupedTable<Item, Item> &
@@ -47,70 +55,75 @@ export function topicOf(name: string): Topic<Item, Item> {
 
 export function buildCase(
   operators: readonly CaseOperator[],
-  seen: Seen,
+  onPeek: PeekListener,
   builder = new StreamsBuilder(),
 ): Topology {
-  const made = new Map<string, unknown>()
-  const found = (id: unknown): Anything => {
-    if (!made.has(String(id))) throw new Error(`the case refers to ${String(id)}, which is unknown`)
-    return made.get(String(id)) as Anything
+  const built = new Map<string, unknown>()
+  const lookUp = (id: unknown): AnyDslObject => {
+    if (!built.has(String(id)))
+      throw new Error(`the case refers to ${String(id)}, which is unknown`)
+    return built.get(String(id)) as AnyDslObject
   }
   operators.forEach((operator, index) => {
     const { op, id = `${op}-at-${index}` } = operator
-    const make = makers[op]
-    if (make === undefined) throw new Error(`the case has an operator ${op}, which is unknown`)
-    const result = make({ builder, operator, id: String(id), found, seen })
+    const build = builders[op]
+    if (build === undefined) throw new Error(`the case has an operator ${op}, which is unknown`)
+    const result = build({ builder, operator, id: String(id), lookUp, onPeek })
     if (op === 'split') {
-      for (const [branch, stream] of Object.entries(result as object)) made.set(branch, stream)
-    } else made.set(String(id), result)
+      for (const [branch, stream] of Object.entries(result as object)) built.set(branch, stream)
+    } else built.set(String(id), result)
   })
   return builder.build()
 }
 
-interface Making {
+interface BuildContext {
   readonly builder: StreamsBuilder
   readonly operator: CaseOperator
   readonly id: string
-  readonly found: (id: unknown) => Anything
-  readonly seen: Seen
+  readonly lookUp: (id: unknown) => AnyDslObject
+  readonly onPeek: PeekListener
 }
 
-const both = { key: itemSerde, value: itemSerde }
-const present = itemSerde as never // table values are never undefined
+const itemSerdes = { key: itemSerde, value: itemSerde }
+const requiredSerde = itemSerde as never // table values are never undefined
 
 /** Returns the options of a stateful operator. If the case names no store, the store is named after the operator. */
-function stored({ id, operator }: Making): Stored & { readonly value: never } {
-  return { name: id, store: storeName(operator['store'] ?? `${id}-store`), value: present }
+function stored({ id, operator }: BuildContext): Stored & { readonly value: never } {
+  return { name: id, store: storeName(operator['store'] ?? `${id}-store`), value: requiredSerde }
 }
 
-function maybeStored({ id, operator }: Making): Named & { readonly value: never } {
+function maybeStored({ id, operator }: BuildContext): Named & { readonly value: never } {
   const store = operator['store']
-  return { name: id, value: present, ...(store === undefined ? {} : { store: storeName(store) }) }
+  return {
+    name: id,
+    value: requiredSerde,
+    ...(store === undefined ? {} : { store: storeName(store) }),
+  }
 }
 
 function storeName(name: unknown): string {
   return String(name)
 }
 
-const fnOf = (making: Making, field = 'fn') => named(ofRecord, making.operator[field])
-const testOf = (making: Making) => named(tests, making.operator['fn'])
-const from = ({ found, operator }: Making): Anything => found(operator['from'])
+const fnOf = (step: BuildContext, field = 'fn') => functionNamed(mappers, step.operator[field])
+const testOf = (step: BuildContext) => functionNamed(predicates, step.operator['fn'])
+const from = ({ lookUp, operator }: BuildContext): AnyDslObject => lookUp(operator['from'])
 
 function joinWith(kind: 'join' | 'leftJoin' | 'outerJoin') {
-  return (making: Making): unknown => {
-    const { operator, id, found } = making
-    const joiner = named(twoIntoOne, operator['fn'])
+  return (step: BuildContext): unknown => {
+    const { operator, id, lookUp } = step
+    const joiner = functionNamed(combiners, operator['fn'])
     const options = { ...operator, name: id, value: itemSerde } as Record<string, unknown>
     delete options['fn']
     if (operator['beforeMs'] !== undefined) delete options['withinMs']
     if (operator['withinMs'] !== undefined) options['graceMs'] ??= 0
     const needsStore = ['withinMs', 'foreignKey', 'graceMs'].some((name) => name in operator)
     if (needsStore) options['store'] ??= `${id}-store`
-    if (operator['foreignKey'] !== undefined) options['foreignKey'] = fnOf(making, 'foreignKey')
-    if (operator['key'] !== undefined) options['key'] = fnOf(making, 'key')
-    const stream = from(making)
+    if (operator['foreignKey'] !== undefined) options['foreignKey'] = fnOf(step, 'foreignKey')
+    if (operator['key'] !== undefined) options['key'] = fnOf(step, 'key')
+    const stream = from(step)
     return (stream[kind] as unknown as (...args: unknown[]) => unknown)(
-      found(operator['with']),
+      lookUp(operator['with']),
       joiner,
       options,
     )
@@ -119,152 +132,154 @@ function joinWith(kind: 'join' | 'leftJoin' | 'outerJoin') {
 
 const windowOf = (given: Readonly<Record<string, unknown>>): never => {
   const { type, graceMs = 0, ...lengths } = given
-  const make = (windows as unknown as Record<string, (window: object) => unknown>)[String(type)]
-  return make?.({ ...lengths, graceMs }) as never // the case determines the window type
+  const build = (windows as unknown as Record<string, (window: object) => unknown>)[String(type)]
+  return build?.({ ...lengths, graceMs }) as never // the case determines the window type
 }
 
-const makers: Readonly<Record<string, (making: Making) => unknown>> = {
+const builders: Readonly<Record<string, (step: BuildContext) => unknown>> = {
   stream: ({ builder, operator, id }) => {
     const timestamp = operator['timestamp']
-    const extract = timestamp === undefined ? undefined : named(ofRecord, timestamp)
+    const extract = timestamp === undefined ? undefined : functionNamed(mappers, timestamp)
     return builder.stream(topicOf(String(operator['topic'])), {
       name: id,
       ...(extract && { timestamp: (value, record) => Number(extract(value, record.key)) }),
     })
   },
-  table: (making) => {
-    const { builder, operator } = making
+  table: (step) => {
+    const { builder, operator } = step
     const historyMs = operator['historyMs'] as number | undefined
     return builder.table(topicOf(String(operator['topic'])), {
-      ...maybeStored(making),
+      ...maybeStored(step),
       ...(historyMs === undefined ? {} : { historyMs }),
     })
   },
-  globalTable: (making) =>
-    making.builder.globalTable(topicOf(String(making.operator['topic'])), maybeStored(making)),
-  filter: (making) => from(making).filter(testOf(making), maybeStored(making)),
-  filterNot: (making) => from(making).filterNot(testOf(making), maybeStored(making)),
-  mapValues: (making) => from(making).mapValues(fnOf(making), maybeStored(making)),
-  map: (making) => {
-    const [key, value] = [fnOf(making, 'key'), fnOf(making, 'value')]
+  globalTable: (step) =>
+    step.builder.globalTable(topicOf(String(step.operator['topic'])), maybeStored(step)),
+  filter: (step) => from(step).filter(testOf(step), maybeStored(step)),
+  filterNot: (step) => from(step).filterNot(testOf(step), maybeStored(step)),
+  mapValues: (step) => from(step).mapValues(fnOf(step), maybeStored(step)),
+  map: (step) => {
+    const [key, value] = [fnOf(step, 'key'), fnOf(step, 'value')]
     const pair = (item: Item, old: Item) => [key(item, old), value(item, old)] as const
-    return from(making).map(pair, { name: making.id, ...both } as never)
+    return from(step).map(pair, { name: step.id, ...itemSerdes } as never)
   },
-  selectKey: (making) => from(making).selectKey(fnOf(making), { name: making.id }),
-  flatMapValues: (making) => {
-    const list = named(lists, making.operator['fn'])
-    return from(making).flatMapValues(list, { name: making.id, value: itemSerde })
+  selectKey: (step) => from(step).selectKey(fnOf(step), { name: step.id }),
+  flatMapValues: (step) => {
+    const list = functionNamed(flatMappers, step.operator['fn'])
+    return from(step).flatMapValues(list, { name: step.id, value: itemSerde })
   },
-  flatMap: (making) => {
-    const [key, value] = [fnOf(making, 'key'), fnOf(making, 'value')]
-    const list = named(lists, making.operator['fn'])
+  flatMap: (step) => {
+    const [key, value] = [fnOf(step, 'key'), fnOf(step, 'value')]
+    const list = functionNamed(flatMappers, step.operator['fn'])
     const pairs = (item: Item, old: Item) =>
       list(item).map((one) => [key(one, old), value(one, old)] as const)
-    return from(making).flatMap(pairs, { name: making.id, ...both } as never)
+    return from(step).flatMap(pairs, { name: step.id, ...itemSerdes } as never)
   },
-  peek: (making) => {
-    const look = (value: Item, key: Item): void => {
-      making.seen(making.id, value, key)
+  peek: (step) => {
+    const report = (value: Item, key: Item): void => {
+      step.onPeek(step.id, value, key)
     }
-    return from(making).peek(look, { name: making.id })
+    return from(step).peek(report, { name: step.id })
   },
-  foreach: (making) => {
-    const look = (value: Item, key: Item): void => {
-      making.seen(making.id, value, key)
+  foreach: (step) => {
+    const report = (value: Item, key: Item): void => {
+      step.onPeek(step.id, value, key)
     }
-    from(making).foreach(look, { name: making.id })
+    from(step).foreach(report, { name: step.id })
   },
-  repartition: (making) => from(making).repartition({ name: making.id }),
-  merge: (making) => {
-    const other: Stream = making.found(making.operator['with'])
-    return from(making).merge(other, { name: making.id })
+  repartition: (step) => from(step).repartition({ name: step.id }),
+  merge: (step) => {
+    const other: Stream = step.lookUp(step.operator['with'])
+    return from(step).merge(other, { name: step.id })
   },
-  split: (making) => {
-    const branches = making.operator['branches'] as readonly { id: string; fn: string }[]
-    const branchTests = Object.fromEntries(branches.map(({ id, fn }) => [id, named(tests, fn)]))
-    const { otherwise, ...rest } = from(making).split(branchTests, { name: making.id })
-    const standard = making.operator['default'] as string | undefined
-    return standard === undefined ? rest : { ...rest, [standard]: otherwise }
+  split: (step) => {
+    const branches = step.operator['branches'] as readonly { id: string; fn: string }[]
+    const branchTests = Object.fromEntries(
+      branches.map(({ id, fn }) => [id, functionNamed(predicates, fn)]),
+    )
+    const { otherwise, ...rest } = from(step).split(branchTests, { name: step.id })
+    const defaultBranch = step.operator['default'] as string | undefined
+    return defaultBranch === undefined ? rest : { ...rest, [defaultBranch]: otherwise }
   },
-  to: (making) => {
-    const { topic, topicFrom } = making.operator
-    const chosen = topicFrom === undefined ? undefined : named(ofRecord, topicFrom)
+  to: (step) => {
+    const { topic, topicFrom } = step.operator
+    const chosen = topicFrom === undefined ? undefined : functionNamed(mappers, topicFrom)
     const target = chosen
       ? (value: Item, key: Item) => topicOf(textOf(chosen(value, key)))
       : topicOf(String(topic))
-    from(making).to(target, { name: making.id })
+    from(step).to(target, { name: step.id })
   },
-  toTable: (making) => from(making).toTable({ ...maybeStored(making), key: present }),
-  toStream: (making) => {
-    if (making.operator['key'] === undefined) return from(making).toStream()
-    return from(making).toStream(fnOf(making, 'key'), { key: present })
+  toTable: (step) => from(step).toTable({ ...maybeStored(step), key: requiredSerde }),
+  toStream: (step) => {
+    if (step.operator['key'] === undefined) return from(step).toStream()
+    return from(step).toStream(fnOf(step, 'key'), { key: requiredSerde })
   },
-  groupByKey: (making) => from(making).groupByKey(),
-  groupBy: (making) => {
-    if (making.operator['fn'] !== undefined) {
-      return from(making).groupBy(fnOf(making) as never, { name: making.id })
+  groupByKey: (step) => from(step).groupByKey(),
+  groupBy: (step) => {
+    if (step.operator['fn'] !== undefined) {
+      return from(step).groupBy(fnOf(step) as never, { name: step.id })
     }
-    const [key, value] = [fnOf(making, 'key'), fnOf(making, 'value')]
+    const [key, value] = [fnOf(step, 'key'), fnOf(step, 'value')]
     const pair = (item: Item, old: Item) => [key(item, old), value(item, old)] as const
-    const table: Table = from(making)
-    return table.groupBy(pair, { name: making.id, key: itemSerde, value: itemSerde })
+    const table: Table = from(step)
+    return table.groupBy(pair, { name: step.id, key: itemSerde, value: itemSerde })
   },
-  cogroup: ({ operator, found }) => {
+  cogroup: ({ operator, lookUp }) => {
     const parts = operator['of'] as readonly { from: string; fn: string }[]
     const [first, ...rest] = parts.map((part) => ({
-      grouped: found(part.from),
-      fn: named(twoIntoOne, part.fn),
+      grouped: lookUp(part.from),
+      fn: functionNamed(combiners, part.fn),
     }))
     let cogroup = first?.grouped.cogroup<Item>(first.fn)
     for (const { grouped, fn } of rest) cogroup = cogroup?.cogroup(grouped, fn)
     return cogroup
   },
-  windowedBy: (making) => {
-    const isFinal = making.operator['emit'] === 'onWindowClose'
-    const window = windowOf(making.operator['window'] as Record<string, unknown>)
-    return from(making).windowedBy(window, { emit: isFinal ? 'on-window-close' : 'on-update' })
+  windowedBy: (step) => {
+    const isFinal = step.operator['emit'] === 'onWindowClose'
+    const window = windowOf(step.operator['window'] as Record<string, unknown>)
+    return from(step).windowedBy(window, { emit: isFinal ? 'on-window-close' : 'on-update' })
   },
-  count: (making) => from(making).count({ ...retained(making) }),
-  reduce: (making) => {
-    const fn = named(twoIntoOne, making.operator['fn'])
-    const undo = making.operator['undo']
-    if (undo === undefined) return from(making).reduce(fn, retained(making) as never)
-    const grouped: KGroupedTable<Item, Item> = from(making)
-    return grouped.reduce(fn, named(twoIntoOne, undo), stored(making))
+  count: (step) => from(step).count({ ...retained(step) }),
+  reduce: (step) => {
+    const fn = functionNamed(combiners, step.operator['fn'])
+    const undo = step.operator['undo']
+    if (undo === undefined) return from(step).reduce(fn, retained(step) as never)
+    const grouped: KGroupedTable<Item, Item> = from(step)
+    return grouped.reduce(fn, functionNamed(combiners, undo), stored(step))
   },
-  aggregate: (making) => {
-    const { init, fn, undo, merge } = making.operator
+  aggregate: (step) => {
+    const { init, fn, undo, merge } = step.operator
     const start = (): Item => init as Item
     const options = {
-      ...retained(making),
-      ...(merge === undefined ? {} : { merge: named(twoIntoOne, merge) }),
+      ...retained(step),
+      ...(merge === undefined ? {} : { merge: functionNamed(combiners, merge) }),
     }
     const aggregate = (...args: readonly unknown[]): unknown => {
-      const grouped = from(making) as unknown as { aggregate: (...all: unknown[]) => unknown }
+      const grouped = from(step) as unknown as { aggregate: (...all: unknown[]) => unknown }
       return grouped.aggregate(start, ...args, options)
     }
     if (fn === undefined) return aggregate()
-    const add = named(twoIntoOne, fn)
-    return undo === undefined ? aggregate(add) : aggregate(add, named(twoIntoOne, undo))
+    const add = functionNamed(combiners, fn)
+    return undo === undefined ? aggregate(add) : aggregate(add, functionNamed(combiners, undo))
   },
-  suppress: (making) => {
-    const { until, untilMs, maxRecords } = making.operator
+  suppress: (step) => {
+    const { until, untilMs, maxRecords } = step.operator
     const wait =
       until === undefined
         ? { untilMs: Number(untilMs), maxRecords: Number(maxRecords ?? Infinity) }
         : ({ until: 'window-closes' } as const)
-    return from(making).suppress({ ...stored(making), ...wait })
+    return from(step).suppress({ ...stored(step), ...wait })
   },
   join: joinWith('join'),
   leftJoin: joinWith('leftJoin'),
   outerJoin: joinWith('outerJoin'),
-  store: ({ builder, id }) => builder.store(id, both),
-  process: (making) => from(making).process(...processing(making)),
+  store: ({ builder, id }) => builder.store(id, itemSerdes),
+  process: (step) => from(step).process(...processorArguments(step)),
   source: ({ builder, operator, id }) => builder.addSource(id, topicOf(String(operator['topic']))),
-  processor: (making) => {
-    const [processor, options] = processing(making)
-    const above = String(making.operator['from'])
-    return making.builder.addProcessor(making.id, processor, { ...options, from: above })
+  processor: (step) => {
+    const [processor, options] = processorArguments(step)
+    const parent = String(step.operator['from'])
+    return step.builder.addProcessor(step.id, processor, { ...options, from: parent })
   },
   sink: ({ builder, operator, id }) =>
     builder.addSink(id, topicOf(String(operator['topic'])) as never, {
@@ -272,24 +287,26 @@ const makers: Readonly<Record<string, (making: Making) => unknown>> = {
     }),
 }
 
-function retained(making: Making): ReturnType<typeof stored> & { readonly retentionMs?: number } {
-  const retentionMs = making.operator['retentionMs']
+function retained(
+  step: BuildContext,
+): ReturnType<typeof stored> & { readonly retentionMs?: number } {
+  const retentionMs = step.operator['retentionMs']
   return {
-    ...stored(making),
+    ...stored(step),
     ...(retentionMs === undefined ? {} : { retentionMs: Number(retentionMs) }),
   }
 }
 
-function processing({
+function processorArguments({
   operator,
   id,
-  found,
-}: Making): [
+  lookUp,
+}: BuildContext): [
   ReturnType<typeof processorOf>,
   { readonly name: string; readonly stores: readonly StoreHandle<Item, Item>[] },
 ] {
-  const store = operator['store'] === undefined ? undefined : found(operator['store'])
+  const store = operator['store'] === undefined ? undefined : lookUp(operator['store'])
   const stores = store === undefined ? [] : [store]
-  const options = { name: id, stores, key: present, value: itemSerde }
+  const options = { name: id, stores, key: requiredSerde, value: itemSerde }
   return [processorOf(String(operator['fn']), store, operator as ProcessorFields), options]
 }

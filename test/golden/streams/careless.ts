@@ -16,8 +16,8 @@ type AnyFunction = (...args: readonly unknown[]) => unknown
 type Fields = Record<string, unknown>
 
 /** Returns a builder that boxes and unboxes items, so that a case's functions need no changes. */
-export function carelessBuilder(): StreamsBuilder {
-  return careless(new StreamsBuilder()) as StreamsBuilder
+export function mutatingBuilder(): StreamsBuilder {
+  return mutating(new StreamsBuilder()) as StreamsBuilder
 }
 
 /** Returns the item in a box, or the string `spoilt` if the box was corrupted. */
@@ -49,14 +49,14 @@ function boxed(value: unknown): unknown {
   )
 }
 
-function spoil(value: unknown): void {
+function corrupt(value: unknown): void {
   if (!isObject(value)) return
   if (ArrayBuffer.isView(value)) {
     new Uint8Array(value.buffer, value.byteOffset, value.byteLength).fill(0)
     return
   }
   for (const [name, item] of Object.entries(value)) {
-    spoil(item)
+    corrupt(item)
     value[name] = 'spoilt'
   }
   if (Array.isArray(value)) value.length = 0
@@ -65,8 +65,8 @@ function spoil(value: unknown): void {
 const targets = new WeakMap<object, object>()
 
 /** Wraps a DSL object, so that every function and serde that is passed to it corrupts its arguments. */
-function careless(target: object): object {
-  const face = new Proxy(target, {
+function mutating(target: object): object {
+  const proxy = new Proxy(target, {
     get: (_, name) => {
       const found: unknown = Reflect.get(target, name, target)
       if (typeof found !== 'function' || name === 'build') {
@@ -82,18 +82,18 @@ function careless(target: object): object {
         const result: unknown = Reflect.apply(found, target, given)
         if (!isObject(result) || name === 'store') return result
         return name === 'split'
-          ? mapped(result, (one) => careless(one as object))
-          : careless(result)
+          ? mapped(result, (one) => mutating(one as object))
+          : mutating(result)
       }
     },
   })
-  targets.set(face, target)
-  return face
+  targets.set(proxy, target)
+  return proxy
 }
 
 function argument(value: unknown, name: string): unknown {
   if (typeof value === 'function') {
-    const run = spoiling(value as AnyFunction)
+    const run = corrupting(value as AnyFunction)
     return name === 'timestamp' ? (...args: readonly unknown[]) => unboxed(run(...args)) : run
   }
   if (!isObject(value) || Array.isArray(value)) return value
@@ -107,10 +107,10 @@ function argument(value: unknown, name: string): unknown {
       )
 }
 
-function spoiling(fn: AnyFunction): AnyFunction {
+function corrupting(fn: AnyFunction): AnyFunction {
   return (...args) => {
     const result = boxed(fn(...args.map(unboxed)))
-    args.forEach(spoil)
+    args.forEach(corrupt)
     return result
   }
 }
@@ -119,12 +119,12 @@ function boxing(serde: Serde<unknown>): Serde<unknown> {
   return {
     serialize: (value) => {
       const bytes = serde.serialize(unboxed(value))
-      spoil(value)
+      corrupt(value)
       return bytes
     },
     deserialize: (bytes) => {
       const value = boxed(serde.deserialize(bytes?.slice()))
-      spoil(bytes)
+      corrupt(bytes)
       return value
     },
   }
@@ -137,19 +137,19 @@ interface AnyStore {
   all(): Iterable<unknown>
 }
 
-function processor(make: AnyFunction): AnyFunction {
+function processor(factory: AnyFunction): AnyFunction {
   /** Calls the library with boxed arguments, then corrupts both the arguments and the result. */
   const call = (fn: AnyFunction, ...args: readonly unknown[]): unknown => {
     const given = args.map(boxed)
     const result = fn(...given)
-    given.forEach(spoil)
+    given.forEach(corrupt)
     const seen = unboxed(result)
-    spoil(result)
+    corrupt(result)
     return seen
   }
   return (context) => {
     const { forward, store } = context as Record<'forward' | 'store', AnyFunction>
-    const run = make({
+    const run = factory({
       ...(context as object),
       forward: (record: unknown, child?: string) => call((own) => forward(own, child), record),
       store: (handle: unknown) => {
@@ -174,7 +174,7 @@ function processor(make: AnyFunction): AnyFunction {
         }
       },
     }) as AnyFunction
-    return spoiling(run)
+    return corrupting(run)
   }
 }
 

@@ -4,18 +4,18 @@ import { type Windowed } from '../../../src/base/serde.ts'
 /** A key or value in a case: a string, an integer or a windowed key. `undefined` represents null. */
 export type Item = string | number | Windowed<Item> | undefined
 
-type OfRecord = (value: Item, key: Item) => Item
+type Mapper = (value: Item, key: Item) => Item
 
 const ofValue =
-  (fn: (value: string | number) => Item): OfRecord =>
+  (fn: (value: string | number) => Item): Mapper =>
   (value) =>
     typeof value === 'string' || typeof value === 'number' ? fn(value) : undefined
 
-const field = (index: number): OfRecord => ofValue((value) => String(value).split(',')[index])
+const field = (index: number): Mapper => ofValue((value) => String(value).split(',')[index])
 
 const window = (key: Item): Windowed<Item> => key as Windowed<Item> // cases use this only on windowed keys
 
-export const ofRecord: Readonly<Record<string, OfRecord>> = {
+export const mappers: Readonly<Record<string, Mapper>> = {
   key: (_, key) => key,
   withKey: (value, key) => `${textOf(key)}:${textOf(value)}`,
   plainKey: (_, key) => window(key).key,
@@ -31,7 +31,7 @@ export const ofRecord: Readonly<Record<string, OfRecord>> = {
   field1: field(1),
 }
 
-export const lists: Readonly<Record<string, (value: Item) => Item[]>> = {
+export const flatMappers: Readonly<Record<string, (value: Item) => Item[]>> = {
   splitWords: (value) =>
     value === undefined
       ? []
@@ -41,7 +41,7 @@ export const lists: Readonly<Record<string, (value: Item) => Item[]>> = {
   twice: (value) => (value === undefined ? [] : [value, value]),
 }
 
-export const tests: Readonly<Record<string, (value: Item) => boolean>> = {
+export const predicates: Readonly<Record<string, (value: Item) => boolean>> = {
   notNull: (value) => value !== undefined,
   isLong: (value) => /^-?[0-9]+$/.test(textOf(value)),
   isEven: (value) => value !== undefined && Number(value) % 2 === 0,
@@ -54,7 +54,7 @@ const ofIntegers =
   (one: Item, other: Item): Item =>
     fn(Number(one ?? 0), Number(other ?? 0))
 
-export const twoIntoOne: Readonly<Record<string, (one: Item, other: Item) => Item>> = {
+export const combiners: Readonly<Record<string, (one: Item, other: Item) => Item>> = {
   concat: (one, other) => `${textOf(one)}+${textOf(other)}`,
   minus: (one, other) => `${textOf(one)}-${textOf(other)}`,
   concatFields: (one, other) => `${textOf(one)},${textOf(other)}`,
@@ -64,7 +64,7 @@ export const twoIntoOne: Readonly<Record<string, (one: Item, other: Item) => Ite
   sumOrNull: ofIntegers((one, other) => (one + other === 0 ? undefined : one + other)),
   countUp: (one) => Number(one ?? 0) + 1,
   addLength: (one, other) => Number(one ?? 0) + (other === undefined ? 0 : textOf(other).length),
-  addField0: (one, other) => Number(one ?? 0) + Number(ofRecord['field0']?.(other, undefined) ?? 0),
+  addField0: (one, other) => Number(one ?? 0) + Number(mappers['field0']?.(other, undefined) ?? 0),
   first: (one) => one,
   last: (_, other) => other,
 }
@@ -75,7 +75,7 @@ export function textOf(item: Item): string {
 }
 
 /** Looks up a function by name. Throws if the case names an unknown one. */
-export function named<F>(group: Readonly<Record<string, F>>, name: unknown): F {
+export function functionNamed<F>(group: Readonly<Record<string, F>>, name: unknown): F {
   const fn = group[String(name)]
   if (fn === undefined)
     throw new Error(`the case names a function ${String(name)}, which is unknown`)

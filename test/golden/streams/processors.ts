@@ -21,9 +21,9 @@ export function processorOf(
   store: Store | undefined,
   fields: ProcessorFields,
 ): CaseProcessor {
-  const make = processors[name]
-  if (make === undefined) throw new Error(`the case names a processor ${name}, which is unknown`)
-  return make(store as Store, fields) // cases give a store to every processor that uses one
+  const factory = processors[name]
+  if (factory === undefined) throw new Error(`the case names a processor ${name}, which is unknown`)
+  return factory(store as Store, fields) // cases give a store to every processor that uses one
 }
 
 const processors: Readonly<

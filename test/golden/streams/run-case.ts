@@ -34,7 +34,7 @@ export interface CaseResult {
 }
 
 /** Runs the steps and returns the results in the case's JSON format, with null for `undefined`. */
-export function runCase(given: StreamsCase, builder?: StreamsBuilder): CaseResult {
+export function runCase(testCase: StreamsCase, builder?: StreamsBuilder): CaseResult {
   let out: unknown[] = []
   const drain = (): void => {
     for (const { topic, key, value, timestampMs, headers } of driver.readAll()) {
@@ -45,16 +45,16 @@ export function runCase(given: StreamsCase, builder?: StreamsBuilder): CaseResul
     }
   }
   const topology = buildCase(
-    given.topology,
+    testCase.topology,
     (id, value, key) => {
       drain()
       out.push({ peek: id, key: key ?? null, value: value ?? null })
     },
     builder,
   )
-  const cacheBytes = Number(given.config?.['statestore.cache.max.bytes'] ?? 0)
+  const cacheBytes = Number(testCase.config?.['statestore.cache.max.bytes'] ?? 0)
   const driver: TopologyTestDriver = new TopologyTestDriver(topology, { isCaching: cacheBytes > 0 })
-  const outputs = given.steps.map((step) => {
+  const outputs = testCase.steps.map((step) => {
     out = []
     if (step.pipe === undefined) driver.advanceWallClock(step.advanceWallClockMs ?? 0)
     else {
@@ -72,7 +72,7 @@ export function runCase(given: StreamsCase, builder?: StreamsBuilder): CaseResul
     drain()
     return out
   })
-  const stores = Object.keys(given.stores ?? {}).map((name) => {
+  const stores = Object.keys(testCase.stores ?? {}).map((name) => {
     const rows = driver
       .store(name)
       .all()
@@ -86,19 +86,19 @@ export function runCase(given: StreamsCase, builder?: StreamsBuilder): CaseResul
 }
 
 /** Describes the first difference in a few lines. Returns undefined if there is none. */
-export function differenceOf(given: StreamsCase, result: CaseResult): string | undefined {
-  for (const [index, step] of given.steps.entries()) {
-    const wanted = step.out.map(textOf)
-    const got = (result.outputs[index] ?? []).map(textOf)
-    if (wanted.join() === got.join()) continue
+export function differenceOf(testCase: StreamsCase, result: CaseResult): string | undefined {
+  for (const [index, step] of testCase.steps.entries()) {
+    const expected = step.out.map(textOf)
+    const actual = (result.outputs[index] ?? []).map(textOf)
+    if (expected.join() === actual.join()) continue
     const what = { ...step, out: undefined }
-    return `step ${index + 1} ${textOf(what)}\n  expected ${wanted.join('\n           ')}\n  actual   ${got.join('\n           ')}`
+    return `step ${index + 1} ${textOf(what)}\n  expected ${expected.join('\n           ')}\n  actual   ${actual.join('\n           ')}`
   }
-  for (const [name, rows] of Object.entries(given.stores ?? {})) {
-    const wanted = rows.map(textOf).sort()
-    const got = (result.stores[name] ?? []).map(textOf).sort()
-    if (wanted.join() !== got.join()) {
-      return `store ${name}\n  expected ${wanted.join('\n           ')}\n  actual   ${got.join('\n           ')}`
+  for (const [name, rows] of Object.entries(testCase.stores ?? {})) {
+    const expected = rows.map(textOf).sort()
+    const actual = (result.stores[name] ?? []).map(textOf).sort()
+    if (expected.join() !== actual.join()) {
+      return `store ${name}\n  expected ${expected.join('\n           ')}\n  actual   ${actual.join('\n           ')}`
     }
   }
   return undefined

@@ -5,27 +5,33 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { carelessBuilder } from './careless.ts'
+import { mutatingBuilder } from './careless.ts'
 import { differenceOf, runCase, type StreamsCase } from './run-case.ts'
 
 /** The Kafka Streams quirks that Sluice does not reproduce. `src/core/topology/README.md` explains each one. */
-const otherwise = ['emit-interval', 'stream-join', 'lost-on-close', 'sliding-twice', 'zero-group']
+const intendedDifferences = [
+  'emit-interval',
+  'stream-join',
+  'lost-on-close',
+  'sliding-twice',
+  'zero-group',
+]
 
 const directory = process.env['STREAMS_CASES']
 const same: string[] = []
 const different: string[] = []
 
 for (const { file, text } of casesOf(directory)) {
-  const given = JSON.parse(text) as StreamsCase
-  test(`${file}: ${given.about}`, () => {
-    const difference = differenceOf(given, runCase(given))
-    if (given.quirk !== undefined) (difference === undefined ? same : different).push(file)
-    if (difference !== undefined && otherwise.includes(given.quirk ?? '')) return
+  const testCase = JSON.parse(text) as StreamsCase
+  test(`${file}: ${testCase.about}`, () => {
+    const difference = differenceOf(testCase, runCase(testCase))
+    if (testCase.quirk !== undefined) (difference === undefined ? same : different).push(file)
+    if (difference !== undefined && intendedDifferences.includes(testCase.quirk ?? '')) return
     expect(difference, `${file} differs from Kafka Streams`).toBeUndefined()
   })
 
   test(`${file}: results are unchanged when user functions mutate their arguments`, () => {
-    expect(runCase(given, carelessBuilder())).toEqual(runCase(given))
+    expect(runCase(testCase, mutatingBuilder())).toEqual(runCase(testCase))
   })
 }
 

@@ -10,22 +10,22 @@ import { aggregate, type Aggregation } from '../operators/aggregate.ts'
 import { aggregateSessions } from '../operators/sessions.ts'
 import { aggregateSliding } from '../operators/sliding-windows.ts'
 import { type WindowSource } from '../operators/suppress.ts'
-import { changeOutput, keepingPlan, type TablePlan } from '../operators/table.ts'
+import { changeOutput, materializablePlan, type MaterializationPlan } from '../operators/table.ts'
 import { aggregateWindows } from '../operators/windows.ts'
 import { type Change } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { tableStore } from '../stores/table-store.ts'
 import { windowStore, type WindowStore } from '../stores/window-store.ts'
 import { TopologyError } from '../topology-error.ts'
-import { type Emit, type Faces, type KTable, type WindowStored } from './faces.ts'
-import { needSerde, presence, throughTopic, type StreamPlan } from './plans.ts'
+import { type Emit, type DslFactory, type KTable, type WindowStored } from './faces.ts'
+import { requireSerde, presenceSerde, addRepartition, type KStreamPlan } from './plans.ts'
 import { type SessionWindow, type TimeWindow } from './windows.ts'
 
 const dayMs = 86_400_000
 
 /** A grouped stream and the aggregator that applies its records. */
-export interface Input<K, A> {
-  readonly plan: StreamPlan<K, unknown>
+export interface AggregationInput<K, A> {
+  readonly plan: KStreamPlan<K, unknown>
   readonly aggregation: Aggregation<K, unknown, A>
   readonly functions: readonly unknown[]
 }
@@ -43,8 +43,8 @@ type KeyOf<K, O> = O extends { readonly window: unknown } ? Windowed<K> : K
  * Adds one operator per input. The inputs of a cogroup share one store, and their results are merged into one table.
  */
 export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
-  faces: Faces,
-  inputs: readonly Input<K, A>[],
+  dsl: DslFactory,
+  inputs: readonly AggregationInput<K, A>[],
   options: O,
 ): KTable<KeyOf<K, O>, A> {
   const { kind, window } = options
@@ -53,7 +53,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   const { graph } = first.plan
   const store = storeNameOf(graph, kind, options)
   const name = graph.nameFor(kind, options.name ?? store)
-  const value = needSerde(options.value, name, 'values')
+  const value = requireSerde(options.value, name, 'values')
   const hasOwnState = kind === 'aggregate' || kind === 'cogroup'
   if (window?.type === 'session' && hasOwnState && options.merge === undefined) {
     throw new TopologyError(
@@ -64,57 +64,61 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   const streams = inputs.map(({ plan }, at) => {
     const topic = `${store}${isShared ? `-${at + 1}` : ''}-repartition`
     // A count only needs to know whether a value is present.
-    const spread = kind === 'count' ? { ...plan, value: presence } : plan
+    const repartitioned = kind === 'count' ? { ...plan, value: presenceSerde } : plan
     return plan.isRekeyed
-      ? throughTopic(spread, { name: topic, operator: name, needsKey: true })
+      ? addRepartition(repartitioned, { name: topic, operator: name, needsKey: true })
       : plan
   })
-  const key = needSerde(streams.find((stream) => stream.key)?.key, name, 'keys') as Serde<K> // table keys are never undefined
-  const made =
+  const key = requireSerde(streams.find((stream) => stream.key)?.key, name, 'keys') as Serde<K> // table keys are never undefined
+  const spec =
     window === undefined
-      ? byKey(store, key, value)
-      : inWindows(name, { ...options, window, store }, key, value)
+      ? unwindowedAggregation(store, key, value)
+      : windowedAggregation(name, { ...options, window, store }, key, value)
   const nodes = inputs.map(({ aggregation, functions }, at) =>
-    graph.add(made.operator(aggregation, isShared ? at : undefined), {
+    graph.add(spec.operator(aggregation, isShared ? at : undefined), {
       name: isShared ? `${name}-${at + 1}` : name,
-      parents: [(streams[at] as StreamPlan<K, unknown>).node], // there is one stream per input
-      stores: () => [made.store],
+      parents: [(streams[at] as KStreamPlan<K, unknown>).node], // there is one stream per input
+      stores: () => [spec.store],
       functions,
     }),
   )
-  const meet: Operator<unknown, Change<A>, unknown, Change<A>> = (context) =>
-    changeOutput(context, made.rows, made.key).send
-  const node = isShared ? graph.add(meet, { name, parents: nodes }) : (nodes[0] as GraphNode) // there is at least one input
+  const mergeInputs: Operator<unknown, Change<A>, unknown, Change<A>> = (context) =>
+    changeOutput(context, spec.rows, spec.key).send
+  const node = isShared ? graph.add(mergeInputs, { name, parents: nodes }) : (nodes[0] as GraphNode) // there is at least one input
   const topics = [...new Set(streams.flatMap((stream) => stream.topics))]
   if (isShared) graph.coPartitions.push({ operator: name, topics })
-  return faces.table({
+  return dsl.table({
     type: 'table',
     graph,
     node,
-    key: made.key as Serde<KeyOf<K, O>>,
+    key: spec.key as Serde<KeyOf<K, O>>,
     value,
     topics,
-    rows: made.rows as TablePlan<KeyOf<K, O>, A>,
+    rows: spec.rows as MaterializationPlan<KeyOf<K, O>, A>,
     closesAfterMs: window && window.graceMs + (window.type === 'session' ? window.gapMs : 0),
-    windows: made.windows,
+    windows: spec.windows,
   })
 }
 
 /** An aggregation operator and its store. The result table is keyed by `K` or by `Windowed<K>`. */
-interface MadeAggregation<K, A> {
+interface AggregationSpec<K, A> {
   readonly store: StoreSpec
   readonly windows?: WindowSource
   readonly key: Serde<unknown>
-  readonly rows: TablePlan<never, A>
+  readonly rows: MaterializationPlan<never, A>
   readonly operator: (
     aggregation: Aggregation<K, unknown, A>,
     input: number | undefined,
   ) => Operator<K, unknown, unknown, Change<A>>
 }
 
-function byKey<K, A>(name: string, key: Serde<K>, value: Serde<A>): MadeAggregation<K, A> {
+function unwindowedAggregation<K, A>(
+  name: string,
+  key: Serde<K>,
+  value: Serde<A>,
+): AggregationSpec<K, A> {
   const store = tableStore(name, key, value)
-  const rows = keepingPlan({ rows: store, isKept: true, isVersioned: false })
+  const rows = materializablePlan({ rows: store, isMaterialized: true, isVersioned: false })
   return {
     store,
     key: key as Serde<unknown>,
@@ -124,27 +128,27 @@ function byKey<K, A>(name: string, key: Serde<K>, value: Serde<A>): MadeAggregat
   }
 }
 
-function inWindows<K, A>(
+function windowedAggregation<K, A>(
   name: string,
   options: WindowStored & Emit & { readonly window: TimeWindow | SessionWindow },
   key: Serde<K>,
   value: Serde<A>,
-): MadeAggregation<K, A> {
+): AggregationSpec<K, A> {
   const { window } = options
   const isFinal = options.emit === 'on-window-close'
   const isSession = window.type === 'session'
   const spanMs = isSession ? window.gapMs : window.sizeMs
-  const leastMs = spanMs + window.graceMs
-  const retentionMs = options.retentionMs ?? leastMs + dayMs
-  if (!(retentionMs >= leastMs)) {
+  const retentionMsMin = spanMs + window.graceMs
+  const retentionMs = options.retentionMs ?? retentionMsMin + dayMs
+  if (!(retentionMs >= retentionMsMin)) {
     throw new TopologyError(
-      `${name} has retentionMs ${retentionMs}, which is less than the window size plus the grace period: set retentionMs to at least ${leastMs}`,
+      `${name} has retentionMs ${retentionMs}, which is less than the window size plus the grace period: set retentionMs to at least ${retentionMsMin}`,
     )
   }
   const sizeMs = isSession ? undefined : window.sizeMs
-  const bucketMs = readMs(window)
-  const shape = { name: options.store, key, value, sizeMs, retentionMs, bucketMs, isFinal }
-  const store = windowStore({ ...shape, starts: startsOf(window) })
+  const bucketMs = bucketMsOf(window)
+  const config = { name: options.store, key, value, sizeMs, retentionMs, bucketMs, isFinal }
+  const store = windowStore({ ...config, starts: alignmentOf(window) })
   const rows = windowPlan(store, { isSession, value })
   const windowed = windowedSerde(key, sizeMs)
   const common = { store, plan: rows, value, isFinal, windowed }
@@ -154,13 +158,13 @@ function inWindows<K, A>(
     key: windowed as Serde<unknown>,
     rows: rows,
     operator: (aggregation, input) => {
-      const made = { ...common, aggregation, input }
+      const spec = { ...common, aggregation, input }
       const operator =
         window.type === 'session'
-          ? aggregateSessions({ ...made, window })
+          ? aggregateSessions({ ...spec, window })
           : window.type === 'sliding'
-            ? aggregateSliding({ ...made, window })
-            : aggregateWindows({ ...made, window })
+            ? aggregateSliding({ ...spec, window })
+            : aggregateWindows({ ...spec, window })
       return operator
     },
   }
@@ -170,13 +174,13 @@ function inWindows<K, A>(
  * Describes the window alignment for the store's format. Equal strings mean equal windows, so the offset is taken
  * modulo the advance.
  */
-function startsOf(window: TimeWindow | SessionWindow): string | undefined {
+function alignmentOf(window: TimeWindow | SessionWindow): string | undefined {
   if (window.type === 'session' || window.type === 'sliding') return undefined
   return `every ${window.advanceMs} ms from ${window.offsetMs % window.advanceMs}`
 }
 
 /** Returns the time span in which one record can affect windows. One store row covers a span of this length. */
-function readMs(window: TimeWindow | SessionWindow): number {
+function bucketMsOf(window: TimeWindow | SessionWindow): number {
   switch (window.type) {
     case 'tumbling':
     case 'hopping':
@@ -195,7 +199,7 @@ function readMs(window: TimeWindow | SessionWindow): number {
 function windowPlan<K, A>(
   spec: StoreSpec<WindowStore<K, A>>,
   made: { readonly isSession: boolean; readonly value: Serde<A> },
-): TablePlan<Windowed<K>, A> {
+): MaterializationPlan<Windowed<K>, A> {
   const { isSession } = made
   let sendsOld = false
   return {
@@ -212,9 +216,9 @@ function windowPlan<K, A>(
         const store = open(spec)
         const get = ({ key, startMs, endMs }: Windowed<K>) => {
           const row = store.get(key, isSession ? endMs : startMs)
-          if (row === undefined || (isSession && row.otherMs !== startMs)) return undefined
+          if (row === undefined || (isSession && row.secondaryMs !== startMs)) return undefined
           const value = copyWith(made.value, row.value)
-          return { value, timestampMs: isSession ? endMs : row.otherMs }
+          return { value, timestampMs: isSession ? endMs : row.secondaryMs }
         }
         return { get, getAsOf: undefined }
       },

@@ -10,7 +10,7 @@ import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type Processor, type StoreHandle } from '../operators/processor.ts'
 import { type TopicSink } from '../operators/topics.ts'
 import { type Present } from '../record.ts'
-import { type GlobalPlan, type StreamPlan, type TableFace } from './plans.ts'
+import { type GlobalKTablePlan, type KStreamPlan, type KTablePlan } from './plans.ts'
 import { type SessionWindow, type TimeWindow } from './windows.ts'
 
 /** Options that every operator accepts. */
@@ -75,7 +75,7 @@ export interface ChosenKey<K, V, KG> {
 /** A record stream. Each record is an independent event, not an update of an earlier one. */
 export interface KStream<K, V> {
   /** Used by the library to connect operators. Applications do not need it. */
-  readonly plan: StreamPlan<unknown, unknown>
+  readonly plan: KStreamPlan<unknown, unknown>
 
   /** Keeps the records for which `test` returns true. */
   filter(test: (value: V, key: K) => boolean, options?: Named): KStream<K, V>
@@ -210,7 +210,7 @@ export interface MaybeStored<V> extends Named {
 /** A table with one row per key. Each update replaces the row's value. */
 export interface KTable<K, V> {
   /** Used by the library to connect operators. Applications do not need it. */
-  readonly plan: TableFace<unknown, unknown>
+  readonly plan: KTablePlan<unknown, unknown>
 
   /** Keeps the rows for which `test` returns true. Other rows are deleted from the result. */
   filter(test: (value: V, key: K) => boolean, options?: MaybeStored<V>): KTable<K, V>
@@ -294,7 +294,7 @@ export interface ForeignKey<K, V, KO, VR> extends Stored {
 /** A fully replicated table: every task can read all of its rows. */
 export interface GlobalKTable<K, V> {
   /** Used by the library to connect operators. Applications do not need it. */
-  readonly plan: GlobalPlan<K, V>
+  readonly plan: GlobalKTablePlan<K, V>
 }
 
 /** Options of an aggregation that requires a serde for its aggregate. */
@@ -325,7 +325,7 @@ export interface Emit {
 /** A stream that is grouped by key, ready for aggregation. */
 export interface KGroupedStream<K, V> {
   /** Used by the library to connect operators. Applications do not need it. */
-  readonly plan: StreamPlan<unknown, unknown>
+  readonly plan: KStreamPlan<unknown, unknown>
 
   /** Counts the records of each key. */
   count(options: Stored): KTable<K, number>
@@ -431,8 +431,8 @@ export interface KGroupedTable<K, V> {
  * Creates the DSL objects. Their classes refer to each other, so each receives this factory instead of importing the
  * rest.
  */
-export interface Faces {
-  readonly stream: <K, V>(plan: StreamPlan<K, V>) => KStream<K, V>
-  readonly table: <K, V>(plan: TableFace<K, V>) => KTable<K, V>
-  readonly grouped: <K, V>(plan: StreamPlan<K, V>) => KGroupedStream<K, V>
+export interface DslFactory {
+  readonly stream: <K, V>(plan: KStreamPlan<K, V>) => KStream<K, V>
+  readonly table: <K, V>(plan: KTablePlan<K, V>) => KTable<K, V>
+  readonly grouped: <K, V>(plan: KStreamPlan<K, V>) => KGroupedStream<K, V>
 }

@@ -8,7 +8,7 @@ import { type Present } from '../record.ts'
 import {
   type CogroupedKStream,
   type Emit,
-  type Faces,
+  type DslFactory,
   type KGroupedStream,
   type KTable,
   type Merge,
@@ -19,26 +19,26 @@ import {
   type WindowedKStream,
   type WindowStored,
 } from './faces.ts'
-import { aggregateInputs, type Input } from './aggregations.ts'
-import { type StreamPlan } from './plans.ts'
+import { aggregateInputs, type AggregationInput } from './aggregations.ts'
+import { type KStreamPlan } from './plans.ts'
 import { checkWindow, type SessionWindow, type TimeWindow } from './windows.ts'
 
 type Window = TimeWindow | SessionWindow
 
 export class GroupedStream<K, V> implements KGroupedStream<K, V> {
-  readonly plan: StreamPlan<unknown, unknown>
-  readonly #plan: StreamPlan<K, V>
-  readonly #faces: Faces
+  readonly plan: KStreamPlan<unknown, unknown>
+  readonly #plan: KStreamPlan<K, V>
+  readonly #dsl: DslFactory
 
-  constructor(faces: Faces, plan: StreamPlan<K, V>) {
-    this.#faces = faces
+  constructor(dsl: DslFactory, plan: KStreamPlan<K, V>) {
+    this.#dsl = dsl
     this.#plan = plan
-    this.plan = plan as unknown as StreamPlan<unknown, unknown> // the serdes would make the type invariant
+    this.plan = plan as unknown as KStreamPlan<unknown, unknown> // the serdes would make the type invariant
   }
 
   count(options: Stored): KTable<K, number> {
     const inputs = [inputOf<K, V, number>(this.#plan, counting, [])]
-    return aggregateInputs(this.#faces, inputs, { kind: 'count', ...options, value: int64Serde })
+    return aggregateInputs(this.#dsl, inputs, { kind: 'count', ...options, value: int64Serde })
   }
 
   reduce(
@@ -48,7 +48,7 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
     const reducer = fn as (state: Present<V>, value: V, key: K) => V // records without a value are dropped
     const inputs = [inputOf<K, V, Present<V>>(this.#plan, reducing(reducer), [fn])]
     const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // likewise
-    return aggregateInputs(this.#faces, inputs, { kind: 'reduce', ...options, value })
+    return aggregateInputs(this.#dsl, inputs, { kind: 'reduce', ...options, value })
   }
 
   aggregate<A>(
@@ -58,7 +58,7 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
   ): KTable<K, A> {
     const add = fn as (state: A, value: V, key: K) => A | undefined // records without a value are dropped
     const inputs = [inputOf<K, V, A>(this.#plan, aggregating(init, add), [init, fn])]
-    return aggregateInputs(this.#faces, inputs, { kind: 'aggregate', ...options })
+    return aggregateInputs(this.#dsl, inputs, { kind: 'aggregate', ...options })
   }
 
   windowedBy(window: TimeWindow, options?: Emit): WindowedKStream<K, V>
@@ -68,33 +68,33 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
     options: Emit = {},
   ): WindowedKStream<K, V> & SessionWindowedKStream<K, V> {
     checkWindow(window, options.emit)
-    return new WindowedStream(this.#faces, this.#plan, { window, ...options })
+    return new WindowedStream(this.#dsl, this.#plan, { window, ...options })
   }
 
   cogroup<A>(fn: (state: A, value: Present<V>, key: K) => A | undefined): CogroupedKStream<K, A> {
-    return new CogroupedStream<K, A>(this.#faces, []).cogroup<V>(this, fn)
+    return new CogroupedStream<K, A>(this.#dsl, []).cogroup<V>(this, fn)
   }
 }
 
-interface InWindow extends Emit {
+interface Windowing extends Emit {
   readonly window: Window
 }
 
 class WindowedStream<K, V> implements WindowedKStream<K, V>, SessionWindowedKStream<K, V> {
-  readonly #faces: Faces
-  readonly #plan: StreamPlan<K, V>
-  readonly #in: InWindow
+  readonly #dsl: DslFactory
+  readonly #plan: KStreamPlan<K, V>
+  readonly #windowing: Windowing
 
-  constructor(faces: Faces, plan: StreamPlan<K, V>, inWindow: InWindow) {
-    this.#faces = faces
+  constructor(dsl: DslFactory, plan: KStreamPlan<K, V>, windowing: Windowing) {
+    this.#dsl = dsl
     this.#plan = plan
-    this.#in = inWindow
+    this.#windowing = windowing
   }
 
   count(options: WindowStored): KTable<Windowed<K>, number> {
     const inputs = [inputOf<K, V, number>(this.#plan, counting, [])]
-    const stored = { kind: 'count', ...this.#in, ...options, value: int64Serde }
-    return aggregateInputs(this.#faces, inputs, stored)
+    const stored = { kind: 'count', ...this.#windowing, ...options, value: int64Serde }
+    return aggregateInputs(this.#dsl, inputs, stored)
   }
 
   reduce(
@@ -103,7 +103,12 @@ class WindowedStream<K, V> implements WindowedKStream<K, V>, SessionWindowedKStr
   ): KTable<Windowed<K>, Present<V>> {
     const inputs = [inputOf<K, V, Present<V>>(this.#plan, reducing(fn), [fn])]
     const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // the serde never sees a missing value
-    return aggregateInputs(this.#faces, inputs, { kind: 'reduce', ...this.#in, ...options, value })
+    return aggregateInputs(this.#dsl, inputs, {
+      kind: 'reduce',
+      ...this.#windowing,
+      ...options,
+      value,
+    })
   }
 
   aggregate<A>(
@@ -114,20 +119,23 @@ class WindowedStream<K, V> implements WindowedKStream<K, V>, SessionWindowedKStr
     const { value, merge } = options
     const functions = merge === undefined ? [init, fn] : [init, fn, merge]
     const inputs = [inputOf<K, V, A>(this.#plan, aggregating(init, fn, merge), functions)]
-    const stored = { kind: 'aggregate', ...this.#in, ...options, value }
-    return aggregateInputs(this.#faces, inputs, stored)
+    const stored = { kind: 'aggregate', ...this.#windowing, ...options, value }
+    return aggregateInputs(this.#dsl, inputs, stored)
   }
 }
 
 /** Creates one input of a cogroup. Creation is deferred until the initializer is known. */
-type CogroupInput<K, A> = (init: () => A, merge: Merge<K, A>['merge'] | undefined) => Input<K, A>
+type CogroupInput<K, A> = (
+  init: () => A,
+  merge: Merge<K, A>['merge'] | undefined,
+) => AggregationInput<K, A>
 
 class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
-  readonly #faces: Faces
+  readonly #dsl: DslFactory
   readonly #inputs: readonly CogroupInput<K, A>[]
 
-  constructor(faces: Faces, parts: readonly CogroupInput<K, A>[]) {
-    this.#faces = faces
+  constructor(dsl: DslFactory, parts: readonly CogroupInput<K, A>[]) {
+    this.#dsl = dsl
     this.#inputs = parts
   }
 
@@ -136,17 +144,17 @@ class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
   ): CogroupedKStream<K, A> {
     const add = fn as (state: A, value: V, key: K) => A | undefined // records without a value: see `aggregate`
-    const part: CogroupInput<K, A> = (init, merge) =>
-      inputOf(grouped.plan as unknown as StreamPlan<K, V>, aggregating(init, add, merge), [
+    const createInput: CogroupInput<K, A> = (init, merge) =>
+      inputOf(grouped.plan as unknown as KStreamPlan<K, V>, aggregating(init, add, merge), [
         ...[init, fn],
         ...(merge === undefined ? [] : [merge]),
       ])
-    return new CogroupedStream(this.#faces, [...this.#inputs, part])
+    return new CogroupedStream(this.#dsl, [...this.#inputs, createInput])
   }
 
   aggregate(init: () => A, options: StateStored<A>): KTable<K, A> {
-    const inputs = this.#inputs.map((part) => part(init, undefined))
-    return aggregateInputs(this.#faces, inputs, { kind: 'cogroup', ...options })
+    const inputs = this.#inputs.map((createInput) => createInput(init, undefined))
+    return aggregateInputs(this.#dsl, inputs, { kind: 'cogroup', ...options })
   }
 
   windowedBy(window: TimeWindow, options?: Emit): WindowedCogroup<K, A, object>
@@ -156,21 +164,21 @@ class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
     return {
       aggregate: (init, options) => {
         const merge = (options as Partial<Merge<K, A>>).merge // only session windows have a merger
-        const inputs = this.#inputs.map((part) => part(init, merge))
+        const inputs = this.#inputs.map((createInput) => createInput(init, merge))
         const stored = { kind: 'cogroup', window, ...emit, ...options }
-        return aggregateInputs(this.#faces, inputs, stored)
+        return aggregateInputs(this.#dsl, inputs, stored)
       },
     }
   }
 }
 
 function inputOf<K, V, A>(
-  plan: StreamPlan<K, V>,
+  plan: KStreamPlan<K, V>,
   aggregation: Aggregation<K, V, A>,
   functions: readonly unknown[],
-): Input<K, A> {
+): AggregationInput<K, A> {
   return {
-    plan: plan as unknown as StreamPlan<K, unknown>,
+    plan: plan as unknown as KStreamPlan<K, unknown>,
     aggregation: aggregation as unknown as Aggregation<K, unknown, A>,
     functions,
   }

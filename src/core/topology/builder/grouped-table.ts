@@ -4,17 +4,17 @@
 import { int64Serde, type Serde } from '../../../base/serde.ts'
 import { storeNameOf, type Graph, type GraphNode } from '../graph.ts'
 import { aggregateTable, changeSerde, type TableAggregation } from '../operators/table-aggregate.ts'
-import { keepingPlan, storesOf } from '../operators/table.ts'
+import { materializablePlan, storesOf } from '../operators/table.ts'
 import { type Present } from '../record.ts'
 import { tableStore } from '../stores/table-store.ts'
 import {
-  type Faces,
+  type DslFactory,
   type KGroupedTable,
   type KTable,
   type StateStored,
   type Stored,
 } from './faces.ts'
-import { needSerde, presence, throughTopic } from './plans.ts'
+import { requireSerde, presenceSerde, addRepartition } from './plans.ts'
 
 interface GroupedRows<K, V> {
   readonly graph: Graph
@@ -24,11 +24,11 @@ interface GroupedRows<K, V> {
 }
 
 export class GroupedTable<K, V> implements KGroupedTable<K, V> {
-  readonly #faces: Faces
+  readonly #dsl: DslFactory
   readonly #rows: GroupedRows<K, V>
 
-  constructor(faces: Faces, rows: GroupedRows<K, V>) {
-    this.#faces = faces
+  constructor(dsl: DslFactory, rows: GroupedRows<K, V>) {
+    this.#dsl = dsl
     this.#rows = rows
   }
 
@@ -37,7 +37,7 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
       add: (state = 0) => state + 1,
       subtract: (state: number) => state - 1,
     }
-    const value = presence as Serde<V> // a count does not read values
+    const value = presenceSerde as Serde<V> // a count does not read values
     return this.#aggregate('count', { ...options, value: int64Serde }, value, {
       aggregation,
       functions: [],
@@ -78,8 +78,8 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
   #aggregate<A>(
     kind: string,
     options: Partial<Stored> & { readonly value: Serde<A> | undefined },
-    given: Serde<V> | undefined,
-    made: {
+    inputSerde: Serde<V> | undefined,
+    aggregator: {
       readonly aggregation: TableAggregation<K, V, A>
       readonly functions: readonly unknown[]
     },
@@ -87,9 +87,9 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
     const { graph, node: parent, key } = this.#rows
     const store = storeNameOf(graph, kind, options)
     const name = graph.nameFor(kind, options.name ?? store)
-    const changes = changeSerde(needSerde(given, name, 'values'))
+    const changes = changeSerde(requireSerde(inputSerde, name, 'values'))
     // An update may move a row to another group, so changes are always repartitioned.
-    const stream = throughTopic(
+    const stream = addRepartition(
       {
         type: 'stream',
         graph,
@@ -101,24 +101,24 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
       },
       { name: `${store}-repartition`, operator: name, needsKey: true },
     )
-    const value = needSerde(options.value, name, 'values')
+    const value = requireSerde(options.value, name, 'values')
     const spec = tableStore(store, key, value)
-    const rows = keepingPlan({ rows: spec, isKept: true, isVersioned: false })
+    const rows = materializablePlan({ rows: spec, isMaterialized: true, isVersioned: false })
     const operator = aggregateTable({
       store: spec,
       plan: rows,
       key,
       value,
-      aggregation: made.aggregation,
+      aggregation: aggregator.aggregation,
     })
     const node = graph.add(operator, {
       name,
       parents: [stream.node],
       stores: () => storesOf(rows),
-      functions: made.functions,
+      functions: aggregator.functions,
     })
     const { topics } = stream
     const table = { type: 'table', graph, node, key, value, topics, rows } as const
-    return this.#faces.table({ ...table, closesAfterMs: undefined })
+    return this.#dsl.table({ ...table, closesAfterMs: undefined })
   }
 }

@@ -6,12 +6,12 @@ import { type Serde } from '../../../base/serde.ts'
 import { type Graph, type GraphNode } from '../graph.ts'
 import { type Present } from '../record.ts'
 import { type WindowSource } from '../operators/suppress.ts'
-import { type TablePlan, type TableView } from '../operators/table.ts'
+import { type MaterializationPlan, type ValueGetterSupplier } from '../operators/table.ts'
 import { readTopic, writeTopic } from '../operators/topics.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { TopologyError } from '../topology-error.ts'
 
-export interface StreamPlan<K, V> {
+export interface KStreamPlan<K, V> {
   readonly type: 'stream'
   readonly graph: Graph
   readonly node: GraphNode
@@ -24,7 +24,7 @@ export interface StreamPlan<K, V> {
   readonly topics: readonly string[]
 }
 
-export interface TableFace<K, V> {
+export interface KTablePlan<K, V> {
   readonly type: 'table'
   readonly graph: Graph
   /** The node that emits the table's changes. */
@@ -32,17 +32,17 @@ export interface TableFace<K, V> {
   readonly key: Serde<K> | undefined
   readonly value: Serde<V> | undefined
   readonly topics: readonly string[]
-  readonly rows: TablePlan<K, V>
+  readonly rows: MaterializationPlan<K, V>
   /** How long after its end a window still accepts records. Undefined if the table is not windowed. */
   readonly closesAfterMs: number | undefined
   /** Undefined if the table is not windowed, and after a foreign-key join, whose changes arrive through a topic. */
   readonly windows?: WindowSource | undefined
 }
 
-export interface GlobalPlan<K, V> {
+export interface GlobalKTablePlan<K, V> {
   readonly type: 'global-table'
   readonly graph: Graph
-  readonly view: TableView<K, V>
+  readonly view: ValueGetterSupplier<K, V>
   readonly store: StoreSpec
   readonly key: Serde<unknown>
 }
@@ -68,8 +68,8 @@ export function checkTopic(topic: unknown, operator: string): void {
  * Throws unless the other side of a join or merge is a stream or table from the same builder. Records from another
  * builder would never arrive.
  */
-export function checkPartner(graph: Graph, partner: unknown, kind: string): void {
-  const { plan } = (partner ?? {}) as { readonly plan?: { readonly graph?: Graph } }
+export function checkOtherSide(graph: Graph, other: unknown, kind: string): void {
+  const { plan } = (other ?? {}) as { readonly plan?: { readonly graph?: Graph } }
   if (plan === undefined) {
     throw new TopologyError(
       `${graph.nameFor(kind)} needs a stream or a table as its other side: ${kind}(builder.table(customers), …)`,
@@ -82,27 +82,27 @@ export function checkPartner(graph: Graph, partner: unknown, kind: string): void
 }
 
 /** Returns the serde. If it is missing, throws a `TopologyError` that names the operator and the option to set. */
-export function needSerde<T>(
+export function requireSerde<T>(
   serde: Serde<T> | undefined,
   operator: string,
-  what: 'keys' | 'values',
+  side: 'keys' | 'values',
 ): Serde<T> {
   if (serde !== undefined) return serde
-  const option = what === 'keys' ? 'key' : 'value'
+  const option = side === 'keys' ? 'key' : 'value'
   throw new TopologyError(
-    `${operator} has no serde for its ${what}: pass one to the operator that produces them, as in { ${option}: serde.string }`,
+    `${operator} has no serde for its ${side}: pass one to the operator that produces them, as in { ${option}: serde.string }`,
   )
 }
 
 /** A serde that discards the value. A count only needs to know that a value is present. */
-export const presence: Serde<unknown> = {
+export const presenceSerde: Serde<unknown> = {
   serialize: () => new Uint8Array(0),
   deserialize: () => true,
 }
 
 /** Routes a stream through a new repartition topic, which partitions the records by key. */
-export function throughTopic<K, V>(
-  plan: StreamPlan<K, V>,
+export function addRepartition<K, V>(
+  plan: KStreamPlan<K, V>,
   topic: {
     readonly name: string
     readonly operator: string
@@ -110,11 +110,11 @@ export function throughTopic<K, V>(
     /** False if records without a key must be kept, as for a left join. */
     readonly needsKey: boolean
   },
-): StreamPlan<K, V> {
+): KStreamPlan<K, V> {
   const { graph } = plan
   const { name, operator } = topic
-  const key = needSerde(plan.key, operator, 'keys')
-  const value = needSerde(plan.value, operator, 'values')
+  const key = requireSerde(plan.key, operator, 'keys')
+  const value = requireSerde(plan.value, operator, 'values')
   graph.addInternalTopic({ name, partitionCount: topic.partitionCount }, operator)
   const sink = { name, key, value } as never // the sink and the source use the same serdes
   graph.add<K, V, never, never>(
@@ -125,12 +125,12 @@ export function throughTopic<K, V>(
       parents: [plan.node],
     },
   )
-  const node = readInternal(graph, { name, key, value })
+  const node = addInternalSource(graph, { name, key, value })
   return { ...plan, node, key, value, isRekeyed: false, topics: [name] }
 }
 
 /** Adds the source node of an internal topic. */
-export function readInternal<K, V>(
+export function addInternalSource<K, V>(
   graph: Graph,
   topic: { readonly name: string; readonly key: Serde<K>; readonly value: Serde<V> },
 ): GraphNode {

@@ -7,22 +7,22 @@ import { type Serde } from '../../../base/serde.ts'
 import { checkName, type GraphNode, storeNameOf } from '../graph.ts'
 import { joinStore, joinStreams, type JoinWindow } from '../operators/stream-join.ts'
 import { joinStreamTable, recordBuffer } from '../operators/stream-table-join.ts'
-import { pass } from '../operators/stateless.ts'
+import { passThrough } from '../operators/stateless.ts'
 import { keyOrNone } from '../record.ts'
-import { atOnce, TopologyError } from '../topology-error.ts'
+import { requireSync, TopologyError } from '../topology-error.ts'
 import { type ChosenKey, type MadeValue, type TableLookup } from './faces.ts'
 import {
-  checkPartner,
-  type GlobalPlan,
-  needSerde,
-  throughTopic,
-  type StreamPlan,
-  type TableFace,
+  checkOtherSide,
+  type GlobalKTablePlan,
+  requireSerde,
+  addRepartition,
+  type KStreamPlan,
+  type KTablePlan,
 } from './plans.ts'
 
 type JoinKind = 'join' | 'leftJoin' | 'outerJoin'
 type Joiner = (one: unknown, other: unknown, key: unknown) => unknown
-type Plan = StreamPlan<unknown, unknown>
+type Plan = KStreamPlan<unknown, unknown>
 
 /** The options of all join types. Untyped JavaScript may omit any of them, so each join checks those that it needs. */
 interface JoinOptions
@@ -41,10 +41,12 @@ interface Join {
 export function joinStream(
   kind: JoinKind,
   stream: Plan,
-  other: { readonly plan: Plan | TableFace<unknown, unknown> | GlobalPlan<unknown, unknown> },
+  other: {
+    readonly plan: Plan | KTablePlan<unknown, unknown> | GlobalKTablePlan<unknown, unknown>
+  },
   join: Join,
 ): Plan {
-  checkPartner(stream.graph, other, kind)
+  checkOtherSide(stream.graph, other, kind)
   const { plan } = other
   const { value } = join.options
   switch (plan.type) {
@@ -60,7 +62,7 @@ export function joinStream(
 function withGlobalTable(
   kind: JoinKind,
   stream: Plan,
-  { view, key: rowKey }: GlobalPlan<unknown, unknown>,
+  { view, key: rowKey }: GlobalKTablePlan<unknown, unknown>,
   { joiner, options }: Join,
 ): Plan {
   const name = stream.graph.nameFor(kind, options.name)
@@ -71,7 +73,7 @@ function withGlobalTable(
     )
   }
   const ownKeyOf = (value: unknown, key: unknown): unknown =>
-    keyOrNone(rowKey, atOnce(keyOf(copyOf(value), copyOf(key))))
+    keyOrNone(rowKey, requireSync(keyOf(copyOf(value), copyOf(key))))
   const operator = joinStreamTable({ view, keyOf: ownKeyOf, joiner, isLeft: kind === 'leftJoin' })
   const functions = [joiner, keyOf]
   return {
@@ -83,7 +85,7 @@ function withGlobalTable(
 function withTable(
   kind: JoinKind,
   stream: Plan,
-  table: TableFace<unknown, unknown>,
+  table: KTablePlan<unknown, unknown>,
   { joiner, options }: Join,
 ): Plan {
   const { graph } = stream
@@ -96,7 +98,7 @@ function withTable(
     )
   }
   const plan = stream.isRekeyed
-    ? throughTopic(stream, {
+    ? addRepartition(stream, {
         name: `${String(topicName)}-repartition`,
         operator: name,
         needsKey: !isLeft,
@@ -115,7 +117,7 @@ function withTable(
 function bufferOf(
   name: string,
   plan: Plan,
-  table: TableFace<unknown, unknown>,
+  table: KTablePlan<unknown, unknown>,
   options: TableLookup,
 ): { readonly store: ReturnType<typeof recordBuffer>; readonly graceMs: number } {
   const { graceMs = 0, store } = options
@@ -129,8 +131,8 @@ function bufferOf(
       `${name} buffers records for its grace period and requires a store: pass { store: '…' }`,
     )
   }
-  const key: Serde<unknown> = needSerde(plan.key, name, 'keys')
-  const value = needSerde(plan.value, name, 'values')
+  const key: Serde<unknown> = requireSerde(plan.key, name, 'keys')
+  const value = requireSerde(plan.value, name, 'values')
   return { store: recordBuffer(checkName(store, 'a store'), key, value), graceMs }
 }
 
@@ -139,21 +141,21 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
   const store = storeNameOf(graph, kind, options)
   const name = graph.nameFor(kind, options.name ?? store)
   const window = windowOf(name, options)
-  const isLeftWanted = kind !== 'join'
+  const keepsUnmatchedLeft = kind !== 'join'
   const keepsUnmatchedRight = kind === 'outerJoin'
-  const spread = (plan: Plan, side: string, needsKey: boolean): Plan => {
+  const repartitionIfNeeded = (plan: Plan, side: string, needsKey: boolean): Plan => {
     const topic = { name: `${store}-${side}-repartition`, operator: name, needsKey }
-    return plan.isRekeyed ? throughTopic(plan, topic) : plan
+    return plan.isRekeyed ? addRepartition(plan, topic) : plan
   }
-  const one = spread(left, 'left', !isLeftWanted)
-  const other = left === right ? one : spread(right, 'right', !keepsUnmatchedRight)
-  const storeOf = (plan: Plan, side: string, keepsLonely: boolean) =>
+  const one = repartitionIfNeeded(left, 'left', !keepsUnmatchedLeft)
+  const other = left === right ? one : repartitionIfNeeded(right, 'right', !keepsUnmatchedRight)
+  const storeOf = (plan: Plan, side: string, keepsUnmatched: boolean) =>
     joinStore<unknown, unknown>(`${store}-${side}`, window, {
-      key: needSerde(plan.key, name, 'keys'),
-      value: needSerde(plan.value, name, 'values'),
-      keepsLonely,
+      key: requireSerde(plan.key, name, 'keys'),
+      value: requireSerde(plan.value, name, 'values'),
+      keepsUnmatched,
     })
-  const leftStore = storeOf(one, 'left', isLeftWanted)
+  const leftStore = storeOf(one, 'left', keepsUnmatchedLeft)
   const rightStore = storeOf(other, 'right', keepsUnmatchedRight)
   const stores = () => [leftStore, rightStore]
   const functions = [joiner]
@@ -164,14 +166,14 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
       own: isLeft ? leftStore : rightStore,
       other: isLeft ? rightStore : leftStore,
       window: isLeft ? window : { beforeMs: afterMs, afterMs: beforeMs, graceMs },
-      joiner: isLeft ? joiner : (value, partner, key) => joiner(partner, value, key),
+      joiner: isLeft ? joiner : (value, otherValue, key) => joiner(otherValue, value, key),
       isLeft,
-      isWanted: isLeft ? isLeftWanted : keepsUnmatchedRight,
+      keepsUnmatched: isLeft ? keepsUnmatchedLeft : keepsUnmatchedRight,
     })
     return graph.add(operator, { name: `${name}-${side}`, parents: [plan.node], stores, functions })
   }
   const parents = [addSide(one, 'left'), addSide(other, 'right')]
-  const node = graph.add(pass(), { name, parents })
+  const node = graph.add(passThrough(), { name, parents })
   const topics = [...new Set([...one.topics, ...other.topics])]
   graph.coPartitions.push({ operator: name, topics })
   const key = one.key ?? other.key

@@ -6,13 +6,13 @@ import { type Operator } from '../operator.ts'
 import { type Present } from '../record.ts'
 import { process, type Processor } from '../operators/processor.ts'
 import * as stateless from '../operators/stateless.ts'
-import { keepingPlan, tableSource } from '../operators/table.ts'
+import { materializablePlan, tableSource } from '../operators/table.ts'
 import { writeTopic, type TopicSink } from '../operators/topics.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { tableStore } from '../stores/table-store.ts'
-import { atOnce, TopologyError } from '../topology-error.ts'
+import { requireSync, TopologyError } from '../topology-error.ts'
 import {
-  type Faces,
+  type DslFactory,
   type KGroupedStream,
   type KStream,
   type KTable,
@@ -21,34 +21,38 @@ import {
   type NewSerdes,
 } from './faces.ts'
 import {
-  checkPartner,
+  checkOtherSide,
   checkTopic,
   isTopic,
-  needSerde,
-  throughTopic,
-  type StreamPlan,
+  requireSerde,
+  addRepartition,
+  type KStreamPlan,
 } from './plans.ts'
 import { joinStream } from './stream-joins.ts'
 
-type Changes<K, V> = Partial<Pick<StreamPlan<K, V>, 'key' | 'value' | 'isRekeyed'>>
+type PlanChanges<K, V> = Partial<Pick<KStreamPlan<K, V>, 'key' | 'value' | 'isRekeyed'>>
 
 export class Stream<K, V> implements KStream<K, V> {
-  readonly plan: StreamPlan<unknown, unknown>
-  readonly #plan: StreamPlan<K, V>
-  readonly #faces: Faces
+  readonly plan: KStreamPlan<unknown, unknown>
+  readonly #plan: KStreamPlan<K, V>
+  readonly #dsl: DslFactory
 
-  constructor(faces: Faces, plan: StreamPlan<K, V>) {
-    this.#faces = faces
+  constructor(dsl: DslFactory, plan: KStreamPlan<K, V>) {
+    this.#dsl = dsl
     this.#plan = plan
-    this.plan = plan as unknown as StreamPlan<unknown, unknown> // the serdes would make the type invariant
+    this.plan = plan as unknown as KStreamPlan<unknown, unknown> // the serdes would make the type invariant
   }
 
   filter(test: (value: V, key: K) => boolean, options: Named = {}): KStream<K, V> {
-    return this.#next(stateless.filter(test), ['filter', options, test], this.#plan)
+    return this.#addOperator(stateless.filter(test), ['filter', options, test], this.#plan)
   }
 
   filterNot(test: (value: V, key: K) => boolean, options: Named = {}): KStream<K, V> {
-    return this.#next(stateless.filter(test, false), ['filterNot', options, test], this.#plan)
+    return this.#addOperator(
+      stateless.filter(test, false),
+      ['filterNot', options, test],
+      this.#plan,
+    )
   }
 
   map<K2, V2>(
@@ -56,13 +60,17 @@ export class Stream<K, V> implements KStream<K, V> {
     options: NewSerdes<Present<K2>, V2> = {},
   ): KStream<K2, V2> {
     const { key, value } = options
-    return this.#next(stateless.map(fn), ['map', options, fn], { key, value, isRekeyed: true })
+    return this.#addOperator(stateless.map(fn), ['map', options, fn], {
+      key,
+      value,
+      isRekeyed: true,
+    })
   }
 
   mapValues<V2>(fn: (value: V, key: K) => V2, options: MadeValue<V2> = {}): KStream<K, V2> {
     const { key, isRekeyed } = this.#plan
     const serdes = { key, value: options.value, isRekeyed }
-    return this.#next(stateless.mapValues(fn), ['mapValues', options, fn], serdes)
+    return this.#addOperator(stateless.mapValues(fn), ['mapValues', options, fn], serdes)
   }
 
   flatMap<K2, V2>(
@@ -71,7 +79,7 @@ export class Stream<K, V> implements KStream<K, V> {
   ): KStream<K2, V2> {
     const { key, value } = options
     const serdes = { key, value, isRekeyed: true }
-    return this.#next(stateless.flatMap(fn), ['flatMap', options, fn], serdes)
+    return this.#addOperator(stateless.flatMap(fn), ['flatMap', options, fn], serdes)
   }
 
   flatMapValues<V2>(
@@ -80,7 +88,7 @@ export class Stream<K, V> implements KStream<K, V> {
   ): KStream<K, V2> {
     const { key, isRekeyed } = this.#plan
     const serdes = { key, value: options.value, isRekeyed }
-    return this.#next(stateless.flatMapValues(fn), ['flatMapValues', options, fn], serdes)
+    return this.#addOperator(stateless.flatMapValues(fn), ['flatMapValues', options, fn], serdes)
   }
 
   selectKey(fn: (value: V, key: K) => K | undefined, options?: Named): KStream<K | undefined, V>
@@ -96,15 +104,15 @@ export class Stream<K, V> implements KStream<K, V> {
     // Without a serde, the overloads only allow a key of the same type.
     const key = options.key ?? (this.#plan.key as Serde<Present<K2>> | undefined)
     const serdes = { key, value, isRekeyed: true }
-    return this.#next(stateless.selectKey(fn), ['selectKey', options, fn], serdes)
+    return this.#addOperator(stateless.selectKey(fn), ['selectKey', options, fn], serdes)
   }
 
   peek(fn: (value: V, key: K) => void, options: Named = {}): KStream<K, V> {
-    return this.#next(stateless.peek(fn), ['peek', options, fn], this.#plan)
+    return this.#addOperator(stateless.peek(fn), ['peek', options, fn], this.#plan)
   }
 
   foreach(fn: (value: V, key: K) => void, options: Named = {}): void {
-    this.#next(stateless.forEach(fn), ['foreach', options, fn], {})
+    this.#addOperator(stateless.forEach(fn), ['foreach', options, fn], {})
   }
 
   split<B extends string>(
@@ -113,34 +121,34 @@ export class Stream<K, V> implements KStream<K, V> {
   ): Readonly<Record<B | 'otherwise', KStream<K, V>>> {
     const { graph } = this.#plan
     const name = graph.nameFor('split', options.name)
-    const tests = Object.entries<(value: V, key: K) => boolean>(branches)
-    const numbered = tests.find(([branch]) => /^\d+$/.test(branch))
+    const predicates = Object.entries<(value: V, key: K) => boolean>(branches)
+    const numbered = predicates.find(([branch]) => /^\d+$/.test(branch))
     if (numbered !== undefined) {
       throw new TopologyError(
         `${name} has a branch named ${numbered[0]}, but JavaScript reorders numeric keys: use a non-numeric name`,
       )
     }
-    const children = tests.map(([branch, test]) => [`${name}-${branch}`, test] as const)
+    const children = predicates.map(([branch, test]) => [`${name}-${branch}`, test] as const)
     const operator = stateless.split(children, `${name}-otherwise`)
-    const functions = tests.map(([, test]) => test)
+    const functions = predicates.map(([, test]) => test)
     const node = graph.add(operator, { name, parents: [this.#plan.node], functions })
-    const streams = [...tests.map(([branch]) => branch), 'otherwise'].map((branch) => {
+    const streams = [...predicates.map(([branch]) => branch), 'otherwise'].map((branch) => {
       const parents = [node]
-      const child = graph.add(stateless.pass<K, V>(), { name: `${name}-${branch}`, parents })
-      return [branch, this.#faces.stream({ ...this.#plan, node: child })] as const
+      const child = graph.add(stateless.passThrough<K, V>(), { name: `${name}-${branch}`, parents })
+      return [branch, this.#dsl.stream({ ...this.#plan, node: child })] as const
     })
     return Object.fromEntries(streams) as Record<B | 'otherwise', KStream<K, V>> // there is one stream per branch
   }
 
   merge<K2, V2>(other: KStream<K2, V2>, options: Named = {}): KStream<K | K2, V | V2> {
     const { graph, node, key, value, isRekeyed, topics } = this.plan
-    checkPartner(graph, other, 'merge')
+    checkOtherSide(graph, other, 'merge')
     const parents = [node, other.plan.node]
-    const merged = graph.add(stateless.pass<K, V>(), {
+    const merged = graph.add(stateless.passThrough<K, V>(), {
       name: graph.nameFor('merge', options.name),
       parents,
     })
-    return this.#faces.stream({
+    return this.#dsl.stream({
       ...this.plan,
       node: merged,
       key: key ?? other.plan.key,
@@ -163,7 +171,7 @@ export class Stream<K, V> implements KStream<K, V> {
     }
     const plan = { ...this.#plan, key: options.key ?? key, value: options.value ?? value }
     const topic = { name: `${operator}-repartition`, operator, needsKey: true }
-    return this.#faces.stream(throughTopic(plan, { ...topic, partitionCount: options.partitions }))
+    return this.#dsl.stream(addRepartition(plan, { ...topic, partitionCount: options.partitions }))
   }
 
   to(
@@ -173,12 +181,12 @@ export class Stream<K, V> implements KStream<K, V> {
     options: Named = {},
   ): void {
     const { graph, node } = this.#plan
-    const isChosen = typeof topic === 'function'
+    const isDynamic = typeof topic === 'function'
     const name = graph.nameFor('to', options.name)
-    if (!isChosen) checkTopic(topic, name)
+    if (!isDynamic) checkTopic(topic, name)
     const topicOf = (value: V, key: K): TopicSink<Present<K>, Present<V>> => {
-      if (!isChosen) return topic
-      const chosen = atOnce(topic(copyOf(value), copyOf(key)))
+      if (!isDynamic) return topic
+      const chosen = requireSync(topic(copyOf(value), copyOf(key)))
       if (isTopic(chosen)) return chosen
       throw new TypeError(
         `its function returned ${JSON.stringify(chosen)}, which is not a topic: return topic('orders', { key: serde.string, value: serde.json() })`,
@@ -188,11 +196,11 @@ export class Stream<K, V> implements KStream<K, V> {
       name,
       role: {
         type: 'sink',
-        topic: isChosen ? undefined : topic.name,
-        serdes: isChosen ? undefined : topic,
+        topic: isDynamic ? undefined : topic.name,
+        serdes: isDynamic ? undefined : topic,
       },
       parents: [node],
-      functions: isChosen ? [topic] : [],
+      functions: isDynamic ? [topic] : [],
     })
   }
 
@@ -210,29 +218,29 @@ export class Stream<K, V> implements KStream<K, V> {
     const stream = { ...this.#plan, key: options.key ?? this.#plan.key }
     const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // the serde never sees a tombstone
     const topic = { name: `${store}-repartition`, operator: name, needsKey: true }
-    const plan = stream.isRekeyed ? throughTopic(stream, topic) : stream
-    const rows = keepingPlan({
+    const plan = stream.isRekeyed ? addRepartition(stream, topic) : stream
+    const rows = materializablePlan({
       // If the table is materialized, `build` checks that both serdes are present.
       rows: tableStore(store, plan.key as Serde<Present<K>>, value as Serde<Present<V>>),
-      isKept: options.store !== undefined,
+      isMaterialized: options.store !== undefined,
       isVersioned: false,
     })
     graph.completions.push(() => {
       if (rows.store() === undefined) return
-      needSerde(plan.key, name, 'keys')
-      needSerde(value, name, 'values')
+      requireSerde(plan.key, name, 'keys')
+      requireSerde(value, name, 'values')
     })
     const source = tableSource(rows, plan.key) as Operator<K, V, Present<K>, never> // same key and value types
     const stores = (): StoreSpec[] => [rows.store()].filter((spec) => spec !== undefined)
     const node = graph.add(source, { name, parents: [plan.node], stores })
     const { topics } = plan
     const table = { type: 'table', graph, node, key: plan.key, value, topics, rows } as const
-    return this.#faces.table({ ...table, closesAfterMs: undefined })
+    return this.#dsl.table({ ...table, closesAfterMs: undefined })
   }
 
   groupByKey(): KGroupedStream<Present<K>, V> {
-    const plan = this.#plan as StreamPlan<Present<K>, V> // aggregations drop records without a key
-    return this.#faces.grouped(plan)
+    const plan = this.#plan as KStreamPlan<Present<K>, V> // aggregations drop records without a key
+    return this.#dsl.grouped(plan)
   }
 
   groupBy(
@@ -250,9 +258,9 @@ export class Stream<K, V> implements KStream<K, V> {
     const { value } = this.#plan
     const key = options.key ?? (this.#plan.key as Serde<K2> | undefined) // without a serde, the key type is unchanged
     const serdes = { key: key as Serde<Present<K2 | undefined>>, value, isRekeyed: true }
-    const stream = this.#next(stateless.selectKey(fn), ['groupBy', options, fn], serdes)
-    const plan = stream.plan as StreamPlan<K2, V> // aggregations drop records without a key
-    return this.#faces.grouped(plan)
+    const stream = this.#addOperator(stateless.selectKey(fn), ['groupBy', options, fn], serdes)
+    const plan = stream.plan as KStreamPlan<K2, V> // aggregations drop records without a key
+    return this.#dsl.grouped(plan)
   }
 
   // The `KStream` overloads check which arguments go together. The implementation only inspects the arguments it
@@ -274,25 +282,25 @@ export class Stream<K, V> implements KStream<K, V> {
     const functions = [processor]
     const node = graph.add(operator, { name, parents: [parent], stores: () => stores, functions })
     const { key, value } = options
-    return this.#faces.stream({ ...this.#plan, node, key, value, isRekeyed: true })
+    return this.#dsl.stream({ ...this.#plan, node, key, value, isRekeyed: true })
   }
 
   #joinAs(kind: 'join' | 'leftJoin' | 'outerJoin'): never {
     const join = (other: never, joiner: never, options?: object): unknown =>
-      this.#faces.stream(joinStream(kind, this.plan, other, { joiner, options: options ?? {} }))
+      this.#dsl.stream(joinStream(kind, this.plan, other, { joiner, options: options ?? {} }))
     return join as never
   }
 
-  #next<K2, V2>(
+  #addOperator<K2, V2>(
     operator: Operator<K, V, K2, V2>,
-    made: readonly [kind: string, options: Named, fn: unknown],
-    changes: Changes<K2, V2>,
+    call: readonly [kind: string, options: Named, fn: unknown],
+    changes: PlanChanges<K2, V2>,
   ): KStream<K2, V2> {
-    const [kind, options, fn] = made
+    const [kind, options, fn] = call
     const { graph, node: parent, topics } = this.#plan
     const name = graph.nameFor(kind, options.name)
     const node = graph.add(operator, { name, parents: [parent], functions: [fn] })
     const { key, value, isRekeyed = false } = changes
-    return this.#faces.stream({ type: 'stream', graph, node, key, value, isRekeyed, topics })
+    return this.#dsl.stream({ type: 'stream', graph, node, key, value, isRekeyed, topics })
   }
 }

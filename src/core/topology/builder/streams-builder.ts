@@ -5,10 +5,10 @@
 import { type Serde } from '../../../base/serde.ts'
 import { checkName, Graph, type GraphNode } from '../graph.ts'
 import { process, type Processor, type StoreHandle } from '../operators/processor.ts'
-import { keepingPlan, tableSource, storesOf } from '../operators/table.ts'
+import { materializablePlan, tableSource, storesOf } from '../operators/table.ts'
 import {
   readTopic,
-  timesOf,
+  timestampExtractorOf,
   writeTopic,
   type TimestampOf,
   type Topic,
@@ -21,16 +21,22 @@ import { type StoreSpec } from '../stores/store.ts'
 import { versionedStore } from '../stores/versioned-store.ts'
 import { TopologyError } from '../topology-error.ts'
 import { Topology } from '../topology.ts'
-import { type Faces, type GlobalKTable, type KStream, type KTable, type Named } from './faces.ts'
+import {
+  type DslFactory,
+  type GlobalKTable,
+  type KStream,
+  type KTable,
+  type Named,
+} from './faces.ts'
 import { GroupedStream } from './grouped-stream.ts'
-import { checkTopic, needSerde } from './plans.ts'
+import { checkTopic, requireSerde } from './plans.ts'
 import { Stream } from './stream.ts'
 import { Table } from './table.ts'
 
-const faces: Faces = {
-  stream: (plan) => new Stream(faces, plan),
-  table: (plan) => new Table(faces, plan),
-  grouped: (plan) => new GroupedStream(faces, plan),
+const dsl: DslFactory = {
+  stream: (plan) => new Stream(dsl, plan),
+  table: (plan) => new Table(dsl, plan),
+  grouped: (plan) => new GroupedStream(dsl, plan),
 }
 
 /**
@@ -84,9 +90,9 @@ export class StreamsBuilder {
   ): KStream<K | undefined, V> {
     const { timestamp } = options
     const name = this.#graph.nameFor('stream', options.name)
-    const node = this.#read(name, topic, { isTable: false, timestamp })
+    const node = this.#addSourceNode(name, topic, { isTable: false, timestamp })
     const { key, value } = topic
-    return faces.stream<K | undefined, V>({
+    return dsl.stream<K | undefined, V>({
       type: 'stream',
       graph: this.#graph,
       node,
@@ -104,23 +110,23 @@ export class StreamsBuilder {
   ): KTable<Present<K>, Present<V>> {
     const { historyMs, timestamp } = options
     const name = this.#graph.nameFor('table', options.name ?? options.store)
-    const key = needSerde(topic.key, name, 'keys') as unknown as Serde<Present<K>> // table keys are never undefined
-    const value = needSerde(topic.value, name, 'values') as unknown as Serde<Present<V>> // nor are table values
+    const key = requireSerde(topic.key, name, 'keys') as unknown as Serde<Present<K>> // table keys are never undefined
+    const value = requireSerde(topic.value, name, 'values') as unknown as Serde<Present<V>> // nor are table values
     if (historyMs !== undefined && options.store === undefined) {
       throw new TopologyError(
         `${name} is versioned and requires a store: table(topic, { store: '${topic.name}-rows', historyMs })`,
       )
     }
     const store = checkName(options.store ?? topic.name, 'a store')
-    const rows = keepingPlan({
+    const rows = materializablePlan({
       rows:
         historyMs === undefined
           ? tableStore(store, key, value)
           : versionedStore(store, { key, value, historyMs }),
-      isKept: options.store !== undefined,
+      isMaterialized: options.store !== undefined,
       isVersioned: historyMs !== undefined,
     })
-    const source = this.#read(`${name}-source`, topic, { isTable: true, timestamp })
+    const source = this.#addSourceNode(`${name}-source`, topic, { isTable: true, timestamp })
     const graph = this.#graph
     const node = graph.add(tableSource(rows, key), {
       name,
@@ -129,7 +135,7 @@ export class StreamsBuilder {
     })
     const topics = [topic.name]
     const table = { type: 'table', graph, node, key, value, topics, rows } as const
-    return faces.table({ ...table, closesAfterMs: undefined })
+    return dsl.table({ ...table, closesAfterMs: undefined })
   }
 
   /**
@@ -144,8 +150,8 @@ export class StreamsBuilder {
     const key = topic.key as unknown as Serde<Present<K>> // table keys are never undefined
     const value = topic.value as unknown as Serde<Present<V>> // nor are table values
     const store = tableStore(checkName(options.store ?? topic.name, 'a store'), key, value)
-    const rows = keepingPlan({ rows: store, isKept: true, isVersioned: false })
-    const source = this.#read(`${name}-source`, topic, { isTable: true, isGlobal: true })
+    const rows = materializablePlan({ rows: store, isMaterialized: true, isVersioned: false })
+    const source = this.#addSourceNode(`${name}-source`, topic, { isTable: true, isGlobal: true })
     const stores = (): readonly StoreSpec[] => [store]
     this.#graph.add(tableSource(rows, key), { name, parents: [source], stores })
     const plan = { type: 'global-table', graph: this.#graph, view: rows.view(), store } as const
@@ -159,13 +165,13 @@ export class StreamsBuilder {
   ): StoreHandle<K, V> {
     const checked = checkName(name, 'a store')
     const given = serdes as Partial<typeof serdes> | undefined // untyped JavaScript may omit the serdes
-    const key = needSerde(given?.key, `the store ${checked}`, 'keys')
-    return keyValueStore(checked, key, needSerde(given?.value, `the store ${checked}`, 'values'))
+    const key = requireSerde(given?.key, `the store ${checked}`, 'keys')
+    return keyValueStore(checked, key, requireSerde(given?.value, `the store ${checked}`, 'values'))
   }
 
   /** Adds a source node that reads a topic. Other nodes refer to it by name in `from`. */
   addSource<K, V>(name: string, topic: Topic<K, V>): this {
-    this.#read(checkName(name, 'a source'), topic, { isTable: false })
+    this.#addSourceNode(checkName(name, 'a source'), topic, { isTable: false })
     return this
   }
 
@@ -214,7 +220,7 @@ export class StreamsBuilder {
     return this
   }
 
-  #read<K, V>(
+  #addSourceNode<K, V>(
     name: string,
     topic: Topic<K, V>,
     options: {
@@ -225,7 +231,7 @@ export class StreamsBuilder {
   ): GraphNode {
     const { isGlobal = false } = options
     checkTopic(topic, name)
-    const timeOf = timesOf(topic, options)
+    const timeOf = timestampExtractorOf(topic, options)
     const role = { type: 'source', topic: topic.name, isGlobal, timeOf, serdes: topic } as const
     const functions = options.timestamp === undefined ? [] : [options.timestamp]
     return this.#graph.add(readTopic(name, topic, options), { name, role, functions })

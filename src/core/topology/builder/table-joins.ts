@@ -9,47 +9,47 @@ import {
   receiveSubscriptions,
   resolveResponses,
   subscribe,
-  subscriptions,
+  subscriptionStore,
   subscriptionSerde,
   type SubscriptionResponse,
 } from '../operators/foreign-key-join.ts'
 import { joinedWindows } from '../operators/suppress.ts'
 import { joinedPlan, joinedTable, joinTable, type JoinSide } from '../operators/table-join.ts'
-import { keepingPlan, tableSource, storesOf } from '../operators/table.ts'
+import { materializablePlan, tableSource, storesOf } from '../operators/table.ts'
 import { writeTopic, type TopicSink } from '../operators/topics.ts'
 import { tableStore } from '../stores/table-store.ts'
-import { type Faces, type ForeignKey, type KTable, type MaybeStored } from './faces.ts'
-import { checkPartner, needSerde, readInternal, type TableFace } from './plans.ts'
+import { type DslFactory, type ForeignKey, type KTable, type MaybeStored } from './faces.ts'
+import { checkOtherSide, requireSerde, addInternalSource, type KTablePlan } from './plans.ts'
 
 type JoinKind = 'join' | 'leftJoin' | 'outerJoin'
 type Joiner = (one: unknown, other: unknown, key: unknown) => unknown
-type Face = TableFace<unknown, unknown>
+type Plan = KTablePlan<unknown, unknown>
 type TableJoinOptions = MaybeStored<unknown> &
   Partial<ForeignKey<unknown, unknown, unknown, unknown>>
 
 /** Adds a table join. Values are untyped here, because the `KTable` overloads have already checked them. */
 export function joinTables<K, V>(
-  faces: Faces,
+  dsl: DslFactory,
   kind: JoinKind,
-  table: TableFace<K, V>,
+  table: KTablePlan<K, V>,
   join: {
     readonly other: KTable<unknown, unknown>
     readonly joiner: Joiner
     readonly options: unknown
   },
 ): KTable<K, unknown> {
-  const left = table as unknown as Face
-  checkPartner(left.graph, join.other, kind)
+  const left = table as unknown as Plan
+  checkOtherSide(left.graph, join.other, kind)
   const options = (join.options ?? {}) as TableJoinOptions
   const joined =
     options.foreignKey === undefined
-      ? byKey(kind, left, join.other.plan, { joiner: join.joiner, options })
-      : byForeignKey(kind, left, join.other.plan, {
+      ? primaryKeyJoin(kind, left, join.other.plan, { joiner: join.joiner, options })
+      : foreignKeyJoin(kind, left, join.other.plan, {
           joiner: join.joiner,
           options,
           foreignKey: options.foreignKey,
         })
-  return faces.table(joined as unknown as TableFace<K, unknown>)
+  return dsl.table(joined as unknown as KTablePlan<K, unknown>)
 }
 
 interface TableJoin {
@@ -57,12 +57,17 @@ interface TableJoin {
   readonly options: TableJoinOptions
 }
 
-function byKey(kind: JoinKind, left: Face, right: Face, { joiner, options }: TableJoin): Face {
+function primaryKeyJoin(
+  kind: JoinKind,
+  left: Plan,
+  right: Plan,
+  { joiner, options }: TableJoin,
+): Plan {
   const { graph } = left
   const name = graph.nameFor(kind, options.name ?? options.store)
-  const sideOf = (face: Face, isWanted: boolean): JoinSide<unknown, unknown> => {
-    if (isWanted) face.rows.wantOld(true)
-    return { plan: face.rows, view: face.rows.view(), isWanted }
+  const sideOf = (table: Plan, keepsUnmatched: boolean): JoinSide<unknown, unknown> => {
+    if (keepsUnmatched) table.rows.wantOld(true)
+    return { plan: table.rows, view: table.rows.view(), keepsUnmatched }
   }
   const one = sideOf(left, kind !== 'join')
   const other = sideOf(right, kind === 'outerJoin')
@@ -72,8 +77,8 @@ function byKey(kind: JoinKind, left: Face, right: Face, { joiner, options }: Tab
       ? undefined
       : tableStore(
           checkName(options.store, 'a store'),
-          needSerde(key, name, 'keys'),
-          needSerde(options.value, name, 'values'),
+          requireSerde(key, name, 'keys'),
+          requireSerde(options.value, name, 'values'),
         )
   const rows = joinedPlan(one, other, joiner, store)
   const functions = [joiner]
@@ -88,7 +93,7 @@ function byKey(kind: JoinKind, left: Face, right: Face, { joiner, options }: Tab
       joinTable<unknown, unknown, unknown, unknown>(
         other,
         one,
-        (value, partner, rowKey) => joiner(partner, value, rowKey),
+        (value, rightValue, rowKey) => joiner(rightValue, value, rowKey),
         rows,
       ),
       { name: `${name}-right`, parents: [right.node], stores: () => one.view.stores(), functions },
@@ -110,72 +115,72 @@ function byKey(kind: JoinKind, left: Face, right: Face, { joiner, options }: Tab
   }
 }
 
-function byForeignKey(
+function foreignKeyJoin(
   kind: JoinKind,
-  left: Face,
-  right: Face,
+  left: Plan,
+  right: Plan,
   join: TableJoin & { readonly foreignKey: (value: unknown, key: unknown) => unknown },
-): Face {
+): Plan {
   const { joiner, options, foreignKey } = join
   const { graph } = left
   const store = storeNameOf(graph, kind, options)
   const name = graph.nameFor(kind, options.name ?? store)
-  const key = needSerde(left.key, name, 'keys')
-  const partnerKey = needSerde(right.key, name, 'keys')
-  const partner = needSerde(right.value, name, 'values')
-  const value = needSerde(left.value, name, 'values')
+  const key = requireSerde(left.key, name, 'keys')
+  const rightKey = requireSerde(right.key, name, 'keys')
+  const rightValue = requireSerde(right.value, name, 'values')
+  const value = requireSerde(left.value, name, 'values')
   left.rows.wantOld(true)
   const leftView = left.rows.view()
   const rightView = right.rows.view()
-  const shape = { plan: left.rows, value, isLeft: kind === 'leftJoin' }
+  const config = { plan: left.rows, value, isLeft: kind === 'leftJoin' }
   const functions = [joiner, foreignKey]
 
   const subscriptionTopic = {
     name: `${store}-subscriptions`,
-    key: partnerKey,
+    key: rightKey,
     value: subscriptionSerde<unknown>(key),
   }
-  const known = subscriptions(`${store}-subscriptions`, key, partnerKey)
-  const subscribing = graph.add(subscribe({ ...shape, foreignKey, partnerKey }), {
+  const subscriptionSpec = subscriptionStore(`${store}-subscriptions`, key, rightKey)
+  const subscribeNode = graph.add(subscribe({ ...config, foreignKey, foreignKeySerde: rightKey }), {
     name: `${name}-subscribe`,
     parents: [left.node],
     functions,
   })
-  writeInternal(left, subscriptionTopic, {
+  addInternalSink(left, subscriptionTopic, {
     operator: name,
-    parents: [subscribing],
+    parents: [subscribeNode],
     isResponse: false,
   })
-  const respondNode = graph.add(receiveSubscriptions(known, rightView), {
+  const respondNode = graph.add(receiveSubscriptions(subscriptionSpec, rightView), {
     name: `${name}-answer`,
-    parents: [readInternal(graph, subscriptionTopic)],
-    stores: () => [known, ...rightView.stores()],
+    parents: [addInternalSource(graph, subscriptionTopic)],
+    stores: () => [subscriptionSpec, ...rightView.stores()],
   })
-  const rightChangeNode = graph.add(propagateRightChanges(known, right.rows), {
+  const rightChangeNode = graph.add(propagateRightChanges(subscriptionSpec, right.rows), {
     name: `${name}-answer-all`,
     parents: [right.node],
-    stores: () => [known],
+    stores: () => [subscriptionSpec],
   })
-  const responseTopic = { name: `${store}-answers`, key, value: responseSerde<unknown>(partner) }
+  const responseTopic = { name: `${store}-answers`, key, value: responseSerde<unknown>(rightValue) }
   const parents = [respondNode, rightChangeNode]
-  writeInternal(left, responseTopic, { operator: name, parents, isResponse: true })
-  const resolving = graph.add(resolveResponses(shape, leftView, joiner), {
+  addInternalSink(left, responseTopic, { operator: name, parents, isResponse: true })
+  const resolveNode = graph.add(resolveResponses(config, leftView, joiner), {
     name: `${name}-resolve`,
-    parents: [readInternal(graph, responseTopic)],
+    parents: [addInternalSource(graph, responseTopic)],
     stores: leftView.stores,
   })
   graph.coPartitions.push({ operator: name, topics: [subscriptionTopic.name, ...right.topics] })
   graph.coPartitions.push({ operator: name, topics: [responseTopic.name, ...left.topics] })
 
-  const joined = needSerde(options.value, name, 'values')
-  const rows = keepingPlan({
+  const joined = requireSerde(options.value, name, 'values')
+  const rows = materializablePlan({
     rows: tableStore(store, key, joined),
-    isKept: true,
+    isMaterialized: true,
     isVersioned: false,
   })
   const node = graph.add(tableSource(rows, key), {
     name,
-    parents: [resolving],
+    parents: [resolveNode],
     stores: () => storesOf(rows),
   })
   const { topics } = left
@@ -187,12 +192,12 @@ function byForeignKey(
  * Adds the sink of a subscription or response topic. Subscriptions are partitioned by the foreign key. Responses return
  * to the partition that sent the subscription.
  */
-function writeInternal(
-  { graph }: Face,
+function addInternalSink(
+  { graph }: Plan,
   topic: TopicSink<unknown, never>,
   from: {
     readonly operator: string
-    readonly parents: readonly Face['node'][]
+    readonly parents: readonly Plan['node'][]
     readonly isResponse: boolean
   },
 ): void {

@@ -3,14 +3,14 @@ import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { checkName, storeNameOf } from '../graph.ts'
 import { selectKey } from '../operators/stateless.ts'
-import { changeBuffer, suppress } from '../operators/suppress.ts'
+import { suppressBuffer, suppress } from '../operators/suppress.ts'
 import { regroup } from '../operators/table-aggregate.ts'
 import { changesToRecords, deriveTable, derivedPlan, storesOf } from '../operators/table.ts'
 import { type Present } from '../record.ts'
 import { tableStore } from '../stores/table-store.ts'
 import { TopologyError } from '../topology-error.ts'
 import {
-  type Faces,
+  type DslFactory,
   type KGroupedTable,
   type KStream,
   type KTable,
@@ -20,18 +20,18 @@ import {
   type Stored,
 } from './faces.ts'
 import { GroupedTable } from './grouped-table.ts'
-import { needSerde, type TableFace } from './plans.ts'
+import { requireSerde, type KTablePlan } from './plans.ts'
 import { joinTables } from './table-joins.ts'
 
 export class Table<K, V> implements KTable<K, V> {
-  readonly plan: TableFace<unknown, unknown>
-  readonly #plan: TableFace<K, V>
-  readonly #faces: Faces
+  readonly plan: KTablePlan<unknown, unknown>
+  readonly #plan: KTablePlan<K, V>
+  readonly #dsl: DslFactory
 
-  constructor(faces: Faces, plan: TableFace<K, V>) {
-    this.#faces = faces
+  constructor(dsl: DslFactory, plan: KTablePlan<K, V>) {
+    this.#dsl = dsl
     this.#plan = plan
-    this.plan = plan as unknown as TableFace<unknown, unknown> // the serdes would make the type invariant
+    this.plan = plan as unknown as KTablePlan<unknown, unknown> // the serdes would make the type invariant
   }
 
   filter(test: (value: V, key: K) => boolean, options: MaybeStored<V> = {}): KTable<K, V> {
@@ -69,12 +69,12 @@ export class Table<K, V> implements KTable<K, V> {
     if (key === undefined) {
       const own = this.#plan.key as Serde<Present<K>> | undefined // table keys are never undefined
       const plan = { ...stream, node: records, key: own, isRekeyed: false }
-      return this.#faces.stream<K, V | undefined>(plan)
+      return this.#dsl.stream<K, V | undefined>(plan)
     }
     const parents = [records]
     const node = graph.add(selectKey(key), { name: `${name}-key`, parents, functions: [key] })
     const plan = { ...stream, node, key: options.key, isRekeyed: true }
-    return this.#faces.stream<K2, V | undefined>(plan)
+    return this.#dsl.stream<K2, V | undefined>(plan)
   }
 
   groupBy<K2, V2>(
@@ -83,11 +83,11 @@ export class Table<K, V> implements KTable<K, V> {
   ): KGroupedTable<K2, V2> {
     const { graph, node: parent, rows } = this.#plan
     const name = graph.nameFor('groupBy', options.name)
-    const key = needSerde(options.key, name, 'keys')
+    const key = requireSerde(options.key, name, 'keys')
     rows.wantOld(true)
     const operator = regroup(rows, fn, key)
     const node = graph.add(operator, { name, parents: [parent], functions: [fn] })
-    return new GroupedTable(this.#faces, { graph, node, key, value: options.value })
+    return new GroupedTable(this.#dsl, { graph, node, key, value: options.value })
   }
 
   readonly join: KTable<K, V>['join'] = this.#joinAs('join')
@@ -116,9 +116,9 @@ export class Table<K, V> implements KTable<K, V> {
         `${name} has no suppression limit: pass { until: 'window-closes' } or { untilMs: 1000 }`,
       )
     }
-    const key = needSerde(this.#plan.key, name, 'keys')
-    const value = needSerde(this.#plan.value, name, 'values')
-    const buffer = changeBuffer(store, key, value)
+    const key = requireSerde(this.#plan.key, name, 'keys')
+    const value = requireSerde(this.#plan.value, name, 'values')
+    const buffer = suppressBuffer(store, key, value)
     const operator = suppress<K, V>({
       store: buffer,
       key,
@@ -129,27 +129,27 @@ export class Table<K, V> implements KTable<K, V> {
         : (record) => record.timestampMs,
       waitMs,
       recordCountMax: isFinal ? Infinity : (options.maxRecords ?? Infinity),
-      swallowsDeletions: isFinal,
+      dropsTombstones: isFinal,
     })
     const node = graph.add(operator, { name, parents: [parent], stores: () => [buffer] })
-    return this.#faces.table({ ...this.#plan, node })
+    return this.#dsl.table({ ...this.#plan, node })
   }
 
   #joinAs(kind: 'join' | 'leftJoin' | 'outerJoin'): never {
     const join = (other: never, joiner: never, options: never): unknown =>
-      joinTables(this.#faces, kind, this.#plan, { other, joiner, options })
+      joinTables(this.#dsl, kind, this.#plan, { other, joiner, options })
     return join as never
   }
 
   #derive<V2>(
     derive: (value: V, key: K) => V2 | undefined,
-    made: readonly [
+    call: readonly [
       kind: string,
       options: Named & { readonly store?: string; readonly value?: Serde<V2> | undefined },
       fn: unknown,
     ],
   ): KTable<K, V2> {
-    const [kind, options, fn] = made
+    const [kind, options, fn] = call
     const { graph, node: parent, key, rows: parentRows } = this.#plan
     const name = graph.nameFor(kind, options.name ?? options.store)
     const isFilter = kind !== 'mapValues'
@@ -158,8 +158,8 @@ export class Table<K, V> implements KTable<K, V> {
         ? undefined
         : tableStore(
             checkName(options.store, 'a store'),
-            needSerde(key, name, 'keys'),
-            needSerde(options.value, name, 'values'),
+            requireSerde(key, name, 'keys'),
+            requireSerde(options.value, name, 'values'),
           )
     const rows = derivedPlan(parentRows, derive, store)
     if (isFilter) graph.completions.push(() => parentRows.wantOld(false))
@@ -170,6 +170,6 @@ export class Table<K, V> implements KTable<K, V> {
       stores: () => storesOf(rows),
       functions: [fn],
     })
-    return this.#faces.table({ ...this.#plan, node, value: options.value, rows })
+    return this.#dsl.table({ ...this.#plan, node, value: options.value, rows })
   }
 }

@@ -8,8 +8,8 @@ import { type Operator, type OperatorContext } from '../operator.ts'
 import { type Change, type Present } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TableStore } from '../stores/table-store.ts'
-import { atOnce } from '../topology-error.ts'
-import { changeOutput, type ChangeOutput, type TablePlan } from './table.ts'
+import { requireSync } from '../topology-error.ts'
+import { changeOutput, type ChangeOutput, type MaterializationPlan } from './table.ts'
 
 /**
  * The functions of an aggregation. The state is `undefined` before the first value. Returning `undefined` deletes the
@@ -31,27 +31,28 @@ export function reducing<K, V>(
   reducer: (state: Present<V>, value: V, key: K) => V,
 ): Aggregation<K, V, Present<V>> {
   const reduce = (state: Present<V> | undefined, value: V, key: K): Present<V> | undefined => {
-    const result = state === undefined ? value : atOnce(reducer(state, value, copyOf(key)))
+    const result = state === undefined ? value : requireSync(reducer(state, value, copyOf(key)))
     return result as Present<V> | undefined // both types allow the same values
   }
   return { add: reduce, merge: reduce }
 }
 
 export function aggregating<K, V, A>(
-  start: () => A,
+  initializer: () => A,
   add: (state: A, value: V, key: K) => A | undefined,
   merge: (state: A, other: A, key: K) => A | undefined = (_, other) => other,
 ): Aggregation<K, V, A> {
   return {
-    add: (state = copyOf(start()), value, key) => atOnce(add(state, value, copyOf(key))),
-    merge: (state = copyOf(start()), other, key) => atOnce(merge(state, other, copyOf(key))),
+    add: (state = copyOf(initializer()), value, key) => requireSync(add(state, value, copyOf(key))),
+    merge: (state = copyOf(initializer()), other, key) =>
+      requireSync(merge(state, other, copyOf(key))),
   }
 }
 
 /** The configuration that all aggregation operators share. */
-export interface AggregateShape<K, V, A, S extends StoreSpec> {
+export interface AggregateConfig<K, V, A, S extends StoreSpec> {
   readonly store: S
-  readonly plan: Pick<TablePlan<unknown, unknown>, 'sendsOld'>
+  readonly plan: Pick<MaterializationPlan<unknown, unknown>, 'sendsOld'>
   readonly value: Serde<A>
   readonly aggregation: Aggregation<K, V, A>
   /** The index among the inputs of a cogroup, which share one store. Undefined outside a cogroup. */
@@ -60,12 +61,12 @@ export interface AggregateShape<K, V, A, S extends StoreSpec> {
 
 /** Aggregates a stream by key. Records without a key or value are dropped. */
 export function aggregate<K, V, A>(
-  shape: AggregateShape<K, V, A, StoreSpec<TableStore<K, A>>> & { readonly key: Serde<K> },
+  config: AggregateConfig<K, V, A, StoreSpec<TableStore<K, A>>> & { readonly key: Serde<K> },
 ): Operator<K | undefined, V, K, Change<A>> {
   return (context) => {
-    const store = context.open(shape.store)
-    const output = aggregateOutput(context, shape, shape.key)
-    const { add } = shape.aggregation
+    const store = context.open(config.store)
+    const output = aggregateOutput(context, config, config.key)
+    const { add } = config.aggregation
     return ({ key, value, timestampMs, headers }) => {
       if (key === undefined || value === undefined) {
         context.drop(key === undefined ? 'they have no key' : 'they have no value')
@@ -73,13 +74,13 @@ export function aggregate<K, V, A>(
       }
       const row = store.get(key)
       const old = row?.value
-      const state = add(output.changeable(old), value, key)
+      const state = add(output.forUpdate(old), value, key)
       const timeMs = row === undefined ? timestampMs : Math.max(row.timestampMs, timestampMs)
       store.put(key, state, timeMs)
       output.send({
         key,
         value: {
-          value: output.sendable(state),
+          value: output.forEmit(state),
           old: output.needsOld ? old : undefined,
           isLatest: true,
         },
@@ -99,9 +100,9 @@ export interface AggregateOutput<K, A> extends ChangeOutput<K, A> {
    * Returns the aggregate to pass to the aggregator. This is normally the stored object, so that a growing list is not
    * copied per record. It is a copy if the old value is emitted too, or must survive an aggregator that throws.
    */
-  readonly changeable: (state: A | undefined) => A | undefined
+  readonly forUpdate: (state: A | undefined) => A | undefined
   /** Returns the aggregate to forward: a copy, because the original stays in the store. */
-  readonly sendable: (state: A | undefined) => A | undefined
+  readonly forEmit: (state: A | undefined) => A | undefined
 }
 
 /**
@@ -110,14 +111,14 @@ export interface AggregateOutput<K, A> extends ChangeOutput<K, A> {
  */
 export function aggregateOutput<K, A>(
   context: OperatorContext<K, Change<A>>,
-  shape: {
-    readonly plan: Pick<TablePlan<unknown, unknown>, 'sendsOld'>
+  config: {
+    readonly plan: Pick<MaterializationPlan<unknown, unknown>, 'sendsOld'>
     readonly input: number | undefined
     readonly value: Serde<A>
   },
   key: Serde<K> | undefined,
 ): AggregateOutput<K, A> {
-  const { plan, input, value } = shape
+  const { plan, input, value } = config
   const { send, needsOld } =
     input === undefined
       ? changeOutput(context, plan, key)
@@ -128,7 +129,7 @@ export function aggregateOutput<K, A>(
   return {
     send,
     needsOld,
-    changeable: context.isForgiving || needsOld ? copy : same,
-    sendable: context.hasChildren ? copy : same,
+    forUpdate: context.isForgiving || needsOld ? copy : same,
+    forEmit: context.hasChildren ? copy : same,
   }
 }

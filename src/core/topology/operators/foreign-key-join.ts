@@ -12,15 +12,15 @@ import { crc32c } from '../../../base/crc32c.ts'
 import { around, type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
 import { type Change, keyOrNone } from '../record.ts'
-import { heldData } from '../stores/held-data.ts'
+import { storeFormat } from '../stores/held-data.ts'
 import { textFromBytes } from '../stores/order-text.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, identityOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { type OpenRows } from '../stores/time-rows.ts'
-import { atOnce } from '../topology-error.ts'
+import { type StoreBacking } from '../stores/time-rows.ts'
+import { requireSync } from '../topology-error.ts'
 import { readOptional, writeOptional } from './record-serde.ts'
-import { type TablePlan, type TableView } from './table.ts'
+import { type MaterializationPlan, type ValueGetterSupplier } from './table.ts'
 
 /**
  * What the right side does with a subscription, like `SubscriptionWrapper.Instruction` in Kafka Streams. `answer`
@@ -40,81 +40,84 @@ export interface Subscription<K> {
   readonly key: K
   readonly partition: number
   /** A hash of the left row's value. Undefined if the row was deleted. */
-  readonly version: number | undefined
+  readonly valueHash: number | undefined
 }
 
 export interface SubscriptionResponse<V> {
   readonly partition: number
-  readonly version: number | undefined
+  readonly valueHash: number | undefined
   /** The value of the right row. Undefined if there is no such row. */
   readonly value: V | undefined
 }
 
-export interface ForeignKeyShape<K, V> {
-  readonly plan: Pick<TablePlan<K, V>, 'isVersioned'>
+export interface ForeignKeyJoinConfig<K, V> {
+  readonly plan: Pick<MaterializationPlan<K, V>, 'isVersioned'>
   readonly value: Serde<V>
   readonly isLeft: boolean
 }
 
 /** Sends subscriptions when a row of the left table changes. */
 export function subscribe<K, V, KO>(
-  shape: ForeignKeyShape<K, V> & {
+  config: ForeignKeyJoinConfig<K, V> & {
     readonly foreignKey: (value: V, key: K) => KO | undefined
-    readonly partnerKey: Serde<KO>
+    readonly foreignKeySerde: Serde<KO>
   },
 ): Operator<K, Change<V>, KO | undefined, Subscription<K>> {
-  const { isLeft, foreignKey, partnerKey } = shape
-  const identity = identityWith(partnerKey)
-  const namedBy = (value: V | undefined, key: K): KO | undefined =>
-    value === undefined ? undefined : keyOrNone(partnerKey, atOnce(foreignKey(value, copyOf(key))))
+  const { isLeft, foreignKey, foreignKeySerde } = config
+  const identity = identityWith(foreignKeySerde)
+  const foreignKeyOf = (value: V | undefined, key: K): KO | undefined =>
+    value === undefined
+      ? undefined
+      : keyOrNone(foreignKeySerde, requireSync(foreignKey(value, copyOf(key))))
   return ({ forward, drop, partition }) =>
     ({ key, value: change, timestampMs, headers }) => {
       const { value, old } = change
-      const isNothing = value === undefined && old === undefined
-      if (isNothing || (shape.plan.isVersioned && !change.isLatest)) {
+      const isEmptyChange = value === undefined && old === undefined
+      if (isEmptyChange || (config.plan.isVersioned && !change.isLatest)) {
         drop()
         return
       }
-      const next = namedBy(copyOf(value), key)
-      const last = namedBy(old, key)
-      const version = versionOf(shape.value, value)
-      const send = (to: KO | undefined, instruction: Instruction): void => {
-        const subscription = { instruction, key: copyOf(key), partition, version }
-        forward({ key: to, value: subscription, timestampMs, headers })
+      const next = foreignKeyOf(copyOf(value), key)
+      const last = foreignKeyOf(old, key)
+      const valueHash = valueHashOf(config.value, value)
+      const send = (rightKey: KO | undefined, instruction: Instruction): void => {
+        const subscription = { instruction, key: copyOf(key), partition, valueHash }
+        forward({ key: rightKey, value: subscription, timestampMs, headers })
       }
-      const isMoved =
+      const hasForeignKeyChanged =
         last !== undefined && (next === undefined || identity(next) !== identity(last))
-      if (isMoved) send(last, isLeft || next !== undefined ? 'leave' : 'leave-and-answer')
+      if (hasForeignKeyChanged)
+        send(last, isLeft || next !== undefined ? 'leave' : 'leave-and-answer')
       if (isLeft) send(next, 'answer')
-      else if (next !== undefined) send(next, isMoved ? 'answer' : 'answer-if-found')
+      else if (next !== undefined) send(next, hasForeignKeyChanged ? 'answer' : 'answer-if-found')
       else if (last === undefined)
         drop(value === undefined ? undefined : 'they have no foreign key')
     }
 }
 
 /** The subscription store: the left rows that reference each right row, ordered by foreign key. */
-export class Subscriptions<K, KO> {
+export class SubscriptionStore<K, KO> {
   readonly #key: Serde<K>
   readonly #foreignKey: Serde<KO>
   readonly #rows: OrderedRows<Subscription<K>>
 
-  constructor(open: OpenRows, key: Serde<K>, foreignKey: Serde<KO>) {
+  constructor(open: StoreBacking, key: Serde<K>, foreignKey: Serde<KO>) {
     this.#key = key
     this.#foreignKey = foreignKey
     this.#rows = new OrderedRows(open, subscriptionSerde(keeping(key)))
   }
 
-  update(to: KO, subscription: Subscription<K>): void {
-    const text = this.#prefix(to) + textFromBytes(bytesOf(this.#key, subscription.key))
+  update(rightKey: KO, subscription: Subscription<K>): void {
+    const text = this.#prefix(rightKey) + textFromBytes(bytesOf(this.#key, subscription.key))
     if (subscription.instruction.startsWith('leave')) this.#rows.delete(text)
     else this.#rows.set(text, { ...subscription, key: copyOf(subscription.key) })
   }
 
   /** Iterates over the subscriptions to one right row, ordered by left key. */
-  *of(to: KO): Iterable<Subscription<K>> {
-    const prefix = this.#prefix(to)
-    for (const { text, value } of this.#rows.range(prefix)) {
-      if (!text.startsWith(prefix)) return
+  *subscribersOf(rightKey: KO): Iterable<Subscription<K>> {
+    const prefix = this.#prefix(rightKey)
+    for (const { sortKey, value } of this.#rows.range(prefix)) {
+      if (!sortKey.startsWith(prefix)) return
       yield value
     }
   }
@@ -128,23 +131,24 @@ export class Subscriptions<K, KO> {
     return []
   }
 
-  #prefix(to: KO): string {
-    const bytes = bytesOf(this.#foreignKey, to)
+  #prefix(rightKey: KO): string {
+    const bytes = bytesOf(this.#foreignKey, rightKey)
     const length = new ByteWriter(4).uint32(bytes.length).finish()
     return textFromBytes(concatBytes([length, bytes]))
   }
 }
 
-export function subscriptions<K, KO>(
+export function subscriptionStore<K, KO>(
   name: string,
   key: Serde<K>,
   foreignKey: Serde<KO>,
-): StoreSpec<Subscriptions<K, KO>> {
-  const open = (rows: OpenRows): Subscriptions<K, KO> => new Subscriptions(rows, key, foreignKey)
+): StoreSpec<SubscriptionStore<K, KO>> {
+  const open = (rows: StoreBacking): SubscriptionStore<K, KO> =>
+    new SubscriptionStore(rows, key, foreignKey)
   return {
     name,
     isOrdered: true,
-    holds: heldData('subscriptions', { key, foreignKey }),
+    holds: storeFormat('subscriptions', { key, foreignKey }),
     retentionMs: undefined,
     open,
     written: { key, value: foreignKey },
@@ -153,23 +157,23 @@ export function subscriptions<K, KO>(
 
 /** Stores the subscriptions to this partition's right rows, and responds to those that request it. */
 export function receiveSubscriptions<K, KO, VO>(
-  store: StoreSpec<Subscriptions<K, KO>>,
-  partners: TableView<KO, VO>,
+  store: StoreSpec<SubscriptionStore<K, KO>>,
+  rightTable: ValueGetterSupplier<KO, VO>,
 ): Operator<KO | undefined, Subscription<K>, K, SubscriptionResponse<VO>> {
   return (context) => {
-    const known = context.open(store)
-    const { get } = partners.open(context)
-    return ({ key: to, value: subscription, timestampMs, headers }) => {
-      const { instruction, key, partition, version } = subscription
-      if (to !== undefined) known.update(to, subscription)
-      const partner = to === undefined ? undefined : get(to)
-      if (instruction === 'leave' || (instruction === 'answer-if-found' && partner === undefined))
+    const subscribers = context.open(store)
+    const { get } = rightTable.open(context)
+    return ({ key: rightKey, value: subscription, timestampMs, headers }) => {
+      const { instruction, key, partition, valueHash } = subscription
+      if (rightKey !== undefined) subscribers.update(rightKey, subscription)
+      const right = rightKey === undefined ? undefined : get(rightKey)
+      if (instruction === 'leave' || (instruction === 'answer-if-found' && right === undefined))
         return
-      const value = instruction === 'leave-and-answer' ? undefined : partner?.value
-      const timeMs = Math.max(timestampMs, partner?.timestampMs ?? 0)
+      const value = instruction === 'leave-and-answer' ? undefined : right?.value
+      const timeMs = Math.max(timestampMs, right?.timestampMs ?? 0)
       context.forward({
         key,
-        value: { partition, version, value },
+        value: { partition, valueHash, value },
         timestampMs: timeMs,
         headers,
       })
@@ -179,18 +183,18 @@ export function receiveSubscriptions<K, KO, VO>(
 
 /** Sends a response to every subscriber when a row of the right table changes. */
 export function propagateRightChanges<K, KO, VO>(
-  store: StoreSpec<Subscriptions<K, KO>>,
-  plan: Pick<TablePlan<KO, VO>, 'isVersioned'>,
+  store: StoreSpec<SubscriptionStore<K, KO>>,
+  plan: Pick<MaterializationPlan<KO, VO>, 'isVersioned'>,
 ): Operator<KO, Change<VO>, K, SubscriptionResponse<VO>> {
   return (context) => {
-    const known = context.open(store)
-    return ({ key: to, value: change, timestampMs, headers }) => {
+    const subscribers = context.open(store)
+    return ({ key: rightKey, value: change, timestampMs, headers }) => {
       if (plan.isVersioned && !change.isLatest) {
         context.drop()
         return
       }
-      for (const { key, partition, version } of known.of(to)) {
-        const value = { partition, version, value: copyOf(change.value) }
+      for (const { key, partition, valueHash } of subscribers.subscribersOf(rightKey)) {
+        const value = { partition, valueHash, value: copyOf(change.value) }
         context.forward({ key: copyOf(key), value, timestampMs, headers })
       }
     }
@@ -199,26 +203,28 @@ export function propagateRightChanges<K, KO, VO>(
 
 /** Joins each response with the left row that it was created for. Stale responses are dropped. */
 export function resolveResponses<K, V, VO, V2>(
-  shape: ForeignKeyShape<K, V>,
-  rows: TableView<K, V>,
-  joiner: (value: V, partner: VO | undefined, key: K) => V2,
+  config: ForeignKeyJoinConfig<K, V>,
+  rows: ValueGetterSupplier<K, V>,
+  joiner: (value: V, right: VO | undefined, key: K) => V2,
 ): Operator<K, SubscriptionResponse<VO>, K, V2 | undefined> {
   return (context: OperatorContext<K, V2 | undefined>) => {
     const { get } = rows.open(context)
     return ({ key, value: response, timestampMs, headers }) => {
       const row = get(key)
-      if (versionOf(shape.value, row?.value) !== response.version) {
+      if (valueHashOf(config.value, row?.value) !== response.valueHash) {
         context.drop()
         return
       }
-      const isJoined = row !== undefined && (response.value !== undefined || shape.isLeft)
-      const value = isJoined ? atOnce(joiner(row.value, response.value, copyOf(key))) : undefined
+      const isJoined = row !== undefined && (response.value !== undefined || config.isLeft)
+      const value = isJoined
+        ? requireSync(joiner(row.value, response.value, copyOf(key)))
+        : undefined
       context.forward({ key, value, timestampMs, headers })
     }
   }
 }
 
-function versionOf<V>(serde: Serde<V>, value: V | undefined): number | undefined {
+function valueHashOf<V>(serde: Serde<V>, value: V | undefined): number | undefined {
   const bytes = value === undefined ? undefined : serde.serialize(copyOf(value))
   return bytes === undefined ? undefined : crc32c(bytes)
 }
@@ -227,18 +233,18 @@ export function subscriptionSerde<K>(key: Serde<K>): Serde<Subscription<K>> {
   const serde: Serde<Subscription<K>> = {
     serialize: (subscription) => {
       const writer = new ByteWriter(32).uint8(instructions.indexOf(subscription.instruction))
-      writer.int32(subscription.partition).varint(subscription.version ?? -1)
+      writer.int32(subscription.partition).varint(subscription.valueHash ?? -1)
       return writer.bytes(bytesOf(key, subscription.key)).finish()
     },
     deserialize: (bytes) => {
       const reader = new ByteReader(bytes ?? new Uint8Array(0))
       const instruction = instructions[reader.uint8()] ?? 'leave'
       const partition = reader.int32()
-      const version = reader.varint()
+      const valueHash = reader.varint()
       return {
         instruction,
         partition,
-        version: version < 0 ? undefined : version,
+        valueHash: valueHash < 0 ? undefined : valueHash,
         key: key.deserialize(reader.bytes(reader.remaining)),
       }
     },
@@ -249,7 +255,7 @@ export function subscriptionSerde<K>(key: Serde<K>): Serde<Subscription<K>> {
 export function responseSerde<V>(value: Serde<V>): Serde<SubscriptionResponse<V>> {
   const serde: Serde<SubscriptionResponse<V>> = {
     serialize: (response) => {
-      const writer = new ByteWriter(32).int32(response.partition).varint(response.version ?? -1)
+      const writer = new ByteWriter(32).int32(response.partition).varint(response.valueHash ?? -1)
       writeOptional(
         writer,
         response.value === undefined ? undefined : value.serialize(response.value),
@@ -259,12 +265,12 @@ export function responseSerde<V>(value: Serde<V>): Serde<SubscriptionResponse<V>
     deserialize: (bytes) => {
       const reader = new ByteReader(bytes ?? new Uint8Array(0))
       const partition = reader.int32()
-      const version = reader.varint()
-      const partner = readOptional(reader)
+      const valueHash = reader.varint()
+      const right = readOptional(reader)
       return {
         partition,
-        version: version < 0 ? undefined : version,
-        value: partner === undefined ? undefined : value.deserialize(partner),
+        valueHash: valueHash < 0 ? undefined : valueHash,
+        value: right === undefined ? undefined : value.deserialize(right),
       }
     },
   }

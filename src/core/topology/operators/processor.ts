@@ -7,7 +7,7 @@ import { type Operator, type Punctuation, type TaskTime } from '../operator.ts'
 import { noHeaders, type RecordHeader, type StreamRecord } from '../record.ts'
 import { type KeyValueStore } from '../stores/key-value-store.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { atOnce, blame, TopologyError } from '../topology-error.ts'
+import { requireSync, toOperatorError, TopologyError } from '../topology-error.ts'
 
 /** A handle to a processor's state store, returned by `builder.store`. */
 export type StoreHandle<K, V> = StoreSpec<KeyValueStore<K, V>>
@@ -88,25 +88,25 @@ export function process<K, V, K2, V2>(
       const given: unknown = record // a bare key or value from untyped JavaScript would become a tombstone
       if (typeof given !== 'object' || given === null || !('value' in given || 'key' in given))
         throw new TypeError('forward takes { key, value }')
-      const ownMs = record.timestampMs ?? timestampMs
-      if (ownMs !== timestampMs && !(Number.isSafeInteger(ownMs) && ownMs >= 0))
+      const forwardedMs = record.timestampMs ?? timestampMs
+      if (forwardedMs !== timestampMs && !(Number.isSafeInteger(forwardedMs) && forwardedMs >= 0))
         throw new RangeError(
-          `it forwarded the timestamp ${String(ownMs)}, which is not an integer in milliseconds`,
+          `it forwarded the timestamp ${String(forwardedMs)}, which is not an integer in milliseconds`,
         )
       // The input record's own timestamp was already accepted by its source, however far ahead it is.
-      if (ownMs > timestampMs && context.isTooFarAhead(ownMs)) {
+      if (forwardedMs > timestampMs && context.isTooFarAhead(forwardedMs)) {
         context.drop('their timestamp is too far in the future')
         return
       }
-      const full: StreamRecord<K2, V2> = {
+      const output: StreamRecord<K2, V2> = {
         // The processor may keep using the record after forwarding it.
         key: copyOf(record.key),
         value: copyOf(record.value),
-        timestampMs: ownMs,
+        timestampMs: forwardedMs,
         headers: record.headers === undefined ? headers : copyOf(record.headers),
       }
-      if (child === undefined) context.forward(full)
-      else context.forwardTo(child, full)
+      if (child === undefined) context.forward(output)
+      else context.forwardTo(child, output)
     }
     const run: (record: StreamRecord<K, V>) => unknown = processor({
       forward,
@@ -122,9 +122,9 @@ export function process<K, V, K2, V2>(
           timestampMs = nowMs
           headers = noHeaders
           try {
-            atOnce(punctuate(nowMs))
+            requireSync(punctuate(nowMs))
           } catch (error) {
-            throw blame(name, 'process', error)
+            throw toOperatorError(name, 'process', error)
           }
         }),
       time: context.time,
@@ -138,7 +138,7 @@ export function process<K, V, K2, V2>(
     return (record) => {
       timestampMs = record.timestampMs
       headers = record.headers
-      atOnce(run({ ...record, headers: copyOf(headers) }))
+      requireSync(run({ ...record, headers: copyOf(headers) }))
     }
   }
 }

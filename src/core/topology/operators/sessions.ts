@@ -10,9 +10,9 @@ import { noHeaders, type Change, type RecordHeader } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TimeEntry } from '../stores/time-rows.ts'
 import { type WindowStore } from '../stores/window-store.ts'
-import { aggregateOutput, type AggregateShape } from './aggregate.ts'
+import { aggregateOutput, type AggregateConfig } from './aggregate.ts'
 
-export interface SessionShape<K, V, A> extends AggregateShape<
+export interface SessionConfig<K, V, A> extends AggregateConfig<
   K,
   V,
   A,
@@ -24,14 +24,14 @@ export interface SessionShape<K, V, A> extends AggregateShape<
 }
 
 export function aggregateSessions<K, V, A>(
-  shape: SessionShape<K, V, A>,
+  config: SessionConfig<K, V, A>,
 ): Operator<K | undefined, V, Windowed<K>, Change<A>> {
-  const { gapMs, graceMs } = shape.window
-  const { isFinal, aggregation } = shape
+  const { gapMs, graceMs } = config.window
+  const { isFinal, aggregation } = config
   return (context) => {
-    const store = context.open(shape.store)
-    const output = aggregateOutput(context, shape, isFinal ? undefined : shape.windowed)
-    const input = isFinal ? 0 : shape.input
+    const store = context.open(config.store)
+    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
+    const input = isFinal ? 0 : config.input
     const send = (key: Windowed<K>, value: A | undefined, old: A | undefined): void => {
       if (isFinal) return
       const window = { ...key, key: copyOf(key.key) }
@@ -39,9 +39,9 @@ export function aggregateSessions<K, V, A>(
       output.send({ key: window, value: change, timestampMs: key.endMs, headers: noHeaders })
     }
     const sendFinal = (toMs: number, headers: readonly RecordHeader[]): void => {
-      for (const { key, row } of store.closing(toMs)) {
-        const { timeMs: endMs, otherMs: startMs } = row
-        const value = { value: copyWith(shape.value, row.value), old: undefined, isLatest: true }
+      for (const { key, row } of store.takeClosed(toMs)) {
+        const { timeMs: endMs, secondaryMs: startMs } = row
+        const value = { value: copyWith(config.value, row.value), old: undefined, isLatest: true }
         context.forward({ key: { key, startMs, endMs }, value, timestampMs: endMs, headers })
       }
     }
@@ -52,30 +52,30 @@ export function aggregateSessions<K, V, A>(
       }
       const closedMs = store.rows.advance(timestampMs, input) - graceMs - gapMs
       if (isFinal) sendFinal(closedMs - 1, headers)
-      const touched = touchedBy(store, key, { timestampMs, gapMs, closedMs })
+      const merging = sessionsToMerge(store, key, { timestampMs, gapMs, closedMs })
       let startMs = timestampMs
       let endMs = timestampMs
       let state: A | undefined
-      for (const session of touched) {
-        startMs = Math.min(startMs, session.otherMs)
+      for (const session of merging) {
+        startMs = Math.min(startMs, session.secondaryMs)
         endMs = Math.max(endMs, session.timeMs)
-        state = aggregation.merge(state, copyWith(shape.value, session.value), key)
+        state = aggregation.merge(state, copyWith(config.value, session.value), key)
       }
       if (endMs < closedMs) {
         context.drop('they arrived too late')
         return
       }
       if (startMs !== endMs) {
-        for (const session of touched) {
+        for (const session of merging) {
           store.put(key, session.timeMs, undefined, 0)
-          const window = { key, startMs: session.otherMs, endMs: session.timeMs }
+          const window = { key, startMs: session.secondaryMs, endMs: session.timeMs }
           send(window, undefined, session.value)
         }
       }
       const result = aggregation.add(state, value, key)
       store.put(key, endMs, result, startMs)
-      if (isFinal) store.noteOpen(key, endMs, startMs)
-      send({ key, startMs, endMs }, output.sendable(result), undefined)
+      if (isFinal) store.trackOpen(key, endMs, startMs)
+      send({ key, startMs, endMs }, output.forEmit(result), undefined)
     }
   }
 }
@@ -84,7 +84,7 @@ export function aggregateSessions<K, V, A>(
  * Returns the sessions within the gap of a record, oldest first. A late record is first compared with the open sessions
  * only, which avoids a search of the whole history.
  */
-function touchedBy<K, A>(
+function sessionsToMerge<K, A>(
   store: WindowStore<K, A>,
   key: K,
   at: {
@@ -95,7 +95,7 @@ function touchedBy<K, A>(
 ): readonly TimeEntry<A>[] {
   const { timestampMs, gapMs, closedMs } = at
   const { lastMs } = store.rows // other inputs may be ahead, as may sessions that survived a crash
-  const touches = (session: TimeEntry<A>): boolean => session.otherMs <= timestampMs + gapMs
-  if (timestampMs < closedMs && !store.range(key, closedMs, lastMs).some(touches)) return []
-  return store.range(key, timestampMs - gapMs, lastMs).filter(touches)
+  const isWithinGap = (session: TimeEntry<A>): boolean => session.secondaryMs <= timestampMs + gapMs
+  if (timestampMs < closedMs && !store.range(key, closedMs, lastMs).some(isWithinGap)) return []
+  return store.range(key, timestampMs - gapMs, lastMs).filter(isWithinGap)
 }

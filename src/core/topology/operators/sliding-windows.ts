@@ -16,7 +16,7 @@ import { type Change, type StreamRecord } from '../record.ts'
 import { type TimeEntry } from '../stores/time-rows.ts'
 import { type Windowed } from '../../../base/serde.ts'
 import { aggregateOutput } from './aggregate.ts'
-import { finalResults, type WindowShape } from './windows.ts'
+import { finalResults, type WindowConfig } from './windows.ts'
 
 interface RecordWithKey<K, V> extends StreamRecord<K, V> {
   readonly key: K
@@ -30,15 +30,15 @@ type Update<K, V, A> = (
 ) => void
 
 export function aggregateSliding<K, V, A>(
-  shape: WindowShape<K, V, A>,
+  config: WindowConfig<K, V, A>,
 ): Operator<K | undefined, V, Windowed<K>, Change<A>> {
-  const { sizeMs, graceMs } = shape.window
-  const { isFinal, aggregation } = shape
+  const { sizeMs, graceMs } = config.window
+  const { isFinal, aggregation } = config
   return (context) => {
-    const store = context.open(shape.store)
-    const output = aggregateOutput(context, shape, isFinal ? undefined : shape.windowed)
-    const sendFinal = finalResults(context, store, shape)
-    const input = isFinal ? 0 : shape.input
+    const store = context.open(config.store)
+    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
+    const sendFinal = finalResults(context, store, config)
+    const input = isFinal ? 0 : config.input
     let closedMs = 0
 
     const write = (
@@ -52,10 +52,10 @@ export function aggregateSliding<K, V, A>(
       },
     ): void => {
       const { key, headers } = record
-      if (isFinal && row.isNew) store.noteOpen(key, startMs, 0)
+      if (isFinal && row.isNew) store.trackOpen(key, startMs, 0)
       store.put(key, startMs, row.value, row.timeMs)
       if (isFinal) return
-      const change = { value: output.sendable(row.value), old: row.old, isLatest: true }
+      const change = { value: output.forEmit(row.value), old: row.old, isLatest: true }
       const window = { key: copyOf(key), startMs, endMs: startMs + sizeMs }
       output.send({ key: window, value: change, timestampMs: row.timeMs, headers })
     }
@@ -67,16 +67,16 @@ export function aggregateSliding<K, V, A>(
       const isNew = from?.timeMs !== startMs
       // A new window starts from a copy of the aggregate, because the other window keeps the original.
       const state = isNew
-        ? from && copyWith(shape.value, from.value)
-        : output.changeable(from.value)
+        ? from && copyWith(config.value, from.value)
+        : output.forUpdate(from.value)
       const value = aggregation.add(state, copyOf(record.value), record.key)
       const old = output.needsOld ? from?.value : undefined
-      const timeMs = Math.max(from?.otherMs ?? 0, record.timestampMs)
+      const timeMs = Math.max(from?.secondaryMs ?? 0, record.timestampMs)
       write(record, startMs, { value, old, timeMs, isNew })
     }
     const createRightWindow = (record: RecordWithKey<K, V>, from: TimeEntry<A>): void => {
-      const value = copyWith(shape.value, from.value)
-      const row = { value, old: undefined, timeMs: from.otherMs, isNew: true }
+      const value = copyWith(config.value, from.value)
+      const row = { value, old: undefined, timeMs: from.secondaryMs, isNew: true }
       write(record, record.timestampMs + 1, row)
     }
 
@@ -92,13 +92,13 @@ export function aggregateSliding<K, V, A>(
         return
       }
       const present = { ...record, key }
-      const near = store.range(key, Math.max(0, timestampMs - 2 * sizeMs), timestampMs + 1)
+      const nearby = store.range(key, Math.max(0, timestampMs - 2 * sizeMs), timestampMs + 1)
       if (timestampMs < sizeMs) {
-        addEarly(present, near, update, createRightWindow)
+        addEarly(present, nearby, update, createRightWindow)
         return
       }
       if (isFinal) sendFinal(closedMs - sizeMs - 1, headers)
-      addSliding(present, { near, sizeMs }, update, createRightWindow)
+      addSliding(present, { nearby, sizeMs }, update, createRightWindow)
     }
   }
 }
@@ -106,45 +106,45 @@ export function aggregateSliding<K, V, A>(
 /** Adds the record to the existing windows that contain it, newest first, and then creates the new windows. */
 function addSliding<K, V, A>(
   record: RecordWithKey<K, V>,
-  windows: { readonly near: readonly TimeEntry<A>[]; readonly sizeMs: number },
+  windows: { readonly nearby: readonly TimeEntry<A>[]; readonly sizeMs: number },
   update: Update<K, V, A>,
   createRightWindow: (record: RecordWithKey<K, V>, from: TimeEntry<A>) => void,
 ): void {
-  const { near, sizeMs } = windows
+  const { nearby, sizeMs } = windows
   const { timestampMs } = record
   let after: TimeEntry<A> | undefined // the newest window that contains the record and may contain later ones
   let before: TimeEntry<A> | undefined // the newest window that ended before the record
-  let hasOwn = false
-  let forerunnerMs: number | undefined
-  for (let at = near.length - 1; at >= 0; at--) {
-    const window = near[at]
+  let hasLeftWindow = false
+  let previousRecordMs: number | undefined
+  for (let at = nearby.length - 1; at >= 0; at--) {
+    const window = nearby[at]
     if (window === undefined || window.timeMs > timestampMs) continue
     const endMs = window.timeMs + sizeMs
     if (endMs < timestampMs) {
       before = window
-      forerunnerMs = window.otherMs
+      previousRecordMs = window.secondaryMs
       break
     }
     update(record, window.timeMs, window)
     if (endMs > timestampMs) after ??= window
     else {
-      hasOwn = true
-      if (window.otherMs >= timestampMs) return // a second record with this timestamp creates no window
-      forerunnerMs = window.otherMs
+      hasLeftWindow = true
+      if (window.secondaryMs >= timestampMs) return // a second record with this timestamp creates no window
+      previousRecordMs = window.secondaryMs
     }
   }
-  const ownMs = timestampMs - sizeMs
-  const has = (startMs: number): boolean => near.some(({ timeMs }) => timeMs === startMs)
-  if (forerunnerMs !== undefined) {
-    const startMs = forerunnerMs + 1
+  const leftStartMs = timestampMs - sizeMs
+  const has = (startMs: number): boolean => nearby.some(({ timeMs }) => timeMs === startMs)
+  if (previousRecordMs !== undefined) {
+    const startMs = previousRecordMs + 1
     // If this window starts where the record's left window does, they are the same window.
-    if (startMs > ownMs && !has(startMs)) update(record, startMs, undefined)
+    if (startMs > leftStartMs && !has(startMs)) update(record, startMs, undefined)
   }
-  if (!hasOwn) {
-    const isNear = forerunnerMs !== undefined && forerunnerMs >= ownMs
-    update(record, ownMs, isNear ? before : undefined)
+  if (!hasLeftWindow) {
+    const isNear = previousRecordMs !== undefined && previousRecordMs >= leftStartMs
+    update(record, leftStartMs, isNear ? before : undefined)
   }
-  if (after !== undefined && after.otherMs > timestampMs && !has(timestampMs + 1)) {
+  if (after !== undefined && after.secondaryMs > timestampMs && !has(timestampMs + 1)) {
     createRightWindow(record, after)
   }
 }
@@ -152,25 +152,25 @@ function addSliding<K, V, A>(
 /** Like `addSliding`, for a record whose timestamp is below the time difference d. `[0, d]` is updated last. */
 function addEarly<K, V, A>(
   record: RecordWithKey<K, V>,
-  near: readonly TimeEntry<A>[],
+  nearby: readonly TimeEntry<A>[],
   update: Update<K, V, A>,
   createRightWindow: (record: RecordWithKey<K, V>, from: TimeEntry<A>) => void,
 ): void {
   const { timestampMs } = record
-  const first = near[0]?.timeMs === 0 ? near[0] : undefined
+  const first = nearby[0]?.timeMs === 0 ? nearby[0] : undefined
   let after: TimeEntry<A> | undefined
-  for (const window of near) {
+  for (const window of nearby) {
     if (window.timeMs === 0 || window.timeMs > timestampMs) continue
     after = window
     update(record, window.timeMs, window)
   }
-  if (after === undefined && first !== undefined && first.otherMs > timestampMs) after = first
-  const has = (startMs: number): boolean => near.some(({ timeMs }) => timeMs === startMs)
-  if (after !== undefined && after.otherMs > timestampMs && !has(timestampMs + 1)) {
+  if (after === undefined && first !== undefined && first.secondaryMs > timestampMs) after = first
+  const has = (startMs: number): boolean => nearby.some(({ timeMs }) => timeMs === startMs)
+  if (after !== undefined && after.secondaryMs > timestampMs && !has(timestampMs + 1)) {
     createRightWindow(record, after)
   }
-  if (first !== undefined && first.otherMs < timestampMs && !has(first.otherMs + 1)) {
-    update(record, first.otherMs + 1, undefined)
+  if (first !== undefined && first.secondaryMs < timestampMs && !has(first.secondaryMs + 1)) {
+    update(record, first.secondaryMs + 1, undefined)
   }
   update(record, 0, first)
 }

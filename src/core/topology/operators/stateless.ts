@@ -4,14 +4,15 @@
  */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Operator } from '../operator.ts'
-import { atOnce, pairOf } from '../topology-error.ts'
+import { requireSync, requirePair } from '../topology-error.ts'
 
-export type Test<K, V> = (value: V, key: K) => boolean
+export type Predicate<K, V> = (value: V, key: K) => boolean
 
-export function filter<K, V>(test: Test<K, V>, passes = true): Operator<K, V, K, V> {
+export function filter<K, V>(predicate: Predicate<K, V>, passes = true): Operator<K, V, K, V> {
   return ({ forward }) =>
     (record) => {
-      if (atOnce(test(copyOf(record.value), copyOf(record.key))) === passes) forward(record)
+      if (requireSync(predicate(copyOf(record.value), copyOf(record.key))) === passes)
+        forward(record)
     }
 }
 
@@ -20,7 +21,7 @@ export function map<K, V, K2, V2>(
 ): Operator<K, V, K2, V2> {
   return ({ forward }) =>
     ({ key, value, timestampMs, headers }) => {
-      const pair = pairOf(fn(value, key))
+      const pair = requirePair(fn(value, key))
       forward({ key: pair[0], value: pair[1], timestampMs, headers })
     }
 }
@@ -28,7 +29,7 @@ export function map<K, V, K2, V2>(
 export function mapValues<K, V, V2>(fn: (value: V, key: K) => V2): Operator<K, V, K, V2> {
   return ({ forward }) =>
     ({ key, value, timestampMs, headers }) => {
-      forward({ key, value: atOnce(fn(value, copyOf(key))), timestampMs, headers })
+      forward({ key, value: requireSync(fn(value, copyOf(key))), timestampMs, headers })
     }
 }
 
@@ -37,8 +38,8 @@ export function flatMap<K, V, K2, V2>(
 ): Operator<K, V, K2, V2> {
   return ({ forward }) =>
     ({ key, value, timestampMs, headers }) => {
-      for (const pair of atOnce(fn(value, key))) {
-        const [newKey, newValue] = pairOf(pair)
+      for (const pair of requireSync(fn(value, key))) {
+        const [newKey, newValue] = requirePair(pair)
         // The function may return the same object in several pairs.
         forward({ key: copyOf(newKey), value: copyOf(newValue), timestampMs, headers })
       }
@@ -50,7 +51,7 @@ export function flatMapValues<K, V, V2>(
 ): Operator<K, V, K, V2> {
   return ({ forward }) =>
     ({ key, value, timestampMs, headers }) => {
-      for (const item of atOnce(fn(value, copyOf(key)))) {
+      for (const item of requireSync(fn(value, copyOf(key)))) {
         forward({ key: copyOf(key), value: copyOf(item), timestampMs, headers })
       }
     }
@@ -59,39 +60,39 @@ export function flatMapValues<K, V, V2>(
 export function selectKey<K, V, K2>(fn: (value: V, key: K) => K2): Operator<K, V, K2, V> {
   return ({ forward }) =>
     ({ key, value, timestampMs, headers }) => {
-      forward({ key: atOnce(fn(copyOf(value), key)), value, timestampMs, headers })
+      forward({ key: requireSync(fn(copyOf(value), key)), value, timestampMs, headers })
     }
 }
 
 export function peek<K, V>(fn: (value: V, key: K) => unknown): Operator<K, V, K, V> {
   return ({ forward }) =>
     (record) => {
-      atOnce(fn(copyOf(record.value), copyOf(record.key)))
+      requireSync(fn(copyOf(record.value), copyOf(record.key)))
       forward(record)
     }
 }
 
 export function forEach<K, V>(fn: (value: V, key: K) => unknown): Operator<K, V, never, never> {
   return () => (record) => {
-    atOnce(fn(record.value, record.key))
+    requireSync(fn(record.value, record.key))
   }
 }
 
 /** Forwards each record to the first child whose predicate matches, or else to the child `otherwise`. */
 export function split<K, V>(
-  branches: readonly (readonly [child: string, test: Test<K, V>])[],
+  branches: readonly (readonly [child: string, test: Predicate<K, V>])[],
   otherwise: string,
 ): Operator<K, V, K, V> {
   return ({ forwardTo }) =>
     (record) => {
-      const branch = branches.find(([, test]) =>
-        atOnce(test(copyOf(record.value), copyOf(record.key))),
+      const branch = branches.find(([, predicate]) =>
+        requireSync(predicate(copyOf(record.value), copyOf(record.key))),
       )
       forwardTo(branch === undefined ? otherwise : branch[0], record)
     }
 }
 
 /** Forwards every record unchanged. Used for merge nodes and branches. */
-export function pass<K, V>(): Operator<K, V, K, V> {
+export function passThrough<K, V>(): Operator<K, V, K, V> {
   return ({ forward }) => forward
 }

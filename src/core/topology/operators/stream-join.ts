@@ -9,13 +9,13 @@ import { copyOf, keeping } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
 import { type RecordHeader } from '../record.ts'
-import { bytesFromText, textFromBytes, timeOfText, timeText } from '../stores/order-text.ts'
-import { heldData } from '../stores/held-data.ts'
+import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from '../stores/order-text.ts'
+import { storeFormat } from '../stores/held-data.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { TimeRows, type OpenRows } from '../stores/time-rows.ts'
-import { atOnce } from '../topology-error.ts'
+import { TimeRows, type StoreBacking } from '../stores/time-rows.ts'
+import { requireSync } from '../topology-error.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 
 export interface JoinWindow {
@@ -29,41 +29,41 @@ export class JoinStore<K, V> {
   /** The records by timestamp. The stored stream time is that of both sides. */
   readonly rows: TimeRows<K, V>
   readonly #key: Serde<K>
-  readonly #lonely: OrderedRows<V[]> | undefined
+  readonly #unmatched: OrderedRows<V[]> | undefined
 
-  constructor(open: OpenRows, shape: JoinStoreShape<K, V>) {
-    this.#key = shape.key
-    this.rows = new TimeRows(open, shape)
-    this.#lonely = shape.keepsLonely
-      ? new OrderedRows(open, listSerde(keeping(shape.value)))
+  constructor(open: StoreBacking, config: JoinStoreConfig<K, V>) {
+    this.#key = config.key
+    this.rows = new TimeRows(open, config)
+    this.#unmatched = config.keepsUnmatched
+      ? new OrderedRows(open, listSerde(keeping(config.value)))
       : undefined
   }
 
-  addLonely(key: K, timeMs: number, value: V): void {
-    const text = timeText(timeMs) + textFromBytes(bytesOf(this.#key, key))
-    this.#lonely?.set(text, [...(this.#lonely.get(text) ?? []), value])
+  addUnmatched(key: K, timeMs: number, value: V): void {
+    const sortKey = timeSortKey(timeMs) + textFromBytes(bytesOf(this.#key, key))
+    this.#unmatched?.set(sortKey, [...(this.#unmatched.get(sortKey) ?? []), value])
   }
 
   /** Removes the records with this key and timestamp from the unmatched index. */
-  dropLonely(key: K, timeMs: number): void {
-    this.#lonely?.delete(timeText(timeMs) + textFromBytes(bytesOf(this.#key, key)))
+  markMatched(key: K, timeMs: number): void {
+    this.#unmatched?.delete(timeSortKey(timeMs) + textFromBytes(bytesOf(this.#key, key)))
   }
 
   /** Removes and returns the unmatched records older than `beforeMs`, ordered by timestamp and key. */
-  takeLonely(beforeMs: number): readonly Lonely<K, V>[] {
-    const taken: Lonely<K, V>[] = []
-    if (this.#lonely === undefined || beforeMs <= 0) return taken
-    for (const { text, value } of this.#lonely.range('', timeText(beforeMs))) {
-      this.#lonely.delete(text)
-      const key = this.#key.deserialize(bytesFromText(text.slice(8)))
-      taken.push({ key, text, timeMs: timeOfText(text), values: value })
+  takeUnmatched(beforeMs: number): readonly UnmatchedRecords<K, V>[] {
+    const taken: UnmatchedRecords<K, V>[] = []
+    if (this.#unmatched === undefined || beforeMs <= 0) return taken
+    for (const { sortKey, value } of this.#unmatched.range('', timeSortKey(beforeMs))) {
+      this.#unmatched.delete(sortKey)
+      const key = this.#key.deserialize(bytesFromText(sortKey.slice(8)))
+      taken.push({ key, sortKey, timeMs: timeOfSortKey(sortKey), values: value })
     }
     return taken
   }
 
   flush(): void {
     this.rows.flush()
-    this.#lonely?.flush()
+    this.#unmatched?.flush()
   }
 
   /** This store is a buffer and is not queryable. */
@@ -72,33 +72,33 @@ export class JoinStore<K, V> {
   }
 }
 
-interface Lonely<K, V> {
+interface UnmatchedRecords<K, V> {
   readonly key: K
-  readonly text: string
+  readonly sortKey: string
   readonly timeMs: number
   readonly values: readonly V[]
 }
 
-interface JoinStoreShape<K, V> {
+interface JoinStoreConfig<K, V> {
   readonly key: Serde<K>
   readonly value: Serde<V>
   readonly bucketMs: number
-  readonly keepsLonely: boolean
+  readonly keepsUnmatched: boolean
 }
 
 export function joinStore<K, V>(
   name: string,
   window: JoinWindow,
-  shape: Omit<JoinStoreShape<K, V>, 'bucketMs'>,
+  config: Omit<JoinStoreConfig<K, V>, 'bucketMs'>,
 ): StoreSpec<JoinStore<K, V>> {
   const spanMs = window.beforeMs + window.afterMs
-  const open = (rows: OpenRows): JoinStore<K, V> =>
-    new JoinStore(rows, { ...shape, bucketMs: spanMs + 1 })
-  const holds = heldData(`records of a join within ${spanMs} ms`, shape)
+  const open = (rows: StoreBacking): JoinStore<K, V> =>
+    new JoinStore(rows, { ...config, bucketMs: spanMs + 1 })
+  const holds = storeFormat(`records of a join within ${spanMs} ms`, config)
   const retentionMs = spanMs + window.graceMs + 1
   const bucketLifeMs = retentionMs + spanMs + 1
-  const isOrdered = shape.keepsLonely
-  return { name, isOrdered, holds, retentionMs, bucketLifeMs, open, written: shape }
+  const isOrdered = config.keepsUnmatched
+  return { name, isOrdered, holds, retentionMs, bucketLifeMs, open, written: config }
 }
 
 export interface StreamJoinSide<K, V, VO, V2> {
@@ -109,7 +109,7 @@ export interface StreamJoinSide<K, V, VO, V2> {
   readonly joiner: (value: V | undefined, other: VO | undefined, key: K) => V2
   readonly isLeft: boolean
   /** True if unmatched records of this side are emitted. */
-  readonly isWanted: boolean
+  readonly keepsUnmatched: boolean
 }
 
 export function joinStreams<K, V, VO, V2>(
@@ -120,29 +120,29 @@ export function joinStreams<K, V, VO, V2>(
     const own = context.open(side.own)
     const other = context.open(side.other)
     return ({ key, value, timestampMs, headers }) => {
-      const streamTimeMs = own.rows.advance(Math.max(timestampMs, other.rows.clockMs()))
+      const streamTimeMs = own.rows.advance(Math.max(timestampMs, other.rows.streamTimeMs()))
       if (key === undefined || value === undefined) {
-        if (value === undefined || !side.isWanted) {
+        if (value === undefined || !side.keepsUnmatched) {
           context.drop(value === undefined ? 'they have no value' : 'they have no key')
         } else {
-          const joined = atOnce(side.joiner(value, undefined, key as K)) // the types do not cover a missing key
+          const joined = requireSync(side.joiner(value, undefined, key as K)) // the types do not cover a missing key
           context.forward({ key, value: joined, timestampMs, headers })
         }
         return
       }
-      sendLonely(context, side, { own, other, streamTimeMs }, headers)
+      emitUnmatched(context, side, { own, other, streamTimeMs }, headers)
       if (timestampMs + afterMs + graceMs < streamTimeMs) {
         context.drop('they arrived too late')
         return
       }
-      own.rows.add(key, { timeMs: timestampMs, otherMs: timestampMs, value })
+      own.rows.add(key, { timeMs: timestampMs, secondaryMs: timestampMs, value })
       own.rows.dropBefore(streamTimeMs - beforeMs - afterMs - graceMs)
-      const partners = other.rows.range(key, timestampMs - beforeMs, timestampMs + afterMs)
-      if (partners.length === 0 && side.isWanted) own.addLonely(key, timestampMs, value)
-      for (const partner of partners) {
-        other.dropLonely(key, partner.timeMs)
-        const joined = atOnce(side.joiner(copyOf(value), copyOf(partner.value), copyOf(key)))
-        const timeMs = Math.max(timestampMs, partner.timeMs)
+      const matches = other.rows.range(key, timestampMs - beforeMs, timestampMs + afterMs)
+      if (matches.length === 0 && side.keepsUnmatched) own.addUnmatched(key, timestampMs, value)
+      for (const match of matches) {
+        other.markMatched(key, match.timeMs)
+        const joined = requireSync(side.joiner(copyOf(value), copyOf(match.value), copyOf(key)))
+        const timeMs = Math.max(timestampMs, match.timeMs)
         context.forward({ key: copyOf(key), value: joined, timestampMs: timeMs, headers })
       }
     }
@@ -153,7 +153,7 @@ export function joinStreams<K, V, VO, V2>(
  * Emits the unmatched records of both sides whose windows have closed, ordered by timestamp, then right before left,
  * then by key.
  */
-function sendLonely<K, V, VO, V2>(
+function emitUnmatched<K, V, VO, V2>(
   context: OperatorContext<K | undefined, V2>,
   side: StreamJoinSide<K, V, VO, V2>,
   stores: {
@@ -164,29 +164,29 @@ function sendLonely<K, V, VO, V2>(
   headers: readonly RecordHeader[],
 ): void {
   const { beforeMs, afterMs, graceMs } = side.window
-  const own = stores.own.takeLonely(stores.streamTimeMs - afterMs - graceMs)
-  const other = stores.other.takeLonely(stores.streamTimeMs - beforeMs - graceMs)
+  const own = stores.own.takeUnmatched(stores.streamTimeMs - afterMs - graceMs)
+  const other = stores.other.takeUnmatched(stores.streamTimeMs - beforeMs - graceMs)
   if (own.length === 0 && other.length === 0) return
   const due = [
-    ...own.map((lonely) => ({
-      ...lonely,
+    ...own.map((unmatched) => ({
+      ...unmatched,
       isLeft: side.isLeft,
-      results: lonely.values.map((value) =>
-        side.joiner(copyOf(value), undefined, copyOf(lonely.key)),
+      results: unmatched.values.map((value) =>
+        side.joiner(copyOf(value), undefined, copyOf(unmatched.key)),
       ),
     })),
-    ...other.map((lonely) => ({
-      ...lonely,
+    ...other.map((unmatched) => ({
+      ...unmatched,
       isLeft: !side.isLeft,
-      results: lonely.values.map((value) =>
-        side.joiner(undefined, copyOf(value), copyOf(lonely.key)),
+      results: unmatched.values.map((value) =>
+        side.joiner(undefined, copyOf(value), copyOf(unmatched.key)),
       ),
     })),
   ]
   due.sort((one, next) => {
     if (one.timeMs !== next.timeMs) return one.timeMs - next.timeMs
     if (one.isLeft !== next.isLeft) return one.isLeft ? 1 : -1
-    return one.text < next.text ? -1 : 1
+    return one.sortKey < next.sortKey ? -1 : 1
   })
   for (const { key, timeMs, results } of due) {
     for (const value of results) {

@@ -6,18 +6,18 @@ import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type StreamRecord } from '../record.ts'
-import { textFromBytes, timeText } from '../stores/order-text.ts'
-import { heldData } from '../stores/held-data.ts'
+import { textFromBytes, timeSortKey } from '../stores/order-text.ts'
+import { storeFormat } from '../stores/held-data.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { type OpenRows } from '../stores/time-rows.ts'
-import { atOnce } from '../topology-error.ts'
+import { type StoreBacking } from '../stores/time-rows.ts'
+import { requireSync } from '../topology-error.ts'
 import { recordSerde } from './record-serde.ts'
-import { type TableView } from './table.ts'
+import { type ValueGetterSupplier } from './table.ts'
 
 export interface StreamTableJoin<K, V, KT, VT, V2> {
-  readonly view: TableView<KT, VT>
+  readonly view: ValueGetterSupplier<KT, VT>
   /** Returns the key to look up: the record's key or, for a global table, a key derived from the record. */
   readonly keyOf: (value: V, key: K) => KT | undefined
   readonly joiner: (value: V, row: VT | undefined, key: K) => V2
@@ -30,14 +30,14 @@ export function joinStreamTable<K, V, KT, VT, V2>(
 ): Operator<K, V, K, V2> {
   return (context) => {
     const { get, getAsOf } = join.view.open(context)
-    const waiting = buffer && context.open(buffer.store)
-    const look = (record: StreamRecord<K, V>): void => {
+    const graceBuffer = buffer && context.open(buffer.store)
+    const joinRecord = (record: StreamRecord<K, V>): void => {
       const { key, value, timestampMs, headers } = record
       const rowKey = join.keyOf(value, key)
       const row =
         rowKey === undefined ? undefined : getAsOf ? getAsOf(rowKey, timestampMs) : get(rowKey)
       if (row === undefined && !join.isLeft) return
-      forwardJoined(atOnce(join.joiner(value, row?.value, copyOf(key))))
+      forwardJoined(requireSync(join.joiner(value, row?.value, copyOf(key))))
       function forwardJoined(joined: V2): void {
         context.forward({ key, value: joined, timestampMs, headers })
       }
@@ -47,8 +47,8 @@ export function joinStreamTable<K, V, KT, VT, V2>(
         context.drop(record.value === undefined ? 'they have no value' : 'they have no key')
         return
       }
-      if (waiting === undefined || buffer === undefined) look(record)
-      else waiting.pass(record, buffer.graceMs, look)
+      if (graceBuffer === undefined || buffer === undefined) joinRecord(record)
+      else graceBuffer.add(record, buffer.graceMs, joinRecord)
     }
   }
 }
@@ -66,7 +66,7 @@ export class RecordBuffer<K, V> {
   readonly #rows: OrderedRows<StreamRecord<K, V>>
   #streamTimeMs = -1
 
-  constructor(open: OpenRows, key: Serde<K>, value: Serde<V>) {
+  constructor(open: StoreBacking, key: Serde<K>, value: Serde<V>) {
     this.#key = key
     this.#rows = new OrderedRows(open, recordSerde(key, value))
   }
@@ -75,22 +75,22 @@ export class RecordBuffer<K, V> {
    * Buffers the record and calls `onDue` for each record whose grace period has passed. A record that is already older
    * than the grace period, or has no key, bypasses the buffer.
    */
-  pass(
+  add(
     record: StreamRecord<K, V>,
     graceMs: number,
-    take: (record: StreamRecord<K, V>) => void,
+    onDue: (record: StreamRecord<K, V>) => void,
   ): void {
     this.#streamTimeMs = Math.max(this.#streamTimeMs, record.timestampMs)
     const dueMs = this.#streamTimeMs - graceMs
     if (record.timestampMs < dueMs || record.key === undefined) {
-      take(record)
+      onDue(record)
       return
     }
-    this.#rows.set(this.#freeText(record), record)
+    this.#rows.set(this.#uniqueSortKey(record), record)
     if (dueMs < 0) return
-    for (const { text, value } of this.#rows.range('', timeText(dueMs + 1))) {
-      this.#rows.delete(text)
-      take(value)
+    for (const { sortKey, value } of this.#rows.range('', timeSortKey(dueMs + 1))) {
+      this.#rows.delete(sortKey)
+      onDue(value)
     }
   }
 
@@ -104,11 +104,11 @@ export class RecordBuffer<K, V> {
   }
 
   /** Returns an unused sort key. Records with the same key and timestamp stay in arrival order. */
-  #freeText(record: StreamRecord<K, V>): string {
-    const text = timeText(record.timestampMs) + textFromBytes(bytesOf(this.#key, record.key))
+  #uniqueSortKey(record: StreamRecord<K, V>): string {
+    const sortKey = timeSortKey(record.timestampMs) + textFromBytes(bytesOf(this.#key, record.key))
     let sequence = 0
-    while (this.#rows.get(text + timeText(sequence)) !== undefined) sequence++
-    return text + timeText(sequence)
+    while (this.#rows.get(sortKey + timeSortKey(sequence)) !== undefined) sequence++
+    return sortKey + timeSortKey(sequence)
   }
 }
 
@@ -117,7 +117,7 @@ export function recordBuffer<K, V>(
   key: Serde<K>,
   value: Serde<V>,
 ): StoreSpec<RecordBuffer<K, V>> {
-  const open = (rows: OpenRows): RecordBuffer<K, V> => new RecordBuffer(rows, key, value)
-  const holds = heldData('records that wait', { key, value })
+  const open = (rows: StoreBacking): RecordBuffer<K, V> => new RecordBuffer(rows, key, value)
+  const holds = storeFormat('records that wait', { key, value })
   return { name, isOrdered: true, holds, retentionMs: undefined, open, written: { key, value } }
 }

@@ -7,15 +7,15 @@ import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type Change, type StreamRecord } from '../record.ts'
-import { bytesFromText, textFromBytes, timeOfText, timeText } from '../stores/order-text.ts'
-import { heldData } from '../stores/held-data.ts'
+import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from '../stores/order-text.ts'
+import { storeFormat } from '../stores/held-data.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, RowCache } from '../stores/row-cache.ts'
 import { type Store, type StoreSpec } from '../stores/store.ts'
-import { type OpenRows } from '../stores/time-rows.ts'
+import { type StoreBacking } from '../stores/time-rows.ts'
 import { recordSerde } from './record-serde.ts'
 import { changeSerde } from './table-aggregate.ts'
-import { type TablePlan } from './table.ts'
+import { type MaterializationPlan } from './table.ts'
 
 type SuppressedRecord<K, V> = StreamRecord<K, Change<V>>
 
@@ -45,14 +45,14 @@ export function joinedWindows(
 const indexPrefix = new Uint8Array([2])
 
 /** The buffered changes, ordered by buffer time and key. The counterpart of `TimeOrderedKeyValueBuffer`. */
-export class ChangeBuffer<K, V> {
+export class SuppressBuffer<K, V> {
   readonly #key: Serde<K>
   readonly #rows: OrderedRows<SuppressedRecord<K, V>>
   /** Maps each key to the sort key of its buffered change. */
   readonly #sortKeys: RowCache<K, string>
   #size: number | undefined
 
-  constructor(open: OpenRows, key: Serde<K>, value: Serde<V>) {
+  constructor(open: StoreBacking, key: Serde<K>, value: Serde<V>) {
     this.#key = key
     this.#rows = new OrderedRows(open, recordSerde(key, changeSerde(value)))
     const codec = { write: bytesFromText, read: textFromBytes }
@@ -70,7 +70,7 @@ export class ChangeBuffer<K, V> {
   }
 
   /** Buffers the latest change of a row. It keeps the position and the old value of the row's first buffered change. */
-  hold(timeMs: number, record: SuppressedRecord<K, V>): void {
+  put(timeMs: number, record: SuppressedRecord<K, V>): void {
     const size = this.size
     const existingKey = this.#sortKeys.get(record.key)
     const first = existingKey === undefined ? undefined : this.#rows.get(existingKey)
@@ -78,19 +78,19 @@ export class ChangeBuffer<K, V> {
       this.#rows.set(existingKey, { ...record, value: { ...record.value, old: first.value.old } })
       return
     }
-    const text = timeText(timeMs) + textFromBytes(bytesOf(this.#key, record.key))
-    this.#sortKeys.put(record.key, text)
+    const sortKey = timeSortKey(timeMs) + textFromBytes(bytesOf(this.#key, record.key))
+    this.#sortKeys.put(record.key, sortKey)
     // A crash may have preserved the change but not its index entry.
-    if (this.#rows.get(text) === undefined) this.#size = size + 1
-    this.#rows.set(text, record)
+    if (this.#rows.get(sortKey) === undefined) this.#size = size + 1
+    this.#rows.set(sortKey, record)
   }
 
   /** Removes and returns the first change, if its buffer time is at or before `timeMs`. */
   take(timeMs: number): SuppressedRecord<K, V> | undefined {
     const first = this.#rows.next('')
-    if (first === undefined || timeOfText(first.text) > timeMs) return undefined
+    if (first === undefined || timeOfSortKey(first.sortKey) > timeMs) return undefined
     const size = this.size
-    this.#rows.delete(first.text)
+    this.#rows.delete(first.sortKey)
     this.#sortKeys.put(first.value.key, undefined)
     this.#size = size - 1
     return first.value
@@ -107,13 +107,13 @@ export class ChangeBuffer<K, V> {
   }
 }
 
-export function changeBuffer<K, V>(
+export function suppressBuffer<K, V>(
   name: string,
   key: Serde<K>,
   value: Serde<V>,
-): StoreSpec<ChangeBuffer<K, V>> {
-  const open = (rows: OpenRows): ChangeBuffer<K, V> => new ChangeBuffer(rows, key, value)
-  const holds = heldData('changes that wait', { key, value })
+): StoreSpec<SuppressBuffer<K, V>> {
+  const open = (rows: StoreBacking): SuppressBuffer<K, V> => new SuppressBuffer(rows, key, value)
+  const holds = storeFormat('changes that wait', { key, value })
   const written = { key, value }
   return {
     name,
@@ -127,16 +127,16 @@ export function changeBuffer<K, V>(
 }
 
 export function suppress<K, V>(options: {
-  readonly store: StoreSpec<ChangeBuffer<K, V>>
+  readonly store: StoreSpec<SuppressBuffer<K, V>>
   readonly key: Serde<K>
   /** Set if changes are suppressed until these windows close. */
   readonly windows: WindowSource | undefined
-  readonly parent: Pick<TablePlan<K, V>, 'sendsOld'>
+  readonly parent: Pick<MaterializationPlan<K, V>, 'sendsOld'>
   /** Returns the buffer time of a change: its timestamp, or the end of its window. */
   readonly timeOf: (record: SuppressedRecord<K, V>) => number
   readonly waitMs: number
   readonly recordCountMax: number
-  readonly swallowsDeletions: boolean
+  readonly dropsTombstones: boolean
 }): Operator<K, Change<V>, K, Change<V>> {
   return (context) => {
     const buffer = context.open(options.store)
@@ -149,10 +149,10 @@ export function suppress<K, V>(options: {
       return ms
     }
     const deleteMergedSessions =
-      windows?.isSession === true ? partDeleter(buffer, options.key) : undefined
+      windows?.isSession === true ? mergedSessionDeleter(buffer, options.key) : undefined
     let streamTimeMs = -1
     const send = (record: SuppressedRecord<K, V>): void => {
-      if (record.value.value !== undefined || !options.swallowsDeletions) context.forward(record)
+      if (record.value.value !== undefined || !options.dropsTombstones) context.forward(record)
     }
     return (record) => {
       // A window that survived a crash carries the timestamp of records that are yet to be reprocessed. That timestamp
@@ -160,12 +160,13 @@ export function suppress<K, V>(options: {
       const timeMs = Math.min(record.timestampMs, newestMs())
       streamTimeMs = Math.max(streamTimeMs, timeMs)
       deleteMergedSessions?.(record, streamTimeMs - options.waitMs)
-      buffer.hold(options.timeOf(record), record)
+      buffer.put(options.timeOf(record), record)
       const dueMs = streamTimeMs - options.waitMs
-      for (let held = buffer.take(dueMs); held !== undefined; held = buffer.take(dueMs)) send(held)
+      for (let buffered = buffer.take(dueMs); buffered !== undefined; buffered = buffer.take(dueMs))
+        send(buffered)
       while (buffer.size > options.recordCountMax) {
-        const held = buffer.take(Number.MAX_SAFE_INTEGER)
-        if (held !== undefined) send(held)
+        const buffered = buffer.take(Number.MAX_SAFE_INTEGER)
+        if (buffered !== undefined) send(buffered)
       }
     }
   }
@@ -178,12 +179,12 @@ export function suppress<K, V>(options: {
  * aggregation's store and [0, 0] in the buffer, reprocessing the record at 9 deletes only [0, 9]. The function
  * therefore checks only the sessions that were in the buffer when the task started, until all of them are due.
  */
-function partDeleter<K, V>(
-  buffer: ChangeBuffer<K, V>,
+function mergedSessionDeleter<K, V>(
+  buffer: SuppressBuffer<K, V>,
   serde: Serde<K>,
 ): (record: SuppressedRecord<K, V>, dueMs: number) => void {
   const windowOf = (key: K): Windowed<unknown> => key as Windowed<unknown> // the keys are session windows
-  const ownerOf = (key: K): string =>
+  const recordKeyOf = (key: K): string =>
     textFromBytes(bytesOf(serde, { ...key, startMs: 0, endMs: 0 }))
   let restored: Map<string, K[]> | undefined
   let lastEndMs = -1
@@ -192,18 +193,18 @@ function partDeleter<K, V>(
       restored = new Map()
       for (const { key, value } of buffer.changes()) {
         if (value.value === undefined) continue
-        const owner = ownerOf(key)
-        restored.set(owner, [...(restored.get(owner) ?? []), copyOf(key)])
+        const recordKey = recordKeyOf(key)
+        restored.set(recordKey, [...(restored.get(recordKey) ?? []), copyOf(key)])
         lastEndMs = windowOf(key).endMs
       }
     }
     if (restored.size === 0) return
-    const whole = windowOf(record.key)
+    const session = windowOf(record.key)
     // The change itself is buffered afterward, so it overwrites a tombstone for its own session.
-    for (const key of restored.get(ownerOf(record.key)) ?? []) {
+    for (const key of restored.get(recordKeyOf(record.key)) ?? []) {
       const { startMs, endMs } = windowOf(key)
-      if (startMs < whole.startMs || endMs > whole.endMs) continue
-      buffer.hold(endMs, { ...record, key, value: { ...record.value, value: undefined } })
+      if (startMs < session.startMs || endMs > session.endMs) continue
+      buffer.put(endMs, { ...record, key, value: { ...record.value, value: undefined } })
     }
     if (dueMs >= lastEndMs) restored.clear()
   }

@@ -9,23 +9,23 @@ import { type Operator } from '../operator.ts'
 import { type Change, keyOrNone } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TableStore } from '../stores/table-store.ts'
-import { atOnce, pairOf } from '../topology-error.ts'
+import { requireSync, requirePair } from '../topology-error.ts'
 import { identityWith } from './foreign-key-join.ts'
-import { changeOutput, type TablePlan } from './table.ts'
+import { changeOutput, type MaterializationPlan } from './table.ts'
 
 /**
  * Maps each row to its group. A change within one group stays one record. If the row moves to another group, the
  * subtraction from the old group is forwarded first.
  */
 export function regroup<K, V, K2, V2>(
-  parent: Pick<TablePlan<K, V>, 'isVersioned'>,
+  parent: Pick<MaterializationPlan<K, V>, 'isVersioned'>,
   fn: (value: V, key: K) => readonly [K2 | undefined, V2 | undefined],
   keys: Serde<K2>,
 ): Operator<K, Change<V>, K2, Change<V2>> {
   const identity = identityWith(keys)
   const grouped = (value: V | undefined, key: K): { key: K2; value: V2 } | undefined => {
     if (value === undefined) return undefined
-    const [chosen, groupValue] = pairOf(fn(value, copyOf(key)))
+    const [chosen, groupValue] = requirePair(fn(value, copyOf(key)))
     const groupKey = keyOrNone(keys, chosen)
     if (groupKey === undefined || groupValue === undefined) return undefined
     return { key: groupKey, value: groupValue }
@@ -60,30 +60,30 @@ export interface TableAggregation<K, V, A> {
   readonly subtract: (state: A, value: V, key: K) => A | undefined
 }
 
-export function aggregateTable<K, V, A>(shape: {
+export function aggregateTable<K, V, A>(config: {
   readonly store: StoreSpec<TableStore<K, A>>
-  readonly plan: Pick<TablePlan<K, A>, 'sendsOld'>
+  readonly plan: Pick<MaterializationPlan<K, A>, 'sendsOld'>
   readonly key: Serde<K>
   readonly value: Serde<A>
   readonly aggregation: TableAggregation<K, V, A>
 }): Operator<K, Change<V>, K, Change<A>> {
-  const { add, subtract } = shape.aggregation
+  const { add, subtract } = config.aggregation
   return (context) => {
-    const store = context.open(shape.store)
-    const output = changeOutput(context, shape.plan, shape.key)
+    const store = context.open(config.store)
+    const output = changeOutput(context, config.plan, config.key)
     return ({ key, value: change, timestampMs, headers }) => {
       const row = store.get(key)
       const old = row?.value
-      let state = old === undefined ? undefined : copyWith(shape.value, old)
+      let state = old === undefined ? undefined : copyWith(config.value, old)
       if (change.old !== undefined && state !== undefined) {
-        state = atOnce(subtract(state, change.old, copyOf(key)))
+        state = requireSync(subtract(state, change.old, copyOf(key)))
       }
-      if (change.value !== undefined) state = atOnce(add(state, change.value, copyOf(key)))
+      if (change.value !== undefined) state = requireSync(add(state, change.value, copyOf(key)))
       const isChanged =
         row !== undefined && (change.old !== undefined || change.value !== undefined)
       const timeMs = isChanged ? Math.max(row.timestampMs, timestampMs) : timestampMs
       store.put(key, state, timeMs)
-      const sent = state === undefined ? undefined : copyWith(shape.value, state)
+      const sent = state === undefined ? undefined : copyWith(config.value, state)
       const value = { value: sent, old: output.needsOld ? old : undefined, isLatest: true }
       output.send({ key, value, timestampMs: timeMs, headers })
     }

@@ -5,23 +5,23 @@
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
-import { type Change, type Stamped } from '../record.ts'
+import { type Change, type ValueAndTimestamp } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { atOnce } from '../topology-error.ts'
+import { requireSync } from '../topology-error.ts'
 import {
   changeOutput,
-  keepingPlan,
-  type Lookup,
-  type TablePlan,
-  type TableRows,
-  type TableView,
+  materializablePlan,
+  type ValueGetter,
+  type MaterializationPlan,
+  type TableStoreSpec,
+  type ValueGetterSupplier,
 } from './table.ts'
 
 /** One side of the join. If `keepsUnmatched` is true, its rows appear in the result even without a match. */
 export interface JoinSide<K, V> {
-  readonly plan: TablePlan<K, V>
-  readonly view: TableView<K, V>
-  readonly isWanted: boolean
+  readonly plan: MaterializationPlan<K, V>
+  readonly view: ValueGetterSupplier<K, V>
+  readonly keepsUnmatched: boolean
 }
 
 export type TableJoiner<K, V1, V2, V> = (
@@ -32,22 +32,22 @@ export type TableJoiner<K, V1, V2, V> = (
 
 /** Handles the changes of one side. `joiner` takes this side's value first. */
 export function joinTable<K, V1, V2, V>(
-  side: Pick<JoinSide<K, V1>, 'plan' | 'isWanted'>,
-  other: Pick<JoinSide<K, V2>, 'plan' | 'view' | 'isWanted'>,
+  side: Pick<JoinSide<K, V1>, 'plan' | 'keepsUnmatched'>,
+  other: Pick<JoinSide<K, V2>, 'plan' | 'view' | 'keepsUnmatched'>,
   joiner: TableJoiner<K, V1, V2, V>,
-  joined: Pick<TablePlan<K, V>, 'sendsOld' | 'store'>,
+  joined: Pick<MaterializationPlan<K, V>, 'sendsOld' | 'store'>,
 ): Operator<K, Change<V1>, K, Change<V>> {
   return (context) => {
     const { get } = other.view.open(context)
     const needsOld = joined.sendsOld() || context.isCaching
     const spec = joined.store()
-    const rows = spec === undefined ? undefined : context.open(spec as TableRows<K, V>) // the joined table's own store
-    const join = (value: V1 | undefined, partner: V2 | undefined, key: K): V | undefined => {
-      const isShown =
-        (value !== undefined || other.isWanted) &&
-        (partner !== undefined || side.isWanted) &&
-        (value !== undefined || partner !== undefined)
-      return isShown ? atOnce(joiner(value, partner, copyOf(key))) : undefined
+    const rows = spec === undefined ? undefined : context.open(spec as TableStoreSpec<K, V>) // the joined table's own store
+    const join = (value: V1 | undefined, otherValue: V2 | undefined, key: K): V | undefined => {
+      const hasResult =
+        (value !== undefined || other.keepsUnmatched) &&
+        (otherValue !== undefined || side.keepsUnmatched) &&
+        (value !== undefined || otherValue !== undefined)
+      return hasResult ? requireSync(joiner(value, otherValue, copyOf(key))) : undefined
     }
     return ({ key, value: change, timestampMs, headers }) => {
       if (side.plan.isVersioned && !change.isLatest) {
@@ -56,7 +56,7 @@ export function joinTable<K, V1, V2, V>(
       }
       const row = get(key)
       // Without a match, a joined row exists only if this side keeps unmatched rows.
-      if (row === undefined && !side.isWanted) {
+      if (row === undefined && !side.keepsUnmatched) {
         // Both sides may derive from one deleted row. Neither then finds the other's row, and the joined row would
         // remain.
         if (change.value !== undefined || rows?.read(key) === undefined) return
@@ -79,12 +79,12 @@ export function joinTable<K, V1, V2, V>(
 
 /** Merges the changes from both sides, and stores the joined rows if the table is materialized. */
 export function joinedTable<K, V>(
-  plan: TablePlan<K, V>,
+  plan: MaterializationPlan<K, V>,
   key: Serde<K> | undefined,
 ): Operator<K, Change<V>, K, Change<V>> {
   return (context) => {
     const spec = plan.store()
-    const store = spec === undefined ? undefined : context.open(spec as TableRows<K, V>) // the joined table's own store
+    const store = spec === undefined ? undefined : context.open(spec as TableStoreSpec<K, V>) // the joined table's own store
     const output = changeOutput(context, plan, store === undefined ? undefined : key)
     return (record) => {
       if (store === undefined) {
@@ -106,9 +106,10 @@ export function joinedPlan<K, V1, V2, V>(
   left: JoinSide<K, V1>,
   right: JoinSide<K, V2>,
   joiner: TableJoiner<K, V1, V2, V>,
-  rows: TableRows<K, V> | undefined,
-): TablePlan<K, V> {
-  const kept = rows && keepingPlan({ rows, isKept: true, isVersioned: false })
+  rows: TableStoreSpec<K, V> | undefined,
+): MaterializationPlan<K, V> {
+  const materialized =
+    rows && materializablePlan({ rows, isMaterialized: true, isVersioned: false })
   let sendsOld = false
   return {
     store: () => rows,
@@ -120,7 +121,7 @@ export function joinedPlan<K, V1, V2, V>(
       return true
     },
     isVersioned: false,
-    view: () => kept?.view() ?? joinedView(left, right, joiner),
+    view: () => materialized?.view() ?? joinedView(left, right, joiner),
   }
 }
 
@@ -128,15 +129,18 @@ function joinedView<K, V1, V2, V>(
   left: JoinSide<K, V1>,
   right: JoinSide<K, V2>,
   joiner: TableJoiner<K, V1, V2, V>,
-): TableView<K, V> {
+): ValueGetterSupplier<K, V> {
   const stores = (): readonly StoreSpec[] => [...left.view.stores(), ...right.view.stores()]
-  const open: TableView<K, V>['open'] = (opener) => {
-    const leftRows: Lookup<K, V1> = left.view.open(opener)
-    const rightRows: Lookup<K, V2> = right.view.open(opener)
-    const get = (key: K): Stamped<V> | undefined => {
+  const open: ValueGetterSupplier<K, V>['open'] = (opener) => {
+    const leftRows: ValueGetter<K, V1> = left.view.open(opener)
+    const rightRows: ValueGetter<K, V2> = right.view.open(opener)
+    const get = (key: K): ValueAndTimestamp<V> | undefined => {
       const one = leftRows.get(key)
       const other = rightRows.get(key)
-      if ((one === undefined && !right.isWanted) || (other === undefined && !left.isWanted)) {
+      if (
+        (one === undefined && !right.keepsUnmatched) ||
+        (other === undefined && !left.keepsUnmatched)
+      ) {
         return undefined
       }
       if (one === undefined && other === undefined) return undefined

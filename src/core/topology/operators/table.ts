@@ -6,30 +6,30 @@
  */
 import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type Operator, type OperatorContext, type Process } from '../operator.ts'
-import { type Change, type Stamped, type StreamRecord } from '../record.ts'
+import { type Operator, type OperatorContext, type RecordHandler } from '../operator.ts'
+import { type Change, type ValueAndTimestamp, type StreamRecord } from '../record.ts'
 import { identityOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TableStore } from '../stores/table-store.ts'
 import { VersionedStore } from '../stores/versioned-store.ts'
-import { atOnce } from '../topology-error.ts'
+import { requireSync } from '../topology-error.ts'
 
 /** Looks up a table's rows within a task, like `KTableValueGetter` in Kafka Streams. Each result is a copy. */
-export interface Lookup<K, V> {
-  readonly get: (key: K) => Stamped<V> | undefined
+export interface ValueGetter<K, V> {
+  readonly get: (key: K) => ValueAndTimestamp<V> | undefined
   /** Returns the row as of a timestamp. Only versioned tables support this. */
-  readonly getAsOf: ((key: K, timeMs: number) => Stamped<V> | undefined) | undefined
+  readonly getAsOf: ((key: K, timeMs: number) => ValueAndTimestamp<V> | undefined) | undefined
 }
 
-type Opener = Pick<OperatorContext<unknown, unknown>, 'open'>
+type StoreOpener = Pick<OperatorContext<unknown, unknown>, 'open'>
 
 /** Gives another operator access to a table's rows. That operator must be connected to `stores`. */
-export interface TableView<K, V> {
+export interface ValueGetterSupplier<K, V> {
   readonly stores: () => readonly StoreSpec[]
-  readonly open: (opener: Opener) => Lookup<K, V>
+  readonly open: (opener: StoreOpener) => ValueGetter<K, V>
 }
 
-export interface TablePlan<K, V> {
+export interface MaterializationPlan<K, V> {
   /** Returns the table's own store, or undefined if the table is not materialized. */
   readonly store: () => StoreSpec | undefined
   readonly sendsOld: () => boolean
@@ -37,47 +37,49 @@ export interface TablePlan<K, V> {
    * Makes the table send old values with its changes, like `enableSendingOldValues` in Kafka Streams. A table that is
    * not materialized returns false, unless `mustMaterialize` is set, which materializes it.
    */
-  readonly wantOld: (isForced: boolean) => boolean
+  readonly wantOld: (mustMaterialize: boolean) => boolean
   /** True for a versioned table, which also forwards out-of-order records, with `isLatest` set to false. */
   readonly isVersioned: boolean
-  readonly view: () => TableView<K, V>
+  readonly view: () => ValueGetterSupplier<K, V>
 }
 
 /** Returns the table's store as a list, which is empty if the table is not materialized. */
-export function storesOf(rows: Pick<TablePlan<never, never>, 'store'>): readonly StoreSpec[] {
+export function storesOf(
+  rows: Pick<MaterializationPlan<never, never>, 'store'>,
+): readonly StoreSpec[] {
   const store = rows.store()
   return store === undefined ? [] : [store]
 }
 
 /** The specification of a store that can materialize a table. */
-export type TableRows<K, V> = StoreSpec<TableStore<K, V> | VersionedStore<K, V>>
+export type TableStoreSpec<K, V> = StoreSpec<TableStore<K, V> | VersionedStore<K, V>>
 
 /** Returns the plan of a table that is materialized either from the start or once an operator needs its rows. */
-export function keepingPlan<K, V>(options: {
-  readonly rows: TableRows<K, V>
-  readonly isKept: boolean
+export function materializablePlan<K, V>(options: {
+  readonly rows: TableStoreSpec<K, V>
+  readonly isMaterialized: boolean
   readonly isVersioned: boolean
-}): TablePlan<K, V> {
-  let { isKept } = options
+}): MaterializationPlan<K, V> {
+  let { isMaterialized } = options
   let sendsOld = false
   return {
-    store: () => (isKept ? options.rows : undefined),
+    store: () => (isMaterialized ? options.rows : undefined),
     sendsOld: () => sendsOld,
-    wantOld: (isForced) => {
-      if (!isKept && !isForced) return false
-      isKept = true
+    wantOld: (mustMaterialize) => {
+      if (!isMaterialized && !mustMaterialize) return false
+      isMaterialized = true
       sendsOld = true
       return true
     },
     isVersioned: options.isVersioned,
     view: () => {
-      isKept = true
+      isMaterialized = true
       return storeView(options.rows)
     },
   }
 }
 
-function storeView<K, V>(rows: TableRows<K, V>): TableView<K, V> {
+function storeView<K, V>(rows: TableStoreSpec<K, V>): ValueGetterSupplier<K, V> {
   return {
     stores: () => [rows],
     open: ({ open }) => {
@@ -96,17 +98,18 @@ function storeView<K, V>(rows: TableRows<K, V>): TableView<K, V> {
  * lookup recomputes the row.
  */
 export function derivedPlan<K, V, V2>(
-  parent: TablePlan<K, V>,
+  parent: MaterializationPlan<K, V>,
   derive: (value: V, key: K) => V2 | undefined,
-  rows: TableRows<K, V2> | undefined,
-): TablePlan<K, V2> {
-  if (rows !== undefined) return keepingPlan({ rows, isKept: true, isVersioned: false })
+  rows: TableStoreSpec<K, V2> | undefined,
+): MaterializationPlan<K, V2> {
+  if (rows !== undefined)
+    return materializablePlan({ rows, isMaterialized: true, isVersioned: false })
   let sendsOld = false
   return {
     store: () => undefined,
     sendsOld: () => sendsOld,
-    wantOld: (isForced) => {
-      if (parent.wantOld(isForced)) sendsOld = true
+    wantOld: (mustMaterialize) => {
+      if (parent.wantOld(mustMaterialize)) sendsOld = true
       return sendsOld
     },
     isVersioned: parent.isVersioned,
@@ -115,14 +118,17 @@ export function derivedPlan<K, V, V2>(
 }
 
 function derivedView<K, V, V2>(
-  parent: TableView<K, V>,
+  parent: ValueGetterSupplier<K, V>,
   derive: (value: V, key: K) => V2 | undefined,
-): TableView<K, V2> {
+): ValueGetterSupplier<K, V2> {
   return {
     stores: parent.stores,
     open: (opener) => {
       const { get, getAsOf } = parent.open(opener)
-      const derived = (key: K, row: Stamped<V> | undefined): Stamped<V2> | undefined => {
+      const derived = (
+        key: K,
+        row: ValueAndTimestamp<V> | undefined,
+      ): ValueAndTimestamp<V2> | undefined => {
         const value = row === undefined ? undefined : derive(row.value, copyOf(key))
         return row === undefined || value === undefined
           ? undefined
@@ -139,7 +145,7 @@ function derivedView<K, V, V2>(
 
 /** Emits a table's changes. If `needsOld` is true, the operator must supply each row's old value. */
 export interface ChangeOutput<K, V> {
-  readonly send: Process<K, Change<V>>
+  readonly send: RecordHandler<K, Change<V>>
   readonly needsOld: boolean
 }
 
@@ -149,15 +155,15 @@ export interface ChangeOutput<K, V> {
  */
 export function changeOutput<K, V>(
   context: OperatorContext<K, Change<V>>,
-  plan: Pick<TablePlan<K, V>, 'sendsOld'>,
+  plan: Pick<MaterializationPlan<K, V>, 'sendsOld'>,
   key: Serde<K> | undefined,
 ): ChangeOutput<K, V> {
   const sendsOld = plan.sendsOld()
   if (!context.isCaching || key === undefined) return { send: context.forward, needsOld: sendsOld }
-  let held = new Map<unknown, StreamRecord<K, Change<V>>>()
+  let cached = new Map<unknown, StreamRecord<K, Change<V>>>()
   context.onCommit(() => {
-    const records = held
-    held = new Map()
+    const records = cached
+    cached = new Map()
     for (const record of records.values()) {
       const { value, old, isLatest } = record.value
       if (value === undefined && old === undefined) continue
@@ -166,22 +172,22 @@ export function changeOutput<K, V>(
   })
   const send = (record: StreamRecord<K, Change<V>>): void => {
     const id = identityOf(key, record.key)
-    const first = held.get(id)
-    held.delete(id)
+    const first = cached.get(id)
+    cached.delete(id)
     const change = first === undefined ? record.value : { ...record.value, old: first.value.old }
-    held.set(id, { ...record, value: change })
+    cached.set(id, { ...record, value: change })
   }
   return { send, needsOld: true }
 }
 
 /** Turns a stream of upserts and tombstones into a table. */
 export function tableSource<K, V>(
-  plan: TablePlan<K, V>,
+  plan: MaterializationPlan<K, V>,
   key: Serde<K> | undefined,
 ): Operator<K | undefined, V | undefined, K, Change<V>> {
   return (context) => {
     const spec = plan.store()
-    const store = spec === undefined ? undefined : context.open(spec as TableRows<K, V>) // the table's own store
+    const store = spec === undefined ? undefined : context.open(spec as TableStoreSpec<K, V>) // the table's own store
     const isVersioned = store instanceof VersionedStore
     const output = changeOutput(context, plan, isVersioned || store === undefined ? undefined : key)
     return (record) => {
@@ -206,8 +212,8 @@ export function tableSource<K, V>(
 
 /** Filters or maps a table. If old values are known, a filter omits the tombstone for a row that was already absent. */
 export function deriveTable<K, V, V2>(options: {
-  readonly parent: TablePlan<K, V>
-  readonly plan: TablePlan<K, V2>
+  readonly parent: MaterializationPlan<K, V>
+  readonly plan: MaterializationPlan<K, V2>
   readonly key: Serde<K> | undefined
   readonly derive: (value: V, key: K) => V2 | undefined
   readonly isFilter: boolean
@@ -215,12 +221,12 @@ export function deriveTable<K, V, V2>(options: {
   const { parent, plan, derive } = options
   return (context) => {
     const spec = plan.store()
-    const store = spec === undefined ? undefined : context.open(spec as TableRows<K, V2>) // the table's own store
+    const store = spec === undefined ? undefined : context.open(spec as TableStoreSpec<K, V2>) // the table's own store
     const output = changeOutput(context, plan, store === undefined ? undefined : options.key)
     const knowsOld = plan.sendsOld() || parent.sendsOld()
     const skipsAbsent = options.isFilter && !parent.isVersioned && knowsOld
     const derived = (value: V | undefined, key: K): V2 | undefined =>
-      value === undefined ? undefined : atOnce(derive(value, copyOf(key)))
+      value === undefined ? undefined : requireSync(derive(value, copyOf(key)))
     return ({ key, value: change, timestampMs, headers }) => {
       const value = derived(change.value, key)
       let old: V2 | undefined

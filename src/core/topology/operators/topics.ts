@@ -6,7 +6,7 @@ import { copyOf, copyOfBytes } from '../../../base/copy-of.ts'
 import { isReader, type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type BytesRecord, keyOrNone, type Present, type StreamRecord } from '../record.ts'
-import { blame } from '../topology-error.ts'
+import { toOperatorError } from '../topology-error.ts'
 
 /** A topic name with its key and value serdes. The SDK's topic handles have this type. */
 export interface Topic<K, V> {
@@ -42,16 +42,16 @@ export function readTopic<K, V>(
 ): Operator<Uint8Array | undefined, Uint8Array | undefined, K | undefined, V> {
   const { isTable, timestamp } = options
   const decode = decoderOf(topic, isTable)
-  const isSafe = isReader(topic.key) && isReader(topic.value)
-  return ({ forward, advance, drop, isForgiving, isTooFarAhead }) =>
+  const isReadOnlySerde = isReader(topic.key) && isReader(topic.value)
+  return ({ forward, advance, drop, isForgiving: continuesAfterError, isTooFarAhead }) =>
     (bytes) => {
       let record: StreamRecord<K | undefined, V>
       try {
         // A failed record may be dead-lettered, so its bytes must survive a serde that modifies its input.
-        record = decode(isForgiving && !isSafe ? copyOfRecord(bytes) : bytes)
-        record = timestamp === undefined ? record : timed(record, timestamp)
+        record = decode(continuesAfterError && !isReadOnlySerde ? copyOfRecord(bytes) : bytes)
+        record = timestamp === undefined ? record : withEventTime(record, timestamp)
       } catch (error) {
-        throw blame(name, 'read', error)
+        throw toOperatorError(name, 'read', error)
       }
       if (timestamp !== undefined && isTooFarAhead(record.timestampMs)) {
         drop('their timestamp is too far in the future')
@@ -63,7 +63,7 @@ export function readTopic<K, V>(
 }
 
 /** Returns a function that extracts a record's event time, so that the runtime can order inputs before processing. */
-export function timesOf<K, V>(
+export function timestampExtractorOf<K, V>(
   topic: Topic<K, V>,
   options: { readonly isTable: boolean; readonly timestamp?: TimestampOf<K, V> | undefined },
 ): ((record: BytesRecord) => number) | undefined {
@@ -72,7 +72,7 @@ export function timesOf<K, V>(
   const decode = decoderOf(topic, isTable)
   return (record) => {
     try {
-      return timed(decode(copyOfRecord(record)), timestamp).timestampMs
+      return withEventTime(decode(copyOfRecord(record)), timestamp).timestampMs
     } catch {
       return record.timestampMs // the error is reported when the record is processed
     }
@@ -99,7 +99,7 @@ function copyOfRecord(record: BytesRecord): BytesRecord {
 /**
  * Returns the record with its extracted event time. A tombstone has no value to extract from, and keeps its timestamp.
  */
-function timed<K, V>(
+function withEventTime<K, V>(
   record: StreamRecord<K | undefined, V>,
   timestamp: TimestampOf<K, V>,
 ): StreamRecord<K | undefined, V> {
@@ -146,7 +146,7 @@ export function writeTopic<K, V>(
           partition: partitionOf?.(value),
         })
       } catch (error) {
-        throw blame(name, 'write', error)
+        throw toOperatorError(name, 'write', error)
       }
     }
 }

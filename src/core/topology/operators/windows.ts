@@ -10,9 +10,9 @@ import { type Operator, type OperatorContext } from '../operator.ts'
 import { type Change, type RecordHeader } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type WindowStore } from '../stores/window-store.ts'
-import { aggregateOutput, type AggregateShape } from './aggregate.ts'
+import { aggregateOutput, type AggregateConfig } from './aggregate.ts'
 
-export interface WindowShape<K, V, A> extends AggregateShape<
+export interface WindowConfig<K, V, A> extends AggregateConfig<
   K,
   V,
   A,
@@ -25,16 +25,16 @@ export interface WindowShape<K, V, A> extends AggregateShape<
 }
 
 export function aggregateWindows<K, V, A>(
-  shape: WindowShape<K, V, A>,
+  config: WindowConfig<K, V, A>,
 ): Operator<K | undefined, V, Windowed<K>, Change<A>> {
-  const { sizeMs, advanceMs, graceMs } = shape.window
-  const offsetMs = shape.window.offsetMs % advanceMs
-  const { isFinal, aggregation } = shape
+  const { sizeMs, advanceMs, graceMs } = config.window
+  const offsetMs = config.window.offsetMs % advanceMs
+  const { isFinal, aggregation } = config
   return (context) => {
-    const store = context.open(shape.store)
-    const output = aggregateOutput(context, shape, isFinal ? undefined : shape.windowed)
-    const sendFinal = finalResults(context, store, shape)
-    const input = isFinal ? 0 : shape.input // final results need one stream time for all inputs
+    const store = context.open(config.store)
+    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
+    const sendFinal = finalResults(context, store, config)
+    const input = isFinal ? 0 : config.input // final results need one stream time for all inputs
     return ({ key, value, timestampMs, headers }) => {
       if (key === undefined) {
         context.drop('they have no key')
@@ -54,14 +54,14 @@ export function aggregateWindows<K, V, A>(
         const row = store.get(key, startMs)
         const old = row?.value
         const isLast = startMs + advanceMs > timestampMs
-        const state = aggregation.add(output.changeable(old), isLast ? value : copyOf(value), key)
-        const timeMs = row === undefined ? timestampMs : Math.max(row.otherMs, timestampMs)
+        const state = aggregation.add(output.forUpdate(old), isLast ? value : copyOf(value), key)
+        const timeMs = row === undefined ? timestampMs : Math.max(row.secondaryMs, timestampMs)
         store.put(key, startMs, state, timeMs)
         if (isFinal) {
-          if (row === undefined) store.noteOpen(key, startMs, 0)
+          if (row === undefined) store.trackOpen(key, startMs, 0)
           continue
         }
-        const sent = output.sendable(state)
+        const sent = output.forEmit(state)
         const change = { value: sent, old: output.needsOld ? old : undefined, isLatest: true }
         output.send({
           key: { key: copyOf(key), startMs, endMs },
@@ -81,15 +81,15 @@ export function aggregateWindows<K, V, A>(
 export function finalResults<K, A>(
   context: OperatorContext<Windowed<K>, Change<A>>,
   store: WindowStore<K, A>,
-  { window: { sizeMs }, value }: Pick<WindowShape<K, unknown, A>, 'window' | 'value'>,
+  { window: { sizeMs }, value }: Pick<WindowConfig<K, unknown, A>, 'window' | 'value'>,
 ): (toMs: number, headers: readonly RecordHeader[]) => void {
   return (toMs, headers) => {
-    for (const { key, row } of store.closing(toMs)) {
+    for (const { key, row } of store.takeClosed(toMs)) {
       const startMs = row.timeMs
       context.forward({
         key: { key, startMs, endMs: startMs + sizeMs },
         value: { value: copyWith(value, row.value), old: undefined, isLatest: true },
-        timestampMs: row.otherMs,
+        timestampMs: row.secondaryMs,
         headers,
       })
     }

@@ -9,7 +9,7 @@ import { pooledBytes } from '../../../base/copy-of.ts'
 
 const blockBytes = 1 << 20
 /** An entry's address has 32 bits: 15 for the block index and 17 for the offset in the block, in units of 8 bytes. */
-const stepBits = 17
+const offsetBits = 17
 const blockCountMax = 1 << 15
 const noAddress = -1
 /** Entry layout: key length (4 bytes), value length (4 bytes), mark (1 byte), key, value. */
@@ -91,7 +91,7 @@ export class ByteMap {
     } else {
       this.#garbageBytes += this.#lengthAt(address)
       this.#slots[slot] = this.#append(key, value, mark)
-      this.#collect()
+      this.#compact()
     }
     return before
   }
@@ -106,13 +106,13 @@ export class ByteMap {
     // Backward-shift deletion: move later entries into the gap where allowed, because a probe stops at a free slot.
     const mask = slots.length - 2
     for (let slot = (free + 2) & mask; slots[slot] !== noAddress; slot = (slot + 2) & mask) {
-      const wanted = (slots[slot + 1] ?? 0) & mask
-      if (((slot - wanted) & mask) < ((slot - free) & mask)) continue
+      const homeSlot = (slots[slot + 1] ?? 0) & mask
+      if (((slot - homeSlot) & mask) < ((slot - free) & mask)) continue
       slots.copyWithin(free, slot, slot + 2)
       free = slot
     }
     slots[free] = noAddress
-    this.#collect()
+    this.#compact()
   }
 
   /** Deletes the keys from `from` (inclusive) to `to` (exclusive). */
@@ -168,8 +168,8 @@ export class ByteMap {
         'an in-memory store has reached its limit of 32 GiB: set stateDir',
       )
       // Small maps get small blocks, and an oversized entry gets a dedicated block.
-      const usual = Math.min(blockBytes, Math.max(4096, this.#bytes))
-      block = new Uint8Array(Math.max(usual, length))
+      const defaultBytes = Math.min(blockBytes, Math.max(4096, this.#bytes))
+      block = new Uint8Array(Math.max(defaultBytes, length))
       this.#blocks.push(block)
       this.#end = 0
     }
@@ -181,7 +181,7 @@ export class ByteMap {
     copyTo(block, at + keyAt + key.length, value)
     this.#end += length
     this.#bytes += length
-    return ((this.#blocks.length - 1) << stepBits) | (at >> 3)
+    return ((this.#blocks.length - 1) << offsetBits) | (at >> 3)
   }
 
   #lengthAt(address: number): number {
@@ -191,7 +191,7 @@ export class ByteMap {
   }
 
   /** Moves the live entries to new blocks once replaced and deleted entries take up half of the space. */
-  #collect(): void {
+  #compact(): void {
     if (this.#garbageBytes <= blockBytes || this.#garbageBytes * 2 < this.#bytes) return
     const old = this.#blocks
     this.#blocks = []
@@ -220,12 +220,12 @@ export class ByteMap {
 }
 
 function blockOf(blocks: readonly Uint8Array[], address: number): Uint8Array {
-  return blocks[address >>> stepBits] as Uint8Array // an address always refers to an existing block
+  return blocks[address >>> offsetBits] as Uint8Array // an address always refers to an existing block
 }
 
 /** Returns the offset of an entry in its block. */
 function startOf(address: number): number {
-  return (address & ((1 << stepBits) - 1)) << 3
+  return (address & ((1 << offsetBits) - 1)) << 3
 }
 
 function entryBytes(keyBytes: number, valueBytes: number): number {

@@ -18,7 +18,7 @@ interface FormatOptions {
  * Builds the format string. `layout` includes the parameters that determine a row's key. Further attributes follow,
  * separated by commas and identified by their first word: `rows with int64, keys text`.
  */
-export function heldData(
+export function storeFormat(
   layout: string,
   { key, value, foreignKey, starts }: FormatOptions,
 ): string {
@@ -37,16 +37,18 @@ export function heldData(
  * True if a store with one format can read the other. An attribute that only one string states is assumed to match,
  * because custom serdes have no format name and older versions state fewer attributes.
  */
-export function fitsHeld(one: string, other: string): boolean {
+export function isFormatCompatible(one: string, other: string): boolean {
   if (one === other) return true
-  const others = factsIn(other)
-  return [...factsIn(one)].every(([name, fact]) => (others.get(name) ?? fact) === fact)
+  const others = attributesOf(other)
+  return [...attributesOf(one)].every(
+    ([name, attribute]) => (others.get(name) ?? attribute) === attribute,
+  )
 }
 
-function factsIn(held: string): ReadonlyMap<string, string> {
-  const [rows = '', ...further] = held.split(', ')
+function attributesOf(description: string): ReadonlyMap<string, string> {
+  const [rows = '', ...rest] = description.split(', ')
   const [layout = '', format] = rows.split(' with ')
-  const facts = new Map(further.map((fact) => [fact.replace(/ .*/, ''), fact]))
-  if (format !== undefined) facts.set('values', format)
-  return facts.set('layout', layout)
+  const attributes = new Map(rest.map((attribute) => [attribute.replace(/ .*/, ''), attribute]))
+  if (format !== undefined) attributes.set('values', format)
+  return attributes.set('layout', layout)
 }

@@ -1,12 +1,12 @@
 /** The key-value store that user-defined processors use. It is backed by `OrderedRows`, so it supports range scans. */
 import { copyWith, keeping } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { heldData } from './held-data.ts'
+import { storeFormat } from './held-data.ts'
 import { bytesFromText, textFromBytes } from './order-text.ts'
 import { OrderedRows } from './ordered-rows.ts'
 import { bytesOf } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
-import { type OpenRows } from './time-rows.ts'
+import { type StoreBacking } from './time-rows.ts'
 
 /** A processor's key-value state store, ordered by serialized key. */
 export class KeyValueStore<K, V> {
@@ -14,7 +14,7 @@ export class KeyValueStore<K, V> {
   readonly #value: Serde<V>
   readonly #rows: OrderedRows<V>
 
-  constructor(open: OpenRows, key: Serde<K>, value: Serde<V>) {
+  constructor(open: StoreBacking, key: Serde<K>, value: Serde<V>) {
     this.#key = keeping(key)
     this.#value = value
     this.#rows = new OrderedRows(open, keeping(value))
@@ -22,24 +22,24 @@ export class KeyValueStore<K, V> {
 
   /** Returns a copy of the value, or `undefined` if the key is absent. Call `put` to save a change. */
   get(key: K): V | undefined {
-    return this.#copied(this.#rows.get(this.#text(key)))
+    return this.#copied(this.#rows.get(this.#sortKeyOf(key)))
   }
 
   /** Sets the value; `undefined` deletes the key. */
   put(key: K, value: V | undefined): void {
-    if (value === undefined) this.#rows.delete(this.#text(key))
-    else this.#rows.set(this.#text(key), copyWith(this.#value, value))
+    if (value === undefined) this.#rows.delete(this.#sortKeyOf(key))
+    else this.#rows.set(this.#sortKeyOf(key), copyWith(this.#value, value))
   }
 
   /** Deletes the key, if it exists. */
   delete(key: K): void {
-    this.#rows.delete(this.#text(key))
+    this.#rows.delete(this.#sortKeyOf(key))
   }
 
   /** Iterates over all entries in serialized key order. The store may be modified during iteration. */
   *all(): IterableIterator<readonly [key: K, value: V]> {
-    for (const { text, value } of this.#rows.range()) {
-      yield [this.#keyOf(text), copyWith(this.#value, value)]
+    for (const { sortKey, value } of this.#rows.range()) {
+      yield [this.#keyOf(sortKey), copyWith(this.#value, value)]
     }
   }
 
@@ -48,8 +48,11 @@ export class KeyValueStore<K, V> {
    * `serde.int64`, -1 sorts after 1.
    */
   *range(from: K, to: K): IterableIterator<readonly [key: K, value: V]> {
-    for (const { text, value } of this.#rows.range(this.#text(from), `${this.#text(to)}\0`)) {
-      yield [this.#keyOf(text), copyWith(this.#value, value)]
+    for (const { sortKey, value } of this.#rows.range(
+      this.#sortKeyOf(from),
+      `${this.#sortKeyOf(to)}\0`,
+    )) {
+      yield [this.#keyOf(sortKey), copyWith(this.#value, value)]
     }
   }
 
@@ -67,7 +70,7 @@ export class KeyValueStore<K, V> {
   /** Deserializes one stored row, for interactive queries. */
   readRow(key: Uint8Array, value: Uint8Array): readonly StoreRow[] {
     return this.#rows.readRow(key, value).map((entry) => ({
-      key: this.#keyOf(entry.text),
+      key: this.#keyOf(entry.sortKey),
       value: entry.value,
       timestampMs: undefined,
     }))
@@ -77,12 +80,12 @@ export class KeyValueStore<K, V> {
     return value === undefined ? undefined : copyWith(this.#value, value)
   }
 
-  #text(key: K): string {
+  #sortKeyOf(key: K): string {
     return textFromBytes(bytesOf(this.#key, key))
   }
 
-  #keyOf(text: string): K {
-    return this.#key.deserialize(bytesFromText(text))
+  #keyOf(sortKey: string): K {
+    return this.#key.deserialize(bytesFromText(sortKey))
   }
 }
 
@@ -91,8 +94,8 @@ export function keyValueStore<K, V>(
   key: Serde<K>,
   value: Serde<V>,
 ): StoreSpec<KeyValueStore<K, V>> {
-  const open = (rows: OpenRows): KeyValueStore<K, V> => new KeyValueStore(rows, key, value)
-  const holds = heldData('entries of a processor', { key, value })
+  const open = (rows: StoreBacking): KeyValueStore<K, V> => new KeyValueStore(rows, key, value)
+  const holds = storeFormat('entries of a processor', { key, value })
   const serdes = storeSerdes(key, value)
   return { name, isOrdered: true, holds, retentionMs: undefined, open, serdes }
 }

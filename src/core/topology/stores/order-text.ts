@@ -5,14 +5,14 @@
 
 /** Converts eight bytes per call, which is five times faster than spreading all bytes as arguments. */
 export function textFromBytes(bytes: Uint8Array): string {
-  const whole = bytes.length - (bytes.length % 8)
+  const alignedLength = bytes.length - (bytes.length % 8)
   let text = ''
-  for (let at = 0; at < whole; at += 8) text += eightFrom(bytes, at)
-  for (let at = whole; at < bytes.length; at++) text += String.fromCharCode(bytes[at] ?? 0)
+  for (let at = 0; at < alignedLength; at += 8) text += eightCharsAt(bytes, at)
+  for (let at = alignedLength; at < bytes.length; at++) text += String.fromCharCode(bytes[at] ?? 0)
   return text
 }
 
-function eightFrom(bytes: Uint8Array, at: number): string {
+function eightCharsAt(bytes: Uint8Array, at: number): string {
   return String.fromCharCode(
     bytes[at] ?? 0,
     bytes[at + 1] ?? 0,
@@ -33,7 +33,7 @@ export function bytesFromText(text: string): Uint8Array {
 }
 
 /** Encodes a non-negative timestamp as 8 characters that sort in time order. */
-export function timeText(timeMs: number): string {
+export function timeSortKey(timeMs: number): string {
   const high = Math.floor(timeMs / 2 ** 32)
   const low = timeMs >>> 0
   return String.fromCharCode(
@@ -43,7 +43,7 @@ export function timeText(timeMs: number): string {
 }
 
 /** Decodes the timestamp in the 8 characters that start at `at`. */
-export function timeOfText(text: string, at = 0): number {
+export function timeOfSortKey(text: string, at = 0): number {
   let time = 0
   for (let index = at; index < at + 8; index++) time = time * 256 + text.charCodeAt(index)
   return time

@@ -12,7 +12,7 @@
 import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { bytesFromText, textFromBytes } from './order-text.ts'
-import { type OpenRows } from './time-rows.ts'
+import { type StoreBacking } from './time-rows.ts'
 import { RowSerializationError } from './rows.ts'
 
 const entriesMax = 64 // keeps a page of small entries near 1 KB, since any change rewrites the page
@@ -21,18 +21,18 @@ const pageBytesMax = 65_536
 const pagePrefix = new Uint8Array([1])
 
 /** A pass-through serde, for copying values without deserializing them. */
-const asStored: Serde<Uint8Array> = {
+const rawSerde: Serde<Uint8Array> = {
   serialize: (bytes) => bytes,
   deserialize: (bytes = new Uint8Array(0)) => bytes,
 }
 
-interface Content<T> {
-  readonly texts: string[]
+interface PageContent<T> {
+  readonly sortKeys: string[]
   readonly values: T[]
 }
 
 /** The sort keys from `low` (inclusive) to `end` (exclusive). Unbounded if `end` is undefined. */
-interface TextRange {
+interface SortKeyRange {
   readonly low: string
   readonly end: string | undefined
 }
@@ -43,22 +43,22 @@ interface Page<T> {
    * The row that holds the page's stored entries, and the range that is valid in it. Until a new page is first written,
    * this is the row of the page that it was split from.
    */
-  row: TextRange
+  row: SortKeyRange
   /** Undefined until the page is loaded. */
-  content: Content<T> | undefined
+  content: PageContent<T> | undefined
   isDirty: boolean
 }
 
 export class OrderedRows<T> {
-  readonly #open: OpenRows
+  readonly #open: StoreBacking
   readonly #value: Serde<T>
   readonly #pages: Page<T>[]
   readonly #dirty: Page<T>[] = []
   /** The keys of emptied pages whose rows have not been deleted yet. */
   #emptied: string[] = []
-  #readCount = 0
+  #loadedPageCount = 0
 
-  constructor(open: OpenRows, value: Serde<T>) {
+  constructor(open: StoreBacking, value: Serde<T>) {
     this.#open = open
     this.#value = value
     const lows = [...open.rows.pageKeys()].map((key) => textFromBytes(key.subarray(1)))
@@ -69,36 +69,36 @@ export class OrderedRows<T> {
     })
   }
 
-  get(text: string): T | undefined {
-    const { texts, values } = this.#read(this.#pageAt(text))
-    const at = firstNotBefore(texts, text)
-    return texts[at] === text ? values[at] : undefined
+  get(sortKey: string): T | undefined {
+    const { sortKeys, values } = this.#read(this.#pageAt(sortKey))
+    const at = lowerBound(sortKeys, sortKey)
+    return sortKeys[at] === sortKey ? values[at] : undefined
   }
 
-  set(text: string, value: T): void {
-    const pageAt = this.#pageAt(text)
+  set(sortKey: string, value: T): void {
+    const pageAt = this.#pageAt(sortKey)
     const page = this.#page(pageAt)
-    const { texts, values } = this.#read(pageAt)
-    const at = firstNotBefore(texts, text)
-    if (texts[at] === text) values[at] = value
+    const { sortKeys, values } = this.#read(pageAt)
+    const at = lowerBound(sortKeys, sortKey)
+    if (sortKeys[at] === sortKey) values[at] = value
     else {
-      texts.splice(at, 0, text)
+      sortKeys.splice(at, 0, sortKey)
       values.splice(at, 0, value)
     }
-    this.#touch(page)
-    if (texts.length > entriesMax) this.#split(pageAt)
+    this.#markDirty(page)
+    if (sortKeys.length > entriesMax) this.#split(pageAt)
   }
 
-  delete(text: string): void {
-    const pageAt = this.#pageAt(text)
-    const { texts, values } = this.#read(pageAt)
-    const at = firstNotBefore(texts, text)
-    if (texts[at] !== text) return
-    texts.splice(at, 1)
+  delete(sortKey: string): void {
+    const pageAt = this.#pageAt(sortKey)
+    const { sortKeys, values } = this.#read(pageAt)
+    const at = lowerBound(sortKeys, sortKey)
+    if (sortKeys[at] !== sortKey) return
+    sortKeys.splice(at, 1)
     values.splice(at, 1)
     const page = this.#page(pageAt)
-    this.#touch(page)
-    if (texts.length > 0 || page.low === '') return
+    this.#markDirty(page)
+    if (sortKeys.length > 0 || page.low === '') return
     this.#read(pageAt - 1) // the previous page takes over the range, so its stale entries must be removed
     this.#pages.splice(pageAt, 1)
     page.isDirty = false
@@ -106,22 +106,25 @@ export class OrderedRows<T> {
   }
 
   /** Returns the first entry at or after `from`. */
-  next(from: string): { readonly text: string; readonly value: T } | undefined {
+  next(from: string): { readonly sortKey: string; readonly value: T } | undefined {
     for (let pageAt = this.#pageAt(from); pageAt < this.#pages.length; pageAt++) {
-      const { texts, values } = this.#read(pageAt)
-      const at = firstNotBefore(texts, from)
-      const text = texts[at]
-      if (text !== undefined) return { text, value: values[at] as T } // both arrays have the same length
+      const { sortKeys, values } = this.#read(pageAt)
+      const at = lowerBound(sortKeys, from)
+      const sortKey = sortKeys[at]
+      if (sortKey !== undefined) return { sortKey, value: values[at] as T } // both arrays have the same length
     }
     return undefined
   }
 
   /** Iterates from `from` (inclusive) to `to` (exclusive). The map may be modified during iteration. */
-  *range(from = '', to?: string): IterableIterator<{ readonly text: string; readonly value: T }> {
+  *range(
+    from = '',
+    to?: string,
+  ): IterableIterator<{ readonly sortKey: string; readonly value: T }> {
     for (
       let entry = this.next(from);
-      entry !== undefined && (to === undefined || entry.text < to);
-      entry = this.next(`${entry.text}\0`)
+      entry !== undefined && (to === undefined || entry.sortKey < to);
+      entry = this.next(`${entry.sortKey}\0`)
     ) {
       yield entry
     }
@@ -142,22 +145,22 @@ export class OrderedRows<T> {
       if (this.#page(this.#pageAt(low)).low !== low) this.#open.rows.put(keyOf(low), undefined)
     }
     this.#emptied = []
-    if (this.#readCount * (entriesMax / 2) < this.#open.rowsMax) return
+    if (this.#loadedPageCount * (entriesMax / 2) < this.#open.rowsMax) return
     for (const page of this.#pages) page.content = undefined
-    this.#readCount = 0
+    this.#loadedPageCount = 0
   }
 
   /** Deserializes the entries of a stored row, for interactive queries. */
   readRow(
     key: Uint8Array,
     value: Uint8Array,
-  ): readonly { readonly text: string; readonly value: T }[] {
+  ): readonly { readonly sortKey: string; readonly value: T }[] {
     if (key[0] !== pagePrefix[0]) return []
     const low = textFromBytes(key.subarray(1))
     const { row } = this.#page(this.#pageAt(low))
     const end = row.low === low ? row.end : undefined
-    const { texts, values } = within(decode(value, this.#value), { low, end })
-    return texts.map((text, at) => ({ text, value: values[at] as T })) // both arrays have the same length
+    const { sortKeys, values } = within(decode(value, this.#value), { low, end })
+    return sortKeys.map((sortKey, at) => ({ sortKey, value: values[at] as T })) // both arrays have the same length
   }
 
   /** Writes a page. An oversized page is split instead, and its two parts are written next. */
@@ -167,9 +170,10 @@ export class OrderedRows<T> {
     const content = this.#read(pageAt)
     try {
       const bytes = encode(content, this.#value)
-      if ((bytes?.length ?? 0) <= pageBytesMax || content.texts.length === 1) this.#put(page, bytes)
+      if ((bytes?.length ?? 0) <= pageBytesMax || content.sortKeys.length === 1)
+        this.#put(page, bytes)
       else {
-        this.#touch(page)
+        this.#markDirty(page)
         this.#split(pageAt)
       }
     } catch (error) {
@@ -184,11 +188,11 @@ export class OrderedRows<T> {
   #revert(pageAt: number): void {
     const page = this.#page(pageAt)
     page.content = undefined
-    const stored = decode(this.#open.rows.get(keyOf(page.row.low)), asStored)
+    const stored = decode(this.#open.rows.get(keyOf(page.row.low)), rawSerde)
     const range = { low: page.low, end: this.#pages[pageAt + 1]?.low }
     const own = within(within(stored, page.row), range)
-    if (page.row.low === page.low && own.texts.length === stored.texts.length) return
-    this.#put(page, encode(own, asStored))
+    if (page.row.low === page.low && own.sortKeys.length === stored.sortKeys.length) return
+    this.#put(page, encode(own, rawSerde))
   }
 
   #put(page: Page<T>, bytes: Uint8Array | undefined): void {
@@ -197,31 +201,31 @@ export class OrderedRows<T> {
   }
 
   #split(pageAt: number): void {
-    const { texts, values } = this.#read(pageAt)
+    const { sortKeys, values } = this.#read(pageAt)
     // Time-ordered stores mostly append, so the last page is split at its end and stays full.
     const isLast = pageAt === this.#pages.length - 1
-    const half = isLast ? texts.length - 1 : texts.length >> 1
-    const content = { texts: texts.splice(half), values: values.splice(half) }
+    const half = isLast ? sortKeys.length - 1 : sortKeys.length >> 1
+    const content = { sortKeys: sortKeys.splice(half), values: values.splice(half) }
     const { row } = this.#page(pageAt)
-    const page = { low: content.texts[0] ?? '', row, content, isDirty: false }
+    const page = { low: content.sortKeys[0] ?? '', row, content, isDirty: false }
     this.#pages.splice(pageAt + 1, 0, page)
-    this.#readCount++
-    this.#touch(page)
+    this.#loadedPageCount++
+    this.#markDirty(page)
   }
 
-  #touch(page: Page<T>): void {
+  #markDirty(page: Page<T>): void {
     if (page.isDirty) return
     page.isDirty = true
     this.#dirty.push(page)
   }
 
   /** Returns the index of the page whose range contains the sort key. */
-  #pageAt(text: string): number {
+  #pageAt(sortKey: string): number {
     let low = 0
     let high = this.#pages.length
     while (low < high) {
       const middle = (low + high) >> 1
-      if (this.#page(middle).low <= text) low = middle + 1
+      if (this.#page(middle).low <= sortKey) low = middle + 1
       else high = middle
     }
     return low - 1
@@ -231,13 +235,13 @@ export class OrderedRows<T> {
     return this.#pages[at] as Page<T> // callers pass a valid index
   }
 
-  #read(at: number): Content<T> {
+  #read(at: number): PageContent<T> {
     const page = this.#page(at)
     if (page.content !== undefined) return page.content
     const stored = decode(this.#open.rows.get(keyOf(page.low)), this.#value)
     page.content = within(stored, page.row)
-    if (page.content.texts.length < stored.texts.length) this.#touch(page)
-    this.#readCount++
+    if (page.content.sortKeys.length < stored.sortKeys.length) this.#markDirty(page)
+    this.#loadedPageCount++
     return page.content
   }
 }
@@ -247,13 +251,13 @@ function keyOf(low: string): Uint8Array {
 }
 
 /** Serializes a page. Returns undefined for an empty page, which has no row. */
-function encode<T>({ texts, values }: Content<T>, serde: Serde<T>): Uint8Array | undefined {
-  if (texts.length === 0) return undefined
+function encode<T>({ sortKeys, values }: PageContent<T>, serde: Serde<T>): Uint8Array | undefined {
+  if (sortKeys.length === 0) return undefined
   const writer = new ByteWriter(1024)
   try {
-    texts.forEach((text, at) => {
+    sortKeys.forEach((sortKey, at) => {
       const bytes = serde.serialize(values[at] as T) ?? new Uint8Array(0) // both arrays have the same length
-      writer.varint(text.length).bytes(bytesFromText(text)).varint(bytes.length).bytes(bytes)
+      writer.varint(sortKey.length).bytes(bytesFromText(sortKey)).varint(bytes.length).bytes(bytes)
     })
   } catch (cause) {
     throw new RowSerializationError(cause)
@@ -261,31 +265,34 @@ function encode<T>({ texts, values }: Content<T>, serde: Serde<T>): Uint8Array |
   return writer.finish()
 }
 
-function decode<T>(bytes: Uint8Array | undefined, serde: Serde<T>): Content<T> {
+function decode<T>(bytes: Uint8Array | undefined, serde: Serde<T>): PageContent<T> {
   const reader = new ByteReader(bytes ?? new Uint8Array(0))
-  const texts: string[] = []
+  const sortKeys: string[] = []
   const values: T[] = []
   while (reader.remaining > 0) {
-    texts.push(textFromBytes(reader.bytes(reader.varint())))
+    sortKeys.push(textFromBytes(reader.bytes(reader.varint())))
     values.push(serde.deserialize(reader.bytes(reader.varint())))
   }
-  return { texts, values }
+  return { sortKeys, values }
 }
 
-function within<T>({ texts, values }: Content<T>, { low, end }: TextRange): Content<T> {
-  const from = firstNotBefore(texts, low)
-  const to = end === undefined ? texts.length : firstNotBefore(texts, end)
-  return { texts: texts.slice(from, to), values: values.slice(from, to) }
+function within<T>(
+  { sortKeys, values }: PageContent<T>,
+  { low, end }: SortKeyRange,
+): PageContent<T> {
+  const from = lowerBound(sortKeys, low)
+  const to = end === undefined ? sortKeys.length : lowerBound(sortKeys, end)
+  return { sortKeys: sortKeys.slice(from, to), values: values.slice(from, to) }
 }
 
 /** Returns the index of the first element at or after `sortKey`. */
-function firstNotBefore(texts: readonly string[], text: string): number {
+function lowerBound(sortKeys: readonly string[], sortKey: string): number {
   let low = 0
-  let high = texts.length
-  if (high > 0 && (texts[high - 1] ?? '') < text) return high
+  let high = sortKeys.length
+  if (high > 0 && (sortKeys[high - 1] ?? '') < sortKey) return high
   while (low < high) {
     const middle = (low + high) >> 1
-    if ((texts[middle] ?? '') < text) low = middle + 1
+    if ((sortKeys[middle] ?? '') < sortKey) low = middle + 1
     else high = middle
   }
   return low

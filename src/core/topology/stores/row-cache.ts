@@ -67,7 +67,7 @@ export class RowCache<K, T> {
     let row = this.#young.get(id)
     if (row === undefined) {
       row = this.#old.get(id) ?? this.#read(key)
-      this.#remember(id, row)
+      this.#insert(id, row)
     }
     this.#lastKey = key
     this.#last = row
@@ -113,10 +113,10 @@ export class RowCache<K, T> {
       throw error
     }
     this.#dirty = []
-    if (this.#rowsMax === 0) this.#forget()
+    if (this.#rowsMax === 0) this.#clear()
   }
 
-  #forget(): void {
+  #clear(): void {
     this.#young.clear()
     this.#old.clear()
     this.#last = undefined
@@ -134,7 +134,7 @@ export class RowCache<K, T> {
     const young = this.#young.get(id)
     if (young !== undefined) return young
     const row = this.#old.get(id) ?? { key: copyOf(key), content: undefined, isDirty: false }
-    this.#remember(id, row)
+    this.#insert(id, row)
     return row
   }
 
@@ -149,7 +149,7 @@ export class RowCache<K, T> {
     this.#rows.put(this.#keyBytes(row.key), bytes)
   }
 
-  #remember(id: unknown, row: CachedRow<K, T>): void {
+  #insert(id: unknown, row: CachedRow<K, T>): void {
     if (this.#rowsMax > 0 && this.#young.size >= this.#rowsMax / 2) {
       this.#beforeEviction?.()
       this.flush()

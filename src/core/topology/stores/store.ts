@@ -3,7 +3,7 @@
  * store in a topology.
  */
 import { type Serde } from '../../../base/serde.ts'
-import { type OpenRows } from './time-rows.ts'
+import { type StoreBacking } from './time-rows.ts'
 
 /** A state store row, as returned by a query. */
 export interface StoreRow {
@@ -58,7 +58,7 @@ export interface StoreSpec<S extends Store = Store> {
   readonly retentionMs: number | undefined
   /** A `TimeRows` bucket that starts this long before the stream time has expired. Absent in stores without buckets. */
   readonly bucketLifeMs?: number
-  readonly open: (rows: OpenRows) => S
+  readonly open: (rows: StoreBacking) => S
   /** Absent in stores that are internal to an operator and cannot be queried. */
   readonly serdes?: StoreSerdes
   /** The serdes that an internal store, which has no `serdes`, uses to write its rows. */

@@ -5,11 +5,11 @@
 import { copyWith, keeping } from '../../../base/copy-of.ts'
 import { int64At, setInt64 } from '../../../base/fields.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type Stamped } from '../record.ts'
-import { heldData } from './held-data.ts'
+import { type ValueAndTimestamp } from '../record.ts'
+import { storeFormat } from './held-data.ts'
 import { RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
-import { type OpenRows } from './time-rows.ts'
+import { type StoreBacking } from './time-rows.ts'
 
 /** A cached row, which `put` updates in place. */
 interface MemoryRow<V> {
@@ -20,23 +20,23 @@ interface MemoryRow<V> {
 export class TableStore<K, V> {
   readonly #key: Serde<K>
   readonly #value: Serde<V>
-  readonly #codec: RowCodec<Stamped<V>>
+  readonly #codec: RowCodec<ValueAndTimestamp<V>>
   readonly #cache: RowCache<K, MemoryRow<V>>
 
-  constructor(open: OpenRows, key: Serde<K>, value: Serde<V>) {
+  constructor(open: StoreBacking, key: Serde<K>, value: Serde<V>) {
     this.#key = keeping(key)
     this.#value = value
-    this.#codec = stampedCodec(value)
+    this.#codec = timestampedCodec(value)
     this.#cache = new RowCache({ ...open, prefix: new Uint8Array(0), key, codec: this.#codec })
   }
 
   /** Returns the cached row itself, which is valid until the next `put`. */
-  get(key: K): Stamped<V> | undefined {
+  get(key: K): ValueAndTimestamp<V> | undefined {
     return this.#cache.get(key)
   }
 
   /** Returns a copy of the row. */
-  read(key: K): Stamped<V> | undefined {
+  read(key: K): ValueAndTimestamp<V> | undefined {
     return this.#copied(this.#cache.get(key))
   }
 
@@ -66,7 +66,7 @@ export class TableStore<K, V> {
     return [{ key: this.#key.deserialize(key), ...this.#codec.read(value) }]
   }
 
-  #copied(row: Stamped<V> | undefined): Stamped<V> | undefined {
+  #copied(row: ValueAndTimestamp<V> | undefined): ValueAndTimestamp<V> | undefined {
     return row && { value: copyWith(this.#value, row.value), timestampMs: row.timestampMs }
   }
 }
@@ -76,14 +76,14 @@ export function tableStore<K, V>(
   key: Serde<K>,
   value: Serde<V>,
 ): StoreSpec<TableStore<K, V>> {
-  const open = (rows: OpenRows): TableStore<K, V> => new TableStore(rows, key, value)
-  const holds = heldData('rows', { key, value })
+  const open = (rows: StoreBacking): TableStore<K, V> => new TableStore(rows, key, value)
+  const holds = storeFormat('rows', { key, value })
   const serdes = storeSerdes(key, value)
   return { name, isOrdered: false, holds, retentionMs: undefined, open, serdes }
 }
 
 /** Encodes a row as an 8-byte timestamp followed by the value. */
-export function stampedCodec<V>(serde: Serde<V>): RowCodec<Stamped<V>> {
+export function timestampedCodec<V>(serde: Serde<V>): RowCodec<ValueAndTimestamp<V>> {
   const value = keeping(serde)
   return {
     write: (row) => {

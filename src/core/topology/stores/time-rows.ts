@@ -6,19 +6,19 @@
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { keeping } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { bytesFromText, timeOfText, timeText, textFromBytes } from './order-text.ts'
+import { bytesFromText, timeOfSortKey, timeSortKey, textFromBytes } from './order-text.ts'
 import { RowCache, type RowCodec } from './row-cache.ts'
 import { type Rows } from './rows.ts'
 
 /** Entries are ordered by `timeMs`. The meaning of `secondaryMs` depends on the store. */
 export interface TimeEntry<V> {
   readonly timeMs: number
-  readonly otherMs: number
+  readonly secondaryMs: number
   readonly value: V
 }
 
 /** The rows that back a store, and the maximum number of deserialized rows that it may cache. */
-export interface OpenRows {
+export interface StoreBacking {
   readonly rows: Rows
   readonly rowsMax: number
 }
@@ -32,11 +32,11 @@ interface Bucket<K, V> {
 }
 
 // These two keys sort before the keys of every bucket.
-const clockKey = new Uint8Array(1)
+const streamTimeKey = new Uint8Array(1)
 const newestBucketKey = new Uint8Array(2)
 
 export class TimeRows<K, V> {
-  readonly #open: OpenRows
+  readonly #backing: StoreBacking
   readonly #key: Serde<K>
   readonly #codec: RowCodec<TimeEntry<V>[]>
   readonly #bucketMs: number
@@ -50,12 +50,12 @@ export class TimeRows<K, V> {
   /** An upper bound on the bucket number of any entry. */
   #newestBucket: number
   /** The stream time of each input of the store's operator. */
-  readonly #clocksMs: number[]
+  readonly #streamTimesMs: number[]
   #hasNewerTime = false
 
   constructor(
-    open: OpenRows,
-    shape: {
+    backing: StoreBacking,
+    config: {
       readonly key: Serde<K>
       readonly value: Serde<V>
       readonly bucketMs: number
@@ -68,18 +68,18 @@ export class TimeRows<K, V> {
       readonly beforeEviction?: () => void
     },
   ) {
-    this.#open = open
-    this.#key = shape.key
-    this.#codec = entriesCodec(shape.value)
-    this.#bucketMs = Math.max(1, shape.bucketMs)
-    this.#movesEntries = shape.movesEntries ?? false
-    this.#beforeEviction = shape.beforeEviction
-    const clock = open.rows.get(clockKey)
-    this.#clocksMs = clock === undefined ? [] : timesOf(textFromBytes(clock))
-    const newest = this.#movesEntries ? open.rows.get(newestBucketKey) : undefined
+    this.#backing = backing
+    this.#key = config.key
+    this.#codec = entriesCodec(config.value)
+    this.#bucketMs = Math.max(1, config.bucketMs)
+    this.#movesEntries = config.movesEntries ?? false
+    this.#beforeEviction = config.beforeEviction
+    const clock = backing.rows.get(streamTimeKey)
+    this.#streamTimesMs = clock === undefined ? [] : timesOf(textFromBytes(clock))
+    const newest = this.#movesEntries ? backing.rows.get(newestBucketKey) : undefined
     this.#newestBucket = Math.max(
       Math.floor(this.newestMs / this.#bucketMs),
-      newest === undefined ? -1 : timeOfText(textFromBytes(newest)),
+      newest === undefined ? -1 : timeOfSortKey(textFromBytes(newest)),
     )
   }
 
@@ -87,13 +87,13 @@ export class TimeRows<K, V> {
    * Returns the stream time of one input of the store's operator, or -1 if it has none yet. The time is persisted, so
    * it survives a restart.
    */
-  clockMs(input = 0): number {
-    return this.#clocksMs[input] ?? -1
+  streamTimeMs(input = 0): number {
+    return this.#streamTimesMs[input] ?? -1
   }
 
   /** The highest stream time across all inputs. */
   get newestMs(): number {
-    return Math.max(-1, ...this.#clocksMs)
+    return Math.max(-1, ...this.#streamTimesMs)
   }
 
   /**
@@ -106,10 +106,10 @@ export class TimeRows<K, V> {
 
   /** Advances an input's stream time and returns it. */
   advance(timeMs: number, input = 0): number {
-    const clockMs = this.#clocksMs[input] ?? -1
+    const clockMs = this.#streamTimesMs[input] ?? -1
     if (timeMs <= clockMs) return clockMs
-    while (this.#clocksMs.length < input) this.#clocksMs.push(-1)
-    this.#clocksMs[input] = timeMs
+    while (this.#streamTimesMs.length < input) this.#streamTimesMs.push(-1)
+    this.#streamTimesMs[input] = timeMs
     this.#hasNewerTime = true
     return timeMs
   }
@@ -120,7 +120,7 @@ export class TimeRows<K, V> {
     if (bucket < this.#lowestBucket) return undefined
     const row = this.#bucket(bucket).get(key)
     if (row === undefined) return undefined
-    const at = firstNotBefore(row, timeMs)
+    const at = lowerBound(row, timeMs)
     const entry = row[at]
     return entry?.timeMs === timeMs ? entry : undefined
   }
@@ -134,7 +134,7 @@ export class TimeRows<K, V> {
       const cache = this.#bucket(bucket)
       const row = isQuery ? cache.peek(key) : cache.get(key)
       if (row === undefined) continue
-      for (let at = firstNotBefore(row, fromMs); at < row.length; at++) {
+      for (let at = lowerBound(row, fromMs); at < row.length; at++) {
         const entry = row[at]
         if (entry === undefined || entry.timeMs > toMs) break
         found.push(entry)
@@ -168,10 +168,10 @@ export class TimeRows<K, V> {
    */
   dropBefore(timeMs: number): void {
     const lowest = Math.floor(timeMs / this.#bucketMs)
-    const staying = this.newestMs / this.#bucketMs - lowest
-    if (lowest <= this.#lowestBucket + staying / 8) return
-    this.#open.rows.deleteRange(this.#prefix(0), this.#prefix(lowest))
-    for (const bucket of this.#buckets.keys()) if (bucket < lowest) this.#forget(bucket)
+    const liveCount = this.newestMs / this.#bucketMs - lowest
+    if (lowest <= this.#lowestBucket + liveCount / 8) return
+    this.#backing.rows.deleteRange(this.#prefix(0), this.#prefix(lowest))
+    for (const bucket of this.#buckets.keys()) if (bucket < lowest) this.#evictBucket(bucket)
     this.#lowestBucket = lowest
   }
 
@@ -183,11 +183,11 @@ export class TimeRows<K, V> {
       bucket.countedSize = bucket.cache.size
     }
     this.#used.clear()
-    if (this.#rowCount > this.#open.rowsMax) this.#forgetOldBuckets()
+    if (this.#rowCount > this.#backing.rowsMax) this.#evictOldBuckets()
     if (!this.#hasNewerTime) return
     this.#hasNewerTime = false
-    const text = this.#clocksMs.map((timeMs) => timeText(timeMs + 1)).join('')
-    this.#open.rows.putLast(clockKey, bytesFromText(text))
+    const text = this.#streamTimesMs.map((timeMs) => timeSortKey(timeMs + 1)).join('')
+    this.#backing.rows.putLast(streamTimeKey, bytesFromText(text))
   }
 
   /** Deserializes a stored row for interactive queries. Returns undefined for the store's own metadata rows. */
@@ -220,7 +220,7 @@ export class TimeRows<K, V> {
     if (this.#movesEntries && bucket > this.#newestBucket) {
       // Write this immediately, so that it is stored before any row of the bucket.
       this.#newestBucket = bucket
-      this.#open.rows.put(newestBucketKey, bytesFromText(timeText(bucket)))
+      this.#backing.rows.put(newestBucketKey, bytesFromText(timeSortKey(bucket)))
     }
     const cache = this.#bucket(bucket)
     const row = cache.get(key)
@@ -228,10 +228,10 @@ export class TimeRows<K, V> {
       cache.put(key, [entry])
       return
     }
-    let at = firstNotBefore(row, entry.timeMs)
-    const isThere = row[at]?.timeMs === entry.timeMs
+    let at = lowerBound(row, entry.timeMs)
+    const exists = row[at]?.timeMs === entry.timeMs
     if (!replaces) while (row[at]?.timeMs === entry.timeMs) at++
-    if (replaces && isThere) row[at] = entry
+    if (replaces && exists) row[at] = entry
     else if (at === row.length) row.push(entry)
     else row.splice(at, 0, entry)
     cache.put(key, row)
@@ -241,14 +241,14 @@ export class TimeRows<K, V> {
    * Evicts all buckets from the cache except the newest two, which nearly all records use. They were just flushed, so
    * no change is lost.
    */
-  #forgetOldBuckets(): void {
+  #evictOldBuckets(): void {
     const newest = [...this.#buckets.keys()].sort((one, other) => other - one).slice(0, 2)
     for (const bucket of this.#buckets.keys()) {
-      if (!newest.includes(bucket)) this.#forget(bucket)
+      if (!newest.includes(bucket)) this.#evictBucket(bucket)
     }
   }
 
-  #forget(at: number): void {
+  #evictBucket(at: number): void {
     const bucket = this.#buckets.get(at)
     if (bucket === undefined) return
     this.#buckets.delete(at)
@@ -259,7 +259,7 @@ export class TimeRows<K, V> {
   #bucket(at: number): RowCache<K, TimeEntry<V>[]> {
     let bucket = this.#buckets.get(at)
     if (bucket === undefined) {
-      const { rows, rowsMax } = this.#open
+      const { rows, rowsMax } = this.#backing
       const prefix = this.#prefix(at)
       const beforeEviction = (): void => {
         this.#beforeEviction?.()
@@ -281,7 +281,7 @@ export class TimeRows<K, V> {
   }
 
   #prefix(bucket: number): Uint8Array {
-    return bytesFromText(timeText(bucket * this.#bucketMs))
+    return bytesFromText(timeSortKey(bucket * this.#bucketMs))
   }
 }
 
@@ -290,25 +290,25 @@ export class TimeRows<K, V> {
  * its rows. This is needed because `dropBefore` writes nothing to the changelog. Like `dropBefore`, it waits until an
  * eighth of the retention has expired.
  */
-export function oldBucketDropper(rows: Rows, bucketLifeMs: number): () => void {
+export function expiredBucketDropper(rows: Rows, bucketLifeMs: number): () => void {
   let droppedMs = 0
   return () => {
-    const clock = rows.get(clockKey)
+    const clock = rows.get(streamTimeKey)
     if (clock === undefined) return
     const oldMs = Math.max(...timesOf(textFromBytes(clock))) - bucketLifeMs
     if (oldMs <= droppedMs + bucketLifeMs / 8) return
-    rows.deleteRange(bytesFromText(timeText(0)), bytesFromText(timeText(oldMs)))
+    rows.deleteRange(bytesFromText(timeSortKey(0)), bytesFromText(timeSortKey(oldMs)))
     droppedMs = oldMs
   }
 }
 
 /** Decodes the stored stream times. Each is stored plus one, because -1 cannot be encoded. */
 function timesOf(text: string): number[] {
-  return Array.from({ length: text.length / 8 }, (_, index) => timeOfText(text, index * 8) - 1)
+  return Array.from({ length: text.length / 8 }, (_, index) => timeOfSortKey(text, index * 8) - 1)
 }
 
 /** Returns the index of the first entry at or after `timeMs`. For most records it is near the end. */
-function firstNotBefore(row: readonly TimeEntry<unknown>[], timeMs: number): number {
+function lowerBound(row: readonly TimeEntry<unknown>[], timeMs: number): number {
   let at = row.length
   if (at > 16) {
     let low = 0
@@ -330,7 +330,7 @@ function entriesCodec<V>(serde: Serde<V>): RowCodec<TimeEntry<V>[]> {
       const writer = new ByteWriter(64)
       for (const entry of row) {
         const bytes = entry.value === undefined ? undefined : value.serialize(entry.value)
-        writer.int64(entry.timeMs).int64(entry.otherMs)
+        writer.int64(entry.timeMs).int64(entry.secondaryMs)
         writer.varint(bytes === undefined ? -1 : bytes.length)
         if (bytes !== undefined) writer.bytes(bytes)
       }
@@ -341,9 +341,9 @@ function entriesCodec<V>(serde: Serde<V>): RowCodec<TimeEntry<V>[]> {
       const row: TimeEntry<V>[] = []
       while (reader.remaining > 0) {
         const timeMs = reader.int64()
-        const otherMs = reader.int64()
+        const secondaryMs = reader.int64()
         const length = reader.varint()
-        row.push({ timeMs, otherMs, value: readOptional(value, reader, length) })
+        row.push({ timeMs, secondaryMs, value: readOptional(value, reader, length) })
       }
       return row
     },

@@ -4,12 +4,12 @@
  */
 import { copyWith, keeping } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type Stamped } from '../record.ts'
-import { heldData } from './held-data.ts'
+import { type ValueAndTimestamp } from '../record.ts'
+import { storeFormat } from './held-data.ts'
 import { RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
-import { stampedCodec } from './table-store.ts'
-import { TimeRows, type OpenRows } from './time-rows.ts'
+import { timestampedCodec } from './table-store.ts'
+import { TimeRows, type StoreBacking } from './time-rows.ts'
 
 const latestPrefix = new Uint8Array([2])
 
@@ -17,51 +17,52 @@ export class VersionedStore<K, V> {
   readonly #key: Serde<K>
   readonly #value: Serde<V>
   readonly #historyMs: number
-  readonly #codec: RowCodec<Stamped<V | undefined>>
-  readonly #latest: RowCache<K, Stamped<V | undefined>>
+  readonly #codec: RowCodec<ValueAndTimestamp<V | undefined>>
+  readonly #latest: RowCache<K, ValueAndTimestamp<V | undefined>>
   /** Older versions, ordered by the end of their validity. `secondaryMs` is the start. */
-  readonly #older: TimeRows<K, V | undefined>
+  readonly #history: TimeRows<K, V | undefined>
 
-  constructor(open: OpenRows, shape: VersionedShape<K, V>) {
-    const value = deletable(shape.value)
-    this.#key = keeping(shape.key)
-    this.#value = shape.value
-    this.#historyMs = shape.historyMs
-    this.#codec = stampedCodec(value)
+  constructor(open: StoreBacking, config: VersionedStoreConfig<K, V>) {
+    const value = withTombstones(config.value)
+    this.#key = keeping(config.key)
+    this.#value = config.value
+    this.#historyMs = config.historyMs
+    this.#codec = timestampedCodec(value)
     this.#latest = new RowCache({
       ...open,
       prefix: latestPrefix,
-      key: shape.key,
+      key: config.key,
       codec: this.#codec,
     })
-    this.#older = new TimeRows(open, { key: shape.key, value, bucketMs: bucketMsOf(shape) })
+    this.#history = new TimeRows(open, { key: config.key, value, bucketMs: bucketMsOf(config) })
   }
 
   /** Returns a copy of the latest version. */
-  read(key: K): Stamped<V> | undefined {
+  read(key: K): ValueAndTimestamp<V> | undefined {
     return this.#copied(existing(this.#latest.get(key)))
   }
 
   /**
    * Returns a copy of the version that was valid at `timeMs`. Outside the history retention, only the latest is found.
    */
-  readAsOf(key: K, timeMs: number): Stamped<V> | undefined {
+  readAsOf(key: K, timeMs: number): ValueAndTimestamp<V> | undefined {
     return this.#copied(this.#getAsOf(key, timeMs))
   }
 
-  #copied(row: Stamped<V> | undefined): Stamped<V> | undefined {
+  #copied(row: ValueAndTimestamp<V> | undefined): ValueAndTimestamp<V> | undefined {
     return row && { value: copyWith(this.#value, row.value), timestampMs: row.timestampMs }
   }
 
-  #getAsOf(key: K, timeMs: number): Stamped<V> | undefined {
+  #getAsOf(key: K, timeMs: number): ValueAndTimestamp<V> | undefined {
     const latest = this.#latest.get(key)
     if (latest !== undefined && latest.timestampMs <= timeMs) return existing(latest)
-    if (latest === undefined || timeMs < this.#older.clockMs() - this.#historyMs) return undefined
-    const version = this.#older.range(key, timeMs + 1, latest.timestampMs)[0]
-    if (version === undefined || version.otherMs > timeMs || version.value === undefined) {
+    if (latest === undefined || timeMs < this.#history.streamTimeMs() - this.#historyMs)
+      return undefined
+    const version = this.#history.range(key, timeMs + 1, latest.timestampMs)[0]
+    if (version === undefined || version.secondaryMs > timeMs || version.value === undefined) {
       return undefined
     }
-    return { value: version.value, timestampMs: version.otherMs }
+    return { value: version.value, timestampMs: version.secondaryMs }
   }
 
   /**
@@ -69,29 +70,33 @@ export class VersionedStore<K, V> {
    * the history retention.
    */
   put(key: K, value: V | undefined, timestampMs: number): 'latest' | 'older' | 'expired' {
-    if (timestampMs < this.#older.clockMs() - this.#historyMs) return 'expired'
-    this.#older.advance(timestampMs)
-    this.#older.dropBefore(this.#older.clockMs() - this.#historyMs)
+    if (timestampMs < this.#history.streamTimeMs() - this.#historyMs) return 'expired'
+    this.#history.advance(timestampMs)
+    this.#history.dropBefore(this.#history.streamTimeMs() - this.#historyMs)
     const latest = this.#latest.get(key)
     if (latest === undefined || latest.timestampMs <= timestampMs) {
       if (latest !== undefined && latest.timestampMs < timestampMs) {
-        const otherMs = latest.timestampMs
-        this.#older.put(key, { timeMs: timestampMs, otherMs, value: latest.value })
+        const secondaryMs = latest.timestampMs
+        this.#history.put(key, { timeMs: timestampMs, secondaryMs, value: latest.value })
       }
       this.#latest.put(key, { value, timestampMs })
       return 'latest'
     }
-    const next = this.#older.range(key, timestampMs + 1, latest.timestampMs)[0]
+    const next = this.#history.range(key, timestampMs + 1, latest.timestampMs)[0]
     const endMs = next === undefined ? latest.timestampMs : next.timeMs
-    if (next !== undefined && next.otherMs > timestampMs) {
+    if (next !== undefined && next.secondaryMs > timestampMs) {
       // No version covers this time, so the new one is valid until the next one starts.
-      this.#older.put(key, { timeMs: next.otherMs, otherMs: timestampMs, value })
+      this.#history.put(key, { timeMs: next.secondaryMs, secondaryMs: timestampMs, value })
       return 'older'
     }
-    if (next !== undefined && next.otherMs < timestampMs) {
-      this.#older.put(key, { timeMs: timestampMs, otherMs: next.otherMs, value: next.value })
+    if (next !== undefined && next.secondaryMs < timestampMs) {
+      this.#history.put(key, {
+        timeMs: timestampMs,
+        secondaryMs: next.secondaryMs,
+        value: next.value,
+      })
     }
-    this.#older.put(key, { timeMs: endMs, otherMs: timestampMs, value })
+    this.#history.put(key, { timeMs: endMs, secondaryMs: timestampMs, value })
     return 'older'
   }
 
@@ -102,7 +107,7 @@ export class VersionedStore<K, V> {
 
   flush(): void {
     this.#latest.flush()
-    this.#older.flush()
+    this.#history.flush()
   }
 
   /** Interactive queries see only the latest versions. */
@@ -113,7 +118,7 @@ export class VersionedStore<K, V> {
   }
 }
 
-interface VersionedShape<K, V> {
+interface VersionedStoreConfig<K, V> {
   readonly key: Serde<K>
   readonly value: Serde<V>
   readonly historyMs: number
@@ -121,12 +126,12 @@ interface VersionedShape<K, V> {
 
 export function versionedStore<K, V>(
   name: string,
-  shape: VersionedShape<K, V>,
+  config: VersionedStoreConfig<K, V>,
 ): StoreSpec<VersionedStore<K, V>> {
-  const open = (rows: OpenRows): VersionedStore<K, V> => new VersionedStore(rows, shape)
-  const serdes = storeSerdes(shape.key, shape.value)
-  const holds = heldData(`versions of ${shape.historyMs} ms`, shape)
-  const bucketLifeMs = shape.historyMs + bucketMsOf(shape)
+  const open = (rows: StoreBacking): VersionedStore<K, V> => new VersionedStore(rows, config)
+  const serdes = storeSerdes(config.key, config.value)
+  const holds = storeFormat(`versions of ${config.historyMs} ms`, config)
+  const bucketLifeMs = config.historyMs + bucketMsOf(config)
   return { name, isOrdered: false, holds, retentionMs: undefined, bucketLifeMs, open, serdes }
 }
 
@@ -137,7 +142,9 @@ function bucketMsOf({ historyMs }: { readonly historyMs: number }): number {
   return Math.max(1, Math.ceil(historyMs / 4))
 }
 
-function existing<V>(row: Stamped<V | undefined> | undefined): Stamped<V> | undefined {
+function existing<V>(
+  row: ValueAndTimestamp<V | undefined> | undefined,
+): ValueAndTimestamp<V> | undefined {
   if (row?.value === undefined) return undefined
   return { value: row.value, timestampMs: row.timestampMs }
 }
@@ -145,7 +152,7 @@ function existing<V>(row: Stamped<V | undefined> | undefined): Stamped<V> | unde
 /**
  * Prefixes each value with a byte that distinguishes it from a tombstone, because the history must record deletions.
  */
-function deletable<V>(value: Serde<V>): Serde<V | undefined> {
+function withTombstones<V>(value: Serde<V>): Serde<V | undefined> {
   return {
     serialize: (given) => {
       if (given === undefined) return new Uint8Array(1)

@@ -6,14 +6,14 @@
 import { concatBytes } from '../../../base/bytes.ts'
 import { copyOf, copyWith, keeping } from '../../../base/copy-of.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
-import { bytesFromText, textFromBytes, timeOfText, timeText } from './order-text.ts'
-import { heldData } from './held-data.ts'
+import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from './order-text.ts'
+import { storeFormat } from './held-data.ts'
 import { OrderedRows } from './ordered-rows.ts'
 import { bytesOf } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec, type TimeRange } from './store.ts'
-import { TimeRows, type OpenRows, type TimeEntry } from './time-rows.ts'
+import { TimeRows, type StoreBacking, type TimeEntry } from './time-rows.ts'
 
-export interface WindowStoreShape<K, V> {
+export interface WindowStoreConfig<K, V> {
   readonly name: string
   readonly key: Serde<K>
   readonly value: Serde<V>
@@ -44,9 +44,9 @@ export class WindowStore<K, V> {
    * the end and `secondaryMs` is the start.
    */
   readonly rows: TimeRows<K, V>
-  readonly #shape: WindowStoreShape<K, V>
+  readonly #config: WindowStoreConfig<K, V>
   /** The index of open windows, ordered by time and then by arrival, so that new entries are appended to a page. */
-  readonly #open: OrderedRows<OpenWindow<K>> | undefined
+  readonly #openWindows: OrderedRows<OpenWindow<K>> | undefined
   /** Incremented each time the store is opened, so that new index entries cannot collide with restored ones. */
   readonly #generation: string = ''
   #openCount = 0
@@ -60,17 +60,17 @@ export class WindowStore<K, V> {
   #firstOpenMs = 0
   #newestMs = -1
 
-  constructor(open: OpenRows, shape: WindowStoreShape<K, V>) {
-    this.#shape = shape
+  constructor(open: StoreBacking, config: WindowStoreConfig<K, V>) {
+    this.#config = config
     this.rows = new TimeRows(open, {
-      ...shape,
-      movesEntries: shape.sizeMs === undefined,
-      beforeEviction: () => this.#open?.flush(),
+      ...config,
+      movesEntries: config.sizeMs === undefined,
+      beforeEviction: () => this.#openWindows?.flush(),
     })
-    if (!shape.isFinal) return
-    this.#open = new OrderedRows(open, openSerde(shape.key))
+    if (!config.isFinal) return
+    this.#openWindows = new OrderedRows(open, openSerde(config.key))
     const last = open.rows.get(generationKey)
-    this.#generation = timeText(last === undefined ? 0 : timeOfText(textFromBytes(last)) + 1)
+    this.#generation = timeSortKey(last === undefined ? 0 : timeOfSortKey(textFromBytes(last)) + 1)
     open.rows.put(generationKey, bytesFromText(this.#generation))
   }
 
@@ -83,20 +83,20 @@ export class WindowStore<K, V> {
   }
 
   /** Sets a window's value. `undefined` deletes the window. */
-  put(key: K, timeMs: number, value: V | undefined, otherMs: number): void {
+  put(key: K, timeMs: number, value: V | undefined, secondaryMs: number): void {
     if (timeMs > this.#newestMs) {
       this.#newestMs = timeMs
       this.rows.dropBefore(this.#expiredMs + 1)
     }
     if (timeMs <= this.#expiredMs) return
     if (value === undefined) this.rows.delete(key, timeMs)
-    else this.rows.put(key, { timeMs, otherMs, value })
+    else this.rows.put(key, { timeMs, secondaryMs, value })
   }
 
   /** Adds a window to the index of open windows, so that `takeClosed` returns it once it has closed. */
-  noteOpen(key: K, timeMs: number, otherMs: number): void {
-    const text = timeText(timeMs) + this.#generation + timeText(this.#openCount++)
-    this.#open?.set(text, { key: copyOf(key), otherMs })
+  trackOpen(key: K, timeMs: number, otherMs: number): void {
+    const sortKey = timeSortKey(timeMs) + this.#generation + timeSortKey(this.#openCount++)
+    this.#openWindows?.set(sortKey, { key: copyOf(key), otherMs })
     this.#firstOpenMs = Math.min(this.#firstOpenMs, timeMs)
   }
 
@@ -104,43 +104,43 @@ export class WindowStore<K, V> {
    * Removes the indexed windows up to `toMs`, and returns those that still exist, ordered by `timeMs`, then
    * `secondaryMs`, then key.
    */
-  closing(toMs: number): readonly ClosingWindow<K, V>[] {
-    if (this.#open === undefined || toMs < this.#firstOpenMs) return []
-    const closing = new Map<string, ClosingWindow<K, V>>() // a window may have been indexed twice
-    const end = timeText(toMs + 1)
-    for (const { text, value } of this.#open.range(timeText(this.#firstOpenMs), end)) {
-      if (this.#closed.has(text)) continue
-      this.#closed.add(text)
+  takeClosed(toMs: number): readonly ClosedWindow<K, V>[] {
+    if (this.#openWindows === undefined || toMs < this.#firstOpenMs) return []
+    const closing = new Map<string, ClosedWindow<K, V>>() // a window may have been indexed twice
+    const end = timeSortKey(toMs + 1)
+    for (const { sortKey, value } of this.#openWindows.range(timeSortKey(this.#firstOpenMs), end)) {
+      if (this.#closed.has(sortKey)) continue
+      this.#closed.add(sortKey)
       const { key, otherMs } = value
-      const timeMs = timeOfText(text)
+      const timeMs = timeOfSortKey(sortKey)
       const row = this.get(key, timeMs)
-      if (row === undefined || (this.#shape.sizeMs === undefined && row.otherMs !== otherMs))
+      if (row === undefined || (this.#config.sizeMs === undefined && row.secondaryMs !== otherMs))
         continue
-      const order = textFromBytes(bytesOf(this.#shape.key, key))
-      closing.set(timeText(timeMs) + timeText(otherMs) + order, { key, row })
+      const order = textFromBytes(bytesOf(this.#config.key, key))
+      closing.set(timeSortKey(timeMs) + timeSortKey(otherMs) + order, { key, row })
     }
-    const next = this.#open.next(end)
-    this.#firstOpenMs = next === undefined ? Infinity : timeOfText(next.text)
+    const next = this.#openWindows.next(end)
+    this.#firstOpenMs = next === undefined ? Infinity : timeOfSortKey(next.sortKey)
     return [...closing].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, window]) => window)
   }
 
   /** Returns the windows of a key that start within the time range. */
   find(key: K, { fromMs, toMs }: TimeRange): readonly StoreRow[] {
-    const { sizeMs, retentionMs } = this.#shape
+    const { sizeMs, retentionMs } = this.#config
     const newestMs = Math.max(this.#newestMs, this.rows.newestMs)
     const oldestMs = Math.max(0, fromMs, newestMs - retentionMs + 1)
     // Sessions are stored by their end, which can be arbitrarily later than their start.
     const lastMs = sizeMs === undefined ? this.rows.lastMs : Math.min(toMs, newestMs)
     return this.rows
       .range(key, oldestMs, lastMs, true)
-      .map((entry) => this.#shown(key, entry))
+      .map((entry) => this.#toStoreRow(key, entry))
       .filter(({ key: { startMs } }) => startMs >= fromMs && startMs <= toMs)
   }
 
   flush(): void {
-    for (const text of this.#closed) this.#open?.delete(text)
+    for (const sortKey of this.#closed) this.#openWindows?.delete(sortKey)
     this.#closed.clear()
-    this.#open?.flush()
+    this.#openWindows?.flush()
     this.rows.flush()
   }
 
@@ -149,27 +149,27 @@ export class WindowStore<K, V> {
     const row = this.rows.readRow(key, value)
     if (row === undefined) return []
     // After a restart, the newest window is unknown. It starts at most one window size before the stream time.
-    const { sizeMs = 0, retentionMs } = this.#shape
+    const { sizeMs = 0, retentionMs } = this.#config
     const expiredMs = Math.max(this.#expiredMs, this.rows.newestMs - sizeMs - retentionMs)
     return row.entries
       .filter(({ timeMs }) => timeMs > expiredMs)
-      .map((entry) => this.#shown(row.key, entry))
+      .map((entry) => this.#toStoreRow(row.key, entry))
   }
 
-  #shown(key: K, entry: TimeEntry<V>): StoreRow & { readonly key: Windowed<K> } {
-    const { sizeMs } = this.#shape
-    const timestampMs = sizeMs === undefined ? undefined : entry.otherMs
-    const value = copyWith(this.#shape.value, entry.value)
+  #toStoreRow(key: K, entry: TimeEntry<V>): StoreRow & { readonly key: Windowed<K> } {
+    const { sizeMs } = this.#config
+    const timestampMs = sizeMs === undefined ? undefined : entry.secondaryMs
+    const value = copyWith(this.#config.value, entry.value)
     return { key: windowOf(copyOf(key), entry, sizeMs), value, timestampMs }
   }
 
   get #expiredMs(): number {
-    return this.#newestMs - this.#shape.retentionMs
+    return this.#newestMs - this.#config.retentionMs
   }
 }
 
 /** A window that no longer accepts records. */
-export interface ClosingWindow<K, V> {
+export interface ClosedWindow<K, V> {
   readonly key: K
   readonly row: TimeEntry<V>
 }
@@ -177,29 +177,29 @@ export interface ClosingWindow<K, V> {
 function openSerde<K>(key: Serde<K>): Serde<OpenWindow<K>> {
   return {
     serialize: (window) =>
-      concatBytes([bytesFromText(timeText(window.otherMs)), bytesOf(key, window.key)]),
+      concatBytes([bytesFromText(timeSortKey(window.otherMs)), bytesOf(key, window.key)]),
     deserialize: (bytes = new Uint8Array(8)) => ({
       key: keeping(key).deserialize(bytes.subarray(8)),
-      otherMs: timeOfText(textFromBytes(bytes.subarray(0, 8))),
+      otherMs: timeOfSortKey(textFromBytes(bytes.subarray(0, 8))),
     }),
   }
 }
 
 function windowOf<K>(key: K, entry: TimeEntry<unknown>, sizeMs: number | undefined): Windowed<K> {
   return sizeMs === undefined
-    ? { key, startMs: entry.otherMs, endMs: entry.timeMs }
+    ? { key, startMs: entry.secondaryMs, endMs: entry.timeMs }
     : { key, startMs: entry.timeMs, endMs: entry.timeMs + sizeMs }
 }
 
-export function windowStore<K, V>(shape: WindowStoreShape<K, V>): StoreSpec<WindowStore<K, V>> {
-  const open = (rows: OpenRows): WindowStore<K, V> => new WindowStore(rows, shape)
-  const { name, isFinal: isOrdered, retentionMs } = shape
-  const { sizeMs, bucketMs } = shape
+export function windowStore<K, V>(config: WindowStoreConfig<K, V>): StoreSpec<WindowStore<K, V>> {
+  const open = (rows: StoreBacking): WindowStore<K, V> => new WindowStore(rows, config)
+  const { name, isFinal: isOrdered, retentionMs } = config
+  const { sizeMs, bucketMs } = config
   // `bucketMs` is part of the format, because it determines which row holds a window.
   const kind = sizeMs === undefined ? 'sessions' : `windows of ${sizeMs} ms`
-  const holds = heldData(`${kind} in rows of ${bucketMs} ms`, shape)
+  const holds = storeFormat(`${kind} in rows of ${bucketMs} ms`, config)
   // The newest window starts at most one window size before the stream time.
   const bucketLifeMs = retentionMs + (sizeMs ?? 0) + Math.max(1, bucketMs)
-  const serdes = storeSerdes(shape.key, shape.value)
+  const serdes = storeSerdes(config.key, config.value)
   return { name, isOrdered, holds, retentionMs, bucketLifeMs, open, serdes }
 }

@@ -14,16 +14,16 @@ const items = topic('items', { key: serde.string, value: serde.string })
 
 test('an async function is rejected when its operator is added', () => {
   const stream = new StreamsBuilder().stream(orders)
-  const look = async (): Promise<boolean> => Promise.resolve(true)
-  expect(() => stream.filter(look as never, { name: 'known' })).toThrow(
+  const lookUp = async (): Promise<boolean> => Promise.resolve(true)
+  expect(() => stream.filter(lookUp as never, { name: 'known' })).toThrow(
     'known was given an async function, but operators are synchronous',
   )
 })
 
 test('a function that returns a promise fails on the first record', () => {
   const builder = new StreamsBuilder()
-  const look = (value: string): unknown => Promise.resolve(value)
-  builder.stream(orders).mapValues(look, { name: 'enrich' })
+  const lookUp = (value: string): unknown => Promise.resolve(value)
+  builder.stream(orders).mapValues(lookUp, { name: 'enrich' })
   const driver = new TopologyTestDriver(builder.build())
   expect(() => {
     driver.pipe(orders, { key: 'a', value: 'x' })
@@ -77,8 +77,8 @@ const withoutStore: Readonly<Record<string, (builder: StreamsBuilder) => unknown
 
 test.each(Object.entries(withoutStore))(
   '%s without a store name is rejected with an example of one',
-  (kind, make) => {
-    expect(() => make(new StreamsBuilder())).toThrow(
+  (kind, build) => {
+    expect(() => build(new StreamsBuilder())).toThrow(
       `${kind}-1 is stateful, but its store has no name: pass a stable name, as in { store: 'orders-${kind}' }`,
     )
   },

@@ -7,7 +7,7 @@ import {
   windows,
   type KStream,
 } from '../../../../src/app/streams/index.ts'
-import { fitsHeld } from '../../../../src/core/topology/stores/held-data.ts'
+import { isFormatCompatible } from '../../../../src/core/topology/stores/held-data.ts'
 
 type Key = typeof serde.string
 const textsBy = (key: Key) => topic('texts', { key, value: serde.string })
@@ -18,7 +18,7 @@ type Texts = KStream<string | undefined, string>
 const minute = (sizeMs: number, graceMs = 0) => windows.tumbling({ sizeMs, graceMs })
 
 const within = (withinMs: number) => ({ store, withinMs, graceMs: 0 })
-const partners = (builder: StreamsBuilder, key: Key) =>
+const rightTable = (builder: StreamsBuilder, key: Key) =>
   builder.table(topic('partners', { key, value: serde.string }), { store: 'p', historyMs: 1000 })
 const byValue = { store, value: serde.json<number>(), foreignKey: (text: string) => text }
 
@@ -74,14 +74,14 @@ const kinds: Readonly<Record<string, (from: Texts, builder: StreamsBuilder, key:
     'a join of streams of numbers or null': (from) =>
       from.mapValues(() => 1, { value: serde.nullable(value) }).join(from, () => 1, within(1000)),
     'a join grace buffer': (from, builder, key) =>
-      from.join(partners(builder, key), () => 1, { store, graceMs: 100 }),
+      from.join(rightTable(builder, key), () => 1, { store, graceMs: 100 }),
     'a join by foreign key': (from, builder) =>
-      from.toTable({ store: 't' }).join(partners(builder, serde.string), () => 1, byValue),
+      from.toTable({ store: 't' }).join(rightTable(builder, serde.string), () => 1, byValue),
     'a join by a foreign key of JSON': (from, builder) =>
-      from.toTable({ store: 't' }).join(partners(builder, serde.json()), () => 1, byValue),
+      from.toTable({ store: 't' }).join(rightTable(builder, serde.json()), () => 1, byValue),
   }
 
-function heldBy(kind: string, key = serde.string): string {
+function formatOf(kind: string, key = serde.string): string {
   const builder = new StreamsBuilder()
   kinds[kind]?.(builder.stream(textsBy(key)), builder, key)
   const specs = builder.build().subtopologies.flatMap(({ stores }) => stores)
@@ -92,15 +92,17 @@ function heldBy(kind: string, key = serde.string): string {
 }
 
 test.each(Object.keys(kinds))('the format of %s is incompatible with every other kind', (kind) => {
-  const fitting = Object.keys(kinds).filter((other) => fitsHeld(heldBy(kind), heldBy(other)))
-  expect(fitting).toEqual([kind])
+  const compatible = Object.keys(kinds).filter((other) =>
+    isFormatCompatible(formatOf(kind), formatOf(other)),
+  )
+  expect(compatible).toEqual([kind])
 })
 
 test.each(Object.keys(kinds))(
   'the format of %s is incompatible with another key format',
   (kind) => {
-    expect(fitsHeld(heldBy(kind), heldBy(kind, serde.json<string>()))).toBe(false)
-    expect(fitsHeld(heldBy(kind), heldBy(kind, { ...serde.string }))).toBe(true)
+    expect(isFormatCompatible(formatOf(kind), formatOf(kind, serde.json<string>()))).toBe(false)
+    expect(isFormatCompatible(formatOf(kind), formatOf(kind, { ...serde.string }))).toBe(true)
   },
 )
 
@@ -113,8 +115,10 @@ test.each([
   ],
 ])(
   'the older format "%s" is compatible with any key format and window alignment',
-  (held, fitting) => {
-    expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(fitting)
+  (format, compatible) => {
+    expect(Object.keys(kinds).filter((kind) => isFormatCompatible(format, formatOf(kind)))).toEqual(
+      compatible,
+    )
   },
 )
 
@@ -123,14 +127,16 @@ test.each([
   ['by foreign key', { ...byValue, value }],
 ])('a table join %s has the format of a plain table', (_, options) => {
   const builder = new StreamsBuilder()
-  builder.table(texts).join(partners(builder, serde.string), () => 1, options)
+  builder.table(texts).join(rightTable(builder, serde.string), () => 1, options)
   const specs = builder.build().subtopologies.flatMap(({ stores }) => stores)
-  const held = specs.find(({ name }) => name === store)?.holds ?? ''
-  expect(Object.keys(kinds).filter((kind) => fitsHeld(held, heldBy(kind)))).toEqual(['a count'])
+  const format = specs.find(({ name }) => name === store)?.holds ?? ''
+  expect(Object.keys(kinds).filter((kind) => isFormatCompatible(format, formatOf(kind)))).toEqual([
+    'a count',
+  ])
 })
 
 test('a different grace period or a custom serde keeps the format compatible', () => {
-  const held = (graceMs: number, serdeOf = serde.int64): string | undefined => {
+  const format = (graceMs: number, serdeOf = serde.int64): string | undefined => {
     const builder = new StreamsBuilder()
     const grouped = builder.stream(texts).groupByKey().windowedBy(minute(60_000, graceMs))
     grouped.aggregate(
@@ -140,6 +146,6 @@ test('a different grace period or a custom serde keeps the format compatible', (
     )
     return builder.build().subtopologies[0]?.stores[0]?.holds
   }
-  expect(fitsHeld(held(0) ?? '', held(5000) ?? '')).toBe(true)
-  expect(fitsHeld(held(0) ?? '', held(0, { ...serde.int64 }) ?? '')).toBe(true)
+  expect(isFormatCompatible(format(0) ?? '', format(5000) ?? '')).toBe(true)
+  expect(isFormatCompatible(format(0) ?? '', format(0, { ...serde.int64 }) ?? '')).toBe(true)
 })

@@ -64,14 +64,14 @@ function taskOf(builder: StreamsBuilder): { readonly task: Task; readonly reason
   const reasons = new Set<string>()
   const task = new Task(
     {
-      part: { nodes: builder.build().subtopologies.flatMap(({ nodes }) => nodes) },
+      subtopology: { nodes: builder.build().subtopologies.flatMap(({ nodes }) => nodes) },
       partition: 0,
       rowsMax: 10,
-      isForgiving: false,
+      continuesAfterError: false,
       isCaching: false,
       emit: () => undefined,
       rows: () => new MemoryRows(),
-      dropped: (_, reason) => reasons.add(reason),
+      onDropped: (_, reason) => reasons.add(reason),
     },
     0,
   )

@@ -15,8 +15,8 @@ const words = topic('words', { key: serde.string, value: serde.string })
 
 function start(topology: Topology, id: number, all: Map<string, MemoryRows>) {
   const written: OutputRecord[] = []
-  const part = topology.subtopologies[id]
-  if (part === undefined) throw new Error(`no subtopology ${id}`)
+  const subtopology = topology.subtopologies[id]
+  if (subtopology === undefined) throw new Error(`no subtopology ${id}`)
   const rows = ({ name }: { readonly name: string }): MemoryRows => {
     const found = all.get(name) ?? new MemoryRows()
     all.set(name, found)
@@ -26,7 +26,15 @@ function start(topology: Topology, id: number, all: Map<string, MemoryRows>) {
     written.push(record)
   }
   const task = new Task(
-    { part, partition: 0, emit, rows, rowsMax: 4, isForgiving: false, isCaching: false },
+    {
+      subtopology,
+      partition: 0,
+      emit,
+      rows,
+      rowsMax: 4,
+      continuesAfterError: false,
+      isCaching: false,
+    },
     0,
   )
   return { task, written }
@@ -76,11 +84,11 @@ test('wall-clock punctuations keep their interval when the clock steps backward'
     })
     const { task } = start(builder.build(), 0, new Map())
     calls.length = 0
-    const look = (minute: number): void => {
+    const tick = (minute: number): void => {
       if (task.isPunctuationDue(minute * minuteMs)) task.punctuate(minute * minuteMs)
     }
-    for (let minute = 100; minute <= 125; minute++) look(minute)
-    for (let minute = 62; minute <= 85; minute++) look(minute) // the clock stepped back by 63 minutes
+    for (let minute = 100; minute <= 125; minute++) tick(minute)
+    for (let minute = 62; minute <= 85; minute++) tick(minute) // the clock stepped back by 63 minutes
     return [...calls]
   }
   expect(called()).toEqual([100, 110, 120, 67, 77])
@@ -95,10 +103,11 @@ test('each subtopology runs as a separate task', () => {
     .count({ store: 'initials' })
   const topology = builder.build()
   const rows = new Map<string, MemoryRows>()
-  const spread = start(topology, 0, rows)
+  const repartitioning = start(topology, 0, rows)
   const counting = start(topology, 1, rows)
-  for (const word of ['ant', 'auk', 'bee']) spread.task.process('words', record(word, 0), 0)
-  for (const { topic: name, ...bytes } of spread.written) counting.task.process(name, bytes, 0)
+  for (const word of ['ant', 'auk', 'bee']) repartitioning.task.process('words', record(word, 0), 0)
+  for (const { topic: name, ...bytes } of repartitioning.written)
+    counting.task.process(name, bytes, 0)
   counting.task.commit()
   const store = counting.task.store('initials')
   const counts = [...(rows.get('initials')?.entries() ?? [])].flatMap(
@@ -199,8 +208,8 @@ test('a session that survived a crash accepts reprocessed records even if the st
   const first = start(topology, 0, new Map([['counts', rowsOf([], written)]]))
   for (const at of [0, 9, 18, 27, 36]) first.task.process('words', record('a', at), 0)
   first.task.commit()
-  const outlived = rowsOf(written.slice(0, -1)) // the stream time is written last
-  const second = start(topology, 0, new Map([['counts', outlived]]))
+  const survived = rowsOf(written.slice(0, -1)) // the stream time is written last
+  const second = start(topology, 0, new Map([['counts', survived]]))
   second.task.process('words', record('a', 9), 0)
   expect(second.written.map(({ value }) => value && serde.int64.deserialize(value))).toEqual([
     undefined,
@@ -282,7 +291,9 @@ test.each([
       .toStream((_, { key, startMs, endMs }) => `${key} ${startMs} ${endMs}`, { key: serde.string })
       .to(topic('out', { key: serde.string, value: serde.int64 }))
     const topology = builder.build()
-    const stages = topology.subtopologies.flatMap((part) => [...changelogStages(part).keys()])
+    const stages = topology.subtopologies.flatMap((subtopology) => [
+      ...changelogStages(subtopology).keys(),
+    ])
     expect(stages.map(({ name }) => name)).toEqual(['held', 'right', 'left'])
     /**
      * Returns the results, and the rows in changelog order. Stream times are omitted, because they are written last.

@@ -91,25 +91,25 @@ const texts = { key: serde.string, value: serde.json<string>() }
 const [source, side, sink] = [topic('in', texts), topic('side', texts), topic('out', texts)]
 
 /** Returns its argument, or throws if it is `bad`. */
-function picky(text: string | undefined): string {
+function rejectBad(text: string | undefined): string {
   if (text === 'bad') throw new Error('declined')
   return text ?? ''
 }
 
 /** A stream of any key and value types. All of them are written as JSON. */
-interface Ending {
+interface AnyStream {
   readonly to: (topic: never) => void
 }
 
 /** Topologies that emit one record per record of `in`. Each fails on `bad` at a different point. */
-const failurePoints: Readonly<Record<string, (builder: StreamsBuilder) => Ending>> = {
+const failurePoints: Readonly<Record<string, (builder: StreamsBuilder) => AnyStream>> = {
   'a timestamp extractor': (builder) =>
-    builder.stream(source, { timestamp: (text) => nowMs() - picky(text).length }),
-  'a filter': (builder) => builder.stream(source).filter((text) => picky(text) !== ''),
+    builder.stream(source, { timestamp: (text) => nowMs() - rejectBad(text).length }),
+  'a filter': (builder) => builder.stream(source).filter((text) => rejectBad(text) !== ''),
   'a key selector': (builder) =>
     builder
       .stream(source)
-      .groupBy(picky, { key: serde.string })
+      .groupBy(rejectBad, { key: serde.string })
       .reduce((_, text) => text, { store: 's' })
       .toStream(),
   'an aggregate': (builder) =>
@@ -118,7 +118,7 @@ const failurePoints: Readonly<Record<string, (builder: StreamsBuilder) => Ending
       .groupByKey()
       .aggregate(
         () => '',
-        (_, text) => picky(text),
+        (_, text) => rejectBad(text),
         { store: 's', value: texts.value },
       )
       .toStream(),
@@ -130,15 +130,15 @@ const failurePoints: Readonly<Record<string, (builder: StreamsBuilder) => Ending
       .aggregate(
         () => '',
         (_, text) => text,
-        { store: 's', value: pickySerde },
+        { store: 's', value: failingSerde },
       )
       .toStream()
       .filter((text) => text !== 'bad'),
-  'a table': (builder) => builder.table(source, { store: 's' }).mapValues(picky).toStream(),
+  'a table': (builder) => builder.table(source, { store: 's' }).mapValues(rejectBad).toStream(),
   'a join': (builder) =>
-    builder.stream(source).leftJoin(builder.table(side, { store: 's' }), picky),
+    builder.stream(source).leftJoin(builder.table(side, { store: 's' }), rejectBad),
   'the key selector of a global table join': (builder) =>
-    builder.stream(source).leftJoin(builder.globalTable(side), (text) => text, { key: picky }),
+    builder.stream(source).leftJoin(builder.globalTable(side), (text) => text, { key: rejectBad }),
   'a result that cannot be written': (builder) =>
     builder.stream(source).mapValues((text) => (text === 'bad' ? (new Set() as never) : text)),
   'a result that is too old': (builder) =>
@@ -147,9 +147,9 @@ const failurePoints: Readonly<Record<string, (builder: StreamsBuilder) => Ending
     builder.stream(source).mapValues((text) => (text === 'bad' ? 'x'.repeat(2_000_000) : text)),
 }
 let nowMs = (): number => 0
-const pickySerde = {
+const failingSerde = {
   ...texts.value,
-  serialize: (text: string) => texts.value.serialize(picky(text)),
+  serialize: (text: string) => texts.value.serialize(rejectBad(text)),
 }
 
 test('the other records are processed wherever in the topology one record fails', async () => {

@@ -96,10 +96,10 @@ test.each([3000, 12_000, 1e9])(
       await state.prepare()
       expect(await all(state)).toEqual(committed())
       directory.disk.batchesLeft = random.below(40)
-      const living = async (): Promise<never> => {
+      const runUntilFault = async (): Promise<never> => {
         for (;;) await work(state)
       }
-      await expect(living()).rejects.toBeInstanceOf(StorageFault)
+      await expect(runUntilFault()).rejects.toBeInstanceOf(StorageFault)
       await state.close()
     }
   },
@@ -127,9 +127,9 @@ test('the rows of a large checkpoint are written incrementally, and the rest whe
   expect(directory.disk.rowCount).toBeLessThan(count / 2)
   await state.close()
   expect(directory.disk.rowCount).toBe(count)
-  const again = await directory.open(count)
-  expect(again.checkpoint(store)).toBe(count)
-  await again.close()
+  const reopened = await directory.open(count)
+  expect(reopened.checkpoint(store)).toBe(count)
+  await reopened.close()
 })
 
 test('a range deletion removes rows from both the cache and the database', async () => {
@@ -169,9 +169,9 @@ test('a checkpoint beyond the changelog end is permanently discarded with its ro
   await state.save(at(10))
   await state.close()
   for (const endOffset of [5, 20]) {
-    const again = await directory.open(endOffset)
-    expect([again.checkpoint(store), get(again, 'a')]).toEqual([undefined, undefined])
-    await again.close()
+    const reopened = await directory.open(endOffset)
+    expect([reopened.checkpoint(store), get(reopened, 'a')]).toEqual([undefined, undefined])
+    await reopened.close()
   }
 })
 

@@ -10,7 +10,7 @@ import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { OperatorError } from '../../../../src/core/topology/topology-error.ts'
-import { LeftOut } from '../../../../src/engine/streams/left-out.ts'
+import { DroppedRecordLog } from '../../../../src/engine/streams/left-out.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { startCluster } from '../client/start-cluster.ts'
 
@@ -237,7 +237,7 @@ test('random events give the same results however their topics are interleaved',
   let runCount = 0
   const topicOrders = fc.shuffledSubarray([...sources], { minLength: sources.length })
   const property = fc.asyncProperty(histories, topicOrders, async (events, topicOrder) => {
-    const of = (wanted: Source): Event[] => events.filter(({ source }) => source === wanted)
+    const of = (selected: Source): Event[] => events.filter(({ source }) => source === selected)
     // Interleave the topics at random, preserving the order within each topic.
     const waiting = new Map(sources.map((source) => [source, of(source)]))
     const mixed = events
@@ -256,9 +256,12 @@ test('random events give the same results however their topics are interleaved',
 
 test('dropped records are logged at the 1st, 10th and 100th occurrence of each cause', () => {
   const reasons: unknown[] = []
-  const leftOut = new LeftOut({ log: (_level, _event, fields) => reasons.push(fields?.['reason']) })
-  for (let count = 0; count < 99; count++) leftOut.saw('sums', 'they have no key', undefined)
-  leftOut.failed(new OperatorError('names', 'process', new Error('no name')), undefined)
+  const droppedRecords = new DroppedRecordLog({
+    log: (_level, _event, fields) => reasons.push(fields?.['reason']),
+  })
+  for (let count = 0; count < 99; count++)
+    droppedRecords.dropped('sums', 'they have no key', undefined)
+  droppedRecords.failed(new OperatorError('names', 'process', new Error('no name')), undefined)
   expect(reasons).toEqual([
     'sums is dropping records: they have no key; 1 so far, first: a punctuation record',
     'sums is dropping records: they have no key; 10 so far, first: a punctuation record',

@@ -20,7 +20,7 @@ const events = topic('events', { key: serde.string, value: serde.nullable(serde.
 const onDisk = { stateDir: '/state' }
 
 /** Starts a cluster with the input topic, and returns functions that write to it and start applications. */
-async function stage(brokerCount = 1) {
+async function createFixture(brokerCount = 1) {
   const cluster = await startCluster(brokerCount, { settings: { 'log.cleaner.backoff.ms': 500 } })
   const client = cluster.client()
   await client.admin.createTopic('events', { partitions: 1, config: { 'retention.ms': '-1' } })
@@ -73,36 +73,36 @@ async function valuesOf(app: StreamsApp): Promise<readonly unknown[]> {
 }
 
 test('a process starts even if no task is left for it', async () => {
-  await using running = await stage()
-  await using first = await running.start(table(), {})
-  await using second = await running.start(table(), {})
+  await using fixture = await createFixture()
+  await using first = await fixture.start(table(), {})
+  await using second = await fixture.start(table(), {})
   expect([first.taskIds(), second.taskIds()]).toEqual([['0_0'], []])
 })
 
 test.each([{}, onDisk])('a restart does not restore an expired window: %o', async (where) => {
-  await using running = await stage()
-  const first = await running.start(countsBy('window'), where)
-  await running.send(['a', 'x', 0], ['a', 'x', 1])
-  await running.send(['a', 'x', 50])
+  await using fixture = await createFixture()
+  const first = await fixture.start(countsBy('window'), where)
+  await fixture.send(['a', 'x', 0], ['a', 'x', 1])
+  await fixture.send(['a', 'x', 50])
   expect(await valuesOf(first)).toEqual([1])
   await first.close()
-  await using again = await running.start(countsBy('window'), where)
+  await using again = await fixture.start(countsBy('window'), where)
   expect(await valuesOf(again)).toEqual([1])
 })
 
 test.each(['window', 'session'] as const)(
   'expired %s rows are deleted from both the active task and the standby',
   async (window) => {
-    await using running = await stage()
+    await using fixture = await createFixture()
     const databases = new Map<number, KeyValueStore>()
     const apps: StreamsApp[] = []
     for (const index of [0, 1]) {
-      const client = clientWith(running.cluster, (database) => databases.set(index, database))
-      apps.push(await running.start(countsBy(window), { ...onDisk, standbyReplicas: 1 }, client))
+      const client = clientWith(fixture.cluster, (database) => databases.set(index, database))
+      apps.push(await fixture.start(countsBy(window), { ...onDisk, standbyReplicas: 1 }, client))
     }
     for (let round = 0; round < 6; round++) {
       const times = Array.from({ length: 10 }, (_, index) => 100 * round + 10 * index)
-      await running.send(...times.map((timeMs) => [`key-${timeMs}`, 'x', timeMs] as const))
+      await fixture.send(...times.map((timeMs) => [`key-${timeMs}`, 'x', timeMs] as const))
     }
     expect(await valuesOf(apps[0] as StreamsApp)).toEqual([1, 1, 1])
     expect(databases.size).toBe(2)
@@ -122,8 +122,8 @@ test.each([
 ])(
   'a standby that stalls for a day and resumes $when it gets the task keeps no deleted row: $where',
   async ({ when, where }) => {
-    await using running = await stage()
-    const { cluster, client } = running
+    await using fixture = await createFixture()
+    const { cluster, client } = fixture
     // The broker removes tombstones immediately, and the day passes only on the standby's clock.
     const config = {
       'cleanup.policy': 'compact',
@@ -134,58 +134,62 @@ test.each([
     await client.admin.createTopic('app-rows-changelog', { partitions: 1, config })
     const { clientPorts, cluster: brokers } = cluster.parts()
     const ports = clientPorts()
-    let [isStill, passedHourCount, listOffsetsCount] = [false, 0, 0]
+    let [isStalled, passedHourCount, listOffsetsCount] = [false, 0, 0]
     const transport = transportBehind(ports.transport, async (api, ask) => {
       if (api === 'list-offsets') listOffsetsCount += 1
       const response = await ask()
-      if (api === 'fetch' && isStill)
+      if (api === 'fetch' && isStalled)
         throw new TransportFault('disconnected', 'the connection was lost')
       return response
     })
     const wallMs = (): number => ports.clock.wallMs() + passedHourCount * 3_600_000
     const bootstrap = brokers.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const clock = { ...ports.clock, wallMs }
-    await using line = new Client({ bootstrap }, { ...ports, transport, clock })
-    const owner = await running.start(table(), { standbyReplicas: 1 })
-    await using heir = await running.start(table(), { ...where, standbyReplicas: 1 }, line)
-    await running.send(['a', 'deleted'], ['b', 'kept'])
+    await using standbyClient = new Client({ bootstrap }, { ...ports, transport, clock })
+    const owner = await fixture.start(table(), { standbyReplicas: 1 })
+    await using standby = await fixture.start(
+      table(),
+      { ...where, standbyReplicas: 1 },
+      standbyClient,
+    )
+    await fixture.send(['a', 'deleted'], ['b', 'kept'])
     listOffsetsCount = 0
     for (passedHourCount of [10, 20]) await cluster.advance(6000)
     expect(listOffsetsCount, 'the standby of an idle store is not rebuilt').toBe(0)
-    isStill = true
-    await running.send(['a', undefined])
-    for (let round = 0; round < 3; round++) await running.send(['c', 'new'])
+    isStalled = true
+    await fixture.send(['a', undefined])
+    for (let round = 0; round < 3; round++) await fixture.send(['c', 'new'])
     if (when === 'after') await owner.close()
     await cluster.advance(1000)
     passedHourCount += 25
-    isStill = false
+    isStalled = false
     await cluster.advance(2000)
     await owner.close()
-    await cluster.waitUntil(() => heir.taskIds().length === 1)
-    expect(await valuesOf(heir)).toEqual(['kept', 'new'])
+    await cluster.waitUntil(() => standby.taskIds().length === 1)
+    expect(await valuesOf(standby)).toEqual(['kept', 'new'])
   },
 )
 
 test('a query does not return a deleted row that is still in the database', async () => {
-  await using running = await stage()
-  const first = await running.start(table(), onDisk)
-  await running.send(['a', '1'], ['b', '2'], ['c', '3'])
+  await using fixture = await createFixture()
+  const first = await fixture.start(table(), onDisk)
+  await fixture.send(['a', '1'], ['b', '2'], ['c', '3'])
   await first.close()
-  await using app = await running.start(table(), onDisk)
-  await running.send(['b', undefined], ['d', ''])
+  await using app = await fixture.start(table(), onDisk)
+  await fixture.send(['b', undefined], ['d', ''])
   expect(await app.store('rows').get('b')).toBeUndefined()
   expect((await app.store('rows').range('a', 'd')).map(({ key }) => key)).toEqual(['a', 'c', 'd'])
 })
 
 test('a query never flushes a cached row, so it cannot fail on a write', async () => {
-  await using running = await stage()
+  await using fixture = await createFixture()
   const options = { cachedRowsMax: 2, commitIntervalMs: 60_000 }
   // In a transaction, a row is sent to its changelog as soon as it is flushed.
-  await using app = await running.start(table(), { ...options, guarantee: 'exactly-once' })
-  await running.send(['a', '1'])
+  await using app = await fixture.start(table(), { ...options, guarantee: 'exactly-once' })
+  await fixture.send(['a', '1'])
   for (const key of ['x', 'y', 'z']) await app.store('rows').get(key)
-  await running.cluster.advance(500)
-  const [end] = await running.client.admin.listOffsets('app-rows-changelog', { type: 'latest' })
+  await fixture.cluster.advance(500)
+  const [end] = await fixture.client.admin.listOffsets('app-rows-changelog', { type: 'latest' })
   expect(end?.offset).toBe(0)
 })
 
@@ -197,8 +201,8 @@ test.each([
     commitIntervalMs: 600_000,
   },
 ])('no output is lost when $rows are evicted from the cache before a crash', async (row) => {
-  await using running = await stage(3)
-  const { cluster, client } = running
+  await using fixture = await createFixture(3)
+  const { cluster, client } = fixture
   const out = topic('out', { key: serde.string, value: serde.nullable(serde.int64) })
   await client.admin.createTopic('out', { partitions: 1, replicationFactor: 1 })
   const builder = new StreamsBuilder()
@@ -213,24 +217,24 @@ test.each([
     .to(out)
   const topology = builder.build()
   const options = { cachedRowsMax: 2, commitIntervalMs: row.commitIntervalMs }
-  const first = await running.start(topology, options)
-  await running.send(['a', 'x', 0])
+  const first = await fixture.start(topology, options)
+  await fixture.send(['a', 'x', 0])
   await first.close()
   // The changelog stays available while the output topic is offline.
   const leader = await cluster.leaderOf('out', 0)
   await cluster.kill(leader)
   await cluster.advance(5000)
-  const second = await running.start(topology, options)
+  const second = await fixture.start(topology, options)
   const ending = second.finished.catch(() => 'failed')
   const others = Array.from({ length: 20 }, (_, at) => `${at}`.padEnd(row.keyBytes))
-  await running.send(['a', 'x', 9], ...others.map((key) => [key, 'x', 9] as const))
+  await fixture.send(['a', 'x', 9], ...others.map((key) => [key, 'x', 9] as const))
   await second.close().catch(() => undefined)
   expect(await ending).toBe('failed')
   await cluster.start(leader)
   const changelogEnd = async () =>
     (await client.admin.listOffsets('app-rows-changelog', { type: 'latest' }))[0]?.offset ?? 0
   const endBefore = await changelogEnd()
-  const third = await running.start(topology, options)
+  const third = await fixture.start(topology, options)
   await cluster.waitUntil(async () => (await changelogEnd()) > endBefore)
   await third.close()
   const newest = new Map<unknown, unknown>()
@@ -243,35 +247,35 @@ test.each([
 })
 
 test('changes that exceed cachedBytesMax trigger an early commit', async () => {
-  await using running = await stage()
+  await using fixture = await createFixture()
   const options = { ...onDisk, cachedRowsMax: 2, cachedBytesMax: 2048, commitIntervalMs: 60_000 }
-  await using app = await running.start(table(), options)
-  await running.send(['a', 'x'.repeat(3000)], ['b', 'y'])
+  await using app = await fixture.start(table(), options)
+  await fixture.send(['a', 'x'.repeat(3000)], ['b', 'y'])
   expect(await valuesOf(app)).toContain('x'.repeat(3000))
 })
 
 test('a disk read fault stops the application without skipping a record', async () => {
-  await using running = await stage()
+  await using fixture = await createFixture()
   const getNow = (): never => {
     throw new StorageFault('corrupt', 'a table is corrupt')
   }
-  const client = clientWith(running.cluster, (database) => Object.assign(database, { getNow }))
+  const client = clientWith(fixture.cluster, (database) => Object.assign(database, { getNow }))
   const builder = new StreamsBuilder()
   builder.stream(events).groupByKey().count({ store: 'rows' })
-  const app = await running.start(builder.build(), { ...onDisk, onError: 'skip' }, client)
+  const app = await fixture.start(builder.build(), { ...onDisk, onError: 'skip' }, client)
   const ending = app.finished.catch((cause: unknown) => String(cause))
-  await running.send(['a', 'x'])
+  await fixture.send(['a', 'x'])
   await app.close().catch(() => undefined)
   expect(await ending).toMatch(/a table is corrupt/)
-  await using again = await running.start(builder.build(), {})
-  await running.send()
+  await using again = await fixture.start(builder.build(), {})
+  await fixture.send()
   expect(await valuesOf(again)).toEqual([1])
 })
 
 test('a query whose database closes mid-scan is retried and stops no process', async () => {
-  await using running = await stage()
+  await using fixture = await createFixture()
   let isMoving = false
-  const client = clientWith(running.cluster, (database) => {
+  const client = clientWith(fixture.cluster, (database) => {
     const cursor = database.cursor.bind(database)
     const next = async (): Promise<never> => Promise.reject(new StorageFault('closed', 'moved'))
     const closing: typeof cursor = (range) => {
@@ -281,9 +285,9 @@ test('a query whose database closes mid-scan is retried and stops no process', a
     }
     Object.assign(database, { cursor: closing })
   })
-  await using owner = await running.start(table(), onDisk, client)
-  await using other = await running.start(table(), {})
-  await running.send(['a', '1'])
+  await using owner = await fixture.start(table(), onDisk, client)
+  await using other = await fixture.start(table(), {})
+  await fixture.send(['a', '1'])
   expect(owner.taskIds()).toEqual(['0_0'])
   for (const app of [owner, other]) {
     isMoving = true
@@ -292,38 +296,38 @@ test('a query whose database closes mid-scan is retried and stops no process', a
 })
 
 test('an application resumes when its input and changelog start after its last position', async () => {
-  await using running = await stage()
-  const first = await running.start(countsBy('window'), onDisk)
-  await running.send(['a', 'x', 0])
+  await using fixture = await createFixture()
+  const first = await fixture.start(countsBy('window'), onDisk)
+  await fixture.send(['a', 'x', 0])
   await first.close()
-  const elsewhere = await running.start(countsBy('window'), {})
-  await running.send(['b', 'x', 100])
+  const elsewhere = await fixture.start(countsBy('window'), {})
+  await fixture.send(['b', 'x', 100])
   await elsewhere.close()
-  await running.send(['c', 'x', 200])
+  await fixture.send(['c', 'x', 200])
   for (const name of ['events', 'app-rows-changelog'])
-    await running.client.admin.deleteRecords(name, [{ partition: 0, before: 'end' }])
-  await using again = await running.start(countsBy('window'), onDisk)
-  await running.send(['d', 'x', 300], ['d', 'x', 301])
+    await fixture.client.admin.deleteRecords(name, [{ partition: 0, before: 'end' }])
+  await using again = await fixture.start(countsBy('window'), onDisk)
+  await fixture.send(['d', 'x', 300], ['d', 'x', 301])
   expect(await valuesOf(again)).toEqual([2])
 })
 
 test('a global table applies updates and tombstones that arrive after startup', async () => {
-  await using running = await stage()
-  await running.client.admin.createTopic('other', { partitions: 1 })
-  await running.send(['a', '1'], ['b', '2'])
+  await using fixture = await createFixture()
+  await fixture.client.admin.createTopic('other', { partitions: 1 })
+  await fixture.send(['a', '1'], ['b', '2'])
   const builder = new StreamsBuilder()
   builder.globalTable(events, { store: 'rows' })
   builder.stream(topic('other', events)).foreach(() => undefined)
-  await using app = await running.start(builder.build(), {})
-  await running.send(['a', undefined], ['b', '3'], ['c', '4'])
+  await using app = await fixture.start(builder.build(), {})
+  await fixture.send(['a', undefined], ['b', '3'], ['c', '4'])
   expect(await valuesOf(app)).toEqual(['3', '4'])
 })
 
 test('a store iterator skips keys that the processor deletes during iteration', async () => {
-  await using running = await stage()
+  await using fixture = await createFixture()
   const builder = new StreamsBuilder()
   const rows = builder.store('rows', { key: serde.string, value: serde.int64 })
-  const met: number[] = []
+  const visited: number[] = []
   const keyOf = (index: number): string => String(1000 + index)
   builder.stream(events).process(
     (context) => (record) => {
@@ -331,16 +335,16 @@ test('a store iterator skips keys that the processor deletes during iteration', 
       if (record.key === 'fill') for (let at = 0; at < 200; at++) store.put(keyOf(at), at)
       else {
         for (const [key, at] of store.all()) {
-          met.push(at)
-          for (const gone of [key, keyOf(at + 1)]) store.delete(gone)
+          visited.push(at)
+          for (const deleted of [key, keyOf(at + 1)]) store.delete(deleted)
         }
       }
     },
     { stores: [rows] },
   )
-  await using app = await running.start(builder.build(), { ...onDisk, cachedRowsMax: 2 })
-  await running.send(['fill', 'x'])
-  await running.send(['sweep', 'x'])
-  expect(met).toEqual(Array.from({ length: 100 }, (_, index) => 2 * index))
+  await using app = await fixture.start(builder.build(), { ...onDisk, cachedRowsMax: 2 })
+  await fixture.send(['fill', 'x'])
+  await fixture.send(['sweep', 'x'])
+  expect(visited).toEqual(Array.from({ length: 100 }, (_, index) => 2 * index))
   expect(await valuesOf(app)).toEqual([])
 })

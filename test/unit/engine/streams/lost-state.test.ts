@@ -27,7 +27,7 @@ function topologyOf(shape: Shape) {
   return builder.build()
 }
 
-async function stage(options: Partial<StreamsOptions> = {}) {
+async function createFixture(options: Partial<StreamsOptions> = {}) {
   const cluster = await startCluster(1, { settings: { 'log.cleaner.backoff.ms': 500 } })
   const client = cluster.client()
   const { admin } = client
@@ -104,18 +104,22 @@ interface Case {
   readonly name: string
   readonly shape?: Shape
   readonly options?: Partial<StreamsOptions>
-  readonly change: (running: Awaited<ReturnType<typeof stage>>) => Promise<unknown>
+  readonly change: (fixture: Awaited<ReturnType<typeof createFixture>>) => Promise<unknown>
 }
 
 const exactlyOnce = { guarantee: 'exactly-once' } as const
 
-test.each<Case & { readonly says: string }>([
-  { name: 'is missing', change: async ({ remove }) => remove(changelog), says: 'does not exist' },
+test.each<Case & { readonly message: string }>([
+  {
+    name: 'is missing',
+    change: async ({ remove }) => remove(changelog),
+    message: 'does not exist',
+  },
   {
     name: 'is missing together with the repartition topic and its offsets',
     shape: 'repartitioned',
     change: async ({ remove }) => remove(changelog, 'app-counts-repartition', 'app-tasks'),
-    says: 'does not exist',
+    message: 'does not exist',
   },
   {
     name: 'is missing after an older version ran',
@@ -124,7 +128,7 @@ test.each<Case & { readonly says: string }>([
         () => 'first 0',
         async () => remove(changelog),
       ),
-    says: 'does not exist',
+    message: 'does not exist',
   },
   {
     name: 'was not restored with the offsets of an older version',
@@ -136,44 +140,44 @@ test.each<Case & { readonly says: string }>([
           await admin.groups.delete('app')
         },
       ),
-    says: 'does not exist',
+    message: 'does not exist',
   },
   {
     name: 'was recreated',
     options: { stateDir: '/state' },
     change: async ({ recreate }) => recreate(changelog, 0, compact),
-    says: 'created again',
+    message: 'created again',
   },
   {
     name: 'was recreated and has grown past its old end',
     shape: 'windows',
     change: async ({ recreate }) => recreate(changelog, 20, compact),
-    says: 'created again',
+    message: 'created again',
   },
   {
     name: 'was copied without its last record',
     change: async ({ migrate }) => migrate(2),
-    says: 'ends at offset 2 but had reached offset 3',
+    message: 'ends at offset 2 but had reached offset 3',
   },
   {
     name: 'was copied without its last transaction',
     options: exactlyOnce,
     change: async ({ migrate }) => migrate(4),
-    says: 'ends at offset 4 but had reached offset 5',
+    message: 'ends at offset 4 but had reached offset 5',
   },
   {
     name: 'lost its first records',
     change: async ({ truncate }) => truncate({ 'cleanup.policy': 'delete' }),
-    says: 'below offset 1',
+    message: 'below offset 1',
   },
 ])('an application does not resume when its changelog $name', async (row) => {
   const { shape = 'count' } = row
-  await using running = await stage(row.options)
-  expect(await running.run(shape, 3)).toEqual([3])
-  await row.change(running)
-  const message = new RegExp(`store counts .*${row.says}.*sluice streams reset app$`)
+  await using fixture = await createFixture(row.options)
+  expect(await fixture.run(shape, 3)).toEqual([3])
+  await row.change(fixture)
+  const message = new RegExp(`store counts .*${row.message}.*sluice streams reset app$`)
   // A failed start must not hide the loss from the next start.
-  for (const _ of [1, 2]) await expect(running.run(shape)).rejects.toThrow(message)
+  for (const _ of [1, 2]) await expect(fixture.run(shape)).rejects.toThrow(message)
 })
 
 test.each<Case & { readonly next?: Shape; readonly values: readonly number[] }>([
@@ -229,9 +233,9 @@ test.each<Case & { readonly next?: Shape; readonly values: readonly number[] }>(
   },
 ])('an application resumes after $name', async (row) => {
   const { shape = 'count', next = shape } = row
-  await using running = await stage(row.options)
-  await running.run(shape, 3)
-  await row.change(running)
-  expect(await running.run(next)).toEqual(row.values)
-  expect(await running.run(next, 0)).toEqual(row.values)
+  await using fixture = await createFixture(row.options)
+  await fixture.run(shape, 3)
+  await row.change(fixture)
+  expect(await fixture.run(next)).toEqual(row.values)
+  expect(await fixture.run(next, 0)).toEqual(row.values)
 })

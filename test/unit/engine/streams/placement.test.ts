@@ -9,7 +9,7 @@ import { type ClientPorts } from '../../../../src/engine/client/cluster-view.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { onCluster } from '../client/cluster.ts'
 import { type Between, clientBehind, startCluster } from '../client/start-cluster.ts'
-import { follow, newTopics, wordCount, write } from './word-count.ts'
+import { trackCounts, createTopics, wordCount, writeLines } from './word-count.ts'
 
 const options = { applicationId: 'words' }
 const words = Array.from({ length: 40 }, (_, index) => `w${index}`)
@@ -19,40 +19,40 @@ async function typeOf(client: Pick<Client, 'admin'>): Promise<string> {
 }
 
 /** Returns the IDs of an application's stateful tasks. */
-function storesOf(app: StreamsApp): readonly string[] {
+function statefulTasksOf(app: StreamsApp): readonly string[] {
   return app.taskIds().filter((id) => id.startsWith('1_'))
 }
 
 test('restarted processes get the tasks whose stores are on their disks', async () => {
   await onCluster(1, async ({ cluster, newClient, sleep, until }) => {
     const client = newClient()
-    await newTopics(client)
-    const newest = follow(client)
+    await createTopics(client)
+    const newest = trackCounts(client)
     // Only two processes: with more, the join order could move stores this small.
     const disks = [1, 2].map(() => cluster.clientPorts().stores)
     const start = async (disk: number): Promise<StreamsApp> => {
       const stores = disks[disk]
       const ports: Partial<ClientPorts> = stores === undefined ? {} : { stores }
-      const kept = { ...options, stateDir: `/state-${disk}` }
-      const app = new StreamsApp(newClient({}, ports), wordCount(), kept)
+      const persistent = { ...options, stateDir: `/state-${disk}` }
+      const app = new StreamsApp(newClient({}, ports), wordCount(), persistent)
       await app.start()
       return app
     }
     const apps = [await start(0), await start(1)]
     await until(() => apps.every((app) => app.taskIds().length === 4))
-    await write(client, words)
+    await writeLines(client, words)
     await until(() => words.every((word) => newest.get(word) === 1))
     await sleep(2000)
-    const before = apps.map(storesOf)
+    const before = apps.map(statefulTasksOf)
     expect(before.flat().sort()).toEqual(['1_0', '1_1', '1_2', '1_3'])
     expect(await typeOf(client)).toBe('streams')
     for (const app of apps) await app.close()
     const again = await Promise.all([start(0), start(1)])
     await until(() => again.every((app) => app.taskIds().length === 4))
-    expect(again.map((app) => [...storesOf(app)].sort())).toEqual(
+    expect(again.map((app) => [...statefulTasksOf(app)].sort())).toEqual(
       before.map((ids) => [...ids].sort()),
     )
-    await write(client, words)
+    await writeLines(client, words)
     await until(() => words.every((word) => newest.get(word) === 2))
     for (const app of again) await app.close()
     await client.close()
@@ -66,7 +66,7 @@ test('a process warms up large stores before taking over their tasks, and report
   await client.admin.createTopic('counts', { partitions: 1 })
   const keys = Array.from({ length: 24_000 }, (_, index) => `k${index}`)
   const lines = Array.from({ length: 24 }, (_, at) => keys.slice(at * 1000, at * 1000 + 1000))
-  await write(
+  await writeLines(
     client,
     lines.map((line) => line.join(' ')),
   )
@@ -84,7 +84,9 @@ test('a process warms up large stores before taking over their tasks, and report
   })
   await second.start()
   await cluster.waitUntil(() => second.metrics().some(({ state }) => state === 'standby'))
-  await cluster.waitUntil(() => storesOf(second).length === 1 && storesOf(first).length === 1)
+  await cluster.waitUntil(
+    () => statefulTasksOf(second).length === 1 && statefulTasksOf(first).length === 1,
+  )
   expect(reasons.at(-1)).toMatch(/^1_[01]: this process has caught up with 1_[01]$/)
   const events = await client.admin.explain({ type: 'group', name: 'words' })
   expect(events.map(({ what }) => what).join('\n')).toMatch(
@@ -97,8 +99,8 @@ test('a process warms up large stores before taking over their tasks, and report
 test('processes form a consumer group with an older process until all of them have stopped', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await newTopics(client)
-  const newest = follow(client)
+  await createTopics(client)
+  const newest = trackCounts(client)
   const first = new StreamsApp(client, wordCount(), options)
   await first.start()
   await first.close()
@@ -115,7 +117,7 @@ test('processes form a consumer group with an older process until all of them ha
   await old.close()
   await reading
   await cluster.waitUntil(() => second.taskIds().length === 8)
-  await write(client, words)
+  await writeLines(client, words)
   await cluster.waitUntil(() => words.every((word) => newest.get(word) === 1))
   await second.close()
   const third = new StreamsApp(client, wordCount(), options)
@@ -126,23 +128,23 @@ test('processes form a consumer group with an older process until all of them ha
 })
 
 /** Responds like a broker that does not support the streams protocol. */
-const likeOldBrokers: Between = async (api, send) =>
+const oldBrokerInterceptor: Between = async (api, send) =>
   api === 'streams-group-heartbeat'
     ? reject('UNSUPPORTED_VERSION', 'the broker does not support this API')
     : send()
 
 test('with older brokers, the processes form a consumer group', async () => {
   await using cluster = await startCluster(1)
-  await using client = clientBehind(cluster, likeOldBrokers)
-  await newTopics(client)
-  const newest = follow(client)
-  const apps = [client, clientBehind(cluster, likeOldBrokers)].map(
+  await using client = clientBehind(cluster, oldBrokerInterceptor)
+  await createTopics(client)
+  const newest = trackCounts(client)
+  const apps = [client, clientBehind(cluster, oldBrokerInterceptor)].map(
     (one) => new StreamsApp(one, wordCount(), options),
   )
   for (const app of apps) await app.start()
   await cluster.waitUntil(() => apps.every((app) => app.taskIds().length === 4))
   expect(await typeOf(client)).toBe('consumer')
-  await write(client, words)
+  await writeLines(client, words)
   await cluster.waitUntil(() => words.every((word) => newest.get(word) === 1))
   for (const app of apps) await app.close()
 })

@@ -9,14 +9,14 @@ import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type Between, clientBehind, startCluster } from '../client/start-cluster.ts'
-import { counts, follow, newTopics, wordCount, write } from './word-count.ts'
+import { counts, trackCounts, createTopics, wordCount, writeLines } from './word-count.ts'
 
 test('with standby replicas, the tasks of a killed process fail over in about a second', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await newTopics(client)
+  await createTopics(client)
   const words = Array.from({ length: 20 }, (_, index) => `w${index}`)
-  const newest = follow(client)
+  const newest = trackCounts(client)
   const moves: string[] = []
   const options = {
     applicationId: 'words',
@@ -24,21 +24,24 @@ test('with standby replicas, the tasks of a killed process fail over in about a 
     commitIntervalMs: 100,
     onEvent: ({ why }: { readonly why: string }) => moves.push(why),
   }
-  const doomed = cluster.client({ clientId: 'doomed' })
-  const first = new StreamsApp(doomed, wordCount(), options)
+  const victim = cluster.client({ clientId: 'doomed' })
+  const first = new StreamsApp(victim, wordCount(), options)
   first.finished.catch(() => undefined) // this process is killed
   const second = new StreamsApp(cluster.client({ clientId: 'heir' }), wordCount(), options)
   await Promise.all([first.start(), second.start()])
   await cluster.waitUntil(() => first.taskIds().length === 4 && second.taskIds().length === 4)
-  await write(client, words)
+  await writeLines(client, words)
   await cluster.waitUntil(() => words.every((word) => newest.get(word) === 1))
   // The tasks of the second subtopology have stores.
-  const kept = first.taskIds().filter((id) => id.startsWith('1_'))
-  const copied = () => second.metrics().filter(({ state, lag }) => state === 'standby' && lag === 0)
-  await cluster.waitUntil(() => kept.length > 0 && copied().length === kept.length)
-  await write(client, words)
+  const statefulTasks = first.taskIds().filter((id) => id.startsWith('1_'))
+  const caughtUp = () =>
+    second.metrics().filter(({ state, lag }) => state === 'standby' && lag === 0)
+  await cluster.waitUntil(
+    () => statefulTasks.length > 0 && caughtUp().length === statefulTasks.length,
+  )
+  await writeLines(client, words)
   const killedAtMs = cluster.nowMs()
-  await doomed.close({ timeoutMs: 0 }).catch(() => undefined)
+  await victim.close({ timeoutMs: 0 }).catch(() => undefined)
   await cluster.waitUntil(() => words.every((word) => (newest.get(word) ?? 0) >= 2))
   expect(cluster.nowMs() - killedAtMs).toBeLessThan(1500)
   expect(moves.at(-1)).toMatch(/^doomed at .* left$/)
@@ -92,12 +95,12 @@ test('any process can query a store by key, by range and by window', async () =>
 test('a paused application keeps its tasks and processes nothing until it resumes', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await newTopics(client)
-  const newest = follow(client)
+  await createTopics(client)
+  const newest = trackCounts(client)
   const app = new StreamsApp(client, wordCount(), { applicationId: 'words' })
   app.pause()
   await app.start()
-  await write(client, ['a'])
+  await writeLines(client, ['a'])
   await cluster.advance(8000)
   expect(newest.size).toBe(0)
   expect(app.taskIds()).toHaveLength(8)
@@ -119,7 +122,7 @@ test('a process that is fenced while writing changelog records writes no more of
     changed.notify()
   }
   let lateCount = 0
-  const line = clientBehind(cluster, async (api, send) => {
+  const faultyClient = clientBehind(cluster, async (api, send) => {
     if (api === 'produce' && phase === 'before') {
       enter('writing')
       await changed.until(() => phase !== 'writing')
@@ -138,7 +141,7 @@ test('a process that is fenced while writing changelog records writes no more of
     enter('given up')
     return reject('UNKNOWN_MEMBER_ID', 'the session has ended')
   })
-  const app = new StreamsApp(line, topology, { applicationId: 'shop' })
+  const app = new StreamsApp(faultyClient, topology, { applicationId: 'shop' })
   await app.start()
   await client.producer().send(sales, { key: 'oslo', value: 1, timestampMs: 61_000 })
   await cluster.waitUntil(() => phase === 'without tasks')
@@ -149,7 +152,7 @@ test('a process that is fenced while writing changelog records writes no more of
   expect(await app.store(byMinute).get('oslo', 60_000)).toBe(1)
   expect(lateCount).toBe(0)
   await app.close()
-  await line.close()
+  await faultyClient.close()
 })
 
 // Regression test for seed 5257178506 of the streams scenario.
@@ -160,7 +163,7 @@ test('a partitioned process retries no write until the coordinator confirms its 
   let phase: 'before' | 'cut off' | 'back' = 'before'
   const changed = new Notifier()
   const sent = { before: 0, 'cut off': 0, back: 0 }
-  const line = clientBehind(cluster, async (api, send) => {
+  const faultyClient = clientBehind(cluster, async (api, send) => {
     if (api === 'produce') {
       sent[phase] += 1
       if (phase === 'before') phase = 'cut off'
@@ -169,7 +172,7 @@ test('a partitioned process retries no write until the coordinator confirms its 
     if (api === 'streams-group-heartbeat') await changed.until(() => phase !== 'cut off')
     return send()
   })
-  const app = new StreamsApp(line, countedByMinute().topology, { applicationId: 'shop' })
+  const app = new StreamsApp(faultyClient, countedByMinute().topology, { applicationId: 'shop' })
   await app.start()
   await client.producer().send(sales, { key: 'oslo', value: 1, timestampMs: 61_000 })
   await cluster.waitUntil(() => phase === 'cut off')
@@ -179,7 +182,7 @@ test('a partitioned process retries no write until the coordinator confirms its 
   changed.notify()
   await cluster.waitUntil(() => sent.back > 0)
   await app.close()
-  await line.close()
+  await faultyClient.close()
 })
 
 // Regression test for seed 179825914707007 of the streams scenario.
@@ -193,7 +196,7 @@ test.each(['breaks', 'is silent for a session'] as const)(
     let isBroken = false
     const changed = new Notifier()
     const sentIn = new Set<string>()
-    const line = clientBehind(cluster, async (api, send) => {
+    const faultyClient = clientBehind(cluster, async (api, send) => {
       if (api === 'produce') sentIn.add(phase)
       if (api === 'init-producer-id' && phase === 'before') {
         phase = 'cut off'
@@ -207,7 +210,7 @@ test.each(['breaks', 'is silent for a session'] as const)(
       await changed.until(() => phase === 'back')
       return send()
     })
-    const app = new StreamsApp(line, countedByMinute().topology, { applicationId: 'shop' })
+    const app = new StreamsApp(faultyClient, countedByMinute().topology, { applicationId: 'shop' })
     await app.start()
     await client.producer().send(sales, { key: 'oslo', value: 1, timestampMs: 61_000 })
     await cluster.waitUntil(() => phase === 'cut off')
@@ -220,7 +223,7 @@ test.each(['breaks', 'is silent for a session'] as const)(
     await cluster.waitUntil(() => sentIn.size > 0)
     expect([...sentIn]).toEqual(['back'])
     await app.close()
-    await line.close()
+    await faultyClient.close()
   },
 )
 
@@ -231,7 +234,7 @@ test('a process that is stopping after an error sends nothing once it is fenced'
   let phase: 'before' | 'waiting' | 'failed' | 'given up' | 'back' = 'before'
   const changed = new Notifier()
   let sentCount = 0
-  const line = clientBehind(cluster, async (api, send) => {
+  const faultyClient = clientBehind(cluster, async (api, send) => {
     if (api === 'produce') sentCount += 1
     if (api === 'init-producer-id') {
       if (phase === 'before') phase = 'waiting'
@@ -248,7 +251,7 @@ test('a process that is stopping after an error sends nothing once it is fenced'
     throw new Error('two')
   }
   builder.stream(sales).peek(failAtTwo).to(client.topic('copies', sales))
-  const app = new StreamsApp(line, builder.build(), {
+  const app = new StreamsApp(faultyClient, builder.build(), {
     applicationId: 'shop',
     commitIntervalMs: 60_000,
   })
@@ -263,7 +266,7 @@ test('a process that is stopping after an error sends nothing once it is fenced'
   changed.notify()
   expect(await ending).toContain('two')
   expect(sentCount).toBe(0)
-  await line.close()
+  await faultyClient.close()
 })
 
 test.each(['at-least-once', 'exactly-once'] as const)(
@@ -274,7 +277,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     await client.admin.createTopic('sales', { partitions: 1 })
     let phase: 'before' | 'standing still' | 'half back' | 'back' = 'before'
     const changed = new Notifier()
-    const line = clientBehind(cluster, async (api, send) => {
+    const faultyClient = clientBehind(cluster, async (api, send) => {
       if (api === 'streams-group-heartbeat')
         await changed.until(() => phase === 'before' || phase === 'back')
       if (api === 'list-offsets') await changed.until(() => phase !== 'standing still')
@@ -282,7 +285,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     })
     const { topology, byMinute } = countedByMinute()
     const options = { applicationId: 'shop', guarantee }
-    const app = new StreamsApp(line, topology, { ...options, stateDir: '/state' })
+    const app = new StreamsApp(faultyClient, topology, { ...options, stateDir: '/state' })
     await app.start()
     await cluster.advance(2000)
     phase = 'standing still'
@@ -298,7 +301,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     }
     expect(await app.store(byMinute).get('oslo', 60_000)).toBe(1)
     await app.close()
-    await line.close()
+    await faultyClient.close()
   },
 )
 
@@ -309,7 +312,7 @@ test('a process that is fenced while releasing its last task never commits the o
   await client.admin.createTopic('counts', { partitions: 1 })
   let phase: 'before' | 'told to go' | 'handing over' | 'given up' | 'back' = 'before'
   const changed = new Notifier()
-  const line = clientBehind(cluster, async (api, send) => {
+  const faultyClient = clientBehind(cluster, async (api, send) => {
     if (api === 'list-offsets' && phase === 'told to go') {
       phase = 'handing over'
       await changed.until(() => phase === 'back')
@@ -329,7 +332,7 @@ test('a process that is fenced while releasing its last task never commits the o
   const builder = new StreamsBuilder()
   builder.stream(sales).groupByKey().count({ store: 'rows' }).toStream().to(counts)
   const options = { guarantee: 'exactly-once', commitIntervalMs: 20_000 } as const
-  const app = new StreamsApp(line, builder.build(), { applicationId: 'shop', ...options })
+  const app = new StreamsApp(faultyClient, builder.build(), { applicationId: 'shop', ...options })
   await app.start()
   await client.producer().send(sales, { key: 'oslo', value: 1 })
   await cluster.waitUntil(() => app.metrics().some(({ recordCount }) => recordCount === 1))
@@ -337,7 +340,7 @@ test('a process that is fenced while releasing its last task never commits the o
   await cluster.waitUntil(() => phase === 'back')
   await cluster.advance(25_000)
   await app.close()
-  await line.close()
+  await faultyClient.close()
   await client.producer().send(counts, { key: 'end', value: 0 })
   const results: unknown[] = []
   for await (const { key, value } of client.consumer({ from: 'earliest' }).subscribe(counts)) {
@@ -366,13 +369,13 @@ test('a fenced process commits nothing that its wall-clock punctuations wrote', 
   }
   let isPartitioned = false
   const changed = new Notifier()
-  const line = clientBehind(cluster, async (api, send) => {
+  const faultyClient = clientBehind(cluster, async (api, send) => {
     if (api === 'streams-group-heartbeat') await changed.until(() => !isPartitioned)
     return send()
   })
-  const newest = follow(client)
+  const newest = trackCounts(client)
   const options = { applicationId: 'shop', guarantee: 'exactly-once' } as const
-  const app = new StreamsApp(line, ticking('old'), options)
+  const app = new StreamsApp(faultyClient, ticking('old'), options)
   await app.start()
   await cluster.advance(3000)
   expect(newest.has('old')).toBe(true)
@@ -385,7 +388,7 @@ test('a fenced process commits nothing that its wall-clock punctuations wrote', 
   expect([...newest.keys()]).toEqual(['new'])
   isPartitioned = false
   changed.notify()
-  for (const each of [app, other, line]) await each.close()
+  for (const each of [app, other, faultyClient]) await each.close()
 })
 
 function countedByMinute() {
@@ -403,7 +406,7 @@ test('a delayed heartbeat that reaches a new coordinator first does not release 
   const heartbeats: Parameters<Between>[1][] = []
   let isHeld = false
   const changed = new Notifier()
-  await using line = clientBehind(cluster, async (api, send) => {
+  await using faultyClient = clientBehind(cluster, async (api, send) => {
     if (api !== 'streams-group-heartbeat') return send()
     heartbeats.push(send)
     await changed.until(() => !isHeld)
@@ -411,7 +414,7 @@ test('a delayed heartbeat that reaches a new coordinator first does not release 
   })
   const builder = new StreamsBuilder()
   builder.stream(sales).to(counts) // stateless tasks move without a warm-up
-  const first = new StreamsApp(line, builder.build(), { applicationId: 'copy' })
+  const first = new StreamsApp(faultyClient, builder.build(), { applicationId: 'copy' })
   await first.start()
   await cluster.waitUntil(() => first.taskIds().length === 4)
   isHeld = true

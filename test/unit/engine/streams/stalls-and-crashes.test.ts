@@ -16,7 +16,7 @@ import {
   startCluster,
   transportBehind,
 } from '../client/start-cluster.ts'
-import { counts, follow } from './word-count.ts'
+import { counts, trackCounts } from './word-count.ts'
 
 const events = topic('events', { key: serde.string, value: serde.nullable(serde.string) })
 const app = { applicationId: 'app' }
@@ -51,7 +51,7 @@ test.each(['a punctuator', 'the start of a processor'])(
       if (api === 'streams-group-heartbeat') await changed.until(() => !isPartitioned)
       return api === 'list-offsets' ? reject('LEADER_NOT_AVAILABLE', 'no leader') : ask()
     })
-    const newest = follow(client)
+    const newest = trackCounts(client)
     const options = { ...app, guarantee: 'exactly-once', commitIntervalMs: 10_000 } as const
     const old = new StreamsApp(zombie, writing('old'), options)
     await old.start()
@@ -117,12 +117,12 @@ test.each([
   await using _ = stalling
   const owner = new StreamsApp(client, topology, { ...app, standbyReplicas: 1 })
   await owner.start()
-  await using heir = new StreamsApp(stalling, topology, {
+  await using successor = new StreamsApp(stalling, topology, {
     ...app,
     ...row.options,
     standbyReplicas: 1,
   })
-  await heir.start()
+  await successor.start()
   const producer = client.producer()
   const send = async (key: string, value: string | undefined) => {
     await producer.send(events, { key, value })
@@ -136,8 +136,8 @@ test.each([
   stall.topicId = ''
   await cluster.advance(8000)
   await owner.close()
-  await cluster.waitUntil(() => heir.taskIds().length === 1)
-  const rows = await heir.store('rows').all()
+  await cluster.waitUntil(() => successor.taskIds().length === 1)
+  const rows = await successor.store('rows').all()
   expect(rows.map(({ value }) => value).sort()).toEqual(['kept', 'new'])
 })
 
@@ -217,7 +217,7 @@ test.each([
   // The write to the buffer's changelog fails permanently, which stops the process. Other partitions accept their
   // writes.
   let rejectedId = ''
-  const between: Between = async (api, ask, request) => {
+  const interceptor: Between = async (api, ask, request) => {
     const { partitions } = request as { partitions: Partitions['partitions'][number][] }
     const at =
       api === 'produce' ? partitions.findIndex(({ topicId }) => topicId === rejectedId) : -1
@@ -230,7 +230,7 @@ test.each([
   await earlier.start()
   await send(row.before)
   await earlier.close()
-  await using failing = clientBehind(cluster, between)
+  await using failing = clientBehind(cluster, interceptor)
   const first = new StreamsApp(failing, topology, app)
   const ended = first.finished.catch(() => 'failed')
   await first.start()

@@ -9,16 +9,16 @@ import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { startCluster } from '../client/start-cluster.ts'
-import { counts, follow, newTopics, wordCount, write } from './word-count.ts'
+import { counts, trackCounts, createTopics, wordCount, writeLines } from './word-count.ts'
 
 const options = { applicationId: 'words' }
 
 test('words are counted across partitions, and the counts survive a restart', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await newTopics(client)
-  await write(client, ['a b a', 'b c', 'a'])
-  const newest = follow(client)
+  await createTopics(client)
+  await writeLines(client, ['a b a', 'b c', 'a'])
+  const newest = trackCounts(client)
   const app = new StreamsApp(client, wordCount(), options)
   await app.start()
   await cluster.waitUntil(
@@ -26,7 +26,7 @@ test('words are counted across partitions, and the counts survive a restart', as
   )
   await app.close()
   await app.finished
-  await write(client, ['a c'])
+  await writeLines(client, ['a c'])
   const again = new StreamsApp(client, wordCount(), options)
   await again.start()
   await cluster.waitUntil(() => newest.get('a') === 4 && newest.get('c') === 2)
@@ -41,20 +41,20 @@ test('words are counted across partitions, and the counts survive a restart', as
 test('records are processed after the host clock steps back by hours', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await newTopics(client)
+  await createTopics(client)
   const { clientPorts, cluster: brokers } = cluster.parts()
   const bootstrap = brokers.bootstrap().map(({ host, port }) => `${host}:${port}`)
   const ports = clientPorts()
   let backMs = 0
   const clock = { ...ports.clock, wallMs: () => ports.clock.wallMs() - backMs }
   await using moved = new Client({ bootstrap }, { ...ports, clock })
-  const newest = follow(client)
+  const newest = trackCounts(client)
   const app = new StreamsApp(moved, wordCount(), options)
   await app.start()
-  await write(client, ['a b'])
+  await writeLines(client, ['a b'])
   await cluster.waitUntil(() => newest.get('a') === 1 && newest.get('b') === 1)
   backMs = 10_000_000
-  await write(client, ['a b'])
+  await writeLines(client, ['a b'])
   await cluster.waitUntil(() => newest.get('a') === 2 && newest.get('b') === 2)
   await app.close()
 })
@@ -62,10 +62,10 @@ test('records are processed after the host clock steps back by hours', async () 
 test('two processes share the tasks, and state moves when one of them leaves', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await newTopics(client)
+  await createTopics(client)
   const words = Array.from({ length: 30 }, (_, index) => `w${index}`)
-  await write(client, words)
-  const newest = follow(client)
+  await writeLines(client, words)
+  const newest = trackCounts(client)
   const areAll = (count: number) => (): boolean => words.every((word) => newest.get(word) === count)
   const first = new StreamsApp(client, wordCount(), options)
   await first.start()
@@ -73,10 +73,10 @@ test('two processes share the tasks, and state moves when one of them leaves', a
   const second = new StreamsApp(cluster.client(), wordCount(), options)
   await second.start()
   await cluster.waitUntil(() => second.taskIds().length === 4 && first.taskIds().length === 4)
-  await write(client, words)
+  await writeLines(client, words)
   await cluster.waitUntil(areAll(2))
   await first.close()
-  await write(client, words)
+  await writeLines(client, words)
   await cluster.waitUntil(areAll(3))
   expect(second.taskIds()).toHaveLength(8)
   await second.close()
@@ -85,23 +85,23 @@ test('two processes share the tasks, and state moves when one of them leaves', a
 test('persistent stores resume from their checkpoints and restore the missed changelog records', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await newTopics(client)
-  await write(client, ['a b a', 'b c'])
-  const newest = follow(client)
+  await createTopics(client)
+  await writeLines(client, ['a b a', 'b c'])
+  const newest = trackCounts(client)
   const owner = cluster.client() // its disk holds the state directory
-  const kept = { ...options, stateDir: '/state' }
-  const first = new StreamsApp(owner, wordCount(), kept)
+  const persistent = { ...options, stateDir: '/state' }
+  const first = new StreamsApp(owner, wordCount(), persistent)
   await first.start()
   await cluster.waitUntil(() => newest.get('a') === 2 && newest.get('c') === 1)
   await first.close()
   const elsewhere = new StreamsApp(client, wordCount(), options)
   await elsewhere.start()
-  await write(client, ['a'])
+  await writeLines(client, ['a'])
   await cluster.waitUntil(() => newest.get('a') === 3)
   await elsewhere.close()
-  const again = new StreamsApp(owner, wordCount(), kept)
+  const again = new StreamsApp(owner, wordCount(), persistent)
   await again.start()
-  await write(client, ['a b'])
+  await writeLines(client, ['a b'])
   await cluster.waitUntil(() => newest.get('a') === 4 && newest.get('b') === 3)
   await cluster.advance(1100) // a scan sees the last commit
   const rows = await again.store('words').all()
@@ -116,7 +116,7 @@ test('persistent stores resume from their checkpoints and restore the missed cha
 test('with exactly-once, no word is counted twice when a process and a broker are killed', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
-  await newTopics(client)
+  await createTopics(client)
   const seen = new Map<string, number[]>()
   const read = async (): Promise<void> => {
     const consumer = client.consumer({ from: 'earliest' })
@@ -125,20 +125,20 @@ test('with exactly-once, no word is counted twice when a process and a broker ar
     }
   }
   read().catch(() => undefined)
-  const exact = { ...options, commitIntervalMs: 3000, guarantee: 'exactly-once' } as const
-  const doomed = cluster.client()
-  const first = new StreamsApp(doomed, wordCount(), exact)
+  const exactlyOnce = { ...options, commitIntervalMs: 3000, guarantee: 'exactly-once' } as const
+  const victim = cluster.client()
+  const first = new StreamsApp(victim, wordCount(), exactlyOnce)
   first.finished.catch(() => undefined) // this process is killed
   await first.start()
-  const second = new StreamsApp(cluster.client(), wordCount(), exact)
+  const second = new StreamsApp(cluster.client(), wordCount(), exactlyOnce)
   await second.start()
   await cluster.waitUntil(() => first.taskIds().length === 4 && second.taskIds().length === 4)
   const words = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
   const rounds = 40
   for (let round = 0; round < rounds; round++) {
-    await write(client, [words.join(' ')])
+    await writeLines(client, [words.join(' ')])
     await cluster.advance(150)
-    if (round === 12) await doomed.close({ timeoutMs: 0 })
+    if (round === 12) await victim.close({ timeoutMs: 0 })
     if (round === 25) await cluster.kill(2)
     if (round === 30) await cluster.start(2)
   }
@@ -218,14 +218,16 @@ test('a record that fails to deserialize stops the application or is dead-letter
   }
   expect([await first('dead'), await first('bills')]).toEqual(['ann no JSON', 'bob owes 2'])
   for await (const { headers } of client.consumer({ from: 'earliest' }).subscribe('dead')) {
-    const why = Object.fromEntries(headers.map(({ name, value }) => [name, value && textOf(value)]))
-    expect(why).toMatchObject({
+    const deadLetterHeaders = Object.fromEntries(
+      headers.map(({ name, value }) => [name, value && textOf(value)]),
+    )
+    expect(deadLetterHeaders).toMatchObject({
       'dead-letter-topic': 'orders',
       'dead-letter-offset': '0',
       'dead-letter-operator': 'stream-1',
       'dead-letter-group': 'billing',
     })
-    expect(why['dead-letter-reason']).toContain('JSON')
+    expect(deadLetterHeaders['dead-letter-reason']).toContain('JSON')
     break
   }
   await lenient.close()
@@ -311,11 +313,13 @@ test.each(['at-least-once', 'exactly-once'] as const)(
 test('an invalid onError value or a missing dead-letter topic is rejected immediately', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await newTopics(client)
-  const make = (onError: unknown): StreamsApp =>
+  await createTopics(client)
+  const createApp = (onError: unknown): StreamsApp =>
     new StreamsApp(client, wordCount(), { ...options, onError: onError as 'skip' })
-  expect(() => make('ignore')).toThrow("onError returned \"ignore\": expected 'fail', 'skip' or")
-  const app = make({ deadLetter: 'dead' })
+  expect(() => createApp('ignore')).toThrow(
+    "onError returned \"ignore\": expected 'fail', 'skip' or",
+  )
+  const app = createApp({ deadLetter: 'dead' })
   await expect(app.start()).rejects.toThrow('the topic dead, which does not exist: create it first')
   await app.close()
 })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { limitsOf } from '../../../../src/engine/streams/topic-limits.ts'
+import { fetchLimits } from '../../../../src/engine/streams/topic-limits.ts'
 
 test.each([
   ['CreateTime', 1000],
@@ -10,6 +10,6 @@ test.each([
     'message.timestamp.after.max.ms': '1000',
     'message.timestamp.before.max.ms': '1000',
   }).map(([key, value]) => ({ key, value, source: 'topic' as const, isReadOnly: false, doc: '' }))
-  const limits = await limitsOf('out', { describeConfig: async () => Promise.resolve(entries) })
+  const limits = await fetchLimits('out', { describeConfig: async () => Promise.resolve(entries) })
   expect(limits).toMatchObject({ aheadMsMax: limitMs, behindMsMax: limitMs })
 })

@@ -30,7 +30,7 @@ export function wordCount(): Topology {
 }
 
 /** Writes lines and waits until they are acknowledged. */
-export async function write(client: WordsClient, texts: readonly string[]): Promise<void> {
+export async function writeLines(client: WordsClient, texts: readonly string[]): Promise<void> {
   const producer = client.producer()
   for (const [index, value] of texts.entries()) {
     await producer.send(lines, { key: String(index), value })
@@ -39,7 +39,7 @@ export async function write(client: WordsClient, texts: readonly string[]): Prom
 }
 
 /** Tracks the latest count of each word until the client closes. */
-export function follow(client: WordsClient): Map<string, number> {
+export function trackCounts(client: WordsClient): Map<string, number> {
   const newest = new Map<string, number>()
   const consumer = client.consumer({ from: 'earliest' })
   const read = async (): Promise<void> => {
@@ -52,7 +52,7 @@ export function follow(client: WordsClient): Map<string, number> {
 }
 
 /** Creates the input and output topics. */
-export async function newTopics(client: WordsClient): Promise<void> {
+export async function createTopics(client: WordsClient): Promise<void> {
   await client.admin.createTopic('lines', { partitions: 4 })
   await client.admin.createTopic('counts', { partitions: 2 })
 }
