@@ -24,7 +24,7 @@ interface Options {
   /** Set by `--fresh`: run new seeds, and start none after `minutes`. Otherwise the given seed range is run. */
   readonly fresh: { readonly minutes: number; readonly seedCount: number } | undefined
   /** With `--mutants`: a seed range that replaces each mutant's own. */
-  readonly otherSeeds: { readonly firstSeed: number; readonly seedCountMax: number } | undefined
+  readonly mutantSeeds: { readonly firstSeed: number; readonly seedCountMax: number } | undefined
   /** With `--mutants`: selects the mutants whose name contains this string. */
   readonly name: string
   /** Number of most recent log lines to print with a violation. */
@@ -72,11 +72,12 @@ async function main(): Promise<number> {
   for (const name of names) {
     const { verdict, line } = await runScenario(name, await scenarios[name](), options)
     console.log(line)
-    if (verdict.broken !== undefined) return 1
+    if (verdict.failed !== undefined) return 1
     verdicts.push(verdict)
   }
   const seconds = (performance.now() - startedAtMs) / 1000
-  if (names.length > 1) console.log(lineOf(names.join('+'), merged(verdicts), seconds))
+  if (names.length > 1)
+    console.log(formatVerdict(names.join('+'), mergeVerdicts(verdicts), seconds))
   return 0
 }
 
@@ -100,14 +101,14 @@ function readOptions(): Options {
   } catch (cause) {
     throw new UsageError(cause instanceof Error ? cause.message : String(cause))
   }
-  const single = numberOf('--seed', values.seed)
-  const minutes = numberOf('--minutes', values.minutes)
-  const seedCount = numberOf('--seeds', values.seeds)
+  const single = parseInteger('--seed', values.seed)
+  const minutes = parseInteger('--minutes', values.minutes)
+  const seedCount = parseInteger('--seeds', values.seeds)
   if (minutes !== undefined && values.fresh !== true)
     throw new UsageError('--minutes requires --fresh.')
   if (values.fresh === true && (single ?? values['first-seed']) !== undefined)
     throw new UsageError('--fresh chooses its own seeds: omit --seed and --first-seed.')
-  const firstSeed = single ?? numberOf('--first-seed', values['first-seed']) ?? 1
+  const firstSeed = single ?? parseInteger('--first-seed', values['first-seed']) ?? 1
   return {
     fresh:
       values.fresh === true
@@ -117,12 +118,12 @@ function readOptions(): Options {
           }
         : undefined,
     firstSeed,
-    otherSeeds: seedCount === undefined ? undefined : { firstSeed, seedCountMax: seedCount },
+    mutantSeeds: seedCount === undefined ? undefined : { firstSeed, seedCountMax: seedCount },
     seedCount: single === undefined ? (seedCount ?? 100) : 1,
     scenario: values.scenario,
     mutants: values.mutants === true,
     name: values.name ?? '',
-    lineCount: numberOf('--lines', values.lines) ?? logLinesShown,
+    lineCount: parseInteger('--lines', values.lines) ?? logLinesShown,
   }
 }
 
@@ -135,12 +136,12 @@ async function runScenario(
   const startedAtMs = performance.now()
   const verdict = await runSeeds(runSeed, { firstSeed, seedCount }, openSimHost())
   const seconds = (performance.now() - startedAtMs) / 1000
-  if (verdict.broken !== undefined) report(name, verdict.broken, lineCount)
-  return { verdict, line: lineOf(name, verdict, seconds) }
+  if (verdict.failed !== undefined) report(name, verdict.failed, lineCount)
+  return { verdict, line: formatVerdict(name, verdict, seconds) }
 }
 
 /** Combines the verdicts of scenarios that had no violation. */
-function merged(verdicts: readonly SeedsVerdict[]): SeedsVerdict {
+function mergeVerdicts(verdicts: readonly SeedsVerdict[]): SeedsVerdict {
   const counts: Record<string, number> = {}
   for (const verdict of verdicts)
     for (const [what, count] of Object.entries(verdict.counts))
@@ -153,44 +154,44 @@ function merged(verdicts: readonly SeedsVerdict[]): SeedsVerdict {
   }
 }
 
-function lineOf(name: string, verdict: SeedsVerdict, seconds: number): string {
+function formatVerdict(name: string, verdict: SeedsVerdict, seconds: number): string {
   const counts = Object.entries(verdict.counts).map(([what, count]) => `${what} ${count}`)
-  const facts = [
+  const summary = [
     `${verdict.seedCount} seeds in ${seconds.toFixed(1)} s`,
     `${verdict.eventCount} events`,
     ...counts,
     `trace ${verdict.traceHash}`,
   ].join(', ')
-  const { broken } = verdict
-  return broken === undefined
-    ? `sim ${name}: ${facts}: no violation`
-    : `sim ${name}: ${facts}: seed ${broken.seed} violates ${broken.violations[0]?.rule ?? '?'}`
+  const { failed } = verdict
+  return failed === undefined
+    ? `sim ${name}: ${summary}: no violation`
+    : `sim ${name}: ${summary}: seed ${failed.seed} violates ${failed.violations[0]?.rule ?? '?'}`
 }
 
 function report(name: Scenario, broken: SeedResult, lineCount: number): void {
   const lines = broken.log.slice(Math.max(0, broken.log.length - lineCount))
   for (const { atMs, node, level, event, fields } of lines)
-    console.log(`  ${atMs.toFixed(3)} ${node} ${level} ${event} ${textOf(fields)}`)
+    console.log(`  ${atMs.toFixed(3)} ${node} ${level} ${event} ${formatFields(fields)}`)
   for (const { rule, message } of broken.violations) console.log(`${rule}: ${message}`)
   console.log(`trace ${broken.traceHash}`)
   console.log(`replay: npm run sim -- --scenario ${name} --seed ${broken.seed}`)
 }
 
-function textOf(fields: Readonly<Record<string, unknown>>): string {
+function formatFields(fields: Readonly<Record<string, unknown>>): string {
   return JSON.stringify(fields, (_, value: unknown) =>
     value instanceof Error ? (value.stack ?? value.message) : value,
   )
 }
 
-async function runMutants({ scenario, name, otherSeeds }: Options): Promise<number> {
+async function runMutants({ scenario, name, mutantSeeds }: Options): Promise<number> {
   const { findMutants } = await import('../test/sim/mutants/find-mutants.ts')
   const { mutants } = await import('../test/sim/mutants/all.ts')
   const startedAtMs = performance.now()
-  const wanted = mutants.filter(
+  const selected = mutants.filter(
     (mutant) => mutant.scenario === (scenario ?? mutant.scenario) && mutant.name.includes(name),
   )
   const findings = await findMutants(
-    wanted.map((mutant) => ({ ...mutant, ...otherSeeds })),
+    selected.map((mutant) => ({ ...mutant, ...mutantSeeds })),
     {
       onFinding: ({ verdict, mutant, evidence }) => {
         console.log(`${verdict.padEnd(10)} ${mutant.name} (${evidence})`)
@@ -205,7 +206,7 @@ async function runMutants({ scenario, name, otherSeeds }: Options): Promise<numb
   return missed.length === 0 ? 0 : 1
 }
 
-function numberOf(option: string, text: string | undefined): number | undefined {
+function parseInteger(option: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined
   if (/^\d{1,15}$/.test(text)) return Number(text)
   throw new UsageError(`${option} must be an integer, not '${text}'.`)

@@ -19,12 +19,12 @@ export interface FreshOptions {
   readonly print: (line: string) => void
 }
 
-interface Share {
+interface ScenarioProgress {
   readonly scenario: Scenario
-  begunCount: number
+  startedCount: number
   endedCount: number
   eventCount: number
-  brokenCount: number
+  failedCount: number
   /** Time spent on this scenario, summed over all workers. */
   ms: number
 }
@@ -52,56 +52,56 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
   const { print, seedCount, minutes, signal } = options
   const startedAtMs = performance.now()
   const firstSeed = Date.now() * 100
-  const shares = options.scenarios.map((scenario): Share => {
-    return { scenario, begunCount: 0, endedCount: 0, eventCount: 0, brokenCount: 0, ms: 0 }
+  const progresses = options.scenarios.map((scenario): ScenarioProgress => {
+    return { scenario, startedCount: 0, endedCount: 0, eventCount: 0, failedCount: 0, ms: 0 }
   })
-  const next = (): Share | undefined => {
+  const next = (): ScenarioProgress | undefined => {
     if (signal.aborted || performance.now() - startedAtMs > minutes * 60_000) return undefined
-    const open = shares.filter(({ begunCount }) => begunCount < seedCount)
+    const open = progresses.filter(({ startedCount }) => startedCount < seedCount)
     return open.toSorted((one, other) => one.ms - other.ms)[0]
   }
-  const sum = (of: (share: Share) => number): number =>
-    shares.reduce((total, share) => total + of(share), 0)
+  const sum = (of: (progress: ScenarioProgress) => number): number =>
+    progresses.reduce((total, progress) => total + of(progress), 0)
   const replays: string[] = []
-  const lane = async (): Promise<void> => {
+  const runWorker = async (): Promise<void> => {
     let worker: ChildProcess | undefined
-    for (let share = next(); share !== undefined; share = next()) {
-      const { scenario } = share
-      const seed = firstSeed + share.begunCount
-      share.begunCount += 1
+    for (let progress = next(); progress !== undefined; progress = next()) {
+      const { scenario } = progress
+      const seed = firstSeed + progress.startedCount
+      progress.startedCount += 1
       worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv })
       const beganAtMs = performance.now()
       const report = await runInWorker(worker, { scenario, seed })
       if (worker.signalCode === 'SIGINT') return // Ctrl-C also reaches the workers.
-      share.ms += performance.now() - beganAtMs
-      share.endedCount += 1
-      share.eventCount += report.eventCount
+      progress.ms += performance.now() - beganAtMs
+      progress.endedCount += 1
+      progress.eventCount += report.eventCount
       const doneCount = sum(({ endedCount }) => endedCount)
       if (doneCount % progressSeedCount === 0) print(`sim: ${doneCount} seeds so far`)
       if (worker.exitCode !== null || worker.signalCode !== null) worker = undefined
-      if (report.broken.length === 0) continue
-      share.brokenCount += 1
-      print(`${scenario} ${seed} breaks ${report.broken.join('\n  ')}`)
-      const rule = report.broken[0]?.split(':')[0] ?? ''
+      if (report.violations.length === 0) continue
+      progress.failedCount += 1
+      print(`${scenario} ${seed} breaks ${report.violations.join('\n  ')}`)
+      const rule = report.violations[0]?.split(':')[0] ?? ''
       replays.push(`${rule}, replay: npm run sim -- --scenario ${scenario} --seed ${seed}`)
     }
     worker?.disconnect()
   }
-  await Promise.all(Array.from({ length: availableParallelism() }, lane))
+  await Promise.all(Array.from({ length: availableParallelism() }, runWorker))
   for (const replay of replays) print(replay)
-  for (const { scenario, endedCount, eventCount, brokenCount } of shares)
+  for (const { scenario, endedCount, eventCount, failedCount } of progresses)
     print(
-      `sim ${scenario}: ${endedCount} fresh seeds, ${eventCount} events: ${formatFailures(brokenCount)}`,
+      `sim ${scenario}: ${endedCount} fresh seeds, ${eventCount} events: ${formatFailures(failedCount)}`,
     )
-  const brokenCount = sum((share) => share.brokenCount)
+  const failedCount = sum((progress) => progress.failedCount)
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)
-  const endedCount = sum((share) => share.endedCount)
-  print(`sim: ${endedCount} fresh seeds in ${seconds} s: ${formatFailures(brokenCount)}`)
-  return brokenCount
+  const endedCount = sum((progress) => progress.endedCount)
+  print(`sim: ${endedCount} fresh seeds in ${seconds} s: ${formatFailures(failedCount)}`)
+  return failedCount
 }
 
-function formatFailures(brokenCount: number): string {
-  return brokenCount === 0 ? 'no violation' : `${brokenCount} broke a rule`
+function formatFailures(failedCount: number): string {
+  return failedCount === 0 ? 'no violation' : `${failedCount} broke a rule`
 }
 
 /** Runs one seed in a worker. A worker that exits, or that is killed because its seed hangs, counts as a failure. */
@@ -117,7 +117,7 @@ async function runInWorker(worker: ChildProcess, task: SeedTask): Promise<SeedRe
       const how = signal ?? `status ${String(code)}`
       done({
         eventCount: 0,
-        broken: [`process: the worker exited with ${how} while running the seed`],
+        violations: [`process: the worker exited with ${how} while running the seed`],
       })
     }
     worker.once('message', done).once('exit', ended)

@@ -11,7 +11,7 @@ export interface SeedTask {
 export interface SeedReport {
   readonly eventCount: number
   /** The violations, each as `INVARIANT: message`. Empty if the seed passed. */
-  readonly broken: readonly string[]
+  readonly violations: readonly string[]
 }
 
 const host = openSimHost()
@@ -31,9 +31,9 @@ process.on('message', (task: SeedTask) => {
 async function runTask({ scenario, seed }: SeedTask): Promise<SeedReport> {
   const runSeed = await scenarios[scenario]()
   const verdict = await runSeeds(runSeed, { firstSeed: seed, seedCount: 1 }, host)
-  const violations = verdict.broken?.violations ?? []
+  const violations = verdict.failed?.violations ?? []
   return {
     eventCount: verdict.eventCount,
-    broken: violations.map(({ rule, message }) => `${rule}: ${message}`),
+    violations: violations.map(({ rule, message }) => `${rule}: ${message}`),
   }
 }

@@ -25,7 +25,7 @@ export interface SeedsVerdict {
   readonly traceHash: string
   readonly counts: Readonly<Record<string, number>>
   /** The first seed that violated an invariant. No later seed was run. */
-  readonly broken?: SeedResult
+  readonly failed?: SeedResult
 }
 
 const repeatEvery = 100
@@ -43,11 +43,11 @@ export async function runSeeds(
     const seed = range.firstSeed + index
     const result = await runAndCheckReplay(runSeed, seed, host)
     eventCount += result.eventCount
-    traceHash = folded(traceHash, result.traceHash)
+    traceHash = foldHash(traceHash, result.traceHash)
     for (const [name, count] of Object.entries(result.counts))
       counts.set(name, (counts.get(name) ?? 0) + count)
     if (result.violations.length > 0)
-      return verdict({ seedCount: index + 1, eventCount, traceHash, counts, broken: result })
+      return verdict({ seedCount: index + 1, eventCount, traceHash, counts, failed: result })
   }
   return verdict({ seedCount: range.seedCount, eventCount, traceHash, counts })
 }
@@ -59,11 +59,11 @@ async function runAndCheckReplay(
 ): Promise<SeedResult> {
   const result = await runSeed({ seed, host })
   if (seed % repeatEvery !== 0 || result.violations.length > 0) return result
-  const again = await runSeed({ seed, host })
-  if (again.traceHash === result.traceHash) return result
+  const replay = await runSeed({ seed, host })
+  if (replay.traceHash === result.traceHash) return result
   const violation: Violation = {
     rule: 'replay',
-    message: `two runs of the seed gave ${result.traceHash} and ${again.traceHash}`,
+    message: `two runs of the seed gave ${result.traceHash} and ${replay.traceHash}`,
   }
   return { ...result, violations: [violation] }
 }
@@ -73,18 +73,18 @@ function verdict(sum: {
   readonly eventCount: number
   readonly traceHash: number
   readonly counts: ReadonlyMap<string, number>
-  readonly broken?: SeedResult
+  readonly failed?: SeedResult
 }): SeedsVerdict {
   return {
     seedCount: sum.seedCount,
     eventCount: sum.eventCount,
     traceHash: (sum.traceHash >>> 0).toString(16).padStart(8, '0'),
     counts: Object.fromEntries(sum.counts),
-    ...(sum.broken && { broken: sum.broken }),
+    ...(sum.failed && { failed: sum.failed }),
   }
 }
 
-function folded(sum: number, text: string): number {
+function foldHash(sum: number, text: string): number {
   let value = sum
   for (let index = 0; index < text.length; index++)
     value = Math.imul(value ^ text.charCodeAt(index), 0x01000193)

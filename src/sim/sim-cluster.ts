@@ -39,17 +39,17 @@ export interface ClusterNode {
   /** Set from the end of startup until the process ends. */
   node: Node | undefined
   /** Whether the node is supposed to be running. If so, it is restarted when it fails. */
-  isWanted: boolean
+  shouldRun: boolean
 }
 
 /**
  * Called each time a node has started, with the ports of its process. Work that uses these ports is paused and killed
  * together with the process.
  */
-export type StartedNode = (node: ClusterNode, deps: NodeInternals, ports: Ports) => void
+export type NodeStartHook = (node: ClusterNode, deps: NodeInternals, ports: Ports) => void
 
 /** Wraps or replaces the simulated ports of a node's new process. The ports end with the process. */
-export type PortsOfNode = (node: ClusterNode, process: SimProcess, ports: Ports) => Ports
+export type PortsHook = (node: ClusterNode, process: SimProcess, ports: Ports) => Ports
 
 const clientPort = 7092
 const controllerPort = 7093
@@ -67,8 +67,8 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   readonly clock: Clock
   readonly clusterId: ReturnType<typeof clusterId>
   readonly #violate: (violation: Violation) => void
-  readonly #onStarted: StartedNode | undefined
-  readonly #portsOf: PortsOfNode | undefined
+  readonly #onStarted: NodeStartHook | undefined
+  readonly #portsOf: PortsHook | undefined
   #clientCount = 0
   #compactionCount = 0
 
@@ -79,12 +79,12 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   constructor(
     scheduler: T,
     shape: NodesShape,
-    watch: {
+    hooks: {
       readonly violate: (violation: Violation) => void
       readonly onResponse: (served: ServedRequest) => void
-      readonly onLine?: (line: SimLogLine) => void
-      readonly onStarted?: StartedNode
-      readonly portsOf?: PortsOfNode
+      readonly onLog?: (line: SimLogLine) => void
+      readonly onStarted?: NodeStartHook
+      readonly portsOf?: PortsHook
     },
   ) {
     this.scheduler = scheduler
@@ -92,24 +92,24 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       new SimProcess({ name: 'outside', random: scheduler.random.fork('outside'), scheduler }),
     )
     this.objectStore = new SimObjectStore(scheduler)
-    this.#violate = watch.violate
-    this.#onStarted = watch.onStarted
-    this.#portsOf = watch.portsOf
+    this.#violate = hooks.violate
+    this.#onStarted = hooks.onStarted
+    this.#portsOf = hooks.portsOf
     this.telemetry = new SimTelemetry(scheduler, {
       onLine: (line) => {
-        watch.onLine?.(line)
+        hooks.onLog?.(line)
         const { cause, bytesBefore, bytesAfter } = line.fields
         if (line.event === 'log-compacted' && Number(bytesAfter) < Number(bytesBefore))
           this.#compactionCount += 1
-        if (cause !== undefined && !isExpected(cause)) this.#defect(line.node, cause)
+        if (cause !== undefined && !isExpected(cause)) this.#reportDefect(line.node, cause)
       },
     })
     this.network = new SimNetwork(
       scheduler,
       (host, cause) => {
-        this.#defect(host, cause)
+        this.#reportDefect(host, cause)
       },
-      watch.onResponse,
+      hooks.onResponse,
     )
     this.network.links.delays = shape.delays
     const ids = simEntropy(scheduler.random.fork('ids'))
@@ -126,7 +126,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       metadataDirectoryId: directoryId(ids.uuid()),
       incarnation: 0,
       node: undefined,
-      isWanted: false,
+      shouldRun: false,
     }))
   }
 
@@ -151,8 +151,8 @@ export class SimCluster<T extends Timeline = SimScheduler> {
    * Starts a client process on a new machine, and returns the machine so that the caller can inject faults into it.
    * With `existing`, the process starts on that machine and sees the disk of the previous process.
    */
-  clientMachine(known?: SimMachine): { readonly machine: SimMachine; readonly ports: Ports } {
-    if (known !== undefined) return { machine: known, ports: this.#portsOn(known) }
+  clientMachine(existing?: SimMachine): { readonly machine: SimMachine; readonly ports: Ports } {
+    if (existing !== undefined) return { machine: existing, ports: this.#portsOn(existing) }
     this.#clientCount += 1
     const machine = this.#newMachine(`client-${this.#clientCount}`, 0)
     return { machine, ports: this.#portsOn(machine) }
@@ -180,12 +180,12 @@ export class SimCluster<T extends Timeline = SimScheduler> {
 
   /** Multiplies the disk latency of all nodes. Client machines are not affected. */
   slowDisks(slowness: number): void {
-    for (const { machine } of this.nodes) machine.disk.slowness = slowness
+    for (const { machine } of this.nodes) machine.disk.latencyFactor = slowness
   }
 
   /** Starts a node, and restarts it whenever it fails, until `stop` is called. */
   start(node: ClusterNode): void {
-    node.isWanted = true
+    node.shouldRun = true
     if (node.machine.process() !== undefined) return
     node.incarnation += 1
     const { incarnation } = node
@@ -210,7 +210,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
 
   /** Ends a node's process immediately. The page cache survives `kill`, but not `power-loss`. */
   stop(node: ClusterNode, how: 'kill' | 'power-loss'): void {
-    node.isWanted = false
+    node.shouldRun = false
     node.node = undefined
     if (how === 'kill') node.machine.kill()
     else {
@@ -242,15 +242,15 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   }
 
   #restartLater(node: ClusterNode, cause: unknown): void {
-    if (!isExpected(cause)) this.#defect(node.host, cause)
+    if (!isExpected(cause)) this.#reportDefect(node.host, cause)
     node.node = undefined
     node.machine.kill()
     this.scheduler.after(restartPauseMs, () => {
-      if (node.isWanted) this.start(node)
+      if (node.shouldRun) this.start(node)
     })
   }
 
-  #defect(host: string, cause: unknown): void {
+  #reportDefect(host: string, cause: unknown): void {
     const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
     this.#violate({ rule: 'DEFECT', message: `${host}: ${text}` })
   }

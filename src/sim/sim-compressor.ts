@@ -19,14 +19,14 @@ const countMax = 128
 export function simCompressor(): Compressor {
   return {
     compress: async (codec, plain) =>
-      Promise.resolve(codec === 'none' ? plain : packed(tags[codec], plain)),
+      Promise.resolve(codec === 'none' ? plain : pack(tags[codec], plain)),
     decompress: async (codec, bytes, plainBytesMax) =>
-      Promise.resolve(codec === 'none' ? bytes : unpacked(tags[codec], bytes, plainBytesMax)),
+      Promise.resolve(codec === 'none' ? bytes : unpack(tags[codec], bytes, plainBytesMax)),
     boundOf: (codec, { length }) => (codec === 'none' ? length : (length * countMax) / 2),
   }
 }
 
-function packed(tag: number, plain: Uint8Array): Uint8Array {
+function pack(tag: number, plain: Uint8Array): Uint8Array {
   const out = [tag]
   let at = 0
   while (at < plain.length) {
@@ -51,7 +51,7 @@ function runAt(plain: Uint8Array, at: number): number {
 }
 
 /** Decompresses a block. Throws `StorageFault('corrupt')` if its tag is not `tag`. */
-function unpacked(tag: number, bytes: Uint8Array, plainBytesMax: number): Uint8Array {
+function unpack(tag: number, bytes: Uint8Array, plainBytesMax: number): Uint8Array {
   if (bytes[0] !== tag)
     throw new StorageFault('corrupt', `the block was not compressed with codec ${tag}`)
   const out: number[] = []

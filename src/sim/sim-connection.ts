@@ -29,10 +29,10 @@ export interface BoundListener {
 }
 
 /** What a connection needs from the network. */
-export interface ConnectionSurroundings {
+export interface ConnectionDeps {
   readonly links: SimLinks
   /** Decides, for each message, whether the connection is reset while the message is in flight. */
-  readonly isReset: () => boolean
+  readonly shouldReset: () => boolean
   /** Draws the delay between one end and the other noticing a break. */
   readonly breakLagMs: () => number
   /** Called when a server notices that its connection to a client is gone. */
@@ -42,7 +42,7 @@ export interface ConnectionSurroundings {
   /** Called when a server has produced a response, before the response is sent. */
   readonly onResponse: (served: ServedRequest) => void
   /** Folds an event into the trace hash. */
-  readonly trace: (fact: string) => void
+  readonly trace: (event: string) => void
 }
 
 /** A request and its response, as the server saw them. */
@@ -73,14 +73,14 @@ interface PendingRequest {
 const stragglerShare = 0.8
 
 export class SimConnection {
-  readonly #around: ConnectionSurroundings
+  readonly #deps: ConnectionDeps
   readonly #client: SimProcess
   readonly #clientHost: string
-  readonly #to: ConnectOptions
+  readonly #target: ConnectOptions
   readonly #pending = new Map<number, PendingRequest>()
   readonly #serving = new Map<number, AbortController>()
   /** Aborted when the server end breaks. */
-  readonly #gone = new AbortController()
+  readonly #serverEnd = new AbortController()
   readonly #lanes = new Map<string, OrderedStream>()
   #server: BoundListener | undefined
   #state: 'connecting' | 'open' | 'broken' = 'connecting'
@@ -90,14 +90,14 @@ export class SimConnection {
   helloResponse: HelloAnswer | undefined
 
   constructor(
-    around: ConnectionSurroundings,
+    deps: ConnectionDeps,
     client: { readonly process: SimProcess; readonly host: string },
-    to: ConnectOptions,
+    target: ConnectOptions,
   ) {
-    this.#around = around
+    this.#deps = deps
     this.#client = client.process
     this.#clientHost = client.host
-    this.#to = to
+    this.#target = target
   }
 
   /** Whether the client end accepts more requests. */
@@ -121,7 +121,7 @@ export class SimConnection {
   }
 
   get hosts(): { readonly client: string; readonly server: string } {
-    return { client: this.#clientHost, server: this.#to.host }
+    return { client: this.#clientHost, server: this.#target.host }
   }
 
   /** Returns the ordered stream for one message type in one direction. */
@@ -129,9 +129,11 @@ export class SimConnection {
     const key = `${kind}/${direction}`
     let lane = this.#lanes.get(key)
     if (lane === undefined) {
-      const [from, to] =
-        direction === 'out' ? [this.#clientHost, this.#to.host] : [this.#to.host, this.#clientHost]
-      lane = { from, to, lastAtMs: 0 }
+      const [from, target] =
+        direction === 'out'
+          ? [this.#clientHost, this.#target.host]
+          : [this.#target.host, this.#clientHost]
+      lane = { from, to: target, lastAtMs: 0 }
       this.#lanes.set(key, lane)
     }
     return lane
@@ -147,7 +149,7 @@ export class SimConnection {
       protocol: 1,
       features: [],
     }
-    this.#around.links.transmit(this.lane('hello', 'back'), () => {
+    this.#deps.links.transmit(this.lane('hello', 'back'), () => {
       if (this.#state !== 'connecting') return
       this.#client.enter(() => {
         // The connection may have broken while the client was paused.
@@ -179,13 +181,13 @@ export class SimConnection {
         if (settle()) reject(fault)
       }
       const cancel = (): void => {
-        fail(new TransportFault('cancelled', `${api} to ${this.#to.host} was cancelled`))
-        this.#around.links.transmit(this.lane(api, 'out'), () => {
+        fail(new TransportFault('cancelled', `${api} to ${this.#target.host} was cancelled`))
+        this.#deps.links.transmit(this.lane(api, 'out'), () => {
           this.#serving.get(id)?.abort()
         })
       }
       const timer = this.#client.after(options.timeoutMs, () => {
-        fail(new TransportFault('timeout', `${api} to ${this.#to.host}: no response`))
+        fail(new TransportFault('timeout', `${api} to ${this.#target.host}: no response`))
       })
       this.#pending.set(id, {
         api,
@@ -203,11 +205,11 @@ export class SimConnection {
   }
 
   /** Breaks the client end. All pending requests fail. */
-  breakClient(code: TransportFaultCode, why: string): void {
+  breakClient(code: TransportFaultCode, reason: string): void {
     if (this.#state === 'broken') return
     this.#state = 'broken'
     this.#client.enter(() => {
-      for (const { reject } of [...this.#pending.values()]) reject(new TransportFault(code, why))
+      for (const { reject } of [...this.#pending.values()]) reject(new TransportFault(code, reason))
     })
   }
 
@@ -219,28 +221,28 @@ export class SimConnection {
     if (server === undefined) return
     server.connections.delete(this)
     server.process.enter(() => {
-      this.#around.onBroken(this.#clientHost)
+      this.#deps.onBroken(this.#clientHost)
       for (const controller of [...this.#serving.values()]) controller.abort()
       this.#serving.clear()
-      this.#gone.abort()
+      this.#serverEnd.abort()
     })
   }
 
   /** Resets the connection. One end notices immediately, and the other after `lagMs`. */
-  reset(lagMs = this.#around.breakLagMs()): void {
+  reset(lagMs = this.#deps.breakLagMs()): void {
     const isClientFirst = lagMs % 2 < 1
-    const why = `connection to ${this.#to.host} was reset`
-    if (isClientFirst) this.breakClient('disconnected', why)
+    const reason = `connection to ${this.#target.host} was reset`
+    if (isClientFirst) this.breakClient('disconnected', reason)
     else this.breakServer()
     this.#client.scheduler.after(lagMs, () => {
       if (isClientFirst) this.breakServer()
-      else this.breakClient('disconnected', why)
+      else this.breakClient('disconnected', reason)
     })
   }
 
   #send(message: Message): void {
-    if (this.#around.isReset()) {
-      const lagMs = this.#around.breakLagMs()
+    if (this.#deps.shouldReset()) {
+      const lagMs = this.#deps.breakLagMs()
       this.reset(lagMs)
       // The server's kernel received the message before the reset, and the process reads it much later.
       this.#client.scheduler.after(lagMs * stragglerShare, () => {
@@ -252,10 +254,10 @@ export class SimConnection {
   }
 
   #deliver(message: Message): void {
-    this.#around.links.transmit(this.lane(message.api, 'out'), () => {
+    this.#deps.links.transmit(this.lane(message.api, 'out'), () => {
       const server = this.#server
       if (server === undefined || this.#isServerBroken) return
-      this.#around.trace(`${this.#clientHost}>${this.#to.host} ${message.api}`)
+      this.#deps.trace(`${this.#clientHost}>${this.#target.host} ${message.api}`)
       server.process.enter(() => {
         this.#serve(server, message)
       })
@@ -267,7 +269,7 @@ export class SimConnection {
     const { api, id } = message
     const controller = new AbortController()
     this.#serving.set(id, controller)
-    const hello = this.#to.hello
+    const hello = this.#target.hello
     const context = {
       // The simulated network has no authentication: a client with the ID `User:ann` is treated as that principal.
       principal: hello.clientId.startsWith('User:') ? hello.clientId : anonymous,
@@ -276,7 +278,7 @@ export class SimConnection {
       peer: this.#clientHost,
       deadlineAtMs: server.process.scheduler.nowMs() + message.timeoutMs,
       signal: controller.signal,
-      connection: this.#gone.signal,
+      connection: this.#serverEnd.signal,
       ...(hello.broker && { broker: hello.broker }),
     }
     const isServed = server.options.apis.includes(api)
@@ -288,7 +290,7 @@ export class SimConnection {
         this.#respond(server, message, value)
       },
       (cause: unknown) => {
-        this.#around.onDefect(server.host, cause)
+        this.#deps.onDefect(server.host, cause)
         this.#respond(server, message, reject('UNKNOWN_SERVER_ERROR', 'the node failed'))
       },
     )
@@ -305,16 +307,16 @@ export class SimConnection {
   ): void {
     if (!server.process.isAlive) return
     const { api, request } = message
-    this.#around.onResponse({ host: server.host, api, request, outcome })
+    this.#deps.onResponse({ host: server.host, api, request, outcome })
     if (!this.#serving.delete(message.id) || this.#isServerBroken) return
     const copy = messageCopy(outcome)
-    if (this.#around.isReset()) {
+    if (this.#deps.shouldReset()) {
       this.reset()
       return
     }
-    this.#around.links.transmit(this.lane(message.api, 'back'), () => {
+    this.#deps.links.transmit(this.lane(message.api, 'back'), () => {
       if (this.#state === 'broken') return
-      this.#around.trace(`${this.#to.host}>${this.#clientHost} ${message.api}`)
+      this.#deps.trace(`${this.#target.host}>${this.#clientHost} ${message.api}`)
       this.#client.enter(() => {
         this.#pending.get(message.id)?.resolve(copy)
       })

@@ -16,7 +16,7 @@ import { type KeyValueEntry, type KeyValueOperation } from '../engine/ports/key-
 
 /** One row. `sortKey` is the key decoded as Latin-1, so that string order equals byte order. */
 export interface SimRow {
-  readonly order: string
+  readonly sortKey: string
   readonly entry: KeyValueEntry
 }
 
@@ -31,7 +31,7 @@ export interface LoggedBatch {
 }
 
 /** Whether a batch succeeds and, if not, how it fails. */
-export type BatchFate = 'good' | 'append-fails' | 'sync-fails'
+export type BatchOutcome = 'good' | 'append-fails' | 'sync-fails'
 
 const rowOverheadBytes = 16
 
@@ -71,15 +71,18 @@ export class SimDatabase {
   }
 
   /** Applies or fails the oldest batch in flight. */
-  finish(batch: LoggedBatch, how: { readonly isSynced: boolean; readonly fate: BatchFate }): void {
+  finish(
+    batch: LoggedBatch,
+    options: { readonly isSynced: boolean; readonly outcome: BatchOutcome },
+  ): void {
     batch.isMisaligned = this.#isMisaligned
-    batch.state = how.fate === 'good' ? 'finished' : 'failed'
-    if (how.fate === 'append-fails') this.#isMisaligned = true
-    if (how.fate === 'sync-fails') this.#rejectsWrites = true
-    if (how.fate !== 'good') return
-    this.#visible = applied(this.#visible, batch.operations)
+    batch.state = options.outcome === 'good' ? 'finished' : 'failed'
+    if (options.outcome === 'append-fails') this.#isMisaligned = true
+    if (options.outcome === 'sync-fails') this.#rejectsWrites = true
+    if (options.outcome !== 'good') return
+    this.#visible = applyOperations(this.#visible, batch.operations)
     this.#usedBytes += batch.operations.reduce((sum, one) => sum + sizeOf(one), 0)
-    if (!how.isSynced) return
+    if (!options.isSynced) return
     for (const logged of this.#log) {
       logged.isDurable = true
       if (logged === batch) break
@@ -92,7 +95,7 @@ export class SimDatabase {
     for (const logged of this.#log) {
       if (logged.isMisaligned) break
       if (logged.state !== 'finished' && random.chance(0.5)) break
-      rows = applied(rows, logged.operations)
+      rows = applyOperations(rows, logged.operations)
     }
     this.#base = rows
     this.#visible = [...rows]
@@ -122,55 +125,61 @@ export class SimDatabase {
 
   /** Flips one bit in the value of a row. Returns false if the row does not exist. */
   flipBit(key: Uint8Array, byteAt: number): boolean {
-    const order = orderOf(key)
-    const rotOne = (operation: KeyValueOperation): KeyValueOperation =>
-      operation.type === 'put' && orderOf(operation.key) === order
-        ? { ...operation, value: flipped(operation.value, byteAt) }
+    const sortKey = sortKeyOf(key)
+    const corruptOperation = (operation: KeyValueOperation): KeyValueOperation =>
+      operation.type === 'put' && sortKeyOf(operation.key) === sortKey
+        ? { ...operation, value: withFlippedBit(operation.value, byteAt) }
         : operation
-    const rot = (rows: readonly SimRow[]): SimRow[] =>
+    const corruptRows = (rows: readonly SimRow[]): SimRow[] =>
       rows.map((row) =>
-        row.order === order
-          ? { order, entry: { key: row.entry.key, value: flipped(row.entry.value, byteAt) } }
+        row.sortKey === sortKey
+          ? {
+              sortKey,
+              entry: { key: row.entry.key, value: withFlippedBit(row.entry.value, byteAt) },
+            }
           : row,
       )
-    this.#base = rot(this.#base)
+    this.#base = corruptRows(this.#base)
     this.#log = this.#log.map((logged) => ({
       ...logged,
-      operations: logged.operations.map(rotOne),
+      operations: logged.operations.map(corruptOperation),
     }))
-    this.#visible = rot(this.#visible)
-    return this.#visible.some((row) => row.order === order)
+    this.#visible = corruptRows(this.#visible)
+    return this.#visible.some((row) => row.sortKey === sortKey)
   }
 }
 
-export function orderOf(key: Uint8Array): string {
+export function sortKeyOf(key: Uint8Array): string {
   let text = ''
   for (const byte of key) text += String.fromCharCode(byte)
   return text
 }
 
 /** Returns the index of the first row whose key is not less than `sortKey`. */
-export function indexFrom(rows: readonly SimRow[], order: string): number {
+export function lowerBound(rows: readonly SimRow[], sortKey: string): number {
   let low = 0
   let high = rows.length
   while (low < high) {
     const middle = (low + high) >> 1
-    if ((rows[middle]?.order ?? '') < order) low = middle + 1
+    if ((rows[middle]?.sortKey ?? '') < sortKey) low = middle + 1
     else high = middle
   }
   return low
 }
 
-function applied(rows: readonly SimRow[], operations: readonly KeyValueOperation[]): SimRow[] {
+function applyOperations(
+  rows: readonly SimRow[],
+  operations: readonly KeyValueOperation[],
+): SimRow[] {
   const next = [...rows]
   for (const operation of operations) {
-    const order = orderOf(operation.key)
-    const at = indexFrom(next, order)
-    const isThere = next[at]?.order === order
-    if (operation.type === 'delete') next.splice(at, isThere ? 1 : 0)
+    const sortKey = sortKeyOf(operation.key)
+    const at = lowerBound(next, sortKey)
+    const exists = next[at]?.sortKey === sortKey
+    if (operation.type === 'delete') next.splice(at, exists ? 1 : 0)
     else
-      next.splice(at, isThere ? 1 : 0, {
-        order,
+      next.splice(at, exists ? 1 : 0, {
+        sortKey,
         entry: { key: operation.key, value: operation.value },
       })
   }
@@ -188,7 +197,7 @@ function sizeOf(operation: KeyValueOperation): number {
   return operation.key.length + valueBytes + rowOverheadBytes
 }
 
-function flipped(bytes: Uint8Array, byteAt: number): Uint8Array {
+function withFlippedBit(bytes: Uint8Array, byteAt: number): Uint8Array {
   const value = bytes.slice()
   const at = byteAt % Math.max(1, value.length)
   value[at] = (value[at] ?? 0) ^ 1

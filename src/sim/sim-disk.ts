@@ -19,11 +19,11 @@ export type DiskEntry =
   | { readonly type: 'database'; readonly database: SimDatabase }
 
 /** The directory tree, keyed by absolute path. */
-export type Names = Map<string, DiskEntry>
+export type Namespace = Map<string, DiskEntry>
 
-interface NameChange {
+interface NamespaceChange {
   readonly directories: readonly string[]
-  readonly apply: (names: Names) => void
+  readonly apply: (names: Namespace) => void
 }
 
 /** The files, locks and faults of one machine's disk. */
@@ -33,11 +33,11 @@ export class SimDisk {
   /** Writes that would exceed this capacity fail with `no-space`. */
   capacityBytes = Infinity
   /** Multiplier for the latency of every operation. */
-  slowness = 1
+  latencyFactor = 1
   readonly #locks = new Map<string, SimProcess>()
-  #names: Names = new Map()
-  readonly #durableNames: Names = new Map()
-  #changes: NameChange[] = []
+  #names: Namespace = new Map()
+  readonly #durableNames: Namespace = new Map()
+  #changes: NamespaceChange[] = []
   #inodeCount = 0
   #bootNumber: number
 
@@ -78,14 +78,14 @@ export class SimDisk {
   }
 
   /** Changes the namespace immediately. The change becomes durable when one of `directories` is synced. */
-  change(directories: readonly string[], apply: (names: Names) => void): void {
+  change(directories: readonly string[], apply: (names: Namespace) => void): void {
     apply(this.#names)
     this.#changes.push({ directories, apply })
   }
 
   /** Makes the pending namespace changes of a directory durable. */
   syncDirectory(directory: string): void {
-    const kept: NameChange[] = []
+    const kept: NamespaceChange[] = []
     for (const change of this.#changes)
       if (change.directories.includes(directory)) change.apply(this.#durableNames)
       else kept.push(change)
@@ -120,10 +120,10 @@ export class SimDisk {
   }
 
   /** Draws the latency of an operation, in virtual milliseconds. */
-  latencyMs(act: 'read' | 'write' | 'sync' | 'name'): number {
-    const base = { read: 0.05, write: 0.02, sync: 0.2, name: 0.03 }[act]
+  latencyMs(operation: 'read' | 'write' | 'sync' | 'name'): number {
+    const base = { read: 0.05, write: 0.02, sync: 0.2, name: 0.03 }[operation]
     const isSlow = this.random.chance(0.01)
-    return base * (0.5 + this.random.next()) * (isSlow ? 10 : 1) * this.slowness
+    return base * (0.5 + this.random.next()) * (isSlow ? 10 : 1) * this.latencyFactor
   }
 
   /**

@@ -6,20 +6,20 @@ import {
   type FileStore,
   type OpenFile,
 } from '../engine/ports/file-store.ts'
-import { type Names, parentOf, type SimDisk } from './sim-disk.ts'
+import { type Namespace, parentOf, type SimDisk } from './sim-disk.ts'
 import { type PendingWrite, type SimInode } from './sim-inode.ts'
 import { type SimProcess } from './sim-process.ts'
 
-type Act = Parameters<SimDisk['latencyMs']>[0]
+type OperationKind = Parameters<SimDisk['latencyMs']>[0]
 
 /** Calls `work` after the operation's latency and resolves with its result. Never settles if the process dies first. */
-async function acting<T>(
-  on: { readonly disk: SimDisk; readonly process: SimProcess },
-  act: Act,
+async function withLatency<T>(
+  target: { readonly disk: SimDisk; readonly process: SimProcess },
+  kind: OperationKind,
   work: () => T,
 ): Promise<T> {
   return new Promise<T>((resolve, reject) => {
-    on.process.after(on.disk.latencyMs(act), () => {
+    target.process.after(target.disk.latencyMs(kind), () => {
       try {
         resolve(work())
       } catch (cause) {
@@ -30,47 +30,48 @@ async function acting<T>(
 }
 
 export function simFileStore(disk: SimDisk, process: SimProcess): FileStore {
-  const on = { disk, process }
+  const target = { disk, process }
   return {
-    open: async (path, how) => acting(on, 'name', () => openFile(on, path, how)),
+    open: async (path, options) =>
+      withLatency(target, 'name', () => openFile(target, path, options)),
     list: async (directory) =>
-      acting(on, 'name', () => {
+      withLatency(target, 'name', () => {
         if (disk.find(directory)?.type !== 'directory') throw notFound(directory)
         return disk.list(directory)
       }),
     makeDirectory: async (directory) =>
-      acting(on, 'name', () => {
+      withLatency(target, 'name', () => {
         makeDirectory(disk, directory)
       }),
     syncDirectory: async (directory) =>
-      acting(on, 'sync', () => {
+      withLatency(target, 'sync', () => {
         if (disk.find(directory) === undefined) throw notFound(directory)
         throwIfInjected(disk, 'sync', directory)
         disk.syncDirectory(directory)
       }),
     truncate: async (path, length) =>
-      acting(on, 'name', () => {
+      withLatency(target, 'name', () => {
         const entry = disk.find(path)
         if (entry?.type !== 'file') throw notFound(path)
         entry.inode.truncate(length)
       }),
     rename: async (from, to) =>
-      acting(on, 'name', () => {
+      withLatency(target, 'name', () => {
         rename(disk, from, to)
       }),
     remove: async (path) =>
-      acting(on, 'name', () => {
+      withLatency(target, 'name', () => {
         remove(disk, path)
       }),
-    exists: async (path) => acting(on, 'name', () => disk.find(path) !== undefined),
+    exists: async (path) => withLatency(target, 'name', () => disk.find(path) !== undefined),
     space: async (path) =>
-      acting(on, 'name', () => {
+      withLatency(target, 'name', () => {
         if (disk.find(path) === undefined) throw notFound(path)
         const totalBytes = Math.min(disk.capacityBytes, 2 ** 40)
         return { freeBytes: Math.max(0, totalBytes - disk.usedBytes()), totalBytes }
       }),
-    lock: async (directory) => acting(on, 'name', () => takeLock(on, directory)),
-    bootId: async () => acting(on, 'name', () => disk.bootId()),
+    lock: async (directory) => withLatency(target, 'name', () => takeLock(target, directory)),
+    bootId: async () => withLatency(target, 'name', () => disk.bootId()),
   }
 }
 
@@ -78,9 +79,9 @@ function notFound(path: string): StorageFault {
   return new StorageFault('not-found', `${path} does not exist`)
 }
 
-function throwIfInjected(disk: SimDisk, act: 'write' | 'sync' | 'read', path: string): void {
-  const code = disk.faults.meet(act, path)
-  if (code !== undefined) throw new StorageFault(code, `injected ${code} on ${act} of ${path}`)
+function throwIfInjected(disk: SimDisk, kind: 'write' | 'sync' | 'read', path: string): void {
+  const code = disk.faults.check(kind, path)
+  if (code !== undefined) throw new StorageFault(code, `injected ${code} on ${kind} of ${path}`)
 }
 
 function makeDirectory(disk: SimDisk, directory: string): void {
@@ -102,11 +103,11 @@ function rename(disk: SimDisk, from: string, to: string): void {
   disk.change([parentOf(from), parentOf(to)], (names) => {
     names.delete(from)
     names.set(to, entry)
-    if (entry.type === 'directory') moveBelow(names, from, to)
+    if (entry.type === 'directory') moveChildren(names, from, to)
   })
 }
 
-function moveBelow(names: Names, from: string, to: string): void {
+function moveChildren(names: Namespace, from: string, to: string): void {
   for (const [path, entry] of [...names]) {
     if (!path.startsWith(`${from}/`)) continue
     names.delete(path)
@@ -123,62 +124,62 @@ function remove(disk: SimDisk, path: string): void {
 }
 
 function takeLock(
-  on: { readonly disk: SimDisk; readonly process: SimProcess },
+  target: { readonly disk: SimDisk; readonly process: SimProcess },
   directory: string,
 ): DirectoryLock {
-  if (on.disk.find(directory) === undefined) throw notFound(directory)
-  if (!on.disk.lock(directory, on.process))
+  if (target.disk.find(directory) === undefined) throw notFound(directory)
+  if (!target.disk.lock(directory, target.process))
     throw new StorageFault('locked', `${directory} is in use by another process`)
   return {
     release: async () =>
-      acting(on, 'name', () => {
-        on.disk.unlock(directory, on.process)
+      withLatency(target, 'name', () => {
+        target.disk.unlock(directory, target.process)
       }),
   }
 }
 
 function openFile(
-  on: { readonly disk: SimDisk; readonly process: SimProcess },
+  target: { readonly disk: SimDisk; readonly process: SimProcess },
   path: string,
-  how: OpenFile,
+  options: OpenFile,
 ): File {
-  const { disk } = on
+  const { disk } = target
   const entry = disk.find(path)
-  if (how.mode === 'create') {
+  if (options.mode === 'create') {
     if (entry !== undefined) throw new StorageFault('exists', `${path} exists`)
     const parent = parentOf(path)
     if (disk.find(parent)?.type !== 'directory') throw notFound(parent)
     if (!disk.hasSpace(0)) throw new StorageFault('no-space', `no space for ${path}`)
     const inode = disk.newInode()
     disk.change([parent], (names) => names.set(path, { type: 'file', inode }))
-    return new SimFile(on, { path, inode, how })
+    return new SimFile(target, { path, inode, options })
   }
   if (entry === undefined) throw notFound(path)
   if (entry.type !== 'file') throw new StorageFault('denied', `${path} is a directory`)
-  return new SimFile(on, { path, inode: entry.inode, how })
+  return new SimFile(target, { path, inode: entry.inode, options })
 }
 
 class SimFile implements File {
-  readonly #on: { readonly disk: SimDisk; readonly process: SimProcess }
+  readonly #target: { readonly disk: SimDisk; readonly process: SimProcess }
   readonly #path: string
   readonly #inode: SimInode
-  readonly #how: OpenFile
+  readonly #options: OpenFile
   #isClosed = false
 
   constructor(
-    on: { readonly disk: SimDisk; readonly process: SimProcess },
-    what: { readonly path: string; readonly inode: SimInode; readonly how: OpenFile },
+    target: { readonly disk: SimDisk; readonly process: SimProcess },
+    what: { readonly path: string; readonly inode: SimInode; readonly options: OpenFile },
   ) {
-    this.#on = on
+    this.#target = target
     this.#path = what.path
     this.#inode = what.inode
-    this.#how = what.how
+    this.#options = what.options
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
     this.#assertOpen()
-    return acting(this.#on, 'read', () => {
-      throwIfInjected(this.#on.disk, 'read', this.#path)
+    return withLatency(this.#target, 'read', () => {
+      throwIfInjected(this.#target.disk, 'read', this.#path)
       return this.#inode.read(position, length)
     })
   }
@@ -186,8 +187,8 @@ class SimFile implements File {
   async write(position: number, slices: readonly Uint8Array[]): Promise<void> {
     this.#assertWritable()
     const fault = this.#startWrite(position, slices)
-    const isDurable = this.#how.durable === true
-    await acting(this.#on, isDurable ? 'sync' : 'write', () => {
+    const isDurable = this.#options.durable === true
+    await withLatency(this.#target, isDurable ? 'sync' : 'write', () => {
       if ('code' in fault)
         throw new StorageFault(fault.code, `injected ${fault.code} on write of ${this.#path}`)
       if (isDurable) this.#inode.markDurable([fault.write], position + fault.write.length)
@@ -196,29 +197,29 @@ class SimFile implements File {
 
   async sync(): Promise<void> {
     this.#assertOpen()
-    const code = this.#on.disk.faults.meet('sync', this.#path)
+    const code = this.#target.disk.faults.check('sync', this.#path)
     const { writes, size } = this.#inode.snapshot()
-    await acting(this.#on, 'sync', () => {
+    await withLatency(this.#target, 'sync', () => {
       if (code === undefined) {
         this.#inode.markDurable(writes, size)
         return
       }
-      this.#inode.forget(writes)
+      this.#inode.dropPending(writes)
       throw new StorageFault(code, `injected ${code} on sync of ${this.#path}`)
     })
   }
 
   async size(): Promise<number> {
     this.#assertOpen()
-    return acting(this.#on, 'name', () => this.#inode.size)
+    return withLatency(this.#target, 'name', () => this.#inode.size)
   }
 
   async allocate(length: number): Promise<void> {
     this.#assertWritable()
-    const code = this.#on.disk.faults.meet('write', this.#path)
-    const hasSpace = this.#on.disk.hasSpace(Math.max(0, length - this.#inode.size))
+    const code = this.#target.disk.faults.check('write', this.#path)
+    const hasSpace = this.#target.disk.hasSpace(Math.max(0, length - this.#inode.size))
     if (code === undefined && hasSpace) this.#inode.grow(length)
-    await acting(this.#on, 'write', () => {
+    await withLatency(this.#target, 'write', () => {
       if (code !== undefined || !hasSpace)
         throw new StorageFault(code ?? 'no-space', `no space for ${length} bytes in ${this.#path}`)
     })
@@ -234,19 +235,22 @@ class SimFile implements File {
     position: number,
     slices: readonly Uint8Array[],
   ): { readonly write: PendingWrite } | { readonly code: 'no-space' | 'io' } {
-    const { disk } = this.#on
+    const { disk } = this.#target
     const length = slices.reduce((sum, slice) => sum + slice.length, 0)
-    const injected = disk.faults.meet(this.#how.durable === true ? 'sync' : 'write', this.#path)
+    const injected = disk.faults.check(
+      this.#options.durable === true ? 'sync' : 'write',
+      this.#path,
+    )
     const injectedWrite =
-      this.#how.durable === true ? disk.faults.meet('write', this.#path) : undefined
+      this.#options.durable === true ? disk.faults.check('write', this.#path) : undefined
     const growth = Math.max(0, position + length - this.#inode.size)
     const code = injected ?? injectedWrite ?? (disk.hasSpace(growth) ? undefined : 'no-space')
     if (code === undefined) return { write: this.#inode.write(position, slices) }
     if (code === 'io') {
       const write = this.#inode.write(position, slices)
-      if (disk.random.chance(0.5)) this.#inode.forget([write])
+      if (disk.random.chance(0.5)) this.#inode.dropPending([write])
     } else if (growth < length && disk.random.chance(0.5)) {
-      this.#inode.write(position, partOf(slices, length - growth))
+      this.#inode.write(position, prefixOf(slices, length - growth))
     }
     return { code }
   }
@@ -257,11 +261,12 @@ class SimFile implements File {
 
   #assertWritable(): void {
     this.#assertOpen()
-    if (this.#how.mode === 'read') throw new StorageFault('denied', `${this.#path} is read-only`)
+    if (this.#options.mode === 'read')
+      throw new StorageFault('denied', `${this.#path} is read-only`)
   }
 }
 
-function partOf(slices: readonly Uint8Array[], length: number): Uint8Array[] {
+function prefixOf(slices: readonly Uint8Array[], length: number): Uint8Array[] {
   const part: Uint8Array[] = []
   let left = length
   for (const slice of slices) {

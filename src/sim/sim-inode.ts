@@ -71,7 +71,7 @@ export class SimInode {
   /** Makes the given writes durable, and raises the durable size to `size`. */
   markDurable(writes: readonly PendingWrite[], size: number): void {
     const done = new Set(writes)
-    for (const write of this.#pending) if (done.has(write)) this.#harden(write)
+    for (const write of this.#pending) if (done.has(write)) this.#persist(write)
     this.#pending = this.#pending.filter((write) => !done.has(write))
     this.#durableSize = Math.max(this.#durableSize, Math.min(size, this.#size))
   }
@@ -80,7 +80,7 @@ export class SimInode {
    * Models a failed fsync: the kernel marks the pages clean although they never reached the disk. Reads still return
    * them, later syncs do not write them, and a power loss discards them.
    */
-  forget(writes: readonly PendingWrite[]): void {
+  dropPending(writes: readonly PendingWrite[]): void {
     const lost = new Set(writes)
     this.#pending = this.#pending.filter((write) => !lost.has(write))
   }
@@ -90,8 +90,8 @@ export class SimInode {
     const style = random.below(4)
     for (const write of this.#pending) {
       if (style === 0) break
-      if (style === 1) this.#harden(write)
-      else if (style === 2 && random.chance(0.5)) this.#harden(write)
+      if (style === 1) this.#persist(write)
+      else if (style === 2 && random.chance(0.5)) this.#persist(write)
       else this.#tear(write, random)
     }
     if (style !== 0 && this.#size > this.#durableSize && random.chance(0.5))
@@ -113,14 +113,14 @@ export class SimInode {
   /** Permanently flips one bit. */
   flipBit(position: number, bit: number): void {
     for (const pages of [this.#pages, this.#durablePages]) {
-      const page = pageLike(pages.get(Math.floor(position / pageBytes)))
+      const page = clonePage(pages.get(Math.floor(position / pageBytes)))
       const at = position % pageBytes
       page[at] = (page[at] ?? 0) ^ (1 << bit)
       pages.set(Math.floor(position / pageBytes), page)
     }
   }
 
-  #harden({ position, length }: PendingWrite): void {
+  #persist({ position, length }: PendingWrite): void {
     const end = position + length
     for (let at = position; at < end; at += pageBytes - (at % pageBytes)) {
       const index = Math.floor(at / pageBytes)
@@ -141,18 +141,18 @@ export class SimInode {
       const sectorEnd = sectorBytes - ((write.position + at) % sectorBytes) + at
       const end = Math.min(sectorEnd, write.length)
       if (keepsPrefix ? end <= cutAt : random.chance(0.5))
-        this.#harden({ position: write.position + at, length: end - at })
+        this.#persist({ position: write.position + at, length: end - at })
       at = end
     }
   }
 }
 
 /** Allocates a page that is a copy of `source`, or all zeros. */
-function pageLike(model: Uint8Array | undefined): Uint8Array {
+function clonePage(source: Uint8Array | undefined): Uint8Array {
   if (slab.length === 0) slab = new Uint8Array(pagesPerSlab * pageBytes)
   const page = slab.subarray(0, pageBytes)
   slab = slab.subarray(pageBytes)
-  if (model !== undefined) page.set(model)
+  if (source !== undefined) page.set(source)
   return page
 }
 
@@ -186,7 +186,7 @@ function copyIn(
     const count = Math.min(pageBytes - inPage, bytes.length - at)
     let page = pages.get(index)
     if (page === undefined || page === other.get(index)) {
-      page = pageLike(page)
+      page = clonePage(page)
       pages.set(index, page)
     }
     page.set(count === bytes.length ? bytes : bytes.subarray(at, at + count), inPage)

@@ -12,23 +12,29 @@ import {
   type KeyValueStores,
   type OpenHow,
 } from '../engine/ports/key-value-store.ts'
-import { type BatchFate, indexFrom, orderOf, type SimRow, SimDatabase } from './sim-database.ts'
+import {
+  type BatchOutcome,
+  lowerBound,
+  sortKeyOf,
+  type SimRow,
+  SimDatabase,
+} from './sim-database.ts'
 import { parentOf, type SimDisk } from './sim-disk.ts'
 import { type SimProcess } from './sim-process.ts'
 
-interface On {
+interface DiskAccess {
   readonly disk: SimDisk
   readonly process: SimProcess
 }
 
 export function simKeyValueStores(disk: SimDisk, process: SimProcess): KeyValueStores {
-  const on = { disk, process }
+  const access = { disk, process }
   return {
-    open: async (path, how) =>
+    open: async (path, options) =>
       new Promise((resolve, reject) => {
         process.after(disk.latencyMs('sync'), () => {
           try {
-            resolve(openStore(on, path, how))
+            resolve(openStore(access, path, options))
           } catch (cause) {
             reject(cause instanceof Error ? cause : new Error(String(cause)))
           }
@@ -37,8 +43,12 @@ export function simKeyValueStores(disk: SimDisk, process: SimProcess): KeyValueS
   }
 }
 
-function openStore(on: On, path: string, { create, replace = false }: OpenHow): KeyValueStore {
-  const { disk, process } = on
+function openStore(
+  access: DiskAccess,
+  path: string,
+  { create, replace = false }: OpenHow,
+): KeyValueStore {
+  const { disk, process } = access
   const entry = disk.find(path)
   if (create) {
     if (entry?.type === 'database' && !replace)
@@ -47,29 +57,29 @@ function openStore(on: On, path: string, { create, replace = false }: OpenHow): 
     const database = new SimDatabase()
     disk.change([parentOf(path)], (names) => names.set(path, { type: 'database', database }))
     disk.lock(path, process)
-    return new SimKeyValueStore(on, path, database)
+    return new SimKeyValueStore(access, path, database)
   }
   if (entry?.type !== 'database') throw new StorageFault('not-found', `no database at ${path}`)
   if (!disk.lock(path, process)) throw new StorageFault('locked', `${path} is open elsewhere`)
   entry.database.recover(disk.random)
-  return new SimKeyValueStore(on, path, entry.database)
+  return new SimKeyValueStore(access, path, entry.database)
 }
 
 class SimKeyValueStore implements KeyValueStore {
-  readonly #on: On
+  readonly #access: DiskAccess
   readonly #path: string
   readonly #database: SimDatabase
   #isClosed = false
   #busyUntilMs = 0
 
-  constructor(on: On, path: string, database: SimDatabase) {
-    this.#on = on
+  constructor(access: DiskAccess, path: string, database: SimDatabase) {
+    this.#access = access
     this.#path = path
     this.#database = database
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return this.#acting('read', () => this.#read(key))
+    return this.#withLatency('read', () => this.#read(key))
   }
 
   getNow(key: Uint8Array): Uint8Array | undefined {
@@ -81,22 +91,22 @@ class SimKeyValueStore implements KeyValueStore {
     operations: readonly KeyValueOperation[],
     options: { readonly sync: boolean },
   ): Promise<void> {
-    const fate = this.#fateOf(operations, options.sync)
+    const outcome = this.#outcomeOf(operations, options.sync)
     if (this.#database.rejectsWrites)
       throw new StorageFault('io', `${this.#path} rejects writes after a failed sync`)
     this.#assertOpen()
     const batch = this.#database.begin(operations)
     await this.#inOrder(options.sync ? 'sync' : 'write', () => {
-      this.#database.finish(batch, { isSynced: options.sync, fate })
-      if (fate === 'append-fails')
+      this.#database.finish(batch, { isSynced: options.sync, outcome })
+      if (outcome === 'append-fails')
         throw new StorageFault('no-space', `injected failure of a write to ${this.#path}`)
-      if (fate === 'sync-fails')
+      if (outcome === 'sync-fails')
         throw new StorageFault('io', `injected failure of a sync of ${this.#path}`)
     })
   }
 
   async scan(range: KeyRange, countMax: number): Promise<readonly KeyValueEntry[]> {
-    return this.#acting('read', () => slice(this.#database.rows, range).slice(0, countMax))
+    return this.#withLatency('read', () => slice(this.#database.rows, range).slice(0, countMax))
   }
 
   cursor(range: KeyRange): KeyValueCursor {
@@ -106,7 +116,7 @@ class SimKeyValueStore implements KeyValueStore {
     let isClosed = false
     return {
       next: async (countMax) =>
-        this.#acting('read', () => {
+        this.#withLatency('read', () => {
           if (isClosed) throw new StorageFault('closed', `a cursor of ${this.#path} is closed`)
           const part = snapshot.slice(at, at + countMax)
           at += part.length
@@ -123,38 +133,38 @@ class SimKeyValueStore implements KeyValueStore {
     if (this.#isClosed) return
     await this.#inOrder('write', () => {
       this.#isClosed = true
-      this.#on.disk.unlock(this.#path, this.#on.process)
+      this.#access.disk.unlock(this.#path, this.#access.process)
     })
   }
 
   #read(key: Uint8Array): Uint8Array | undefined {
-    const order = orderOf(key)
-    const row = this.#database.rows[indexFrom(this.#database.rows, order)]
-    return row?.order === order ? row.entry.value.slice() : undefined
+    const sortKey = sortKeyOf(key)
+    const row = this.#database.rows[lowerBound(this.#database.rows, sortKey)]
+    return row?.sortKey === sortKey ? row.entry.value.slice() : undefined
   }
 
-  #fateOf(operations: readonly KeyValueOperation[], isSynced: boolean): BatchFate {
-    const { faults } = this.#on.disk
-    const written = faults.meet('write', this.#path)
-    const synced = isSynced ? faults.meet('sync', this.#path) : undefined
+  #outcomeOf(operations: readonly KeyValueOperation[], isSynced: boolean): BatchOutcome {
+    const { faults } = this.#access.disk
+    const written = faults.check('write', this.#path)
+    const synced = isSynced ? faults.check('sync', this.#path) : undefined
     const bytes = operations.reduce((sum, operation) => sum + operation.key.length + 64, 0)
-    if (written !== undefined || !this.#on.disk.hasSpace(bytes)) return 'append-fails'
+    if (written !== undefined || !this.#access.disk.hasSpace(bytes)) return 'append-fails'
     return synced === undefined ? 'good' : 'sync-fails'
   }
 
-  async #acting<T>(act: 'read' | 'write' | 'sync', work: () => T): Promise<T> {
+  async #withLatency<T>(kind: 'read' | 'write' | 'sync', work: () => T): Promise<T> {
     this.#assertOpen()
-    return this.#after(this.#on.disk.latencyMs(act), () => {
-      if (act === 'read' && this.#on.disk.faults.meet('read', this.#path) !== undefined)
+    return this.#after(this.#access.disk.latencyMs(kind), () => {
+      if (kind === 'read' && this.#access.disk.faults.check('read', this.#path) !== undefined)
         throw new StorageFault('io', `injected failure of a read of ${this.#path}`)
       return work()
     })
   }
 
-  async #inOrder<T>(act: 'write' | 'sync', work: () => T): Promise<T> {
+  async #inOrder<T>(kind: 'write' | 'sync', work: () => T): Promise<T> {
     this.#assertOpen()
-    const nowMs = this.#on.process.scheduler.nowMs()
-    this.#busyUntilMs = Math.max(this.#busyUntilMs, nowMs) + this.#on.disk.latencyMs(act)
+    const nowMs = this.#access.process.scheduler.nowMs()
+    this.#busyUntilMs = Math.max(this.#busyUntilMs, nowMs) + this.#access.disk.latencyMs(kind)
     return this.#after(this.#busyUntilMs - nowMs, work)
   }
 
@@ -164,7 +174,7 @@ class SimKeyValueStore implements KeyValueStore {
 
   async #after<T>(delayMs: number, work: () => T): Promise<T> {
     return new Promise<T>((resolve, reject) => {
-      this.#on.process.after(delayMs, () => {
+      this.#access.process.after(delayMs, () => {
         try {
           resolve(work())
         } catch (cause) {
@@ -176,8 +186,8 @@ class SimKeyValueStore implements KeyValueStore {
 }
 
 function slice(rows: readonly SimRow[], range: KeyRange): readonly KeyValueEntry[] {
-  const from = indexFrom(rows, orderOf(range.from))
-  const to = indexFrom(rows, orderOf(range.to))
+  const from = lowerBound(rows, sortKeyOf(range.from))
+  const to = lowerBound(rows, sortKeyOf(range.to))
   const entries = rows
     .slice(from, Math.max(from, to))
     .map(({ entry }) => ({ key: entry.key.slice(), value: entry.value.slice() }))

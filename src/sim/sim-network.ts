@@ -17,7 +17,7 @@ import {
 } from '../engine/ports/transport.ts'
 import {
   type BoundListener,
-  type ConnectionSurroundings,
+  type ConnectionDeps,
   type ServedRequest,
   SimConnection,
 } from './sim-connection.ts'
@@ -38,7 +38,7 @@ export class SimNetwork {
   readonly brokenAtMs = new Map<string, number[]>()
   readonly #scheduler: Timeline
   readonly #random: Random
-  readonly #around: ConnectionSurroundings
+  readonly #connectionDeps: ConnectionDeps
   readonly #listeners = new Map<string, BoundListener>()
   readonly #hosts = new Map<string, { isOn: boolean }>()
   readonly #connections = new Set<SimConnection>()
@@ -53,9 +53,9 @@ export class SimNetwork {
     this.#scheduler = scheduler
     this.#random = scheduler.random.fork('network')
     this.links = new SimLinks(scheduler)
-    this.#around = {
+    this.#connectionDeps = {
       links: this.links,
-      isReset: () => this.resetChance > 0 && this.#random.chance(this.resetChance),
+      shouldReset: () => this.resetChance > 0 && this.#random.chance(this.resetChance),
       breakLagMs: () => this.#random.next() ** 2 * breakLagMsMax,
       onBroken: (host) => {
         const times = this.brokenAtMs.get(host) ?? []
@@ -67,8 +67,8 @@ export class SimNetwork {
           onDefect(host, cause)
       },
       onResponse,
-      trace: (fact) => {
-        scheduler.trace(fact)
+      trace: (event) => {
+        scheduler.trace(event)
       },
     }
   }
@@ -163,29 +163,29 @@ export class SimNetwork {
     options: ConnectOptions,
   ): SimConnection {
     for (const old of this.#connections) if (!old.isUsable) this.#connections.delete(old)
-    const connection = new SimConnection(this.#around, from, options)
+    const connection = new SimConnection(this.#connectionDeps, from, options)
     this.#connections.add(connection)
-    const knock = (): void => {
+    const sendSyn = (): void => {
       this.links.transmit(connection.lane('connect', 'out'), () => {
-        this.#knocked(from.process, connection, options, knock)
+        this.#onSyn(from.process, connection, options, sendSyn)
       })
     }
-    knock()
+    sendSyn()
     return connection
   }
 
-  #knocked(
+  #onSyn(
     client: SimProcess,
     connection: SimConnection,
     options: ConnectOptions,
-    knock: () => void,
+    sendSyn: () => void,
   ): void {
     if (!connection.isConnecting) return
     const host = this.#hosts.get(options.host)
     const back = connection.lane('connect', 'back')
-    const fail = (code: 'refused' | 'rejected' | 'unresolved', why: string): void => {
+    const fail = (code: 'refused' | 'rejected' | 'unresolved', reason: string): void => {
       this.links.transmit(back, () => {
-        connection.breakClient(code, why)
+        connection.breakClient(code, reason)
         this.#connections.delete(connection)
       })
     }
@@ -195,7 +195,7 @@ export class SimNetwork {
     }
     if (!host.isOn) {
       client.after(synRetryMs, () => {
-        if (connection.isConnecting && connection.pendingCount > 0) knock()
+        if (connection.isConnecting && connection.pendingCount > 0) sendSyn()
         else connection.breakClient('disconnected', 'no response')
       })
       return
@@ -206,9 +206,9 @@ export class SimNetwork {
       return
     }
     listener.process.enter(() => {
-      const why = rejectionOf(options, listener.options)
-      if (why === undefined) connection.accept(listener)
-      else fail('rejected', why)
+      const reason = rejectionOf(options, listener.options)
+      if (reason === undefined) connection.accept(listener)
+      else fail('rejected', reason)
     })
   }
 
@@ -267,12 +267,12 @@ function keyOf(host: string, port: number): string {
 async function untilIdle(bound: BoundListener, graceMs: number): Promise<void> {
   const endAtMs = bound.process.scheduler.nowMs() + graceMs
   await new Promise<void>((resolve) => {
-    const look = (): void => {
+    const poll = (): void => {
       const isIdle = [...bound.connections].every(({ servingCount }) => servingCount === 0)
       if (isIdle || bound.process.scheduler.nowMs() >= endAtMs) resolve()
-      else bound.process.after(idleCheckMs, look)
+      else bound.process.after(idleCheckMs, poll)
     }
-    bound.process.after(idleCheckMs, look)
+    bound.process.after(idleCheckMs, poll)
   })
 }
 

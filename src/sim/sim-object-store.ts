@@ -43,7 +43,7 @@ export class SimObjectStore {
   /** Chooses the fault for each request, if any. */
   faults: (request: StoreRequest) => StoreFaultKind | undefined = () => undefined
   /** If false, conditional writes ignore their condition, as they do in some S3-compatible stores. */
-  keepsConditions = true
+  honorsConditions = true
   onChange: StoreChange = () => undefined
   /** Number of requests that have yet to take effect. */
   pendingCount = 0
@@ -60,19 +60,19 @@ export class SimObjectStore {
     const request = async <T>(
       operation: StoreRequest['operation'],
       key: string,
-      act: (isGarbled: boolean) => T | ObjectStoreFault,
-    ): Promise<T> => this.#perform(process, { operation, key, from: process.name }, act)
+      apply: (isCorrupted: boolean) => T | ObjectStoreFault,
+    ): Promise<T> => this.#perform(process, { operation, key, from: process.name }, apply)
     return {
       url,
       get: async (key) => request('get', key, () => this.#get(key)),
       read: async (key, { position, length }) =>
-        request('read', key, (isGarbled) => {
+        request('read', key, (isCorrupted) => {
           const bytes = this.objects.get(key)?.slice(position, position + length)
           if (bytes === undefined) return undefined
           if (bytes.length < length)
             return new ObjectStoreFault(`${key} in ${url} is shorter`, 'damaged')
-          const at = isGarbled ? this.#random.below(length) : -1
-          if (isGarbled) bytes[at] = (bytes[at] ?? 0) ^ (1 << this.#random.below(8))
+          const at = isCorrupted ? this.#random.below(length) : -1
+          if (isCorrupted) bytes[at] = (bytes[at] ?? 0) ^ (1 << this.#random.below(8))
           return bytes
         }),
       put: async (key, slices) => {
@@ -81,7 +81,7 @@ export class SimObjectStore {
       },
       swap: async (key, { bytes, version }) =>
         request('swap', key, () => {
-          if (this.keepsConditions && this.#get(key)?.version !== version) return undefined
+          if (this.honorsConditions && this.#get(key)?.version !== version) return undefined
           return this.#set(key, bytes.slice())
         }),
       remove: async (key) => {
@@ -104,7 +104,7 @@ export class SimObjectStore {
   async #perform<T>(
     process: SimProcess,
     request: StoreRequest,
-    act: (isGarbled: boolean) => T | ObjectStoreFault,
+    apply: (isCorrupted: boolean) => T | ObjectStoreFault,
   ): Promise<T> {
     const fault = this.faults(request)
     const delayMs = (isSlow: boolean): number =>
@@ -124,7 +124,7 @@ export class SimObjectStore {
       this.pendingCount += 1
       this.#timeline.after(delayMs(fault === 'slow' || fault === 'late'), () => {
         this.pendingCount -= 1
-        const outcome = act(fault === 'garbled')
+        const outcome = apply(fault === 'garbled')
         if (fault !== 'late') respond(fault === 'unanswered' ? failed : outcome)
       })
     })

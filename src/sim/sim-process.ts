@@ -38,7 +38,7 @@ export class SimProcess {
     this.name = options.name
     this.random = options.random
     this.scheduler = options.scheduler
-    this.#run = options.run ?? atOnce
+    this.#run = options.run ?? runImmediately
   }
 
   get isAlive(): boolean {
@@ -66,8 +66,8 @@ export class SimProcess {
   }
 
   /** Registers a callback that releases locks or breaks connections when the process is killed. */
-  whenKilled(clean: () => void): void {
-    this.#whenKilled.push(clean)
+  whenKilled(cleanup: () => void): void {
+    this.#whenKilled.push(cleanup)
   }
 
   /** Ends the process immediately, like `kill -9`. */
@@ -75,7 +75,7 @@ export class SimProcess {
     if (!this.#isAlive) return
     this.#isAlive = false
     this.#held = undefined
-    for (const clean of this.#whenKilled) clean()
+    for (const cleanup of this.#whenKilled) cleanup()
   }
 
   /** Suspends the process, like SIGSTOP. */
@@ -92,7 +92,7 @@ export class SimProcess {
   }
 }
 
-function atOnce(work: () => void): void {
+function runImmediately(work: () => void): void {
   work()
 }
 

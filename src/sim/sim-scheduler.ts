@@ -36,7 +36,7 @@ export class SimStuckError extends Error {
   override readonly name = 'SimStuckError'
 }
 
-interface Scheduled {
+interface ScheduledEvent {
   readonly atMs: number
   readonly tie: number
   readonly sequence: number
@@ -60,7 +60,7 @@ export class SimScheduler {
   readonly random: Random
   readonly #host: SimHost
   readonly #ties: Random
-  readonly #heap = new Heap<Scheduled>(isBefore)
+  readonly #heap = new Heap<ScheduledEvent>(isBefore)
   readonly #observers: (() => void)[] = []
   #nowMs = 0
   #sequence = 0
@@ -86,7 +86,7 @@ export class SimScheduler {
 
   /** Runs `work` after `delayMs`, never synchronously. */
   after(delayMs: number, work: () => void): Timer {
-    const event: Scheduled = {
+    const event: ScheduledEvent = {
       atMs: this.#nowMs + Math.ceil(Math.max(0, delayMs) / tickMs) * tickMs,
       tie: this.#ties.below(0x40000000),
       sequence: this.#sequence++,
@@ -106,13 +106,13 @@ export class SimScheduler {
   }
 
   /** Folds a value into the trace hash. */
-  trace(fact: string | number): void {
-    if (typeof fact === 'number') {
-      this.#fold(fact | 0)
-      this.#fold(Math.trunc((fact % 1) * 0x40000000))
+  trace(value: string | number): void {
+    if (typeof value === 'number') {
+      this.#fold(value | 0)
+      this.#fold(Math.trunc((value % 1) * 0x40000000))
       return
     }
-    for (let index = 0; index < fact.length; index++) this.#fold(fact.charCodeAt(index))
+    for (let index = 0; index < value.length; index++) this.#fold(value.charCodeAt(index))
   }
 
   /** Returns 16 hex digits that identify the history so far. */
@@ -130,8 +130,8 @@ export class SimScheduler {
       const slice = (first: boolean): void => {
         const release = trapGlobals()
         try {
-          if (first) watch(work, settled)
-          if (this.#slice(settled, eventEnd, endAtMs, first)) resolve()
+          if (first) captureOutcome(work, settled)
+          if (this.#runSlice(settled, eventEnd, endAtMs, first)) resolve()
           else
             this.#host.immediate(() => {
               slice(false)
@@ -152,7 +152,7 @@ export class SimScheduler {
     return outcome.value
   }
 
-  #slice(settled: Settled<unknown>, eventEnd: number, endAtMs: number, first: boolean): boolean {
+  #runSlice(settled: Settled<unknown>, eventEnd: number, endAtMs: number, first: boolean): boolean {
     const drain = this.#host.drain
     if (drain === undefined) {
       if (first) return false // The work's initial microtasks must run before the first event.
@@ -184,7 +184,7 @@ export class SimScheduler {
     return false
   }
 
-  #next(): Scheduled | undefined {
+  #next(): ScheduledEvent | undefined {
     for (;;) {
       const event = this.#heap.pop()
       if (event === undefined || event.work !== undefined) return event
@@ -199,13 +199,13 @@ export class SimScheduler {
   }
 }
 
-function isBefore(left: Scheduled, right: Scheduled): boolean {
+function isBefore(left: ScheduledEvent, right: ScheduledEvent): boolean {
   if (left.atMs !== right.atMs) return left.atMs < right.atMs
   if (left.tie !== right.tie) return left.tie < right.tie
   return left.sequence < right.sequence
 }
 
-function watch<T>(work: () => Promise<T>, settled: Settled<T>): void {
+function captureOutcome<T>(work: () => Promise<T>, settled: Settled<T>): void {
   work().then(
     (value) => {
       settled.outcome = { value }

@@ -13,5 +13,5 @@ export interface Timeline {
   /** Runs `work` after `delayMs`, never synchronously. */
   readonly after: (delayMs: number, work: () => void) => Timer
   /** Folds a value into the trace hash, if the implementation keeps one. */
-  readonly trace: (fact: string | number) => void
+  readonly trace: (value: string | number) => void
 }

@@ -30,7 +30,7 @@ export function trapGlobals(): () => void {
   }
   return () => {
     depth -= 1
-    for (const put of undo) put()
+    for (const restore of undo) restore()
   }
 }
 

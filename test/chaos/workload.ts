@@ -5,9 +5,13 @@
 import { seededRandom } from '../../src/base/random.ts'
 import { type Client, type ClientOptions } from '../../src/app/sdk/index.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { SideWork } from '../../src/sim/cluster/side-work.ts'
+import { JobRunner } from '../../src/sim/cluster/side-work.ts'
 import { TopicChurn } from '../../src/sim/cluster/topic-churn.ts'
-import { ConsumerWork, ProducerWork, type WorkloadDeps } from '../../src/sim/cluster/workload.ts'
+import {
+  WorkloadConsumer,
+  WorkloadProducer,
+  type WorkloadDeps,
+} from '../../src/sim/cluster/workload.ts'
 import { type HistoryEvent, type Violation } from '../../src/sim/checker/history.ts'
 import { HistoryChecker } from '../../src/sim/checker/history-checker.ts'
 import { Guests } from './clients/guests.ts'
@@ -30,9 +34,9 @@ export class Workload {
   readonly #plan: ChaosPlan
   readonly #client: Client
   readonly #clients: readonly Client[]
-  readonly #producers: readonly ProducerWork[]
-  readonly #consumer: ConsumerWork
-  readonly #churn: SideWork
+  readonly #producers: readonly WorkloadProducer[]
+  readonly #consumer: WorkloadConsumer
+  readonly #churn: JobRunner
   readonly #guests: Guests
   readonly #running: Promise<unknown>
   /** The start time of each pending send, and per partition the latest start time of an acknowledged send. */
@@ -48,7 +52,7 @@ export class Workload {
       topics: [{ name: workTopic, partitionCount: plan.partitionCount }],
       clock,
       isCompacted: false,
-      isBulky: false,
+      hasLargeValues: false,
       record: (event) => {
         this.#record(event)
       },
@@ -62,10 +66,10 @@ export class Workload {
     this.#client = reading
     this.#clients = [reading, churning, ...sending]
     this.#producers = sending.map(
-      (client, index) => new ProducerWork(deps, `p${index}`, client, random.fork(`p${index}`)),
+      (client, index) => new WorkloadProducer(deps, `p${index}`, client, random.fork(`p${index}`)),
     )
-    this.#consumer = new ConsumerWork(deps, 'c', reading)
-    this.#churn = new SideWork(new TopicChurn(churning, random.fork('churn'), replicationFactor), {
+    this.#consumer = new WorkloadConsumer(deps, 'c', reading)
+    this.#churn = new JobRunner(new TopicChurn(churning, random.fork('churn'), replicationFactor), {
       random: random.fork('churn-pauses'),
       pauseMsMax: churnPauseMsMax,
     })

@@ -5,7 +5,7 @@ import { systemFileStore } from '../../src/edge/system/system-file-store.ts'
 import { type KeyValueEntry, type KeyValueStore } from '../../src/engine/ports/key-value-store.ts'
 import { type OpenDirectoryOptions } from '../../src/engine/storage/directory-options.ts'
 import { readMarker } from '../../src/engine/storage/directory/marker.ts'
-import { linesOf, type CrashedDirectory } from '../../src/sim/storage/crash-lines.ts'
+import { crashPointsOf, type CrashedDirectory } from '../../src/sim/storage/crash-lines.ts'
 
 /** Wraps the options so that the directory is inspected as soon as its table is open, before recovery changes it. */
 export function lookingFirst(
@@ -15,7 +15,7 @@ export function lookingFirst(
   const { ports, path } = options
   const open: typeof ports.stores.open = async (where, how) => {
     const store = await ports.stores.open(where, how)
-    for (const line of linesOf(await asItLies(path, store))) onCrashPoint(line)
+    for (const line of crashPointsOf(await asItLies(path, store))) onCrashPoint(line)
     return store
   }
   return { ...options, ports: { ...ports, stores: { open } } }

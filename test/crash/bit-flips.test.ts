@@ -21,7 +21,12 @@ import { StorageFault } from '../../src/engine/ports/fault.ts'
 import { ElectionStore } from '../../src/engine/storage/election-store.ts'
 import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
-import { makeBatch, makeLog, smallStorage, topicOf } from '../../src/sim/storage/storage-world.ts'
+import {
+  createBatch,
+  createLog,
+  smallStorage,
+  topicOf,
+} from '../../src/sim/storage/storage-world.ts'
 
 const settings = { ...smallStorage, tailCacheBytes: 0 }
 const logCount = 3
@@ -96,17 +101,17 @@ test('a flipped bit in any file never yields wrong bytes or an unreported loss',
     const opened = await LogDirectory.open({ ...where, settings, ports })
     const written: Uint8Array[][] = []
     for (let index = 0; index < logCount; index++) {
-      const log = await makeLog(opened, index)
+      const log = await createLog(opened, index)
       const batches: Uint8Array[] = []
       for (let count = 0; count < 12; count++) {
         const bytes = count % 3 === 0 ? 6000 : 700
-        batches.push(makeBatch({ base: count, tag: `${index}.${count} `, bytes }))
+        batches.push(createBatch({ base: count, tag: `${index}.${count} `, bytes }))
         await log.append(batches.at(-1) ?? new Uint8Array(0))
       }
       written.push(batches)
     }
     // Copy the open directory to emulate a killed process, with much data still in the journal and no lock held.
-    await makeLog(opened, logCount) // The commit mark now covers this log's row, and so all earlier writes.
+    await createLog(opened, logCount) // The commit mark now covers this log's row, and so all earlier writes.
     const killed = path.join(root, 'killed')
     cpSync(directory, killed, { recursive: true })
     await opened.close()

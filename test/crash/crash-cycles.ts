@@ -6,12 +6,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { mapBounded } from '../../src/engine/runtime/gate.ts'
-import { endingLines, fileLines } from '../../src/sim/storage/crash-lines.ts'
+import { harnessCrashPoints, fileCrashPoints } from '../../src/sim/storage/crash-lines.ts'
 import { type CampaignOptions, type CampaignResult, runCampaign } from './campaign.ts'
 import { compile, compiler } from './power-loss/compile.ts'
 
 /** The crash points that a long run must hit. Empty without a compiler, because kills alone do not reach them all. */
-export const matrix = compiler === undefined ? [] : [...fileLines, ...endingLines]
+export const matrix = compiler === undefined ? [] : [...fileCrashPoints, ...harnessCrashPoints]
 
 export interface CrashOptions extends Pick<CampaignOptions, 'mutant'> {
   readonly seed: string

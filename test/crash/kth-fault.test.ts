@@ -18,7 +18,7 @@ import { sleep } from '../../src/engine/runtime/sleep.ts'
 import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { type StorageSettings } from '../../src/engine/storage/storage-settings.ts'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { smallStorage, StorageWorld } from '../../src/sim/storage/storage-world.ts'
+import { smallStorage, StorageFixture } from '../../src/sim/storage/storage-world.ts'
 import { runWithFault } from './kth-fault/campaign.ts'
 import { faultKinds, FaultyPorts, type FaultKind } from './kth-fault/faulty-ports.ts'
 
@@ -39,7 +39,7 @@ interface Run {
 }
 
 async function inSimulation(fault: Fault): Promise<Run> {
-  const world = new StorageWorld({ seed: `${fault.kind} ${fault.k}`, host, settings })
+  const world = new StorageFixture({ seed: `${fault.kind} ${fault.k}`, host, settings })
   let faulty: FaultyPorts | undefined
   let wrong: readonly string[] = []
   await world.scheduler.run(async () => {
@@ -51,7 +51,7 @@ async function inSimulation(fault: Fault): Promise<Run> {
           faulty = new FaultyPorts(ports, fault)
           return faulty
         }),
-      rest: async () => world.pass(100),
+      rest: async () => world.sleep(100),
       end: async () => {
         world.powerOff()
         return Promise.resolve()

@@ -9,7 +9,7 @@ import v8 from 'node:v8'
 import { type DirectoryReport } from '../../src/core/api/register-broker.ts'
 import { type FlushMode } from '../../src/engine/storage/log-policy.ts'
 import { type MarkedEnd } from '../../src/engine/storage/log-query.ts'
-import { type FoundLog, type LogModel } from '../../src/sim/storage/log-model.ts'
+import { type RecoveredLog, type LogModel } from '../../src/sim/storage/log-model.ts'
 
 /** An operation on a log, or its acknowledgement, as a call on the log's model. */
 export type ModelEvent =
@@ -32,7 +32,7 @@ export type Message =
       readonly report: DirectoryReport
       readonly markedEnd: MarkedEnd | undefined
       /** Indexed by log. An entry is undefined if the directory does not contain that log. */
-      readonly logs: readonly (FoundLog | undefined)[]
+      readonly logs: readonly (RecoveredLog | undefined)[]
       readonly lastEpochs: readonly (number | undefined)[]
     }
   | { readonly type: 'event'; readonly log: number; readonly event: ModelEvent }

@@ -4,7 +4,7 @@
  */
 import { type FlushMode } from '../../src/engine/storage/log-policy.ts'
 import { CompactedLog } from '../../src/sim/storage/compacted-log.ts'
-import { type FoundLog, LogModel } from '../../src/sim/storage/log-model.ts'
+import { type RecoveredLog, LogModel } from '../../src/sim/storage/log-model.ts'
 import { type ActorModel } from '../../src/sim/storage/storage-actor.ts'
 import { type ModelEvent } from './protocol.ts'
 
@@ -38,7 +38,7 @@ export class ReportingModel implements ActorModel {
   }
 
   /** Initializes the model from the recovered log, which the driver verifies against its own model. */
-  adopt(found: FoundLog | undefined): void {
+  adopt(found: RecoveredLog | undefined): void {
     this.#inner.presence = found === undefined ? 'gone' : 'there'
     if (found !== undefined) this.#inner.adopt(found)
   }

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../src/base/random.ts'
 import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
-import { foundIn } from '../../src/sim/storage/log-model.ts'
+import { readRecovered } from '../../src/sim/storage/log-model.ts'
 import { StorageActor } from '../../src/sim/storage/storage-actor.ts'
 import { partition, topicOf } from '../../src/sim/storage/storage-world.ts'
 import { lookingFirst } from './as-it-lies.ts'
@@ -64,7 +64,7 @@ async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin):
     model.epoch = cycle * epochsPerCycle
     model.isModeKnown = false
     return new StorageActor({
-      pass: async (ms) => sleep(ms / 4),
+      sleep: async (ms) => sleep(ms / 4),
       directory: of,
       model,
       clock: options.ports.clock,
@@ -74,7 +74,7 @@ async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin):
       count: (what) => {
         say(pipe, { type: 'did', what })
       },
-      violated: (message) => {
+      onViolation: (message) => {
         say(pipe, { type: 'violated', message })
       },
     })
@@ -88,7 +88,7 @@ async function reportContents(
 ): Promise<void> {
   const logs = models.map(({ index }) => directory.find(topicOf(index), partition))
   const found = await Promise.all(
-    logs.map(async (log) => (log === undefined ? undefined : foundIn(log))),
+    logs.map(async (log) => (log === undefined ? undefined : readRecovered(log))),
   )
   say(pipe, {
     type: 'opened',

@@ -13,7 +13,7 @@ import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { TimeLookup, type RecordTime } from '../../src/engine/partitions/time-lookup.ts'
 import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
 import { simCompressor } from '../../src/sim/sim-compressor.ts'
-import { makeLog, StorageWorld } from '../../src/sim/storage/storage-world.ts'
+import { createLog, StorageFixture } from '../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
 const compressor = simCompressor()
@@ -52,10 +52,10 @@ interface Stage {
 async function onLog(of: History, work: (stage: Stage) => Promise<void>): Promise<void> {
   const isOnDisk = of.where !== 'memory'
   const settings = isOnDisk ? { tailCacheBytes: 0, checkpointBytes: 1 } : {}
-  const world = new StorageWorld({ seed: 1, host, settings })
+  const world = new StorageFixture({ seed: 1, host, settings })
   await world.scheduler.run(async () => {
     await world.format()
-    let log = await makeLog(await world.open(), 0, 'ack', 4096)
+    let log = await createLog(await world.open(), 0, 'ack', 4096)
     const all: RecordTime[] = []
     const ends: Offset[] = []
     for (const { gap, times, lie, codec } of of.batches) {
@@ -68,7 +68,7 @@ async function onLog(of: History, work: (stage: Stage) => Promise<void>): Promis
     }
     const start = offset(Math.floor(log.endOffset() * of.startShare))
     await log.startAt(start)
-    if (isOnDisk) await world.pass(300)
+    if (isOnDisk) await world.sleep(300)
     if (of.where === 'disk, reopened') {
       world.kill()
       const again = await world.open()

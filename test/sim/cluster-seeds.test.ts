@@ -6,7 +6,7 @@ import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('8 cluster seeds lose no record, preserve order and converge after healing', async () => {
   const verdict = await runSeeds(runClusterSeed, { firstSeed: 14, seedCount: 8 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['acknowledged']).toBeGreaterThan(1000)
   for (const fault of ['kill', 'power-loss', 'power-loss-all', 'isolate', 'pause', 'disk-full'])
     expect(verdict.counts[fault]).toBeGreaterThan(0)
@@ -26,7 +26,7 @@ test('8 cluster seeds lose no record, preserve order and converge after healing'
 test('replicas are compared only after the node with bit rot has had time to scrub', async () => {
   const seeds = { firstSeed: 179830814270720, seedCount: 1 }
   const verdict = await runSeeds(runClusterSeed, seeds, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
 })
 
 test('a seed replays identically, with or without the fast microtask checkpoint', async () => {

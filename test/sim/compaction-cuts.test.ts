@@ -4,8 +4,8 @@ import { offset } from '../../src/base/id.ts'
 import { Throttle } from '../../src/engine/runtime/throttle.ts'
 import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
 import { compactionTask, keyedBatch, readKeyed } from '../../src/sim/storage/keyed-log.ts'
-import { makeLog } from '../../src/sim/storage/storage-world.ts'
-import { inWorld } from './storage-matrix.ts'
+import { createLog } from '../../src/sim/storage/storage-world.ts'
+import { withFixture } from './storage-matrix.ts'
 
 const kib = 1024
 const settings = { tailCacheBytes: 0, checkpointBytes: kib, directBytesMin: 64 * kib }
@@ -31,17 +31,17 @@ for (const { name, afterMs, change } of [
   },
 ])
   test(`a log that is ${name} during a slow compaction is not reported as corrupt`, async () => {
-    await inWorld(
+    await withFixture(
       name,
       async (world) => {
-        const log = await makeLog(await world.open(), 0, 'ack', 4 * kib)
+        const log = await createLog(await world.open(), 0, 'ack', 4 * kib)
         await write(log, 60)
-        await world.pass(500)
+        await world.sleep(500)
         const throttle = new Throttle(world.clock, () => 4 * kib)
         const compacting = log
           .compact(compactionTask(log, world.clock, { throttle }))
           .catch((cause: unknown) => cause)
-        await world.pass(afterMs)
+        await world.sleep(afterMs)
         await change(log)
         expect(await compacting).toMatchObject({ code: 'closed' })
         expect(log.corruptFrom()).toBeUndefined()

@@ -14,36 +14,36 @@ import {
   type KeyedRecord,
 } from '../../src/sim/storage/keyed-log.ts'
 import {
-  makeLog,
+  createLog,
   partition,
   topicOf,
-  type StorageWorld,
+  type StorageFixture,
 } from '../../src/sim/storage/storage-world.ts'
-import { inWorld, passOutside, segmentBytes } from './storage-matrix.ts'
+import { withFixture, sleepOutside, segmentBytes } from './storage-matrix.ts'
 
 const kib = 1024
 const settings = { tailCacheBytes: 0, checkpointBytes: kib, directBytesMin: 64 * kib }
 
-interface Stage {
-  readonly world: StorageWorld
+interface LogFixture {
+  readonly world: StorageFixture
   readonly directory: LogDirectory
   readonly log: PartitionLog
   readonly before: readonly KeyedRecord[]
 }
 
 /** Runs a test on a fully checkpointed log that has many versions of a few keys, in several segments and two epochs. */
-async function staged(
+async function withKeyedLog(
   seed: string,
-  run: (stage: Stage) => Promise<void>,
+  run: (setup: LogFixture) => Promise<void>,
   tailCacheBytes = 0,
 ): Promise<void> {
-  await inWorld(
+  await withFixture(
     seed,
     async (world) => {
       const directory = await world.open()
-      const log = await makeLog(directory, 0, 'ack', 4 * kib)
+      const log = await createLog(directory, 0, 'ack', 4 * kib)
       for (let count = 0; count < 60; count++) await appendKeyed(log, count < 30 ? 1 : 2)
-      await world.pass(500)
+      await world.sleep(500)
       await run({ world, directory, log, before: await readKeyed(log) })
     },
     { settings: { ...settings, tailCacheBytes, sharedFileBytes: 2 * kib } },
@@ -61,17 +61,17 @@ async function appendKeyed(log: PartitionLog, leaderEpoch: number): Promise<void
 }
 
 async function compact(
-  { world, log }: Pick<Stage, 'world' | 'log'>,
+  { world, log }: Pick<LogFixture, 'world' | 'log'>,
   task: Partial<CompactionTask> = {},
 ): Promise<void> {
   await log.compact(compactionTask(log, world.clock, task))
 }
 
 /** Reopens the directory, checks that the compaction left no stray files, and returns the log. */
-async function reopened(world: StorageWorld): Promise<PartitionLog> {
+async function reopened(world: StorageFixture): Promise<PartitionLog> {
   const directory = await world.open()
   expect(directory.report.uncleanLogs).toEqual([])
-  await world.pass(200)
+  await world.sleep(200)
   expect(await directory.removeStrays()).toBe(0)
   const log = directory.find(topicOf(0), partition)
   if (log === undefined) throw new Error('the log is gone')
@@ -96,10 +96,10 @@ async function expectSame(log: PartitionLog, before: readonly KeyedRecord[]): Pr
 }
 
 test('compaction keeps the final value of each key in less space, also after a restart', async () => {
-  await staged('same', async ({ world, log, before }) => {
+  await withKeyedLog('same', async ({ world, log, before }) => {
     const bytesBefore = segmentBytes(world)
     await compact({ world, log })
-    await world.pass(100)
+    await world.sleep(100)
     await expectSame(log, before)
     expect((await readKeyed(log)).length).toBeLessThan(before.length / 4)
     expect(segmentBytes(world)).toBeLessThan(bytesBefore / 2)
@@ -111,16 +111,16 @@ test('compaction keeps the final value of each key in less space, also after a r
 })
 
 test('readers see the compacted log even if the tail cache held all of it', async () => {
-  const run = async ({ world, log, before }: Stage): Promise<void> => {
+  const run = async ({ world, log, before }: LogFixture): Promise<void> => {
     await compact({ world, log })
     await expectSame(log, before)
     expect((await readKeyed(log)).length).toBeLessThan(before.length / 4)
   }
-  await staged('in memory', run, 1024 * kib)
+  await withKeyedLog('in memory', run, 1024 * kib)
 })
 
 test('a read at a compacted offset returns the next batch', async () => {
-  await staged('inside', async ({ world, log }) => {
+  await withKeyedLog('inside', async ({ world, log }) => {
     await compact({ world, log })
     const kept = (await readKeyed(log)).map((record) => record.offset)
     for (let from = 0; from < log.endOffset(); from += 7) {
@@ -132,7 +132,7 @@ test('a read at a compacted offset returns the next batch', async () => {
 })
 
 test('compaction skips the active segment, and a later run compacts newer records', async () => {
-  await staged('later', async ({ world, log, before }) => {
+  await withKeyedLog('later', async ({ world, log, before }) => {
     await compact({ world, log })
     const first = log.cleanedTo()
     expect(first).toBeGreaterThan(200)
@@ -140,7 +140,7 @@ test('compaction skips the active segment, and a later run compacts newer record
     const active = (await readKeyed(log)).filter((record) => record.offset >= first)
     expect(active).toEqual(before.slice(first))
     for (let count = 0; count < 60; count++) await appendKeyed(log, 2)
-    await world.pass(500)
+    await world.sleep(500)
     const all = [
       ...before,
       ...(await readKeyed(log)).filter(({ offset: at }) => at >= before.length),
@@ -154,7 +154,7 @@ test('compaction skips the active segment, and a later run compacts newer record
 })
 
 test('tombstones stay for delete.retention.ms after the compaction that first kept them', async () => {
-  await staged('tombstones', async ({ world, log, before }) => {
+  await withKeyedLog('tombstones', async ({ world, log, before }) => {
     const count = async (): Promise<number> =>
       (await readKeyed(log)).filter(
         (record) => record.value === undefined && record.offset < log.cleanedTo(),
@@ -170,10 +170,10 @@ test('tombstones stay for delete.retention.ms after the compaction that first ke
 })
 
 test('compaction stops when the key map is full, and resumes there', async () => {
-  await inWorld(
+  await withFixture(
     'few keys',
     async (world) => {
-      const log = await makeLog(await world.open(), 0, 'ack', 16 * kib)
+      const log = await createLog(await world.open(), 0, 'ack', 16 * kib)
       for (let count = 0; count < 150; count++) {
         const base = log.endOffset()
         const keys = Array.from({ length: 20 }, (_, index) => `${(base + index) % 1500}`)
@@ -184,7 +184,7 @@ test('compaction stops when the key map is full, and resumes there', async () =>
           ),
         )
       }
-      await world.pass(500)
+      await world.sleep(500)
       const before = await readKeyed(log)
       const stops: number[] = []
       for (let from = -1; from < log.cleanedTo();) {
@@ -200,7 +200,7 @@ test('compaction stops when the key map is full, and resumes there', async () =>
 })
 
 test('readers continue while compaction swaps their files', async () => {
-  await staged('readers', async ({ world, log, before }) => {
+  await withKeyedLog('readers', async ({ world, log, before }) => {
     const expected = valuesByKey(before)
     let isOver = false
     let readCount = 0
@@ -213,7 +213,7 @@ test('readers continue while compaction swaps their files', async () => {
       }
     })
     for (let count = 0; count < 4; count++) await compact({ world, log }, { from: offset(0) })
-    await world.pass(50)
+    await world.sleep(50)
     isOver = true
     await Promise.all(reading)
     expect(readCount).toBeGreaterThan(10)
@@ -222,20 +222,20 @@ test('readers continue while compaction swaps their files', async () => {
 
 test('a compaction does not write stale data to a log that was truncated, emptied or dropped meanwhile', async () => {
   for (const [name, change] of [
-    ['truncated', async ({ log }: Stage) => log.truncateTo(offset(40))],
-    ['restarted', async ({ log }: Stage) => log.restartAt(offset(1000))],
-    ['dropped', async ({ directory }: Stage) => directory.dropLog(topicOf(0), partition)],
+    ['truncated', async ({ log }: LogFixture) => log.truncateTo(offset(40))],
+    ['restarted', async ({ log }: LogFixture) => log.restartAt(offset(1000))],
+    ['dropped', async ({ directory }: LogFixture) => directory.dropLog(topicOf(0), partition)],
   ] as const)
     for (const delayMs of [0, 0.3, 0.8, 1.5, 2.5, 4, 6])
-      await staged(`${name} ${delayMs}`, async (stage) => {
-        const { world, log } = stage
-        const compacting = compact(stage).catch((cause: unknown) => {
+      await withKeyedLog(`${name} ${delayMs}`, async (setup) => {
+        const { world, log } = setup
+        const compacting = compact(setup).catch((cause: unknown) => {
           expect(cause).toMatchObject({ name: 'StorageFault', code: 'closed' })
         })
-        await world.pass(delayMs)
-        await change(stage)
+        await world.sleep(delayMs)
+        await change(setup)
         await compacting
-        await world.pass(100)
+        await world.sleep(100)
         world.powerOff()
         if (name === 'dropped') {
           expect((await world.open()).logs()).toEqual([])
@@ -250,20 +250,20 @@ test('a compaction does not write stale data to a log that was truncated, emptie
       })
 })
 
-function acts({ machine }: StorageWorld): number {
+function operationCount({ machine }: StorageFixture): number {
   return machine.disk.faults.count('write') + machine.disk.faults.count('sync')
 }
 
 /** Returns true if the compaction finishes within `limit` writes and syncs. */
-async function endsBefore(stage: Stage, actCount: number): Promise<boolean> {
-  const { world } = stage
-  const last = acts(world) + actCount
+async function finishesWithin(setup: LogFixture, limit: number): Promise<boolean> {
+  const { world } = setup
+  const last = operationCount(world) + limit
   const state = new Set<'over'>()
-  const done = compact(stage).then(() => {
+  const done = compact(setup).then(() => {
     state.add('over')
   })
   const reached = async (): Promise<void> => {
-    while (!state.has('over') && acts(world) < last) await passOutside(world, 0.02)
+    while (!state.has('over') && operationCount(world) < last) await sleepOutside(world, 0.02)
   }
   await Promise.race([done, reached()])
   return state.has('over')
@@ -272,9 +272,9 @@ async function endsBefore(stage: Stage, actCount: number): Promise<boolean> {
 test('a crash at any write or sync of a compaction leaves the log intact and no stray files', async () => {
   const ended: boolean[] = []
   while (ended.at(-1) !== true)
-    await staged(`crash ${ended.length}`, async (stage) => {
-      const { world, before } = stage
-      ended.push(await endsBefore(stage, ended.length))
+    await withKeyedLog(`crash ${ended.length}`, async (setup) => {
+      const { world, before } = setup
+      ended.push(await finishesWithin(setup, ended.length))
       if (ended.length % 2 === 0) world.powerOff()
       else world.kill()
       const log = await reopened(world)
@@ -295,10 +295,10 @@ test('a fault at any write or sync of a compaction loses nothing', async () => {
   ] as const) {
     const ended: boolean[] = []
     while (ended.at(-1) !== true)
-      await staged(`${fault.on} ${fault.code} ${ended.length}`, async (stage) => {
-        const { world, directory, log, before } = stage
+      await withKeyedLog(`${fault.on} ${fault.code} ${ended.length}`, async (setup) => {
+        const { world, directory, log, before } = setup
         world.machine.disk.faults.inject({ ...fault, afterCount: ended.length })
-        const failed = await compact(stage).catch((cause: unknown) => cause)
+        const failed = await compact(setup).catch((cause: unknown) => cause)
         if (failed !== undefined) expect(failed).toBeInstanceOf(StorageFault)
         ended.push(failed === undefined && directory.state() === 'online')
         world.machine.disk.faults.clear()
@@ -315,17 +315,17 @@ test('a fault at any write or sync of a compaction loses nothing', async () => {
 test('with flush=interval, a power loss during compaction loses only a suffix, never the newest surviving value of a key', async () => {
   const shortened = new Set<boolean>()
   for (let step = 0; step < 40; step++)
-    await inWorld(
+    await withFixture(
       `interval ${step}`,
       async (world) => {
-        const log = await makeLog(await world.open(), 0, 'interval', 4 * kib)
+        const log = await createLog(await world.open(), 0, 'interval', 4 * kib)
         for (let count = 0; count < 60; count++) await appendKeyed(log, 1)
-        await world.pass((step % 5) * 8)
+        await world.sleep((step % 5) * 8)
         const appending = (async () => {
           for (let count = 0; count < 60; count++) await appendKeyed(log, 1)
         })()
         const working = Promise.all([compact({ world, log }), appending])
-        await Promise.race([working, passOutside(world, step * 0.5)])
+        await Promise.race([working, sleepOutside(world, step * 0.5)])
         const end: number = log.endOffset()
         world.powerOff()
         const again = (await world.open()).find(topicOf(0), partition)

@@ -6,7 +6,7 @@ import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('a state machine on a compacted partition stays linearizable under faults', async () => {
   const verdict = await runSeeds(runCountersSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['answered']).toBeGreaterThan(800)
   expect(verdict.counts['compactions']).toBeGreaterThan(16)
 })

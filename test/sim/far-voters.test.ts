@@ -8,7 +8,7 @@ import { seededRandom } from '../../src/base/random.ts'
 import { VoterSet } from '../../src/core/raft/voter-set.ts'
 import { RaftChecker } from '../../src/sim/raft/raft-checker.ts'
 import { RaftDisk } from '../../src/sim/raft/raft-disk.ts'
-import { SimRaftNode, type NodeWorld } from '../../src/sim/raft/raft-node.ts'
+import { SimRaftNode, type NodeEnvironment } from '../../src/sim/raft/raft-node.ts'
 import { bootstrapBatch } from '../../src/sim/raft/sim-batch.ts'
 
 interface Event {
@@ -51,9 +51,9 @@ function longestWithoutLeader(seed: number, delayMsMean: number): number {
   const arrive = (work: () => void): void => {
     schedule(-Math.log(1 - delays.next()) * delayMsMean, work)
   }
-  const open = new Map<number, (response: Parameters<NodeWorld['reply']>[2]) => void>()
+  const open = new Map<number, (response: Parameters<NodeEnvironment['reply']>[2]) => void>()
   const checker = new RaftChecker()
-  const world: NodeWorld = {
+  const environment: NodeEnvironment = {
     nowMs: () => nowMs,
     checker,
     schedule: (_, delayMs, work) => {
@@ -108,17 +108,17 @@ function longestWithoutLeader(seed: number, delayMsMean: number): number {
           disk: new RaftDisk([bootstrapBatch(voters)]),
           random: random.fork(`node ${id}`),
         },
-        world,
+        environment,
       ),
   )
-  checker.watch(nodes)
+  checker.setNodes(nodes)
   for (const node of nodes) node.start()
-  let [ledAtMs, longestMs] = [0, 0]
+  let [lastLeaderAtMs, longestMs] = [0, 0]
   for (let next = events.pop(); next !== undefined && nowMs < twoMinutesMs; next = events.pop()) {
     nowMs = next.atMs
     next.work()
-    longestMs = Math.max(longestMs, nowMs - ledAtMs)
-    if (nodes.some((node) => node.raft()?.activeSince() !== undefined)) ledAtMs = nowMs
+    longestMs = Math.max(longestMs, nowMs - lastLeaderAtMs)
+    if (nodes.some((node) => node.raft()?.activeSince() !== undefined)) lastLeaderAtMs = nowMs
   }
   expect(checker.violations).toEqual([])
   return longestMs

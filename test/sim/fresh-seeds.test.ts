@@ -7,7 +7,7 @@ import { type Mutant } from './mutants/mutant.ts'
 const root = new URL('../../', import.meta.url).pathname
 
 /** Odd seeds report a violation, and every fourth seed exits its process. */
-const planted: Mutant = {
+const failingSeeds: Mutant = {
   name: 'odd seeds report a violation',
   file: 'src/sim/raft/run-raft-seed.ts',
   find: 'return Promise.resolve(world.run())',
@@ -23,10 +23,10 @@ const imports = [
   '--import',
   new URL('mutants/plant.ts', import.meta.url).href,
   '--import',
-  `${root}${planted.file}`,
+  `${root}${failingSeeds.file}`,
 ]
 const sim = [...imports, 'scripts/sim.ts', '--fresh', '--scenario', 'raft']
-const env = { PATH: process.env['PATH'], SLUICE_SIM_MUTANT: JSON.stringify(planted) }
+const env = { PATH: process.env['PATH'], SLUICE_SIM_MUTANT: JSON.stringify(failingSeeds) }
 
 test('--fresh continues after a failure, and ends with the seed count and replay commands', () => {
   const { status, stdout } = spawnSync(process.execPath, [...sim, '--seeds', '8'], {

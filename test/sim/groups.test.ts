@@ -6,7 +6,7 @@ import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('consumer groups read every record and never share a partition, despite member churn and faults', async () => {
   const verdict = await runSeeds(runGroupsSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['commits']).toBeGreaterThan(40)
   expect(verdict.counts['member kill']).toBeGreaterThan(3)
 })

@@ -6,7 +6,7 @@ import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('under faults, scheduled records are delivered once and not early, unless they were cancelled', async () => {
   const verdict = await runSeeds(runScheduledSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['scheduled delivered']).toBeGreaterThan(200)
   expect(verdict.counts['cancelled']).toBeGreaterThan(3)
 })

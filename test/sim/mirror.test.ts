@@ -7,7 +7,7 @@ import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('under source and cluster faults, a mirror has each record once or has stopped', async () => {
   const verdict = await runSeeds(runMirrorSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['copied']).toBeGreaterThan(300)
 })
 

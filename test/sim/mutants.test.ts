@@ -18,10 +18,10 @@ const harmless: Mutant = {
 
 test('every mutant matches its source file exactly once', () => {
   const root = new URL('../../', import.meta.url)
-  const lost = mutants.filter(
+  const stale = mutants.filter(
     ({ file, find }) => readFileSync(new URL(file, root), 'utf8').split(find).length !== 2,
   )
-  expect(lost.map(({ name }) => name)).toEqual([])
+  expect(stale.map(({ name }) => name)).toEqual([])
 })
 
 test('a mutant that does not match, or that edits an unused module, is reported as stale', async () => {
@@ -41,6 +41,8 @@ test('ten scenarios each detect one mutant; npm run sim -- --mutants runs them a
     sample.map((mutant) => ({ ...mutant, seedCountMax: Math.min(10, mutant.seedCountMax) })),
     { hasControl: false }, // Other tests run the first seeds of each scenario without mutants.
   )
-  const blind = findings.filter(({ verdict }) => verdict !== 'found')
-  expect(blind.map(({ mutant, verdict, evidence }) => [mutant.name, verdict, evidence])).toEqual([])
+  const undetected = findings.filter(({ verdict }) => verdict !== 'found')
+  expect(
+    undetected.map(({ mutant, verdict, evidence }) => [mutant.name, verdict, evidence]),
+  ).toEqual([])
 })

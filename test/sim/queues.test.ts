@@ -6,7 +6,7 @@ import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('a share group loses no record and redelivers no finished one, despite worker churn and faults', async () => {
   const verdict = await runSeeds(runQueuesSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['accepts']).toBeGreaterThan(200)
   expect(verdict.counts['redeliveries']).toBeGreaterThan(20)
   expect(verdict.counts['dead letters']).toBeGreaterThan(5)

@@ -6,7 +6,7 @@ import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('60 seeds of the Raft core violate no quorum invariant', async () => {
   const verdict = await runSeeds(runRaftSeed, { firstSeed: 1, seedCount: 60 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['acknowledged']).toBeGreaterThan(1200)
   expect(verdict.counts['crashes']).toBeGreaterThan(60)
 })

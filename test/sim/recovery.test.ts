@@ -6,12 +6,12 @@ import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('after disk loss and the documented recovery, every record on a surviving disk is readable', async () => {
   const verdict = await runSeeds(runRecoverySeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['quorum recoveries']).toBeGreaterThan(0)
   expect(verdict.counts['surviving records']).toBeGreaterThan(50)
 })
 
 test('resetOffsets waits for a new topic that the queried broker does not know yet', async () => {
   const seeds = { firstSeed: 179_836_967_162_005, seedCount: 1 }
-  expect((await runSeeds(runRecoverySeed, seeds, openSimHost())).broken).toBeUndefined()
+  expect((await runSeeds(runRecoverySeed, seeds, openSimHost())).failed).toBeUndefined()
 })

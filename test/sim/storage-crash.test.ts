@@ -5,62 +5,62 @@
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import {
-  makeBatch,
-  makeLog,
+  createBatch,
+  createLog,
   partition,
   readAll,
   topicOf,
 } from '../../src/sim/storage/storage-world.ts'
 import {
-  expectWhole,
-  inWorld,
+  expectIntact,
+  withFixture,
   noCheckpoint,
-  passOutside,
-  prefixOf,
+  sleepOutside,
+  expectPrefix,
   segmentBytes,
   untilSyncs,
   Writer,
 } from './storage-matrix.ts'
 
 test('crash after the journal write, before the checkpoint: the journal is replayed', async () => {
-  await inWorld(1, async (world) => {
-    const writer = new Writer(await makeLog(await world.open(), 0))
+  await withFixture(1, async (world) => {
+    const writer = new Writer(await createLog(await world.open(), 0))
     await writer.append(20, 200)
     expect(segmentBytes(world)).toBe(0)
     world.powerOff()
-    const directory = await expectWhole(world, [writer])
+    const directory = await expectIntact(world, [writer])
     expect(directory.report).toMatchObject({ wasClean: false, uncleanLogs: [] })
   })
 })
 
 test('crash after the run write, before its table batch: replay writes after the dead bytes', async () => {
-  await inWorld(2, async (world) => {
-    const writer = new Writer(await makeLog(await world.open(), 0))
+  await withFixture(2, async (world) => {
+    const writer = new Writer(await createLog(await world.open(), 0))
     await writer.append(45, 200)
-    await world.pass(200) // The table now references the file.
-    const named = segmentBytes(world)
+    await world.sleep(200) // The table now references the file.
+    const referenced = segmentBytes(world)
     await writer.append(45, 200)
-    while (segmentBytes(world) < named + 8 * 1024) await world.pass(0.2)
+    while (segmentBytes(world) < referenced + 8 * 1024) await world.sleep(0.2)
     const dead = segmentBytes(world)
     world.powerOff()
-    const directory = await expectWhole(world, [writer])
-    const again = new Writer(await makeLog(directory, 0))
+    const directory = await expectIntact(world, [writer])
+    const again = new Writer(await createLog(directory, 0))
     again.batches.push(...writer.batches)
     await again.append(45, 200)
-    await world.pass(200)
+    await world.sleep(200)
     expect(segmentBytes(world)).toBeGreaterThan(dead + 8 * 1024)
     world.powerOff()
-    await expectWhole(world, [again])
+    await expectIntact(world, [again])
   })
 })
 
 test('crash after the table batch, before the journal is reused: its entries are ignored', async () => {
-  await inWorld(3, async (world) => {
-    const writer = new Writer(await makeLog(await world.open(), 0))
+  await withFixture(3, async (world) => {
+    const writer = new Writer(await createLog(await world.open(), 0))
     await writer.append(60, 200)
-    await world.pass(300)
+    await world.sleep(300)
     world.powerOff()
-    await expectWhole(world, [writer])
+    await expectIntact(world, [writer])
   })
 })
 
@@ -68,20 +68,20 @@ test('torn first write to a reused journal: the previous generation is below the
   const settings = { journalBytes: 32 * 1024, checkpointBytes: 4 * 1024 }
   let reusedCount = 0
   for (let syncs = 60; syncs < 260; syncs += 4) {
-    await inWorld(
+    await withFixture(
       `reused ${syncs}`,
       async (world) => {
         const directory = await world.open()
         const writers = [
-          new Writer(await makeLog(directory, 0)),
-          new Writer(await makeLog(directory, 1)),
+          new Writer(await createLog(directory, 0)),
+          new Writer(await createLog(directory, 1)),
         ]
         const writing = Promise.race(writers.map(async (writer) => writer.append(400, 1500)))
         await Promise.race([writing, untilSyncs(world, syncs)])
         world.powerOff()
         const files = world.machine.disk.filePaths().filter((path) => path.includes('/ack-'))
         if (syncs * 2048 > files.length * 32 * 1024) reusedCount += 1
-        await expectWhole(world, writers)
+        await expectIntact(world, writers)
       },
       { settings },
     )
@@ -91,19 +91,19 @@ test('torn first write to a reused journal: the previous generation is below the
 
 test('crash during a truncation: it is atomic, and durable once acknowledged', async () => {
   for (let step = 0; step < 24; step++) {
-    await inWorld(`truncation ${step}`, async (world) => {
-      const writer = new Writer(await makeLog(await world.open(), 0))
+    await withFixture(`truncation ${step}`, async (world) => {
+      const writer = new Writer(await createLog(await world.open(), 0))
       await writer.append(40, 400)
-      await world.pass(100)
+      await world.sleep(100)
       await writer.append(5, 400)
       const acknowledged = { is: false }
-      const cutting = writer.log.truncateTo(offset(step % 2 === 0 ? 43 : 17)).then(() => {
+      const truncating = writer.log.truncateTo(offset(step % 2 === 0 ? 43 : 17)).then(() => {
         acknowledged.is = true
       })
-      await Promise.race([cutting, passOutside(world, step * 0.3)])
+      await Promise.race([truncating, sleepOutside(world, step * 0.3)])
       world.powerOff()
-      const log = await makeLog(await world.open(), 0)
-      const count = await prefixOf(log, writer.batches)
+      const log = await createLog(await world.open(), 0)
+      const count = await expectPrefix(log, writer.batches)
       expect(acknowledged.is ? [step % 2 === 0 ? 43 : 17] : [43, 17, 45]).toContain(count)
     })
   }
@@ -111,18 +111,18 @@ test('crash during a truncation: it is atomic, and durable once acknowledged', a
 
 test('crash during a log restart: the log is unchanged, or empty at the new start offset', async () => {
   for (let step = 0; step < 16; step++) {
-    await inWorld(`restart ${step}`, async (world) => {
-      const writer = new Writer(await makeLog(await world.open(), 0))
+    await withFixture(`restart ${step}`, async (world) => {
+      const writer = new Writer(await createLog(await world.open(), 0))
       await writer.append(40, 400)
       const acknowledged = { is: false }
       const moving = writer.log.restartAt(offset(100)).then(() => {
         acknowledged.is = true
       })
-      await Promise.race([moving, passOutside(world, step * 0.3)])
+      await Promise.race([moving, sleepOutside(world, step * 0.3)])
       world.powerOff()
-      const log = await makeLog(await world.open(), 0)
+      const log = await createLog(await world.open(), 0)
       if (!acknowledged.is && log.startOffset() === 0)
-        expect(await prefixOf(log, writer.batches)).toBe(40)
+        expect(await expectPrefix(log, writer.batches)).toBe(40)
       else expect([log.startOffset(), log.endOffset()]).toEqual([100, 100])
     })
   }
@@ -130,23 +130,23 @@ test('crash during a log restart: the log is unchanged, or empty at the new star
 
 test('crash during delete and recreate: the new log never shows bytes of the old one', async () => {
   for (let step = 0; step < 24; step++) {
-    await inWorld(`drop ${step}`, async (world) => {
+    await withFixture(`drop ${step}`, async (world) => {
       const directory = await world.open()
-      const old = new Writer(await makeLog(directory, 0))
+      const old = new Writer(await createLog(directory, 0))
       await old.append(40, 400)
       let fresh: Writer | undefined
       const replacing = (async () => {
         await directory.dropLog(topicOf(0), partition)
-        fresh = new Writer(await makeLog(directory, 0))
+        fresh = new Writer(await createLog(directory, 0))
         await fresh.append(3, 300, 2)
       })()
-      await Promise.race([replacing, passOutside(world, step * 0.4)])
+      await Promise.race([replacing, sleepOutside(world, step * 0.4)])
       world.powerOff()
       const log = (await world.open()).find(topicOf(0), partition)
       if (fresh === undefined && log !== undefined) expect([0, 40]).toContain(log.endOffset())
       if (fresh === undefined) return
       if (log === undefined) throw new Error('the new log is gone')
-      expect(await prefixOf(log, fresh.batches)).toBeGreaterThanOrEqual(fresh.ackedCount)
+      expect(await expectPrefix(log, fresh.batches)).toBeGreaterThanOrEqual(fresh.ackedCount)
     })
   }
 })
@@ -154,20 +154,20 @@ test('crash during delete and recreate: the new log never shows bytes of the old
 test('a journal group that is torn, or whose files are not all durable, is discarded entirely', async () => {
   let discardedCount = 0
   for (let step = 0; step < 40; step++) {
-    await inWorld(
+    await withFixture(
       `group ${step}`,
       async (world) => {
         const directory = await world.open()
         const sizes = [5000, 6000, 300, 200]
         const writers = await Promise.all(
-          sizes.map(async (_, index) => new Writer(await makeLog(directory, index))),
+          sizes.map(async (_, index) => new Writer(await createLog(directory, index))),
         )
         for (const [index, writer] of writers.entries()) await writer.append(3, sizes[index] ?? 1)
-        await world.pass(200)
+        await world.sleep(200)
         // Appends in one turn form one group. The power fails while its files are being written.
         const before = writers.map((writer) => writer.batches.length)
         const appended = writers.map(async (writer, index) => writer.append(1, sizes[index] ?? 1))
-        await Promise.race([...appended, passOutside(world, 0.02 + step * 0.005)])
+        await Promise.race([...appended, sleepOutside(world, 0.02 + step * 0.005)])
         const isAcknowledged = writers.some(
           (writer, index) => writer.ackedCount > (before[index] ?? 0),
         )
@@ -175,7 +175,7 @@ test('a journal group that is torn, or whose files are not all durable, is disca
         const again = await world.open()
         const counts = await Promise.all(
           writers.map(async (writer, index) =>
-            prefixOf(await makeLog(again, index), writer.batches),
+            expectPrefix(await createLog(again, index), writer.batches),
           ),
         )
         const gained = counts.map((count, index) => count - (before[index] ?? 0))
@@ -191,34 +191,34 @@ test('a journal group that is torn, or whose files are not all durable, is disca
 
 test('a second crash during recovery gives the same log, and discarded groups stay discarded', async () => {
   for (let step = 0; step < 30; step++) {
-    await inWorld(`twice ${step}`, async (world) => {
+    await withFixture(`twice ${step}`, async (world) => {
       const directory = await world.open()
-      const writer = new Writer(await makeLog(directory, 0))
+      const writer = new Writer(await createLog(directory, 0))
       await writer.append(5, 5000)
-      const lost = makeBatch({ base: writer.log.endOffset(), tag: 'lost ', bytes: 5000 })
-      await Promise.race([writer.log.append(lost), passOutside(world, 0.05)])
+      const lost = createBatch({ base: writer.log.endOffset(), tag: 'lost ', bytes: 5000 })
+      await Promise.race([writer.log.append(lost), sleepOutside(world, 0.05)])
       world.powerOff()
       const opening = world.open()
-      await Promise.race([opening, passOutside(world, step * 0.3)])
+      await Promise.race([opening, sleepOutside(world, step * 0.3)])
       world.powerOff()
       const again = await world.open()
-      const log = await makeLog(again, 0)
+      const log = await createLog(again, 0)
       const end: number = log.endOffset()
-      expect(await prefixOf(log, [...writer.batches, lost])).toBe(end)
+      expect(await expectPrefix(log, [...writer.batches, lost])).toBe(end)
       const next = new Writer(log)
       next.batches.push(...[...writer.batches, lost].slice(0, end))
       await next.append(2, 300, 2)
       world.powerOff()
-      await expectWhole(world, [next])
+      await expectIntact(world, [next])
     })
   }
 })
 
 test('directly written bytes that no journal entry references are never reused', async () => {
-  await inWorld(8, async (world) => {
-    const writer = new Writer(await makeLog(await world.open(), 0))
+  await withFixture(8, async (world) => {
+    const writer = new Writer(await createLog(await world.open(), 0))
     await writer.append(3, 5000)
-    const lost = makeBatch({ base: writer.log.endOffset(), tag: 'lost ', bytes: 9000 })
+    const lost = createBatch({ base: writer.log.endOffset(), tag: 'lost ', bytes: 9000 })
     const rejected = expect(writer.log.append(lost)).rejects.toThrow()
     world.machine.disk.faults.inject({
       on: 'sync',
@@ -228,50 +228,50 @@ test('directly written bytes that no journal entry references are never reused',
     })
     await rejected
     world.powerOff()
-    const directory = await expectWhole(world, [writer])
-    const next = new Writer(await makeLog(directory, 0))
+    const directory = await expectIntact(world, [writer])
+    const next = new Writer(await createLog(directory, 0))
     next.batches.push(...writer.batches)
     await next.append(3, 5000, 2)
     world.powerOff()
-    await expectWhole(world, [next])
+    await expectIntact(world, [next])
   })
 })
 
 test("a new file's directory entry is durable once any of its data is acknowledged", async () => {
   for (let seed = 0; seed < 20; seed++) {
-    await inWorld(`names ${seed}`, async (world) => {
+    await withFixture(`names ${seed}`, async (world) => {
       const directory = await world.open()
       const writers = await Promise.all(
-        [0, 1, 2].map(async (index) => new Writer(await makeLog(directory, index))),
+        [0, 1, 2].map(async (index) => new Writer(await createLog(directory, index))),
       )
       await Promise.all(writers.map(async (writer) => writer.append(12, 6000)))
       world.powerOff()
-      await expectWhole(world, writers)
+      await expectIntact(world, writers)
     })
   }
 })
 
 test('records that recovery reports after kill -9 survive a later power loss', async () => {
   for (let step = 0; step < 30; step++) {
-    await inWorld(`vouched ${step}`, async (world) => {
+    await withFixture(`vouched ${step}`, async (world) => {
       const directory = await world.open()
       const writers = [
-        new Writer(await makeLog(directory, 0)),
-        new Writer(await makeLog(directory, 1)),
+        new Writer(await createLog(directory, 0)),
+        new Writer(await createLog(directory, 1)),
       ]
       for (const writer of writers) await writer.append(4, 5000)
       const writing = Promise.race(
         writers.map(async (writer, index) => writer.append(9, index === 0 ? 5000 : 300)),
       )
-      await Promise.race([writing, passOutside(world, 0.02 + step * 0.02)])
+      await Promise.race([writing, sleepOutside(world, 0.02 + step * 0.02)])
       world.kill()
-      const opened = await expectWhole(world, writers)
-      const vouched = writers.map((writer) => writer.batches.length)
+      const opened = await expectIntact(world, writers)
+      const reported = writers.map((writer) => writer.batches.length)
       expect(opened.logs()).toHaveLength(2)
       world.powerOff()
       const again = await world.open()
-      for (const [index, count] of vouched.entries())
-        expect((await makeLog(again, index)).endOffset()).toBe(count)
+      for (const [index, count] of reported.entries())
+        expect((await createLog(again, index)).endOffset()).toBe(count)
     })
   }
 })
@@ -279,30 +279,30 @@ test('records that recovery reports after kill -9 survive a later power loss', a
 test('discarded records stay discarded, even if the following close is interrupted', async () => {
   const states = new Set<string>()
   for (let step = 0; step < 40; step++) {
-    await inWorld(`cut short ${step}`, async (world) => {
+    await withFixture(`cut short ${step}`, async (world) => {
       const first = await world.open()
-      const writer = new Writer(await makeLog(first, 0))
-      await world.pass(60)
+      const writer = new Writer(await createLog(first, 0))
+      await world.sleep(60)
       await writer.append(6, 300)
       // After a failed sync, only data covered by the commit mark is trusted, so all six are discarded.
       world.machine.disk.faults.inject({ on: 'sync', code: 'io', afterCount: 0 })
       await expect(writer.append(1, 300)).rejects.toThrow()
-      await world.pass(5)
+      await world.sleep(5)
       world.kill()
 
       const second = await world.open()
       await second.acknowledgeReport()
-      const log = await makeLog(second, 0)
+      const log = await createLog(second, 0)
       expect(log.endOffset()).toBe(0)
-      const kept = makeBatch({ base: 0, tag: 'kept ', bytes: 300, count: 2, epoch: 2 })
+      const kept = createBatch({ base: 0, tag: 'kept ', bytes: 300, count: 2, epoch: 2 })
       await log.append(kept)
-      await Promise.race([second.close(), passOutside(world, step * 0.15)])
+      await Promise.race([second.close(), sleepOutside(world, step * 0.15)])
       world.kill()
 
       const third = await world.open()
       states.add(String(third.report.wasClean))
       expect(third.report.uncleanLogs).toEqual([])
-      const found = await makeLog(third, 0)
+      const found = await createLog(third, 0)
       expect(await readAll(found)).toEqual([kept])
     })
   }

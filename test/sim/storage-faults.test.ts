@@ -8,8 +8,8 @@ import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { ElectionStore } from '../../src/engine/storage/election-store.ts'
 import { extentKey, idKey } from '../../src/engine/storage/table/keys.ts'
 import { type LogRead } from '../../src/engine/storage/log-query.ts'
-import { makeLog, StorageWorld, topicOf } from '../../src/sim/storage/storage-world.ts'
-import { expectWhole, inWorld, noCheckpoint, prefixOf, Writer } from './storage-matrix.ts'
+import { createLog, StorageFixture, topicOf } from '../../src/sim/storage/storage-world.ts'
+import { expectIntact, withFixture, noCheckpoint, expectPrefix, Writer } from './storage-matrix.ts'
 
 const faults = [
   { on: 'write', code: 'no-space' },
@@ -21,10 +21,10 @@ test.each(faults)(
   'after $code on any k-th $on, reads continue and acknowledged records survive',
   async (fault) => {
     for (let k = 0; k < 60; k++) {
-      await inWorld(`${fault.on} ${fault.code} ${k}`, async (world) => {
+      await withFixture(`${fault.on} ${fault.code} ${k}`, async (world) => {
         const directory = await world.open()
         const writers = await Promise.all(
-          [0, 1].map(async (index) => new Writer(await makeLog(directory, index))),
+          [0, 1].map(async (index) => new Writer(await createLog(directory, index))),
         )
         world.machine.disk.faults.inject({ ...fault, afterCount: k })
         await Promise.allSettled(
@@ -33,7 +33,7 @@ test.each(faults)(
         if (directory.state() === 'offline') {
           for (const writer of writers) {
             expect(writer.log.endOffset()).toBe(writer.log.durableOffset())
-            expect(await prefixOf(writer.log, writer.batches)).toBeGreaterThanOrEqual(
+            expect(await expectPrefix(writer.log, writer.batches)).toBeGreaterThanOrEqual(
               writer.ackedCount,
             )
             await expect(writer.append(1, 100)).rejects.toThrow()
@@ -42,51 +42,51 @@ test.each(faults)(
         if (directory.state() === 'full') {
           while (directory.state() !== 'online') await directory.stateChanged.wait()
           for (const writer of writers)
-            expect(await prefixOf(writer.log, writer.batches)).toBeGreaterThanOrEqual(
+            expect(await expectPrefix(writer.log, writer.batches)).toBeGreaterThanOrEqual(
               writer.ackedCount,
             )
         }
         world.powerOff()
-        await expectWhole(world, writers)
+        await expectIntact(world, writers)
       })
     }
   },
 )
 
 test('a directory becomes full when the disk does, and recovers automatically when space returns', async () => {
-  await inWorld(12, async (world) => {
+  await withFixture(12, async (world) => {
     const { disk } = world.machine
     const directory = await world.open()
-    const writer = new Writer(await makeLog(directory, 0))
+    const writer = new Writer(await createLog(directory, 0))
     await writer.append(10, 5000)
     disk.capacityBytes = disk.usedBytes() + 8000
     await expect(writer.append(100, 5000)).rejects.toMatchObject({ code: 'no-space' })
     expect(directory.state()).toBe('full')
-    expect(await prefixOf(writer.log, writer.batches)).toBe(writer.ackedCount)
+    expect(await expectPrefix(writer.log, writer.batches)).toBe(writer.ackedCount)
     disk.capacityBytes = disk.usedBytes() + 8000 // A journal file may have been deleted just then.
-    await world.pass(5000)
+    await world.sleep(5000)
     expect(directory.state()).toBe('full')
     disk.capacityBytes = Infinity
     while (directory.state() !== 'online') await directory.stateChanged.wait()
-    writer.batches.length = await prefixOf(writer.log, writer.batches)
+    writer.batches.length = await expectPrefix(writer.log, writer.batches)
     await writer.append(5, 5000, 2)
-    expect(await prefixOf(writer.log, writer.batches)).toBe(writer.batches.length)
+    expect(await expectPrefix(writer.log, writer.batches)).toBe(writer.batches.length)
   })
 })
 
 test('after a failed sync, a restart in the same boot reports every log as unclean and trusts only the commit mark', async () => {
-  await inWorld(13, async (world) => {
+  await withFixture(13, async (world) => {
     const directory = await world.open()
-    const writer = new Writer(await makeLog(directory, 0))
+    const writer = new Writer(await createLog(directory, 0))
     await writer.append(10, 300)
     world.machine.disk.faults.inject({ on: 'sync', code: 'io', afterCount: 0 })
     await expect(writer.append(1, 300)).rejects.toThrow()
     expect(directory.state()).toBe('offline')
-    await world.pass(50)
+    await world.sleep(50)
     world.kill()
     const again = await world.open()
     expect(again.report.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])
-    expect(await prefixOf(await makeLog(again, 0), writer.batches)).toBeLessThanOrEqual(10)
+    expect(await expectPrefix(await createLog(again, 0), writer.batches)).toBeLessThanOrEqual(10)
     // Every later start reports the log again, until the controller has acknowledged the report.
     world.kill()
     const third = await world.open()
@@ -99,23 +99,23 @@ test('after a failed sync, a restart in the same boot reports every log as uncle
 
 test('with flush=interval, a process kill loses nothing, and a power loss loses a suffix and makes the log unclean', async () => {
   for (let seed = 0; seed < 20; seed++) {
-    await inWorld(`interval ${seed}`, async (world) => {
+    await withFixture(`interval ${seed}`, async (world) => {
       const directory = await world.open()
-      const writer = new Writer(await makeLog(directory, 0, 'interval'))
+      const writer = new Writer(await createLog(directory, 0, 'interval'))
       await writer.append(30, seed % 2 === 0 ? 5000 : 500)
       world.kill()
-      const killed = await expectWhole(world, [writer])
+      const killed = await expectIntact(world, [writer])
       expect(killed.report.uncleanLogs).toEqual([])
-      const log = await makeLog(killed, 0)
+      const log = await createLog(killed, 0)
       const synced: number = log.endOffset()
-      await world.pass(200)
+      await world.sleep(200)
       const more = new Writer(log)
       more.batches.push(...writer.batches)
       await more.append(10, 500)
       world.powerOff()
       const again = await world.open()
       expect(again.report.uncleanLogs).toMatchObject([{ reason: 'interval' }])
-      const count = await prefixOf(await makeLog(again, 0), more.batches)
+      const count = await expectPrefix(await createLog(again, 0), more.batches)
       expect(count).toBeGreaterThanOrEqual(synced)
       expect(again.report.uncleanLogs[0]?.endOffset).toBe(count)
     })
@@ -124,10 +124,10 @@ test('with flush=interval, a process kill loses nothing, and a power loss loses 
 
 test('a flipped bit in any row is detected: the log is truncated and unclean, or the open fails as corrupt', async () => {
   for (let byteAt = 0; byteAt < 60; byteAt++) {
-    await inWorld(`row ${byteAt}`, async (world) => {
+    await withFixture(`row ${byteAt}`, async (world) => {
       const directory = await world.open()
       const writers = await Promise.all(
-        [0, 1].map(async (index) => new Writer(await makeLog(directory, index))),
+        [0, 1].map(async (index) => new Writer(await createLog(directory, index))),
       )
       for (const writer of writers) await writer.append(30, 1500)
       await directory.close()
@@ -151,16 +151,16 @@ test('a flipped bit in any row is detected: the log is truncated and unclean, or
       }
       const again = await world.open()
       expect(again.report.uncleanLogs).toMatchObject([{ topicId: topicOf(0), reason: 'corrupt' }])
-      await prefixOf(await makeLog(again, 0), writers[0]?.batches ?? [])
-      expect(await prefixOf(await makeLog(again, 1), writers[1]?.batches ?? [])).toBe(30)
+      await expectPrefix(await createLog(again, 0), writers[0]?.batches ?? [])
+      expect(await expectPrefix(await createLog(again, 1), writers[1]?.batches ?? [])).toBe(30)
     })
   }
 })
 
 test('a table batch that LevelDB lost makes every log of the directory unclean', async () => {
-  await inWorld(16, async (world) => {
+  await withFixture(16, async (world) => {
     const directory = await world.open()
-    const writer = new Writer(await makeLog(directory, 0))
+    const writer = new Writer(await createLog(directory, 0))
     await writer.append(30, 1500)
     await directory.close()
     world.kill()
@@ -170,25 +170,25 @@ test('a table batch that LevelDB lost makes every log of the directory unclean',
     table.database.flipBit(numbers.at(-2)?.entry.key ?? new Uint8Array(0), 3)
     const again = await world.open()
     expect(again.report.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])
-    expect(await prefixOf(await makeLog(again, 0), writer.batches)).toBe(30)
+    expect(await expectPrefix(await createLog(again, 0), writer.batches)).toBe(30)
   })
 })
 
 test('a flipped bit in the journal below the commit mark is reported as corruption, never served', async () => {
   for (let at = 0; at < 40; at++) {
-    await inWorld(
+    await withFixture(
       `journal ${at}`,
       async (world) => {
         const directory = await world.open()
-        const writer = new Writer(await makeLog(directory, 0))
+        const writer = new Writer(await createLog(directory, 0))
         await writer.append(20, 900)
-        await world.pass(100)
+        await world.sleep(100)
         world.kill()
         // After the initial group, each group is one batch of 900 bytes at a 4 KiB boundary.
         const position = 4096 * (1 + (at % 6)) + ((at * 53) % 1000)
         world.machine.disk.flipBit(`${world.path}/journal/ack-000001.journal`, position, at % 8)
         const again = await world.open()
-        const count = await prefixOf(await makeLog(again, 0), writer.batches)
+        const count = await expectPrefix(await createLog(again, 0), writer.batches)
         if (count < 20) expect(again.report.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])
       },
       { settings: noCheckpoint },
@@ -197,15 +197,15 @@ test('a flipped bit in the journal below the commit mark is reported as corrupti
 })
 
 test('a flipped bit in a segment file fails reads of that range as corrupt, and the rest is served', async () => {
-  await inWorld(
+  await withFixture(
     18,
     async (world) => {
       const directory = await world.open()
-      const log = await makeLog(directory, 0)
+      const log = await createLog(directory, 0)
       const writer = new Writer(log)
       for (let left = 6; left > 0; left--) {
         await writer.append(1, 5000)
-        await world.pass(100)
+        await world.sleep(100)
       }
       const path = world.machine.disk.filePaths().find((each) => each.endsWith('.segment')) ?? ''
       // Corrupts the header of the third batch.
@@ -222,7 +222,7 @@ test('a flipped bit in a segment file fails reads of that range as corrupt, and 
       expect(again.report.uncleanLogs).toMatchObject([
         { topicId: topicOf(0), reason: 'damaged', endOffset: 6 },
       ])
-      const same = await makeLog(again, 0)
+      const same = await createLog(again, 0)
       expect(same.corruptFrom()).toBe(2)
       await expect(same.read({ from: offset(2), bytesMax: 1 })).rejects.toMatchObject({
         code: 'corrupt',
@@ -236,7 +236,7 @@ test('a flipped bit in a segment file fails reads of that range as corrupt, and 
       await rebuilt.append(6, 5000, 2)
       await again.acknowledgeReport()
       world.powerOff()
-      expect((await expectWhole(world, [rebuilt])).report.uncleanLogs).toEqual([])
+      expect((await expectIntact(world, [rebuilt])).report.uncleanLogs).toEqual([])
     },
     { settings: { tailCacheBytes: 0 } },
   )
@@ -244,16 +244,16 @@ test('a flipped bit in a segment file fails reads of that range as corrupt, and 
 
 test('after a flipped bit in one slot of the commit mark, the other slot is safe to use', async () => {
   for (let slot = 0; slot < 2; slot++) {
-    await inWorld(
+    await withFixture(
       `mark ${slot}`,
       async (world) => {
         const directory = await world.open()
-        const writer = new Writer(await makeLog(directory, 0))
+        const writer = new Writer(await createLog(directory, 0))
         await writer.append(120, 1500)
-        await world.pass(100)
+        await world.sleep(100)
         world.powerOff()
         world.machine.disk.flipBit(`${world.path}/mark`, slot * 4096 + 20)
-        const again = await expectWhole(world, [writer])
+        const again = await expectIntact(world, [writer])
         expect(again.report.uncleanLogs).toEqual([])
       },
       { settings: { journalBytes: 32 * 1024 } },
@@ -263,7 +263,7 @@ test('after a flipped bit in one slot of the commit mark, the other slot is safe
 
 test('a flipped bit in a slot of the election state cannot restore an older vote', async () => {
   for (let slot = 0; slot < 2; slot++) {
-    const world = new StorageWorld({ seed: slot, host: openSimHost() })
+    const world = new StorageFixture({ seed: slot, host: openSimHost() })
     await world.scheduler.run(async () => {
       await world.format()
       const path = `${world.path}/election`
@@ -283,7 +283,7 @@ test('a flipped bit in a slot of the election state cannot restore an older vote
 
 test('a vote that a process loaded at startup survives a power loss, even if its save was interrupted', async () => {
   for (let seed = 0; seed < 20; seed++) {
-    const world = new StorageWorld({ seed, host: openSimHost() })
+    const world = new StorageFixture({ seed, host: openSimHost() })
     await world.scheduler.run(async () => {
       await world.format()
       const path = `${world.path}/election`
@@ -305,16 +305,16 @@ test('a vote that a process loaded at startup survives a power loss, even if its
 })
 
 test("the metadata log's commit mark follows each group, and is lowered before a truncation", async () => {
-  await inWorld(
+  await withFixture(
     21,
     async (world) => {
-      const writer = new Writer(await makeLog(await world.open(), 0))
+      const writer = new Writer(await createLog(await world.open(), 0))
       await writer.append(5, 200, 1)
       await writer.append(3, 200, 2)
       expect(writer.log.markedEnd()).toEqual({ epoch: 2, endOffset: 8 })
       await writer.log.truncateTo(offset(4))
       world.powerOff()
-      const log = await makeLog(await world.open(), 0)
+      const log = await createLog(await world.open(), 0)
       expect(log.endOffset()).toBe(4)
       expect(log.markedEnd()).toEqual({ epoch: 1, endOffset: 4 })
     },
@@ -323,17 +323,17 @@ test("the metadata log's commit mark follows each group, and is lowered before a
 })
 
 test('a metadata log that lost acknowledged groups stays behind its commit mark until it passes it', async () => {
-  await inWorld(
+  await withFixture(
     22,
     async (world) => {
-      const writer = new Writer(await makeLog(await world.open(), 0))
+      const writer = new Writer(await createLog(await world.open(), 0))
       await writer.append(8, 200, 2)
       world.kill()
       // Corrupts the last two groups.
       for (const group of [8, 7])
         world.machine.disk.flipBit(`${world.path}/journal/ack-000001.journal`, group * 4096 + 5)
       const again = await world.open()
-      const log = await makeLog(again, 0)
+      const log = await createLog(again, 0)
       expect(log.endOffset()).toBe(6)
       expect(log.markedEnd()).toEqual({ epoch: 2, endOffset: 8 })
       expect(again.report.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])

@@ -5,7 +5,12 @@ import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { type LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
 import { type StorageSettings } from '../../src/engine/storage/storage-settings.ts'
-import { makeBatch, makeLog, readAll, StorageWorld } from '../../src/sim/storage/storage-world.ts'
+import {
+  createBatch,
+  createLog,
+  readAll,
+  StorageFixture,
+} from '../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
 /** Settings that disable checkpoints. */
@@ -15,12 +20,12 @@ export const noCheckpoint = {
 } satisfies Partial<StorageSettings>
 
 /** Runs `work` on a newly formatted machine. */
-export async function inWorld(
+export async function withFixture(
   seed: string | number,
-  work: (world: StorageWorld) => Promise<void>,
+  work: (world: StorageFixture) => Promise<void>,
   options: { readonly settings?: Partial<StorageSettings>; readonly markEachGroup?: boolean } = {},
 ): Promise<void> {
-  const world = new StorageWorld({ seed, host, ...options })
+  const world = new StorageFixture({ seed, host, ...options })
   await world.scheduler.run(async () => {
     await world.format()
     await work(world)
@@ -40,7 +45,7 @@ export class Writer {
   async append(count: number, bytes: number, leaderEpoch = 1): Promise<void> {
     for (let left = count; left > 0; left--) {
       const tag = `${this.batches.length} `
-      const batch = makeBatch({ base: this.log.endOffset(), tag, bytes, epoch: leaderEpoch })
+      const batch = createBatch({ base: this.log.endOffset(), tag, bytes, epoch: leaderEpoch })
       this.batches.push(batch)
       await this.log.append(batch)
       this.ackedCount = this.batches.length
@@ -49,7 +54,10 @@ export class Writer {
 }
 
 /** Asserts that the log holds a prefix of `batches`, and returns its length. */
-export async function prefixOf(log: PartitionLog, batches: readonly Uint8Array[]): Promise<number> {
+export async function expectPrefix(
+  log: PartitionLog,
+  batches: readonly Uint8Array[],
+): Promise<number> {
   const found = concatBytes(await readAll(log))
   const count: number = log.endOffset()
   expect(Buffer.concat(batches.slice(0, count)).equals(found)).toBe(true)
@@ -58,13 +66,13 @@ export async function prefixOf(log: PartitionLog, batches: readonly Uint8Array[]
 }
 
 /** Opens the directory, and asserts that each log holds all acknowledged batches of its writer and no foreign bytes. */
-export async function expectWhole(
-  world: StorageWorld,
+export async function expectIntact(
+  world: StorageFixture,
   writers: readonly Writer[],
 ): Promise<LogDirectory> {
   const directory = await world.open()
   for (const [index, writer] of writers.entries()) {
-    const count = await prefixOf(await makeLog(directory, index), writer.batches)
+    const count = await expectPrefix(await createLog(directory, index), writer.batches)
     expect(count).toBeGreaterThanOrEqual(writer.ackedCount)
     writer.batches.length = count
   }
@@ -72,20 +80,20 @@ export async function expectWhole(
 }
 
 /** Lets time pass until the disk has started `count` syncs. */
-export async function untilSyncs(world: StorageWorld, count: number): Promise<void> {
+export async function untilSyncs(world: StorageFixture, count: number): Promise<void> {
   const { faults } = world.machine.disk
-  while (faults.count('sync') < count) await passOutside(world, 0.01)
+  while (faults.count('sync') < count) await sleepOutside(world, 0.01)
 }
 
 /** Lets time pass even if the process is killed. */
-export async function passOutside(world: StorageWorld, ms: number): Promise<void> {
+export async function sleepOutside(world: StorageFixture, ms: number): Promise<void> {
   await new Promise<void>((resolve) => {
     world.scheduler.after(ms, resolve)
   })
 }
 
 /** Returns the total size of all segment files. */
-export function segmentBytes(world: StorageWorld): number {
+export function segmentBytes(world: StorageFixture): number {
   let bytes = 0
   for (const path of world.machine.disk.filePaths()) {
     const entry = world.machine.disk.find(path)

@@ -2,16 +2,16 @@
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
-import { endingLines, fileLines } from '../../src/sim/storage/crash-lines.ts'
+import { harnessCrashPoints, fileCrashPoints } from '../../src/sim/storage/crash-lines.ts'
 import { runStorageSeed } from '../../src/sim/storage/run-storage-seed.ts'
 
 test('12 storage seeds lose no acknowledged record and return no wrong byte', async () => {
   const verdict = await runSeeds(runStorageSeed, { firstSeed: 20, seedCount: 12 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['acknowledged']).toBeGreaterThan(10_000)
   expect(verdict.counts['power']).toBeGreaterThan(20)
   expect(verdict.counts['offline']).toBeGreaterThan(3)
   expect(verdict.counts['full']).toBeGreaterThan(3)
-  const lines = [...fileLines, ...endingLines]
-  expect(lines.filter((line) => !(line in verdict.counts))).toEqual([])
+  const points = [...fileCrashPoints, ...harnessCrashPoints]
+  expect(points.filter((point) => !(point in verdict.counts))).toEqual([])
 })

@@ -6,7 +6,7 @@ import { runTieredSeed } from '../../src/sim/tiered/run-tiered-seed.ts'
 
 test('under store and cluster faults, tiered storage keeps every record and no orphaned object', async () => {
   const verdict = await runSeeds(runTieredSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['objects']).toBeGreaterThan(20)
   expect(verdict.counts['ranges read']).toBeGreaterThan(20)
   expect(verdict.counts['restores']).toBeGreaterThan(0)

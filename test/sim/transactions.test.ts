@@ -6,7 +6,7 @@ import { runTransactionsSeed } from '../../src/sim/transactions/run-transactions
 
 test('under faults, transactions are atomic and a group copies each record exactly once', async () => {
   const verdict = await runSeeds(runTransactionsSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())
-  expect(verdict.broken).toBeUndefined()
+  expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['committed']).toBeGreaterThan(30)
   expect(verdict.counts['aborted']).toBeGreaterThan(5)
   expect(verdict.counts['copies']).toBeGreaterThan(30)

@@ -15,7 +15,7 @@ export function unreadyNode(
   nodes: readonly ClusterNode[],
 ): string | undefined {
   const images = all
-    .filter(({ isWanted, machine }) => isWanted && machine.process()?.isPaused !== true)
+    .filter(({ shouldRun, machine }) => shouldRun && machine.process()?.isPaused !== true)
     .map(imageOf)
   for (const { node, planned } of nodes) {
     if (!planned.roles.includes('broker')) continue // a ready broker implies a working quorum
@@ -57,7 +57,7 @@ export function leaderOf(
   if (partitions === undefined) return noTopic(topic)
   const found = partitions[partition]
   if (found === undefined) return `${topic} has no partition ${partition}`
-  const isRunning = all.some(({ isWanted, planned }) => isWanted && planned.id === found.leader)
+  const isRunning = all.some(({ shouldRun, planned }) => shouldRun && planned.id === found.leader)
   if (found.leader !== undefined && isRunning) return found.leader
   return `no running broker leads ${topic}-${partition}`
 }

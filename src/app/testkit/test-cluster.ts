@@ -72,7 +72,7 @@ export class TestCluster {
         const ports = { ...simulated, clock, compressor: this.#compressor }
         return realPorts?.of(node, process, ports) ?? ports
       },
-      onLine: ({ node, level, event, fields }) => {
+      onLog: ({ node, level, event, fields }) => {
         if (logger === undefined) return
         time.cross(() => {
           logger[level]({ node, ...fields }, event)
@@ -123,7 +123,7 @@ export class TestCluster {
   /** Kills a broker immediately, like `kill -9`. The records that it wrote survive a restart. */
   async kill(id: number): Promise<void> {
     const node = this.#node(id)
-    if (!node.isWanted)
+    if (!node.shouldRun)
       throw invalidArgument(`broker ${id} is not running: call start(${id}) first`)
     this.#cluster.stop(node, 'kill')
     return Promise.resolve()
@@ -152,7 +152,7 @@ export class TestCluster {
   /** Restarts a killed broker and resolves when it is ready. */
   async start(id: number): Promise<void> {
     const node = this.#node(id)
-    if (node.isWanted)
+    if (node.shouldRun)
       throw invalidArgument(`broker ${id} is already running: call kill(${id}) first`)
     await this.#startNodes([node])
   }
@@ -284,7 +284,7 @@ export class TestCluster {
   }
 
   async #startNodes(nodes: readonly ClusterNode[]): Promise<void> {
-    for (const node of nodes) node.isWanted = true
+    for (const node of nodes) node.shouldRun = true
     await this.#inside(async () => {
       for (const node of nodes) this.#cluster.start(node)
       return Promise.resolve()
@@ -377,7 +377,7 @@ export class TestCluster {
     await Promise.allSettled(
       Array.from(this.#clients, async (client) => client.close({ timeoutMs: closeMsMax })),
     )
-    for (const node of this.#cluster.nodes) if (node.isWanted) this.#cluster.stop(node, 'kill')
+    for (const node of this.#cluster.nodes) if (node.shouldRun) this.#cluster.stop(node, 'kill')
     await this.#realPorts?.closed()
     this.#time.end()
     this.#checkSound()

@@ -6,14 +6,14 @@
 import { type KeyedSend, type SeenRecord } from './history.ts'
 
 /** The fields of a send that the model needs. */
-export interface RuledSend {
+export interface TrackedSend {
   readonly keyed: KeyedSend | undefined
   readonly outcome: 'open' | 'ok' | 'fail' | 'info'
   readonly offset: number
 }
 
 /** Explains the missing records of one partition. */
-export class CompactionRules {
+export class CompactionModel {
   /** Offset of the newest remaining record of each key. */
   readonly #newest = new Map<string, number>()
   /** The highest offset at which each key may have had a tombstone. */
@@ -25,14 +25,14 @@ export class CompactionRules {
    */
   constructor(
     records: readonly SeenRecord[],
-    sends: ReadonlyMap<string, RuledSend>,
-    tombstonesStay: boolean,
+    sends: ReadonlyMap<string, TrackedSend>,
+    keepsTombstones: boolean,
   ) {
     for (const { offset, value } of records) {
       const key = sends.get(value)?.keyed?.key
       if (key !== undefined) this.#newest.set(key, offset)
     }
-    if (tombstonesStay) return
+    if (keepsTombstones) return
     for (const { keyed, outcome, offset } of sends.values()) {
       if (keyed?.isTombstone !== true || outcome === 'fail') continue
       const at = outcome === 'ok' ? offset : Infinity
@@ -41,7 +41,7 @@ export class CompactionRules {
   }
 
   /** Whether compaction may have removed the record of `send` at `offset`. */
-  mayBeGone(send: RuledSend | undefined, offset: number): boolean {
+  mayBeRemoved(send: TrackedSend | undefined, offset: number): boolean {
     if (send?.keyed === undefined) return false
     const { key } = send.keyed
     if ((this.#newest.get(key) ?? -1) > offset) return true

@@ -21,7 +21,7 @@ export type GroupEvent =
       readonly member: string
       readonly sentAtMs: number
       readonly atMs: number
-      readonly owns?: readonly PartitionName[]
+      readonly assigned?: readonly PartitionName[]
     }
   /** A member reports all partitions that it owns. A member that is joining or leaving owns none. */
   | {
@@ -30,7 +30,7 @@ export type GroupEvent =
       readonly atMs: number
       readonly partitions: readonly PartitionName[]
       /** The member is outside the group until its next successful heartbeat. */
-      readonly isOut: boolean
+      readonly hasLeft: boolean
     }
   /** The coordinator accepted a commit. */
   | {
@@ -60,7 +60,7 @@ export type GroupEvent =
   | { readonly type: 'done'; readonly partition: PartitionName; readonly offset: number }
 
 /** The timeouts that the group's coordinator must honor. */
-export interface GroupTerms {
+export interface GroupTimeouts {
   readonly sessionTimeoutMs: number
   /** How long a member may take to heartbeat again after its connection breaks. */
   readonly comeBackMs: number
@@ -71,7 +71,7 @@ export interface GroupTerms {
 }
 
 /** One period during which a member owned a partition. */
-interface Hold {
+interface Ownership {
   readonly member: string
   readonly fromMs: number
   /** When the member sent its last acknowledged heartbeat. */
@@ -80,7 +80,7 @@ interface Hold {
   untilMs: number
   /** The deadline for revoking the partition. */
   dueMs: number
-  isOver: boolean
+  isRevoked: boolean
 }
 
 interface Commit {
@@ -89,14 +89,14 @@ interface Commit {
   readonly atMs: number
 }
 
-interface PartitionFacts {
-  readonly holds: Hold[]
+interface PartitionState {
+  readonly ownerships: Ownership[]
   readonly commits: Commit[]
   /** The highest offset known to be committed, over time. */
   readonly floors: { readonly atMs: number; readonly offset: number }[]
   readonly done: Set<number>
   /** All records below this offset have been processed. */
-  doneTo: number
+  processedTo: number
   /** The number of commits at the time when the offset was last found to have expired. */
   expiredAfter?: number
 }
@@ -105,22 +105,22 @@ type EventOf<T extends GroupEvent['type']> = Extract<GroupEvent, { readonly type
 
 const violationCountMax = 20
 
-export class GroupRules {
-  readonly #terms: GroupTerms
-  readonly #partitions = new Map<PartitionName, PartitionFacts>()
+export class GroupChecker {
+  readonly #timeouts: GroupTimeouts
+  readonly #partitions = new Map<PartitionName, PartitionState>()
   /** The earliest time at which each member's session can expire. */
   readonly #sessions = new Map<string, number>()
   /** The time since which the group has certainly not been empty. */
-  #peopledSinceMs = Infinity
+  #nonEmptySinceMs = Infinity
   readonly #violations: Violation[] = []
 
-  constructor(terms: GroupTerms) {
-    this.#terms = terms
+  constructor(timeouts: GroupTimeouts) {
+    this.#timeouts = timeouts
   }
 
   /** Returns the highest offset known to be committed, or 0 if there is none. */
   committedTo(partition: PartitionName): number {
-    return Math.max(0, this.#facts(partition).floors.at(-1)?.offset ?? 0)
+    return Math.max(0, this.#stateOf(partition).floors.at(-1)?.offset ?? 0)
   }
 
   observe(event: GroupEvent): void {
@@ -129,27 +129,27 @@ export class GroupRules {
         this.#onHeartbeatResponse(event)
         return
       case 'keeps':
-        this.#keeps(event)
+        this.#onOwnedReport(event)
         return
       case 'committed':
-        this.#committed(event)
+        this.#onCommit(event)
         return
       case 'offset-read':
-        this.#offsetRead(event)
+        this.#onOffsetFetch(event)
         return
       case 'began': {
-        const { doneTo } = this.#facts(event.partition)
-        if (event.offset > doneTo)
-          this.#violated(
+        const { processedTo } = this.#stateOf(event.partition)
+        if (event.offset > processedTo)
+          this.#report(
             'L8',
-            `${event.member} started at ${event.partition}@${event.offset}, but @${doneTo} is unprocessed`,
+            `${event.member} started at ${event.partition}@${event.offset}, but @${processedTo} is unprocessed`,
           )
         return
       }
       case 'done': {
-        const facts = this.#facts(event.partition)
-        facts.done.add(event.offset)
-        while (facts.done.delete(facts.doneTo)) facts.doneTo += 1
+        const state = this.#stateOf(event.partition)
+        state.done.add(event.offset)
+        while (state.done.delete(state.processedTo)) state.processedTo += 1
         return
       }
     }
@@ -160,25 +160,27 @@ export class GroupRules {
    * returns the times at which a member's connections broke.
    */
   finish(brokenAtMs: (member: string) => readonly number[] = () => []): readonly Violation[] {
-    for (const { holds } of this.#partitions.values())
-      for (const hold of holds) this.#shorten(hold, brokenAtMs(hold.member))
-    for (const [partition, { holds, commits }] of this.#partitions) {
-      for (const [index, hold] of holds.entries()) {
-        const other = holds
+    for (const { ownerships } of this.#partitions.values())
+      for (const ownership of ownerships)
+        this.#applyDisconnects(ownership, brokenAtMs(ownership.member))
+    for (const [partition, { ownerships, commits }] of this.#partitions) {
+      for (const [index, ownership] of ownerships.entries()) {
+        const other = ownerships
           .slice(0, index)
-          .find((before) => before.member !== hold.member && endOf(before) > hold.fromMs)
-        if (other !== undefined && endOf(hold) > hold.fromMs)
-          this.#violated(
+          .find((before) => before.member !== ownership.member && endOf(before) > ownership.fromMs)
+        if (other !== undefined && endOf(ownership) > ownership.fromMs)
+          this.#report(
             'G2',
-            `${hold.member} was assigned ${partition} at ${hold.fromMs} ms, but ${other.member} owned it until ${endOf(other)} ms`,
+            `${ownership.member} was assigned ${partition} at ${ownership.fromMs} ms, but ${other.member} owned it until ${endOf(other)} ms`,
           )
       }
       for (const { member, sentAtMs, atMs } of commits) {
-        const owner = holds.find(
-          (hold) => hold.member !== member && hold.fromMs < sentAtMs && endOf(hold) > atMs,
+        const owner = ownerships.find(
+          (ownership) =>
+            ownership.member !== member && ownership.fromMs < sentAtMs && endOf(ownership) > atMs,
         )
         if (owner !== undefined)
-          this.#violated(
+          this.#report(
             'G2',
             `${member} committed for ${partition} at ${sentAtMs} ms, while ${owner.member} owned it`,
           )
@@ -188,100 +190,102 @@ export class GroupRules {
   }
 
   /** A member that sent no heartbeat after its connection broke may lose its partitions before its session expires. */
-  #shorten(hold: Hold, brokenAtMs: readonly number[]): void {
-    const brokeAtMs = brokenAtMs.find((atMs) => atMs > hold.reportedAtMs) ?? Infinity
-    hold.untilMs = Math.min(hold.untilMs, brokeAtMs + this.#terms.comeBackMs)
+  #applyDisconnects(ownership: Ownership, brokenAtMs: readonly number[]): void {
+    const brokeAtMs = brokenAtMs.find((atMs) => atMs > ownership.reportedAtMs) ?? Infinity
+    ownership.untilMs = Math.min(ownership.untilMs, brokeAtMs + this.#timeouts.comeBackMs)
   }
 
-  #onHeartbeatResponse({ member, sentAtMs, atMs, owns }: EventOf<'told'>): void {
-    const { sessionTimeoutMs, rebalanceTimeoutMs } = this.#terms
-    this.#lookForPeople(atMs)
+  #onHeartbeatResponse({ member, sentAtMs, atMs, assigned }: EventOf<'told'>): void {
+    const { sessionTimeoutMs, rebalanceTimeoutMs } = this.#timeouts
+    this.#noteIfEmpty(atMs)
     const untilMs = sentAtMs + sessionTimeoutMs
     this.#sessions.set(member, untilMs)
-    if (untilMs > atMs) this.#peopledSinceMs = Math.min(this.#peopledSinceMs, atMs)
-    for (const [partition, hold] of this.#holdsOf(member)) {
-      hold.untilMs = Math.max(hold.untilMs, untilMs)
-      hold.reportedAtMs = Math.max(hold.reportedAtMs, sentAtMs)
-      if (owns?.includes(partition) === false)
-        hold.dueMs = Math.min(hold.dueMs, sentAtMs + rebalanceTimeoutMs)
+    if (untilMs > atMs) this.#nonEmptySinceMs = Math.min(this.#nonEmptySinceMs, atMs)
+    for (const [partition, ownership] of this.#ownershipsOf(member)) {
+      ownership.untilMs = Math.max(ownership.untilMs, untilMs)
+      ownership.reportedAtMs = Math.max(ownership.reportedAtMs, sentAtMs)
+      if (assigned?.includes(partition) === false)
+        ownership.dueMs = Math.min(ownership.dueMs, sentAtMs + rebalanceTimeoutMs)
     }
-    for (const partition of owns ?? []) {
-      const { holds } = this.#facts(partition)
-      if (holds.some((hold) => hold.member === member && !hold.isOver)) continue
+    for (const partition of assigned ?? []) {
+      const { ownerships } = this.#stateOf(partition)
+      if (ownerships.some((ownership) => ownership.member === member && !ownership.isRevoked))
+        continue
       const when = { fromMs: atMs, reportedAtMs: sentAtMs, untilMs, dueMs: Infinity }
-      holds.push({ member, ...when, isOver: false })
+      ownerships.push({ member, ...when, isRevoked: false })
     }
   }
 
-  #keeps({ member, atMs, partitions, isOut }: EventOf<'keeps'>): void {
-    this.#lookForPeople(atMs)
-    if (isOut) this.#sessions.delete(member)
-    for (const [partition, hold] of this.#holdsOf(member)) {
+  #onOwnedReport({ member, atMs, partitions, hasLeft }: EventOf<'keeps'>): void {
+    this.#noteIfEmpty(atMs)
+    if (hasLeft) this.#sessions.delete(member)
+    for (const [partition, ownership] of this.#ownershipsOf(member)) {
       if (partitions.includes(partition)) continue
-      hold.untilMs = Math.min(hold.untilMs, atMs)
-      hold.isOver = true
+      ownership.untilMs = Math.min(ownership.untilMs, atMs)
+      ownership.isRevoked = true
     }
   }
 
-  #committed({ member, partition, offset, sentAtMs, atMs }: EventOf<'committed'>): void {
-    const facts = this.#facts(partition)
-    const floor = floorBefore(facts, sentAtMs)
+  #onCommit({ member, partition, offset, sentAtMs, atMs }: EventOf<'committed'>): void {
+    const state = this.#stateOf(partition)
+    const floor = floorBefore(state, sentAtMs)
     const isLower = offset < this.committedTo(partition)
-    if (isLower && mayFollowLateCommit(facts, member)) facts.floors.push({ atMs, offset })
+    if (isLower && mayFollowLateCommit(state, member)) state.floors.push({ atMs, offset })
     else if (offset < floor)
-      this.#violated(
+      this.#report(
         'G1',
         `${member} committed @${offset} for ${partition} after @${floor} was committed`,
       )
-    facts.commits.push({ member, sentAtMs, atMs })
-    this.#raise(facts, atMs, offset)
+    state.commits.push({ member, sentAtMs, atMs })
+    this.#raise(state, atMs, offset)
   }
 
-  #offsetRead({ partition, offset = 0, sentAtMs, atMs }: EventOf<'offset-read'>): void {
-    this.#lookForPeople(atMs)
-    const facts = this.#facts(partition)
-    const floor = floorBefore(facts, sentAtMs)
+  #onOffsetFetch({ partition, offset = 0, sentAtMs, atMs }: EventOf<'offset-read'>): void {
+    this.#noteIfEmpty(atMs)
+    const state = this.#stateOf(partition)
+    const floor = floorBefore(state, sentAtMs)
     if (offset >= floor) {
-      this.#raise(facts, atMs, offset)
+      this.#raise(state, atMs, offset)
       return
     }
-    const { offsetsExpire } = this.#terms
-    const floorAtMs = facts.floors.findLast((known) => known.atMs < sentAtMs)?.atMs ?? 0
-    if (offsetsExpire && floorAtMs < this.#peopledSinceMs) {
-      facts.floors.push({ atMs, offset })
-      facts.expiredAfter = facts.commits.length
+    const { offsetsExpire } = this.#timeouts
+    const floorAtMs = state.floors.findLast((known) => known.atMs < sentAtMs)?.atMs ?? 0
+    if (offsetsExpire && floorAtMs < this.#nonEmptySinceMs) {
+      state.floors.push({ atMs, offset })
+      state.expiredAfter = state.commits.length
       return
     }
-    this.#violated(
+    this.#report(
       offsetsExpire ? 'G3' : 'G4',
       `an offset fetch returned ${partition}@${offset} after @${floor} was committed`,
     )
   }
 
-  #raise({ floors }: PartitionFacts, atMs: number, offset: number): void {
+  #raise({ floors }: PartitionState, atMs: number, offset: number): void {
     if (offset > (floors.at(-1)?.offset ?? 0)) floors.push({ atMs, offset })
   }
 
   /** Records that the group may have been empty, if every session may have expired by now. */
-  #lookForPeople(nowMs: number): void {
-    if (Math.max(...this.#sessions.values(), -Infinity) <= nowMs) this.#peopledSinceMs = Infinity
+  #noteIfEmpty(nowMs: number): void {
+    if (Math.max(...this.#sessions.values(), -Infinity) <= nowMs) this.#nonEmptySinceMs = Infinity
   }
 
-  *#holdsOf(member: string): Generator<readonly [PartitionName, Hold]> {
-    for (const [partition, { holds }] of this.#partitions)
-      for (const hold of holds) if (hold.member === member && !hold.isOver) yield [partition, hold]
+  *#ownershipsOf(member: string): Generator<readonly [PartitionName, Ownership]> {
+    for (const [partition, { ownerships }] of this.#partitions)
+      for (const ownership of ownerships)
+        if (ownership.member === member && !ownership.isRevoked) yield [partition, ownership]
   }
 
-  #facts(partition: PartitionName): PartitionFacts {
-    let facts = this.#partitions.get(partition)
-    if (facts === undefined) {
-      facts = { holds: [], commits: [], floors: [], done: new Set(), doneTo: 0 }
-      this.#partitions.set(partition, facts)
+  #stateOf(partition: PartitionName): PartitionState {
+    let state = this.#partitions.get(partition)
+    if (state === undefined) {
+      state = { ownerships: [], commits: [], floors: [], done: new Set(), processedTo: 0 }
+      this.#partitions.set(partition, state)
     }
-    return facts
+    return state
   }
 
-  #violated(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     if (this.#violations.length < violationCountMax) this.#violations.push({ rule, message })
   }
 }
@@ -291,14 +295,14 @@ export class GroupRules {
  * still retrying before it rejoined. The member has meanwhile restarted from an earlier offset, so its next commit is
  * lower.
  */
-function mayFollowLateCommit({ commits, expiredAfter }: PartitionFacts, member: string): boolean {
+function mayFollowLateCommit({ commits, expiredAfter }: PartitionState, member: string): boolean {
   return commits.length - 1 === expiredAfter && commits.at(-1)?.member === member
 }
 
-function endOf({ untilMs, dueMs }: Hold): number {
+function endOf({ untilMs, dueMs }: Ownership): number {
   return Math.min(untilMs, dueMs)
 }
 
-function floorBefore({ floors }: PartitionFacts, atMs: number): number {
+function floorBefore({ floors }: PartitionState, atMs: number): number {
   return floors.findLast((known) => known.atMs < atMs)?.offset ?? 0
 }

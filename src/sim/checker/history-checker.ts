@@ -19,7 +19,7 @@
  * In a compacted partition, L1, L3, L8 and L10 allow for the records that compaction may remove (`CompactionModel`). In
  * return, a consumer must have received every record below its position that compaction could not remove.
  */
-import { CompactionRules } from './compaction-rules.ts'
+import { CompactionModel } from './compaction-rules.ts'
 import {
   type HistoryEvent,
   type KeyedSend,
@@ -41,7 +41,7 @@ interface Send {
   offset: number
 }
 
-interface PartitionFacts {
+interface PartitionState {
   readonly sends: Send[]
   readonly values: Map<number, string>
   readonly consumed: Set<number>
@@ -59,18 +59,18 @@ const violationCountMax = 20
 
 export class HistoryChecker {
   readonly #sends = new Map<string, Send>()
-  readonly #partitions = new Map<PartitionName, PartitionFacts>()
+  readonly #partitions = new Map<PartitionName, PartitionState>()
   readonly #positions = new Map<string, number>()
   readonly #violations: Violation[] = []
   #okCount = 0
   #infoCount = 0
   #failCount = 0
   #readCount = 0
-  readonly #tombstonesStay: boolean
+  readonly #keepsTombstones: boolean
 
   /** `keepsTombstones` means that compaction removes no tombstone before the history ends. */
-  constructor(options: { readonly tombstonesStay: boolean } = { tombstonesStay: true }) {
-    this.#tombstonesStay = options.tombstonesStay
+  constructor(options: { readonly keepsTombstones: boolean } = { keepsTombstones: true }) {
+    this.#keepsTombstones = options.keepsTombstones
   }
 
   /** Returns the violations found so far. */
@@ -101,10 +101,10 @@ export class HistoryChecker {
   observe(event: HistoryEvent): void {
     switch (event.type) {
       case 'send-invoked':
-        this.#invoked(event)
+        this.#onSend(event)
         return
       case 'send-ok':
-        this.#ok(event)
+        this.#onAcknowledged(event)
         return
       case 'send-fail':
         this.#failCount += 1
@@ -115,18 +115,18 @@ export class HistoryChecker {
         this.#setOutcome(event.value, 'info')
         return
       case 'deletion-due': {
-        const facts = this.#facts(event.partition)
-        facts.deletedTo = Math.max(facts.deletedTo, event.before)
+        const state = this.#stateOf(event.partition)
+        state.deletedTo = Math.max(state.deletedTo, event.before)
         return
       }
       case 'assigned':
         this.#positions.set(`${event.consumer} ${event.partition}`, event.offset)
         return
       case 'polled':
-        this.#polled(event)
+        this.#onPoll(event)
         return
       case 'final-read':
-        this.#finalRead(event)
+        this.#onFinalRead(event)
         return
     }
   }
@@ -136,16 +136,16 @@ export class HistoryChecker {
    * have had a final read.
    */
   finish(): readonly Violation[] {
-    for (const [partition, facts] of this.#partitions)
-      if (!facts.isRead && (facts.acknowledgedOffset >= 0 || facts.consumed.size > 0))
-        this.#violated('L1', `${partition} had no final read`)
+    for (const [partition, state] of this.#partitions)
+      if (!state.isRead && (state.acknowledgedOffset >= 0 || state.consumed.size > 0))
+        this.#report('L1', `${partition} had no final read`)
     return this.#violations
   }
 
-  #invoked(event: EventOf<'send-invoked'>): void {
+  #onSend(event: EventOf<'send-invoked'>): void {
     const { producer, partition, order, isIdempotent, keyed } = event
-    const facts = this.#facts(partition)
-    if (keyed !== undefined) facts.isCompacted = true
+    const state = this.#stateOf(partition)
+    if (keyed !== undefined) state.isCompacted = true
     const send: Send = {
       value: event.value,
       producer,
@@ -153,27 +153,27 @@ export class HistoryChecker {
       order,
       isIdempotent,
       keyed,
-      floorOffset: facts.acknowledgedOffset,
+      floorOffset: state.acknowledgedOffset,
       outcome: 'open',
       offset: -1,
     }
     this.#sends.set(event.value, send)
-    facts.sends.push(send)
+    state.sends.push(send)
   }
 
-  #ok(event: EventOf<'send-ok'>): void {
+  #onAcknowledged(event: EventOf<'send-ok'>): void {
     const send = this.#setOutcome(event.value, 'ok')
     this.#okCount += 1
     if (send === undefined) return
     send.offset = event.offset
-    const facts = this.#facts(send.partition)
+    const state = this.#stateOf(send.partition)
     if (event.offset <= send.floorOffset)
-      this.#violated(
+      this.#report(
         'L7',
         `${event.value} at ${send.partition}@${event.offset} was sent after @${send.floorOffset} was acknowledged`,
       )
-    facts.acknowledgedOffset = Math.max(facts.acknowledgedOffset, event.offset)
-    this.#see(send.partition, { offset: event.offset, value: event.value })
+    state.acknowledgedOffset = Math.max(state.acknowledgedOffset, event.offset)
+    this.#recordValue(send.partition, { offset: event.offset, value: event.value })
   }
 
   #setOutcome(value: string, outcome: Send['outcome']): Send | undefined {
@@ -182,90 +182,87 @@ export class HistoryChecker {
     return send
   }
 
-  #polled(event: EventOf<'polled'>): void {
+  #onPoll(event: EventOf<'polled'>): void {
     const key = `${event.consumer} ${event.partition}`
-    const facts = this.#facts(event.partition)
+    const state = this.#stateOf(event.partition)
     for (const record of event.records) {
       const expected = this.#positions.get(key)
-      const mayPassOver = facts.isCompacted || record.offset <= facts.deletedTo
-      const isNext = mayPassOver
+      const maySkip = state.isCompacted || record.offset <= state.deletedTo
+      const isNext = maySkip
         ? record.offset >= (expected ?? 0)
         : record.offset === (expected ?? record.offset)
       if (!isNext)
-        this.#violated('L8', `${key} received @${record.offset}, expected @${expected ?? 0}`)
+        this.#report('L8', `${key} received @${record.offset}, expected @${expected ?? 0}`)
       this.#positions.set(key, record.offset + 1)
       if (event.highWatermark !== undefined && record.offset >= event.highWatermark)
-        this.#violated(
+        this.#report(
           'L9',
           `${key} received @${record.offset}, but the high watermark is ${event.highWatermark}`,
         )
       this.#read(event.partition, record)
-      facts.consumed.add(record.offset)
+      state.consumed.add(record.offset)
     }
   }
 
-  #finalRead(event: EventOf<'final-read'>): void {
+  #onFinalRead(event: EventOf<'final-read'>): void {
     const { partition, records, logStartOffset } = event
-    const facts = this.#facts(partition)
-    facts.isRead = true
-    if (logStartOffset > facts.deletedTo)
-      this.#violated(
+    const state = this.#stateOf(partition)
+    state.isRead = true
+    if (logStartOffset > state.deletedTo)
+      this.#report(
         'L1',
-        `${partition} starts at @${logStartOffset}, but deletion was only due up to @${facts.deletedTo}`,
+        `${partition} starts at @${logStartOffset}, but deletion was only due up to @${state.deletedTo}`,
       )
     let expected = logStartOffset
     for (const record of records) {
-      if (facts.isCompacted ? record.offset < expected : record.offset !== expected)
-        this.#violated('L3', `${partition} has @${record.offset}, expected @${expected}`)
+      if (state.isCompacted ? record.offset < expected : record.offset !== expected)
+        this.#report('L3', `${partition} has @${record.offset}, expected @${expected}`)
       expected = record.offset + 1
       this.#read(partition, record)
     }
     const present = new Map(records.map((record) => [record.offset, record.value]))
-    const rules = this.#compactionRules(event)
-    this.#checkLoss(event, present, rules)
+    const compaction = this.#compactionModel(event)
+    this.#checkLoss(event, present, compaction)
     this.#checkOrder(event)
     this.#checkDuplicates(event)
-    for (const offset of facts.consumed) {
-      if (offset < facts.deletedTo || present.has(offset)) continue
-      if (rules.mayBeGone(this.#sends.get(facts.values.get(offset) ?? ''), offset)) continue
-      this.#violated(
-        'L10',
-        `${partition}@${offset} was consumed, but is missing from the final read`,
-      )
+    for (const offset of state.consumed) {
+      if (offset < state.deletedTo || present.has(offset)) continue
+      if (compaction.mayBeRemoved(this.#sends.get(state.values.get(offset) ?? ''), offset)) continue
+      this.#report('L10', `${partition}@${offset} was consumed, but is missing from the final read`)
     }
-    if (!facts.isCompacted) return
+    if (!state.isCompacted) return
     let consumedTo = -1
-    for (const offset of facts.consumed) consumedTo = Math.max(consumedTo, offset)
+    for (const offset of state.consumed) consumedTo = Math.max(consumedTo, offset)
     for (const { offset, value } of records) {
-      if (offset >= consumedTo || facts.consumed.has(offset)) continue
+      if (offset >= consumedTo || state.consumed.has(offset)) continue
       // Replicas compact independently, so the replica that served the consumer may already have removed the record.
-      if (rules.mayBeGone(this.#sends.get(value), offset)) continue
-      this.#violated(
+      if (compaction.mayBeRemoved(this.#sends.get(value), offset)) continue
+      this.#report(
         'L8',
         `${partition}@${offset} was skipped by a consumer that read to @${consumedTo}`,
       )
     }
   }
 
-  #compactionRules({ partition, records }: EventOf<'final-read'>): CompactionRules {
-    const { sends, isCompacted } = this.#facts(partition)
+  #compactionModel({ partition, records }: EventOf<'final-read'>): CompactionModel {
+    const { sends, isCompacted } = this.#stateOf(partition)
     const keyed = isCompacted ? sends.map((send) => [send.value, send] as const) : []
-    return new CompactionRules(isCompacted ? records : [], new Map(keyed), this.#tombstonesStay)
+    return new CompactionModel(isCompacted ? records : [], new Map(keyed), this.#keepsTombstones)
   }
 
   #checkLoss(
     event: EventOf<'final-read'>,
     present: ReadonlyMap<number, string>,
-    rules: CompactionRules,
+    compaction: CompactionModel,
   ): void {
-    const { deletedTo, sends } = this.#facts(event.partition)
+    const { deletedTo, sends } = this.#stateOf(event.partition)
     for (const send of sends) {
       const { value } = send
       if (send.outcome !== 'ok' || present.get(send.offset) === value) continue
       if (send.offset < deletedTo && !present.has(send.offset)) continue
-      if (!present.has(send.offset) && rules.mayBeGone(send, send.offset)) continue
+      if (!present.has(send.offset) && compaction.mayBeRemoved(send, send.offset)) continue
       const found = present.get(send.offset) ?? 'nothing'
-      this.#violated(
+      this.#report(
         'L1',
         `${value} was acknowledged at ${event.partition}@${send.offset}, which holds ${found}`,
       )
@@ -278,13 +275,13 @@ export class HistoryChecker {
       const before = offsets.get(value)
       if (before === undefined) offsets.set(value, offset)
       else if (this.#sends.get(value)?.isIdempotent === true)
-        this.#violated('L6', `${partition} has ${value} at @${before} and at @${offset}`)
+        this.#report('L6', `${partition} has ${value} at @${before} and at @${offset}`)
     }
   }
 
   #checkOrder(event: EventOf<'final-read'>): void {
     // If a value was written twice, compaction or deletion may have removed the first occurrence.
-    const { isCompacted, deletedTo } = this.#facts(event.partition)
+    const { isCompacted, deletedTo } = this.#stateOf(event.partition)
     const seen = new Set<string>()
     const latest = new Map<string, number>()
     for (const { value } of event.records) {
@@ -294,7 +291,7 @@ export class HistoryChecker {
       seen.add(value)
       const before = latest.get(send.producer) ?? -1
       if (send.order < before)
-        this.#violated(
+        this.#report(
           'L5',
           `${event.partition}: ${value}, send ${send.order} of ${send.producer}, follows its send ${before}`,
         )
@@ -307,26 +304,26 @@ export class HistoryChecker {
     const send = this.#sends.get(record.value)
     const where = `${partition}@${record.offset}`
     if (send === undefined)
-      this.#violated('L4', `${where} holds ${record.value}, which was never sent`)
+      this.#report('L4', `${where} holds ${record.value}, which was never sent`)
     else if (send.outcome === 'fail')
-      this.#violated('L4', `${where} holds ${record.value}, whose send definitely failed`)
+      this.#report('L4', `${where} holds ${record.value}, whose send definitely failed`)
     else if (send.partition !== partition)
-      this.#violated('L4', `${where} holds ${record.value}, sent to ${send.partition}`)
-    this.#see(partition, record)
+      this.#report('L4', `${where} holds ${record.value}, sent to ${send.partition}`)
+    this.#recordValue(partition, record)
   }
 
-  #see(partition: PartitionName, record: SeenRecord): void {
-    const { values } = this.#facts(partition)
+  #recordValue(partition: PartitionName, record: SeenRecord): void {
+    const { values } = this.#stateOf(partition)
     const before = values.get(record.offset)
     if (before === undefined) values.set(record.offset, record.value)
     else if (before !== record.value)
-      this.#violated('L2', `${partition}@${record.offset} was ${before} and is ${record.value}`)
+      this.#report('L2', `${partition}@${record.offset} was ${before} and is ${record.value}`)
   }
 
-  #facts(partition: PartitionName): PartitionFacts {
-    let facts = this.#partitions.get(partition)
-    if (facts === undefined) {
-      facts = {
+  #stateOf(partition: PartitionName): PartitionState {
+    let state = this.#partitions.get(partition)
+    if (state === undefined) {
+      state = {
         sends: [],
         values: new Map(),
         consumed: new Set(),
@@ -335,12 +332,12 @@ export class HistoryChecker {
         isRead: false,
         isCompacted: false,
       }
-      this.#partitions.set(partition, facts)
+      this.#partitions.set(partition, state)
     }
-    return facts
+    return state
   }
 
-  #violated(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     if (this.#violations.length < violationCountMax) this.#violations.push({ rule, message })
   }
 }

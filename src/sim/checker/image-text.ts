@@ -17,7 +17,7 @@ export function imageText(image: MetadataImage): string {
     sorted(image.quotas),
     sorted(image.features),
     image.nextProducerId,
-    ordered([...mirrorRecords(image.mirrors)]),
+    withSortedKeys([...mirrorRecords(image.mirrors)]),
     sorted(image.acls),
     sorted(image.users),
   ])
@@ -30,9 +30,9 @@ function sorted<K extends string | number, V>(map: PersistentMap<K, V>): readonl
 }
 
 function textOf(value: unknown): string {
-  const known = typeof value === 'object' && value !== null ? texts.get(value) : undefined
-  if (known !== undefined) return known
-  const text = JSON.stringify(ordered(value))
+  const cached = typeof value === 'object' && value !== null ? texts.get(value) : undefined
+  if (cached !== undefined) return cached
+  const text = JSON.stringify(withSortedKeys(value))
   if (typeof value === 'object' && value !== null) texts.set(value, text)
   return text
 }
@@ -41,11 +41,11 @@ function textOf(value: unknown): string {
  * Sorts an object's fields recursively. Their original order depends on which fields were updated, and on whether the
  * value was loaded from a snapshot.
  */
-export function ordered(value: unknown): unknown {
+export function withSortedKeys(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) return value.map(ordered)
+  if (Array.isArray(value)) return value.map(withSortedKeys)
   return Object.entries(value)
     .filter(([, field]) => field !== undefined)
     .sort(([left], [right]) => (left < right ? -1 : 1))
-    .map(([key, field]) => [key, ordered(field)])
+    .map(([key, field]) => [key, withSortedKeys(field)])
 }

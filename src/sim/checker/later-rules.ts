@@ -14,15 +14,15 @@ import { type Violation } from './history.ts'
 export interface TrackedRecord {
   readonly name: string
   /** Records with the same order key must be delivered in order. */
-  line: string | undefined
+  orderKey: string | undefined
   readonly kind: 'at' | 'delay'
   /** The earliest possible due time. `latestMs` is the latest, and is known once the send is acknowledged. */
   earliestMs: number
   latestMs: number
   /** `kept`: the record must be delivered. `gone`: it must not be delivered. */
-  fate: 'unknown' | 'kept' | 'gone'
+  expectation: 'unknown' | 'kept' | 'gone'
   /** Why the record must not be delivered, for the violation message. */
-  why?: string
+  reason?: string
   /** The record was retried although its dead letter said that an earlier attempt may have been delivered. */
   mayRepeat?: true
   readonly deliveries: Map<string, number>
@@ -49,15 +49,15 @@ export class ScheduledChecker {
   }
 
   /** Registers a record that is about to be sent. The sender updates the returned object as it learns more. */
-  sending(record: Pick<TrackedRecord, 'name' | 'line' | 'kind' | 'earliestMs'>): TrackedRecord {
-    const facts: TrackedRecord = {
+  track(record: Pick<TrackedRecord, 'name' | 'orderKey' | 'kind' | 'earliestMs'>): TrackedRecord {
+    const tracked: TrackedRecord = {
       ...record,
       latestMs: Infinity,
-      fate: 'unknown',
+      expectation: 'unknown',
       deliveries: new Map(),
     }
-    this.#records.set(record.name, facts)
-    return facts
+    this.#records.set(record.name, tracked)
+    return tracked
   }
 
   find(name: string): TrackedRecord | undefined {
@@ -65,53 +65,54 @@ export class ScheduledChecker {
   }
 
   /** Records that the consumer received a record. */
-  arrived(name: string, at: { partition: string; offset: number; nowMs: number }): void {
-    const facts = this.#records.get(name)
-    if (facts === undefined) {
-      this.#break('invented', `${name} was never sent`)
+  delivered(name: string, at: { partition: string; offset: number; nowMs: number }): void {
+    const tracked = this.#records.get(name)
+    if (tracked === undefined) {
+      this.#report('invented', `${name} was never sent`)
       return
     }
     const location = `${at.partition} at ${at.offset}`
-    if (facts.deliveries.has(location)) return
-    facts.deliveries.set(location, at.offset)
-    if (facts.deliveries.size > 1 && facts.mayRepeat !== true)
-      this.#break('twice', `${name} is in ${[...facts.deliveries.keys()].join(' and in ')}`)
-    if (this.#timing.early.includes(facts.kind) && at.nowMs < facts.earliestMs - roundingMs)
-      this.#break('early', `${name} was delivered ${facts.earliestMs - at.nowMs} ms early`)
-    if (this.#timing.late.includes(facts.kind) && at.nowMs > facts.latestMs + lateMsMax)
-      this.#break('late', `${name} was delivered ${at.nowMs - facts.latestMs} ms late`)
+    if (tracked.deliveries.has(location)) return
+    tracked.deliveries.set(location, at.offset)
+    if (tracked.deliveries.size > 1 && tracked.mayRepeat !== true)
+      this.#report('twice', `${name} is in ${[...tracked.deliveries.keys()].join(' and in ')}`)
+    if (this.#timing.early.includes(tracked.kind) && at.nowMs < tracked.earliestMs - roundingMs)
+      this.#report('early', `${name} was delivered ${tracked.earliestMs - at.nowMs} ms early`)
+    if (this.#timing.late.includes(tracked.kind) && at.nowMs > tracked.latestMs + lateMsMax)
+      this.#report('late', `${name} was delivered ${at.nowMs - tracked.latestMs} ms late`)
   }
 
   /** Returns the name of a record that must be delivered but has not been yet. */
-  awaited(): string | undefined {
-    for (const { name, fate, deliveries } of this.#records.values())
-      if (fate === 'kept' && deliveries.size === 0) return name
+  firstUndelivered(): string | undefined {
+    for (const { name, expectation, deliveries } of this.#records.values())
+      if (expectation === 'kept' && deliveries.size === 0) return name
     return undefined
   }
 
-  arrivedCount(): number {
+  deliveredCount(): number {
     return [...this.#records.values()].filter(({ deliveries }) => deliveries.size > 0).length
   }
 
   /** Runs the final checks, and returns all violations. */
   finish(): readonly Violation[] {
-    const lines = new Map<string, TrackedRecord[]>()
-    for (const facts of this.#records.values()) {
-      const { name, fate, why = '', deliveries, line } = facts
-      if (fate === 'gone' && deliveries.size > 0)
-        this.#break('undead', `${name} was delivered, although ${why}`)
-      if (line === undefined || fate !== 'kept') continue
-      const before = lines.get(line) ?? []
-      const passed = before.find(
-        (other) => other.earliestMs <= facts.earliestMs && offsetOf(other) > offsetOf(facts),
+    const byOrderKey = new Map<string, TrackedRecord[]>()
+    for (const tracked of this.#records.values()) {
+      const { name, expectation, reason = '', deliveries, orderKey } = tracked
+      if (expectation === 'gone' && deliveries.size > 0)
+        this.#report('undead', `${name} was delivered, although ${reason}`)
+      if (orderKey === undefined || expectation !== 'kept') continue
+      const before = byOrderKey.get(orderKey) ?? []
+      const overtaken = before.find(
+        (other) => other.earliestMs <= tracked.earliestMs && offsetOf(other) > offsetOf(tracked),
       )
-      if (passed !== undefined) this.#break('order', `${name} was delivered before ${passed.name}`)
-      lines.set(line, [...before, facts])
+      if (overtaken !== undefined)
+        this.#report('order', `${name} was delivered before ${overtaken.name}`)
+      byOrderKey.set(orderKey, [...before, tracked])
     }
     return this.#violations
   }
 
-  #break(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     this.#violations.push({ rule: `later: ${rule}`, message })
   }
 }

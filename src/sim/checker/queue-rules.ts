@@ -33,7 +33,7 @@ interface Delivered extends CompletedRequest {
 }
 
 interface SeenAcknowledgement {
-  readonly word: Acknowledgement['type']
+  readonly acknowledgeType: Acknowledgement['type']
   readonly deliveryCount: number | undefined
 }
 
@@ -48,16 +48,16 @@ export type QueueEvent =
   | { readonly type: 'handled'; readonly recordName: RecordName }
   | { readonly type: 'begun-after-stop'; readonly member: string; readonly recordName: RecordName }
 
-interface RecordPast {
+interface RecordHistory {
   readonly deliveries: Delivered[]
-  readonly said: (SeenRequest & SeenAcknowledgement)[]
+  readonly acknowledgements: (SeenRequest & SeenAcknowledgement)[]
   readonly renewals: (CompletedRequest & SeenAcknowledgement)[]
-  closedAtMs: number
+  finishedAtMs: number
   isHandled: boolean
 }
 
-export class QueueRules {
-  readonly #records = new Map<RecordName, RecordPast>()
+export class QueueChecker {
+  readonly #records = new Map<RecordName, RecordHistory>()
   readonly #leftAtMs = new Map<string, number>()
   readonly #violations: Violation[] = []
 
@@ -66,30 +66,30 @@ export class QueueRules {
       if (!this.#leftAtMs.has(event.member)) this.#leftAtMs.set(event.member, event.sentAtMs)
       return
     }
-    const past = this.#pastOf(event.recordName)
+    const history = this.#historyOf(event.recordName)
     switch (event.type) {
       case 'delivered':
-        this.#checkDelivery(past, event)
-        past.deliveries.push(event)
+        this.#checkDelivery(history, event)
+        history.deliveries.push(event)
         return
       case 'said':
-        past.said.push(event)
-        if (event.word === 'accept' && !past.isHandled)
-          this.#violate(
+        history.acknowledgements.push(event)
+        if (event.acknowledgeType === 'accept' && !history.isHandled)
+          this.#report(
             'Q5',
             `${event.member} accepted ${event.recordName}, which was never handled`,
           )
         return
       case 'taken':
-        if (event.word === 'renew') past.renewals.push(event)
-        if (event.word === 'accept' || event.word === 'reject')
-          past.closedAtMs = Math.min(past.closedAtMs, event.atMs)
+        if (event.acknowledgeType === 'renew') history.renewals.push(event)
+        if (event.acknowledgeType === 'accept' || event.acknowledgeType === 'reject')
+          history.finishedAtMs = Math.min(history.finishedAtMs, event.atMs)
         return
       case 'handled':
-        past.isHandled = true
+        history.isHandled = true
         return
       case 'begun-after-stop':
-        this.#violate(
+        this.#report(
           'Q5',
           `${event.member} started handling ${event.recordName} after it was stopped`,
         )
@@ -97,7 +97,7 @@ export class QueueRules {
   }
 
   /** Returns the first violation so far. */
-  broken(): Violation | undefined {
+  firstViolation(): Violation | undefined {
     return this.#violations[0]
   }
 
@@ -107,23 +107,23 @@ export class QueueRules {
     deadLetters: ReadonlySet<RecordName>,
   ): readonly Violation[] {
     const lost = recordNames.find(
-      (recordName) => !this.#pastOf(recordName).isHandled && !deadLetters.has(recordName),
+      (recordName) => !this.#historyOf(recordName).isHandled && !deadLetters.has(recordName),
     )
-    if (lost !== undefined) this.#violate('Q2', `${lost} was neither handled nor dead-lettered`)
+    if (lost !== undefined) this.#report('Q2', `${lost} was neither handled nor dead-lettered`)
     return this.#violations
   }
 
-  #checkDelivery(past: RecordPast, now: Delivered): void {
-    const what = `${now.member} received ${now.recordName} as delivery ${now.deliveryCount} at ${now.atMs}`
-    if (now.sentAtMs > past.closedAtMs)
-      this.#violate('Q1', `${what}, although it was finished at ${past.closedAtMs}`)
-    for (const before of past.deliveries) {
-      if (before.atMs >= now.sentAtMs) continue
-      if (now.atMs < this.#heldUntilMs(past, before, now.broker))
-        this.#violate('Q3', `${what}, while ${before.member} held it`)
-      const isHandedBack = this.#saidAtMs(past, before, ['return']) < Infinity
-      if (now.deliveryCount < before.deliveryCount + (isHandedBack ? 0 : 1))
-        this.#violate('Q4', `${what}, after ${before.member} had delivery ${before.deliveryCount}`)
+  #checkDelivery(history: RecordHistory, delivery: Delivered): void {
+    const what = `${delivery.member} received ${delivery.recordName} as delivery ${delivery.deliveryCount} at ${delivery.atMs}`
+    if (delivery.sentAtMs > history.finishedAtMs)
+      this.#report('Q1', `${what}, although it was finished at ${history.finishedAtMs}`)
+    for (const before of history.deliveries) {
+      if (before.atMs >= delivery.sentAtMs) continue
+      if (delivery.atMs < this.#heldUntilMs(history, before, delivery.broker))
+        this.#report('Q3', `${what}, while ${before.member} held it`)
+      const wasReturned = this.#acknowledgedAtMs(history, before, ['return']) < Infinity
+      if (delivery.deliveryCount < before.deliveryCount + (wasReturned ? 0 : 1))
+        this.#report('Q4', `${what}, after ${before.member} had delivery ${before.deliveryCount}`)
     }
   }
 
@@ -131,38 +131,49 @@ export class QueueRules {
    * A lock renewal is not persisted, so it binds only the broker that accepted it. Another broker may already be the
    * leader.
    */
-  #heldUntilMs(past: RecordPast, held: Delivered, broker: string): number {
+  #heldUntilMs(history: RecordHistory, held: Delivered, broker: string): number {
     if (held.lockMs === undefined) return -Infinity
-    const renewals = past.renewals.filter((one) => isAbout(one, held) && one.broker === broker)
+    const renewals = history.renewals.filter((one) => refersTo(one, held) && one.broker === broker)
     const lockedAtMs = Math.max(held.sentAtMs, ...renewals.map(({ sentAtMs }) => sentAtMs))
-    return Math.min(lockedAtMs + held.lockMs, this.#saidAtMs(past, held, ['release', 'return']))
+    return Math.min(
+      lockedAtMs + held.lockMs,
+      this.#acknowledgedAtMs(history, held, ['release', 'return']),
+    )
   }
 
   /** Returns when the member first sent one of these acknowledgement types for the delivery, or left the group. */
-  #saidAtMs(
-    past: RecordPast,
+  #acknowledgedAtMs(
+    history: RecordHistory,
     held: Delivered,
-    words: readonly SeenAcknowledgement['word'][],
+    acknowledgeTypes: readonly SeenAcknowledgement['acknowledgeType'][],
   ): number {
-    const said = past.said.filter((one) => isAbout(one, held) && words.includes(one.word))
+    const sent = history.acknowledgements.filter(
+      (one) => refersTo(one, held) && acknowledgeTypes.includes(one.acknowledgeType),
+    )
     const leftAtMs = held.lockMs === undefined ? undefined : this.#leftAtMs.get(held.member)
-    return Math.min(leftAtMs ?? Infinity, ...said.map(({ sentAtMs }) => sentAtMs))
+    return Math.min(leftAtMs ?? Infinity, ...sent.map(({ sentAtMs }) => sentAtMs))
   }
 
-  #pastOf(recordName: RecordName): RecordPast {
+  #historyOf(recordName: RecordName): RecordHistory {
     const known = this.#records.get(recordName)
     if (known !== undefined) return known
-    const past = { deliveries: [], said: [], renewals: [], closedAtMs: Infinity, isHandled: false }
-    this.#records.set(recordName, past)
-    return past
+    const history = {
+      deliveries: [],
+      acknowledgements: [],
+      renewals: [],
+      finishedAtMs: Infinity,
+      isHandled: false,
+    }
+    this.#records.set(recordName, history)
+    return history
   }
 
-  #violate(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     this.#violations.push({ rule, message })
   }
 }
 
-function isAbout(
+function refersTo(
   { member, deliveryCount }: SeenRequest & SeenAcknowledgement,
   held: Delivered,
 ): boolean {

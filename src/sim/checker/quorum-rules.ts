@@ -43,13 +43,13 @@ export interface QuorumView {
   readonly isOutdated?: true
 }
 
-interface Said {
+interface ReportedEpochs {
   readonly incarnation: number
   readonly epoch: number
   readonly earlier: number
 }
 
-export class QuorumRules {
+export class QuorumChecker {
   readonly #violate: (violation: Violation) => void
   readonly #leaders = new Map<number, string>()
   readonly #votes = new Map<string, string>()
@@ -57,7 +57,7 @@ export class QuorumRules {
    * For each node: the incarnation that sent the latest message, the highest epoch in any message, and the highest
    * epoch in the messages of earlier incarnations.
    */
-  readonly #saidEpochs = new Map<string, Said>()
+  readonly #reportedEpochs = new Map<string, ReportedEpochs>()
   readonly #epochStarts = new Map<
     number,
     { readonly startOffset: number; readonly after: number }
@@ -84,11 +84,11 @@ export class QuorumRules {
    * Records the epoch in a node's message. One incarnation may send its messages out of order, but a later incarnation
    * must know every epoch that an earlier one reported.
    */
-  epochSaid(node: string, incarnation: number, epoch: number): void {
-    const before = this.#saidEpochs.get(node) ?? { incarnation, epoch: 0, earlier: 0 }
+  epochReported(node: string, incarnation: number, epoch: number): void {
+    const before = this.#reportedEpochs.get(node) ?? { incarnation, epoch: 0, earlier: 0 }
     const earlier = before.incarnation === incarnation ? before.earlier : before.epoch
-    if (epoch < earlier) this.#broken('R2', `${node} reports epoch ${epoch} after ${earlier}`)
-    this.#saidEpochs.set(node, { incarnation, epoch: Math.max(epoch, before.epoch), earlier })
+    if (epoch < earlier) this.#report('R2', `${node} reports epoch ${epoch} after ${earlier}`)
+    this.#reportedEpochs.set(node, { incarnation, epoch: Math.max(epoch, before.epoch), earlier })
   }
 
   /** Records a granted vote. Pre-votes are not reported here. */
@@ -97,29 +97,29 @@ export class QuorumRules {
     const before = this.#votes.get(key)
     if (before === undefined) this.#votes.set(key, candidate)
     else if (before !== candidate)
-      this.#broken('R3', `${key} voted for ${before} and for ${candidate}`)
+      this.#report('R3', `${key} voted for ${before} and for ${candidate}`)
   }
 
   /** Checks the current state of all nodes, including dead voters. */
   observe(views: readonly QuorumView[]): void {
-    let hasNews = false
+    let hasChanged = false
     for (const view of views) {
       const before = this.#seen.get(view.node)
       if (before !== undefined && isSame(before, view)) continue
-      hasNews = true
+      hasChanged = true
       this.#checkNode(view, before?.incarnation === view.incarnation ? before : undefined)
       this.#seen.set(view.node, view)
     }
-    if (hasNews) this.#checkMajority(views)
+    if (hasChanged) this.#checkMajority(views)
   }
 
   #checkNode(view: QuorumView, before: QuorumView | undefined): void {
     const { node, epoch } = view
-    const said = this.#saidEpochs.get(node)?.epoch ?? 0
-    if (epoch < Math.max(said, before?.epoch ?? 0))
-      this.#broken('R2', `${node} is in epoch ${epoch} after ${said}`)
+    const reported = this.#reportedEpochs.get(node)?.epoch ?? 0
+    if (epoch < Math.max(reported, before?.epoch ?? 0))
+      this.#report('R2', `${node} is in epoch ${epoch} after ${reported}`)
     if (before !== undefined && view.highWatermark < before.highWatermark)
-      this.#broken(
+      this.#report(
         'R4',
         `the high watermark of ${node} went back from ${before.highWatermark} to ${view.highWatermark}`,
       )
@@ -128,7 +128,7 @@ export class QuorumRules {
     // those records.
     const isTruncated = before !== undefined && view.endOffset < before.durableOffset
     if (isTruncated && view.endOffset < view.highWatermark)
-      this.#broken(
+      this.#report(
         'R8',
         `${node} truncated to ${view.endOffset}, below high watermark ${view.highWatermark}`,
       )
@@ -150,7 +150,7 @@ export class QuorumRules {
       }
       if (known === undefined) this.#epochStarts.set(epoch, { startOffset, after })
       else if (known.startOffset !== startOffset || known.after !== after)
-        this.#broken(
+        this.#report(
           'R6',
           `${view.node} has epoch ${epoch} from ${startOffset} after ${after}, others from ${known.startOffset} after ${known.after}`,
         )
@@ -162,10 +162,10 @@ export class QuorumRules {
     const { node, epoch, highWatermark } = view
     const known = this.#leaders.get(epoch)
     if (known === undefined) this.#leaders.set(epoch, node)
-    else if (known !== node) this.#broken('R1', `${known} and ${node} lead epoch ${epoch}`)
+    else if (known !== node) this.#report('R1', `${known} and ${node} lead epoch ${epoch}`)
     const isNewest = Math.max(...this.#leaders.keys()) === epoch
     if (isNewest && view.endOffset < this.#committed.offset && this.#committed.epoch <= epoch)
-      this.#broken(
+      this.#report(
         'R7',
         `${node} leads epoch ${epoch} with log end ${view.endOffset}, below committed offset ${this.#committed.offset}`,
       )
@@ -174,12 +174,12 @@ export class QuorumRules {
     if (!hasMoved) return
     const lastEpoch = view.epochs.findLast((entry) => entry.startOffset < highWatermark)?.epoch
     if (lastEpoch !== epoch)
-      this.#broken(
+      this.#report(
         'R9',
         `${node} of epoch ${epoch} commits up to a record of epoch ${lastEpoch ?? -1}`,
       )
     if (this.#committed.epoch < epoch && highWatermark < this.#committed.offset)
-      this.#broken('R4', `${node} commits ${highWatermark} below ${this.#committed.offset}`)
+      this.#report('R4', `${node} commits ${highWatermark} below ${this.#committed.offset}`)
   }
 
   #checkMajority(views: readonly QuorumView[]): void {
@@ -191,7 +191,7 @@ export class QuorumRules {
     if (voters.length === 0 || voters.some(isMajority)) return
     const ends = views.map((view) => `${view.node}:${view.durableOffset}`).join(' ')
     const sets = voters.map((names) => names.join('+')).join(' or ')
-    this.#broken('R5', `${offset} is committed by ${sets}, durable ends are ${ends}`)
+    this.#report('R5', `${offset} is committed by ${sets}, durable ends are ${ends}`)
   }
 
   #checkImage(node: string, image: MetadataImage): void {
@@ -199,10 +199,10 @@ export class QuorumRules {
     const known = this.#images.get(image.offset)
     if (known === undefined) this.#images.set(image.offset, text)
     else if (known !== text)
-      this.#broken('R12', `${node} at ${image.offset} has ${text}, others ${known}`)
+      this.#report('R12', `${node} at ${image.offset} has ${text}, others ${known}`)
   }
 
-  #broken(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     this.#violate({ rule, message })
   }
 }

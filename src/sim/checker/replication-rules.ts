@@ -22,7 +22,7 @@ import {
   type TopicImage,
 } from '../../core/metadata/image/image.ts'
 import { type Violation } from './history.ts'
-import { ordered } from './image-text.ts'
+import { withSortedKeys } from './image-text.ts'
 
 /** The checker's view of one replica. For a dead node, this is its last known state. */
 export interface ReplicaView {
@@ -49,16 +49,16 @@ export interface UncleanRegistration {
 /** Returns the effective `min.insync.replicas` of a partition. */
 type MinIsrOf = (image: MetadataImage, partition: PartitionRegistration) => number
 
-export class ReplicationRules {
+export class ReplicationChecker {
   readonly #violate: (violation: Violation) => void
   readonly #minIsrOf: MinIsrOf
   readonly #highWatermarks = new Map<string, number>()
   /** The highest durable offset that each replica has ever had. */
-  readonly #mostDurable = new Map<string, number>()
+  readonly #maxDurableOffsets = new Map<string, number>()
   readonly #deletedTo = new Map<string, number>()
   readonly #uncleanWaiting: UncleanRegistration[] = []
   /** Views that have already been checked. A replica gets a new view object whenever it changes. */
-  readonly #known = new WeakSet<ReplicaView>()
+  readonly #seen = new WeakSet<ReplicaView>()
   readonly #uncleanEpochs = new Set<number>()
   #image: MetadataImage | undefined
   #isDeletionNew = false
@@ -104,8 +104,8 @@ export class ReplicationRules {
     if (image !== this.#image) this.#checkImage(image)
     this.#image = image
     this.#isDeletionNew = false
-    const changed = all.filter((view) => !this.#known.has(view))
-    for (const view of changed) this.#known.add(view)
+    const changed = all.filter((view) => !this.#seen.has(view))
+    for (const view of changed) this.#seen.add(view)
     const replicas = isAllNew
       ? all
       : all.filter((view) => changed.some((other) => isSamePartition(view, other)))
@@ -113,16 +113,16 @@ export class ReplicationRules {
       replicas.map((view) => [`${view.topicId}-${view.partition}@${view.node}`, view]),
     )
     for (const [target, { durableOffset }] of byReplica)
-      if (durableOffset > (this.#mostDurable.get(target) ?? 0))
-        this.#mostDurable.set(target, durableOffset)
+      if (durableOffset > (this.#maxDurableOffsets.get(target) ?? 0))
+        this.#maxDurableOffsets.set(target, durableOffset)
     for (const view of replicas) if (view.leader !== undefined) this.#checkLeader(view, byReplica)
     for (const view of replicas) if (view.startOffset > 0) this.#checkStart(view)
     for (const topic of image.topics.values())
       topic.partitions.forEach((registration, partition) => {
-        const isLookedAt =
+        const needsCheck =
           isAllNew ||
           changed.some((view) => isSamePartition(view, { topicId: topic.id, partition }))
-        if (!isLookedAt) return
+        if (!needsCheck) return
         const minIsr = this.#minIsrOf(image, registration)
         this.#checkMembers({ topic, registration, partition, minIsr }, byReplica)
       })
@@ -131,67 +131,76 @@ export class ReplicationRules {
   #checkImage(image: MetadataImage): void {
     for (const topic of image.topics.values())
       topic.partitions.forEach((registration, partition) => {
-        this.#checkShape(image, { topic, registration, partition })
+        this.#checkReplicaSets(image, { topic, registration, partition })
         const before = this.#image?.topics.get(topic.id)?.partitions[partition]
         if (before !== undefined && before !== registration)
-          this.#checkStep(`${topic.name}-${partition}`, before, registration)
+          this.#checkTransition(`${topic.name}-${partition}`, before, registration)
       })
     this.#checkUnclean(image)
   }
 
-  #checkShape(image: MetadataImage, target: RegisteredPartition): void {
+  #checkReplicaSets(image: MetadataImage, target: RegisteredPartition): void {
     const { registration, topic, partition } = target
     const { isr, elr, replicas, leader } = registration
     const name = `${topic.name}-${partition}`
     if (leader !== undefined && !isr.includes(leader))
-      this.#broken('P1', `${name}: leader ${leader} is not in ISR ${isr.join()}`)
+      this.#report('P1', `${name}: leader ${leader} is not in ISR ${isr.join()}`)
     if (![...isr, ...elr].every((id) => replicas.includes(id)))
-      this.#broken(
+      this.#report(
         'P1',
         `${name}: ISR ${isr.join()} or ELR ${elr.join()} is not a subset of replicas ${replicas.join()}`,
       )
     if (isr.some((id) => elr.includes(id)))
-      this.#broken('P1', `${name}: ISR ${isr.join()} and ELR ${elr.join()} overlap`)
+      this.#report('P1', `${name}: ISR ${isr.join()} and ELR ${elr.join()} overlap`)
     if (elr.length > 0 && isr.length >= this.#minIsrOf(image, registration))
-      this.#broken(
+      this.#report(
         'P1',
         `${name}: ELR ${elr.join()} is not empty, although ISR ${isr.join()} meets the minimum`,
       )
     for (const id of isr) {
       const broker = image.brokers.get(id)
-      if (isOut(broker))
-        this.#broken('P2', `${name}: broker ${id} is fenced or stopping and in ISR ${isr.join()}`)
+      if (isInactive(broker))
+        this.#report('P2', `${name}: broker ${id} is fenced or stopping and in ISR ${isr.join()}`)
     }
   }
 
-  #checkStep(name: string, before: PartitionRegistration, after: PartitionRegistration): void {
+  #checkTransition(
+    name: string,
+    before: PartitionRegistration,
+    after: PartitionRegistration,
+  ): void {
     if (after.partitionEpoch < before.partitionEpoch || after.leaderEpoch < before.leaderEpoch)
-      this.#broken(
+      this.#report(
         'P5',
         `${name}: epochs went back to ${after.leaderEpoch}/${after.partitionEpoch}`,
       )
     if (after.leader !== before.leader && after.leaderEpoch === before.leaderEpoch)
-      this.#broken(
+      this.#report(
         'P5',
         `${name}: new leader ${String(after.leader)} has the previous leader epoch`,
       )
-    this.#checkDeparture(name, before, after)
-    const isChanged = JSON.stringify(ordered(after)) !== JSON.stringify(ordered(before))
+    this.#checkReplicaRemoval(name, before, after)
+    const isChanged =
+      JSON.stringify(withSortedKeys(after)) !== JSON.stringify(withSortedKeys(before))
     if (isChanged && after.partitionEpoch === before.partitionEpoch)
-      this.#broken('P5', `${name}: changed within partition epoch ${after.partitionEpoch}`)
+      this.#report('P5', `${name}: changed within partition epoch ${after.partitionEpoch}`)
   }
 
   /** Checks only consecutive partition epochs, because a replica may be out of sync again in a later image. */
-  #checkDeparture(name: string, before: PartitionRegistration, after: PartitionRegistration): void {
-    const isLeft = before.replicas.some((id) => !after.replicas.includes(id))
-    if (!isLeft || after.partitionEpoch !== before.partitionEpoch + 1) return
+  #checkReplicaRemoval(
+    name: string,
+    before: PartitionRegistration,
+    after: PartitionRegistration,
+  ): void {
+    const hasRemoval = before.replicas.some((id) => !after.replicas.includes(id))
+    if (!hasRemoval || after.partitionEpoch !== before.partitionEpoch + 1) return
     if (after.leaderEpoch === before.leaderEpoch)
-      this.#broken('P11', `${name}: a replica was removed within leader epoch ${after.leaderEpoch}`)
-    const isBack = before.replicas.every(
+      this.#report('P11', `${name}: a replica was removed within leader epoch ${after.leaderEpoch}`)
+    const isRevert = before.replicas.every(
       (id) => after.replicas.includes(id) || before.addingReplicas.includes(id),
     )
-    if (!isBack && after.isr.length < after.replicas.length)
-      this.#broken(
+    if (!isRevert && after.isr.length < after.replicas.length)
+      this.#report(
         'P11',
         `${name}: a replica was removed, leaving only ISR ${after.isr.join()} of ${before.isr.join()}`,
       )
@@ -206,11 +215,11 @@ export class ReplicationRules {
       this.#uncleanWaiting.splice(index, 1)
       if (broker.epoch > waiting.brokerEpoch) continue
       for (const { topicId, partition } of waiting.partitions)
-        this.#checkIsOut(image, { topicId, partition, brokerId: waiting.brokerId })
+        this.#checkNotEligible(image, { topicId, partition, brokerId: waiting.brokerId })
     }
   }
 
-  #checkIsOut(
+  #checkNotEligible(
     image: MetadataImage,
     target: { readonly topicId: string; readonly partition: number; readonly brokerId: NodeId },
   ): void {
@@ -218,7 +227,7 @@ export class ReplicationRules {
       const registration = topic.partitions[target.partition]
       if (topic.id !== target.topicId || registration === undefined) continue
       if ([...registration.isr, ...registration.elr].includes(target.brokerId))
-        this.#broken(
+        this.#report(
           'P6',
           `${topic.name}-${target.partition}: unclean replica ${target.brokerId} is still in the ISR or ELR`,
         )
@@ -235,9 +244,9 @@ export class ReplicationRules {
       if (leader.highWatermark <= durable) continue
       // A replica that the controller has removed from the ISR may truncate corrupt records before its leader learns of
       // the removal. In that case, the offset that it had reached counts.
-      const had = Math.max(before, this.#mostDurable.get(`${key}@${id}`) ?? 0)
-      if (leader.highWatermark <= had && this.#isOut(topicId, partition, id)) continue
-      this.#broken(
+      const acknowledged = Math.max(before, this.#maxDurableOffsets.get(`${key}@${id}`) ?? 0)
+      if (leader.highWatermark <= acknowledged && this.#isRemoved(topicId, partition, id)) continue
+      this.#report(
         'P7',
         `${key}: ${view.node} has high watermark ${leader.highWatermark}, ${id} has ${durable} on disk`,
       )
@@ -249,13 +258,13 @@ export class ReplicationRules {
     const key = `${topicId}-${partition}`
     const highWatermark = this.#highWatermarks.get(key) ?? 0
     if (startOffset > highWatermark)
-      this.#broken(
+      this.#report(
         'P9',
         `${key}: ${node} starts at ${startOffset}, beyond high watermark ${highWatermark}`,
       )
   }
 
-  #isOut(topicId: string, partition: number, id: number): boolean {
+  #isRemoved(topicId: string, partition: number, id: number): boolean {
     for (const topic of this.#image?.topics.values() ?? []) {
       if (topic.id !== topicId) continue
       const { isr, elr } = topic.partitions[partition] ?? { isr: [], elr: [] }
@@ -276,30 +285,30 @@ export class ReplicationRules {
     for (const id of [...isr, ...elr]) {
       const durable = byReplica.get(`${key}@${id}`)?.durableOffset ?? 0
       if (durable < highWatermark)
-        this.#broken(
+        this.#report(
           'P4',
           `${key}: ${id} is in the ISR or ELR with ${durable} on disk, below high watermark ${highWatermark}`,
         )
     }
     const view = leader === undefined ? undefined : byReplica.get(`${key}@${leader}`)
-    const led = view?.leader
-    if (view === undefined || led?.epoch !== leaderEpoch) return
+    const leaderView = view?.leader
+    if (view === undefined || leaderView?.epoch !== leaderEpoch) return
     const deletedTo = this.#deletedTo.get(key) ?? 0
     if (view.startOffset < deletedTo)
-      this.#broken(
+      this.#report(
         'P10',
         `${key}: leader ${view.node} starts at ${view.startOffset}, but records were deleted up to ${deletedTo}`,
       )
     if (isr.length < target.minIsr) return
-    const missing = isr.filter((id) => !led.maximalIsr.includes(id))
+    const missing = isr.filter((id) => !leaderView.maximalIsr.includes(id))
     if (missing.length > 0)
-      this.#broken(
+      this.#report(
         'P3',
         `${key}: the maximal ISR of leader ${String(leader)} lacks ${missing.join()}`,
       )
   }
 
-  #broken(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     this.#violate({ rule, message })
   }
 }
@@ -317,6 +326,6 @@ function isSamePartition(
   return one.partition === other.partition && one.topicId === other.topicId
 }
 
-function isOut(broker: BrokerRegistration | undefined): boolean {
+function isInactive(broker: BrokerRegistration | undefined): boolean {
   return broker === undefined || broker.isFenced || broker.inControlledShutdown
 }

@@ -42,15 +42,15 @@ export type TransactionEvent =
       readonly incarnationId: string
       readonly atMs: number
       readonly highWatermarks: ReadonlyMap<string, number>
-    } & ProducerName)
+    } & ProducerIncarnation)
   /** A broker accepted a producer's request: a write, an offset commit, or the end of a transaction. */
   | ({
       readonly type: 'acted'
       readonly sentAtMs: number
-      readonly what: string
+      readonly api: string
       /** For a write: the end offset according to the response. `partition` is a key of `highWatermarks`. */
       readonly written?: { readonly partition: string; readonly endOffset: number }
-    } & ProducerName)
+    } & ProducerIncarnation)
   /** The final read_committed read of a partition. */
   | {
       readonly type: 'read-at-last'
@@ -59,7 +59,7 @@ export type TransactionEvent =
     }
 
 /** A transactional producer in one epoch. */
-export interface ProducerName {
+export interface ProducerIncarnation {
   readonly transactionalId: string
   readonly producerId: number
   readonly producerEpoch: number
@@ -77,44 +77,44 @@ type EventOf<T extends TransactionEvent['type']> = Extract<TransactionEvent, { r
 
 const violationCountMax = 20
 
-export class TransactionRules {
+export class TransactionChecker {
   readonly #transactions = new Map<string, Transaction>()
   readonly #writers = new Map<string, string>()
   readonly #copies = new Map<string, string[]>()
-  readonly #got = new Map<PartitionName, Map<number, string>>()
-  readonly #last = new Map<PartitionName, Map<number, string>>()
-  readonly #began = new Map<string, EventOf<'began'>[]>()
+  readonly #reads = new Map<PartitionName, Map<number, string>>()
+  readonly #finalReads = new Map<PartitionName, Map<number, string>>()
+  readonly #initializations = new Map<string, EventOf<'began'>[]>()
   readonly #violations: Violation[] = []
 
   observe(event: TransactionEvent): void {
     switch (event.type) {
       case 'wrote':
-        this.#of(event.transaction).values.push(event.value)
+        this.#transactionOf(event.transaction).values.push(event.value)
         this.#writers.set(event.value, event.transaction)
         return
       case 'ending':
-        this.#of(event.transaction).isEnding = true
+        this.#transactionOf(event.transaction).isEnding = true
         return
       case 'ended':
-        this.#of(event.transaction).outcome = event.outcome
+        this.#transactionOf(event.transaction).outcome = event.outcome
         return
       case 'got':
-        this.#gotRecords(event)
+        this.#onRead(event)
         return
       case 'copied':
         this.#copies.set(event.value, [...(this.#copies.get(event.value) ?? []), event.copy])
         return
       case 'began':
-        this.#began.set(event.transactionalId, [
-          ...(this.#began.get(event.transactionalId) ?? []),
+        this.#initializations.set(event.transactionalId, [
+          ...(this.#initializations.get(event.transactionalId) ?? []),
           event,
         ])
         return
       case 'acted':
-        this.#acted(event)
+        this.#onAccepted(event)
         return
       case 'read-at-last':
-        this.#last.set(event.partition, byOffset(event.records))
+        this.#finalReads.set(event.partition, byOffset(event.records))
         return
     }
   }
@@ -123,57 +123,59 @@ export class TransactionRules {
    * Returns all violations. Call it after the last event. Every record in the `mustBeCopied` partitions needs a copy.
    */
   finish(mustBeCopied: ReadonlySet<PartitionName> = new Set()): readonly Violation[] {
-    const present = new Set([...this.#last.values()].flatMap((records) => [...records.values()]))
+    const present = new Set(
+      [...this.#finalReads.values()].flatMap((records) => [...records.values()]),
+    )
     for (const [name, { values, outcome }] of this.#transactions) {
       const found = values.filter((value) => present.has(value))
       const missing = values.find((value) => !present.has(value))
       if (outcome === 'aborted' && found.length > 0)
-        this.#violated('G1a', `${name} was aborted, but ${found.join()} is visible`)
+        this.#report('G1a', `${name} was aborted, but ${found.join()} is visible`)
       else if (found.length > 0 && missing !== undefined)
-        this.#violated('T1', `${name} is partly visible: ${found.join()} without ${missing}`)
+        this.#report('T1', `${name} is partly visible: ${found.join()} without ${missing}`)
       else if (outcome === 'committed' && missing !== undefined)
-        this.#violated('L1', `${name} was committed, but ${missing} is missing`)
+        this.#report('L1', `${name} was committed, but ${missing} is missing`)
     }
-    for (const [partition, records] of this.#got)
+    for (const [partition, records] of this.#reads)
       for (const [offset, value] of records) {
-        const found = this.#last.get(partition)?.get(offset)
+        const found = this.#finalReads.get(partition)?.get(offset)
         const isAborted = this.#outcomeOf(value) === 'aborted'
         if (found !== value && !isAborted)
-          this.#violated('L10', `${partition}@${offset} was ${value} and is ${found ?? 'gone'}`)
+          this.#report('L10', `${partition}@${offset} was ${value} and is ${found ?? 'gone'}`)
       }
     for (const partition of mustBeCopied)
-      for (const value of this.#last.get(partition)?.values() ?? []) {
+      for (const value of this.#finalReads.get(partition)?.values() ?? []) {
         const copies = (this.#copies.get(value) ?? []).filter((copy) => present.has(copy))
         if (copies.length !== 1)
-          this.#violated('T4', `${value} has ${copies.length} copies: ${copies.join()}`)
+          this.#report('T4', `${value} has ${copies.length} copies: ${copies.join()}`)
       }
     this.#checkCycles(present)
-    for (const began of this.#began.values()) this.#checkStaysFenced(began)
+    for (const began of this.#initializations.values()) this.#checkStaysFenced(began)
     return this.#violations
   }
 
-  #gotRecords({ partition, records, transaction }: EventOf<'got'>): void {
-    const known = this.#got.get(partition) ?? new Map<number, string>()
-    this.#got.set(partition, known)
+  #onRead({ partition, records, transaction }: EventOf<'got'>): void {
+    const known = this.#reads.get(partition) ?? new Map<number, string>()
+    this.#reads.set(partition, known)
     for (const { offset, value } of records) {
       known.set(offset, value)
       const writer = this.#writers.get(value)
       if (writer === undefined) continue
-      if (transaction !== undefined) this.#of(transaction).readFrom.add(writer)
-      const { outcome, isEnding } = this.#of(writer)
+      if (transaction !== undefined) this.#transactionOf(transaction).readFrom.add(writer)
+      const { outcome, isEnding } = this.#transactionOf(writer)
       if (outcome === 'aborted')
-        this.#violated(
+        this.#report(
           'G1a',
           `${partition}@${offset} returned ${value} of ${writer}, which had been aborted`,
         )
       else if (!isEnding)
-        this.#violated('G1b', `${partition}@${offset} returned ${value} while ${writer} was open`)
+        this.#report('G1b', `${partition}@${offset} returned ${value} while ${writer} was open`)
     }
   }
 
-  #acted(acted: EventOf<'acted'>): void {
-    const { transactionalId, producerId, producerEpoch, sentAtMs, what } = acted
-    const next = this.#began
+  #onAccepted(acted: EventOf<'acted'>): void {
+    const { transactionalId, producerId, producerEpoch, sentAtMs, api } = acted
+    const next = this.#initializations
       .get(transactionalId)
       ?.find(
         (began) =>
@@ -183,9 +185,9 @@ export class TransactionRules {
           !wasWrittenBefore(acted, began),
       )
     if (next !== undefined)
-      this.#violated(
+      this.#report(
         'T2',
-        `a ${what} request of ${transactionalId} was accepted in epoch ${producerEpoch}, after epoch ${next.producerEpoch} had started`,
+        `a ${api} request of ${transactionalId} was accepted in epoch ${producerEpoch}, after epoch ${next.producerEpoch} had started`,
       )
   }
 
@@ -196,27 +198,27 @@ export class TransactionRules {
         return producerId === newer.producerId && incarnationId !== newer.incarnationId
       })
       const older = others.filter(({ producerEpoch }) => producerEpoch <= newer.producerEpoch)
-      const back = others.find(({ producerEpoch, incarnationId }) => {
+      const revived = others.find(({ producerEpoch, incarnationId }) => {
         const wasFenced = older.some((one) => one.incarnationId === incarnationId)
         return wasFenced && producerEpoch >= newer.producerEpoch
       })
-      if (back === undefined) continue
-      const message = `an instance of ${back.transactionalId} was fenced in epoch ${newer.producerEpoch}, and got epoch ${back.producerEpoch}`
-      this.#violated('T6', message)
+      if (revived === undefined) continue
+      const message = `an instance of ${revived.transactionalId} was fenced in epoch ${newer.producerEpoch}, and got epoch ${revived.producerEpoch}`
+      this.#report('T6', message)
     }
   }
 
   /** Searches the read-from graph of the committed transactions for a cycle. */
   #checkCycles(present: ReadonlySet<string>): void {
-    const counts = (name: string): boolean =>
+    const isCommitted = (name: string): boolean =>
       this.#transactions.get(name)?.values.some((value) => present.has(value)) === true
     const done = new Set<string>()
     for (const start of this.#transactions.keys()) {
       const path: { readonly name: string; readonly next: Iterator<string> }[] = []
       const enter = (name: string): void => {
-        if (done.has(name) || !counts(name)) return
+        if (done.has(name) || !isCommitted(name)) return
         done.add(name)
-        path.push({ name, next: this.#of(name).readFrom.values() })
+        path.push({ name, next: this.#transactionOf(name).readFrom.values() })
       }
       enter(start)
       for (let last = path.at(-1); last !== undefined; last = path.at(-1)) {
@@ -228,7 +230,7 @@ export class TransactionRules {
         const { value } = next
         if (path.some(({ name }) => name === value) && value !== last.name) {
           const names = path.slice(path.findIndex(({ name }) => name === value))
-          this.#violated('G1c', `read cycle: ${names.map(({ name }) => name).join(' read from ')}`)
+          this.#report('G1c', `read cycle: ${names.map(({ name }) => name).join(' read from ')}`)
         } else enter(value)
       }
     }
@@ -238,7 +240,7 @@ export class TransactionRules {
     return this.#transactions.get(this.#writers.get(value) ?? '')?.outcome
   }
 
-  #of(name: string): Transaction {
+  #transactionOf(name: string): Transaction {
     let transaction = this.#transactions.get(name)
     if (transaction === undefined) {
       transaction = { values: [], readFrom: new Set(), isEnding: false, outcome: undefined }
@@ -247,7 +249,7 @@ export class TransactionRules {
     return transaction
   }
 
-  #violated(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     if (this.#violations.length < violationCountMax) this.#violations.push({ rule, message })
   }
 }

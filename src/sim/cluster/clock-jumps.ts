@@ -7,13 +7,13 @@ import { type ClusterNode, type SimCluster } from '../sim-cluster.ts'
 
 const jumpMsMin = 1000
 const jumpMsMax = 3_600_000
-const stayMsMax = 4000
+const durationMsMax = 4000
 
 export class ClockJumps {
   readonly #cluster: SimCluster
   readonly #random: Random
   readonly #baseSkewsMs: ReadonlyMap<ClusterNode, number>
-  #isOver = false
+  #isStopped = false
   #count = 0
 
   constructor(cluster: SimCluster, random: Random) {
@@ -28,33 +28,33 @@ export class ClockJumps {
   }
 
   /** Injects jumps at a mean interval of `pauseMs` until `stop` is called. */
-  begin(pauseMs: number): void {
+  start(pauseMs: number): void {
     this.#cluster.scheduler.after(pauseMs * (0.2 + 1.6 * this.#random.next()), () => {
-      if (this.#isOver) return
+      if (this.#isStopped) return
       this.#jump()
-      this.begin(pauseMs)
+      this.start(pauseMs)
     })
   }
 
   /** Restores all clocks, and injects no more jumps. */
-  end(): void {
-    this.#isOver = true
+  stop(): void {
+    this.#isStopped = true
     this.#restore(this.#cluster.nodes)
   }
 
   #jump(): void {
     const { nodes, scheduler, telemetry } = this.#cluster
     const one = nodes[this.#random.below(nodes.length)]
-    const hit = this.#random.chance(0.5) || one === undefined ? nodes : [one]
+    const affected = this.#random.chance(0.5) || one === undefined ? nodes : [one]
     const sizeMs = Math.round(jumpMsMin * (jumpMsMax / jumpMsMin) ** this.#random.next())
     const jumpMs = this.#random.chance(0.6) ? sizeMs : -sizeMs
     this.#count += 1
-    for (const node of hit) {
+    for (const node of affected) {
       node.machine.wallSkewMs = this.#baseSkewMs(node) + jumpMs
       telemetry.note(node.host, `fault: wall clock jumps by ${jumpMs} ms`)
     }
-    scheduler.after(this.#random.next() * stayMsMax, () => {
-      this.#restore(hit)
+    scheduler.after(this.#random.next() * durationMsMax, () => {
+      this.#restore(affected)
     })
   }
 

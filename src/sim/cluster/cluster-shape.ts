@@ -56,7 +56,7 @@ export interface ClusterShape extends NodesShape {
   /** If set, the workload's topics are compacted with these settings, and its records have keys. */
   readonly compaction?: {
     /** No tombstone expires during the run. */
-    readonly tombstonesStay: boolean
+    readonly keepsTombstones: boolean
     readonly topicConfig: Readonly<Record<string, string>>
   }
   /** If set, records of the workload's topics are deleted, both by retention with these settings and by a client. */
@@ -75,12 +75,12 @@ export interface ClusterShape extends NodesShape {
   /** Whether voters are removed from the metadata quorum and added back during the run. */
   readonly hasVoterChanges: boolean
   /** Whether an operator tries to add partitions to the coordinators' internal topics during the run. */
-  readonly hasGrowth: boolean
+  readonly hasCoordinatorGrowth: boolean
   /** Mean interval between two sends of a producer, in ms. */
   readonly sendPauseMs: number
   readonly resetChance: number
   /** Multiplier for disk latency. On slow disks, nearly every fault interrupts a write. */
-  readonly diskSlowness: number
+  readonly diskLatencyFactor: number
 }
 
 const everyKind: readonly FaultKind[] = [
@@ -98,12 +98,12 @@ const everyKind: readonly FaultKind[] = [
 ]
 
 /** Faults that can lose acknowledged records with `log.flush=interval`. */
-const takesUnsynced: readonly FaultKind[] = ['power-loss', 'power-loss-all', 'disk-error']
+const unsyncedLossFaults: readonly FaultKind[] = ['power-loss', 'power-loss-all', 'disk-error']
 
-const both = ['broker', 'controller'] as const
+const combinedRoles = ['broker', 'controller'] as const
 
 /** Draws a configuration without compaction or deletion, so that a checker can require every record. */
-export function keepingShape(random: Random): ClusterShape {
+export function shapeWithoutDeletion(random: Random): ClusterShape {
   const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } = clusterShape(random)
   delete shape.compaction
   delete shape.deletion
@@ -114,22 +114,22 @@ export function keepingShape(random: Random): ClusterShape {
 export function clusterShape(random: Random): ClusterShape {
   const moves = random.fork('reassignments')
   const hasReassignments = moves.chance(0.3)
-  const more = hasReassignments && moves.chance(0.7) ? brokers(7) : []
-  const nodes = [...plannedNodes(random), ...more]
+  const extraBrokers = hasReassignments && moves.chance(0.7) ? brokers(7) : []
+  const nodes = [...plannedNodes(random), ...extraBrokers]
   const brokerCount = nodes.filter(({ roles }) => roles.includes('broker')).length
   const controllerCount = nodes.filter(({ roles }) => roles.includes('controller')).length
-  const isSpread = random.fork('directories').chance(0.3)
+  const hasTwoDirectories = random.fork('directories').chance(0.3)
   const isInterval = random.fork('flush').chance(0.2)
   const flush = isInterval
     ? { 'log.flush': 'interval', 'log.flush.interval.ms': String(10 + random.below(1000)) }
     : {}
   const compaction = plannedCompaction(random.fork('compaction'))
   const deletion = compaction === undefined ? plannedDeletion(random.fork('deletion')) : undefined
-  const rot = isInterval ? undefined : plannedRot(random.fork('rot'))
+  const bitRot = isInterval ? undefined : plannedBitRot(random.fork('rot'))
   const clocks = random.fork('clocks')
   return {
     nodes,
-    ...(rot !== undefined && { rot }),
+    ...(bitRot !== undefined && { rot: bitRot }),
     ...(clocks.chance(0.4) && { clockPauseMs: 500 + clocks.below(3000) }),
     ...(compaction !== undefined && { compaction }),
     ...(deletion !== undefined && { deletion }),
@@ -137,19 +137,22 @@ export function clusterShape(random: Random): ClusterShape {
       ...plannedSettings(random),
       ...flush,
       ...snapshotSettings(random.fork('snapshots')),
-      ...rotSettings(rot),
+      ...bitRotSettings(bitRot),
       // With fewer than two in-sync replicas, one disk failure can lose committed records.
       ...(hasReassignments && { 'min.insync.replicas': '2' }),
       ...(hasReassignments && throttleSettings(random.fork('throttles'))),
       ...(compaction !== undefined && { 'log.cleaner.backoff.ms': '100' }),
       ...(deletion !== undefined && { 'log.retention.check.interval.ms': '200' }),
-      ...(isSpread && { 'log.dir.ballast.bytes': '65536', ...moveSettings(random.fork('moves')) }),
+      ...(hasTwoDirectories && {
+        'log.dir.ballast.bytes': '65536',
+        ...logMoveSettings(random.fork('moves')),
+      }),
     },
-    directories: isSpread ? ['/data', '/more'] : ['/data'],
+    directories: hasTwoDirectories ? ['/data', '/more'] : ['/data'],
     partitionCounts: random.chance(0.3) ? [1, 2] : [1 + random.below(3)],
     replicationFactor: Math.min(3, brokerCount),
     faultKinds: everyKind.filter(
-      (kind) => random.chance(0.5) && !(isInterval && takesUnsynced.includes(kind)),
+      (kind) => random.chance(0.5) && !(isInterval && unsyncedLossFaults.includes(kind)),
     ),
     faultPauseMs: 200 + random.below(1500),
     faultsMs: 3000 + random.below(5000),
@@ -157,7 +160,7 @@ export function clusterShape(random: Random): ClusterShape {
     hasTopicChurn: random.chance(0.3),
     hasReassignments,
     hasVoterChanges: controllerCount >= 3 && random.fork('voters').chance(0.35),
-    hasGrowth: random.fork('growth').chance(0.15),
+    hasCoordinatorGrowth: random.fork('growth').chance(0.15),
     sendPauseMs: 10 + random.below(100),
     delays: {
       usualMs: [0.2, 1, 5][random.below(3)] ?? 1,
@@ -165,26 +168,26 @@ export function clusterShape(random: Random): ClusterShape {
       slowMsMax: 50 + random.below(500),
     },
     resetChance: random.chance(0.5) ? random.next() * 0.02 : 0,
-    diskSlowness: [1, 10, 50, 150][random.below(4)] ?? 1,
+    diskLatencyFactor: [1, 10, 50, 150][random.below(4)] ?? 1,
   }
 }
 
-function plannedRot(random: Random): ClusterShape['rot'] {
+function plannedBitRot(random: Random): ClusterShape['rot'] {
   if (!random.chance(0.4)) return undefined
   return { pauseMs: 100 + random.below(600), scrubMs: 1000 + random.below(3000) }
 }
 
 function plannedCompaction(random: Random): ClusterShape['compaction'] {
   if (!random.chance(0.25)) return undefined
-  const tombstonesStay = random.chance(0.5)
+  const keepsTombstones = random.chance(0.5)
   return {
-    tombstonesStay,
+    keepsTombstones,
     topicConfig: {
       'cleanup.policy': 'compact',
       'segment.bytes': '16384',
       'segment.ms': String(100 + random.below(900)),
       'min.cleanable.dirty.ratio': '0.01',
-      'delete.retention.ms': tombstonesStay ? '86400000' : String(random.below(1000)),
+      'delete.retention.ms': keepsTombstones ? '86400000' : String(random.below(1000)),
     },
   }
 }
@@ -199,12 +202,12 @@ function plannedDeletion(random: Random): ClusterShape['deletion'] {
   }
   const awaitsRetention = topicConfig['retention.ms'] !== '-1' && random.chance(0.4)
   // Brokers assign the timestamps in this case, and their clocks may jump.
-  const byBrokers = awaitsRetention ? { 'message.timestamp.type': 'LogAppendTime' } : {}
-  return { topicConfig: { ...topicConfig, ...byBrokers }, awaitsRetention }
+  const appendTime = awaitsRetention ? { 'message.timestamp.type': 'LogAppendTime' } : {}
+  return { topicConfig: { ...topicConfig, ...appendTime }, awaitsRetention }
 }
 
 /** Throttles log directory moves in some seeds, so that faults occur during a move. */
-function moveSettings(random: Random): Readonly<Record<string, string>> {
+function logMoveSettings(random: Random): Readonly<Record<string, string>> {
   const bytes = random.chance(0.5) ? '-1' : String(10_000 + random.below(100_000))
   return { 'replica.alter.log.dirs.io.max.bytes.per.second': bytes }
 }
@@ -231,16 +234,17 @@ function throttleSettings(random: Random): Readonly<Record<string, string>> {
 }
 
 /** Disables the tail cache, so that most reads go to the disk. */
-function rotSettings(rot: ClusterShape['rot']): Readonly<Record<string, string>> {
-  if (rot === undefined) return {}
-  return { 'log.scrub.interval.ms': String(rot.scrubMs), 'log.tail.cache.bytes': '0' }
+function bitRotSettings(bitRot: ClusterShape['rot']): Readonly<Record<string, string>> {
+  if (bitRot === undefined) return {}
+  return { 'log.scrub.interval.ms': String(bitRot.scrubMs), 'log.tail.cache.bytes': '0' }
 }
 
 function plannedNodes(random: Random): readonly PlannedNode[] {
   const draw = random.below(10)
-  if (draw < 7) return [1, 2, 3].map((id) => ({ id, roles: both }))
-  if (draw === 7) return [1, 2, 3, 4].map((id) => ({ id, roles: id < 4 ? both : ['broker'] }))
-  if (draw === 8) return [{ id: 1, roles: both }, ...brokers(2, 3)]
+  if (draw < 7) return [1, 2, 3].map((id) => ({ id, roles: combinedRoles }))
+  if (draw === 7)
+    return [1, 2, 3, 4].map((id) => ({ id, roles: id < 4 ? combinedRoles : ['broker'] }))
+  if (draw === 8) return [{ id: 1, roles: combinedRoles }, ...brokers(2, 3)]
   return [...[1, 2, 3].map((id) => ({ id, roles: ['controller'] as const })), ...brokers(4, 5, 6)]
 }
 

@@ -14,12 +14,12 @@ import { type Leader } from '../../core/replica/leader.ts'
 import { type NodeInternals } from '../../engine/node/node.ts'
 import { type HostedPartition } from '../../engine/partitions/hosted-partition.ts'
 import { type Violation } from '../checker/history.ts'
-import { QuorumRules, type QuorumView } from '../checker/quorum-rules.ts'
-import { ReplicationRules, type ReplicaView } from '../checker/replication-rules.ts'
+import { QuorumChecker, type QuorumView } from '../checker/quorum-rules.ts'
+import { ReplicationChecker, type ReplicaView } from '../checker/replication-rules.ts'
 import { type ClusterNode, hostOf, type SimCluster } from '../sim-cluster.ts'
 import { type ServedRequest } from '../sim-connection.ts'
 
-interface LookedAt {
+interface Inspection {
   readonly node: ClusterNode['node']
   readonly incarnation: number
   readonly entryCount: number
@@ -27,9 +27,9 @@ interface LookedAt {
 /** An offset beyond the end of every log. */
 const logEnd = offset(Number.MAX_SAFE_INTEGER)
 
-export class ClusterWatch {
-  readonly #quorum: QuorumRules
-  readonly #replication: ReplicationRules
+export class ClusterMonitor {
+  readonly #quorum: QuorumChecker
+  readonly #replication: ReplicationChecker
   readonly #quorumViews = new Map<string, QuorumView>()
   readonly #replicaViews = new Map<string, ReplicaView>()
   readonly #halted = new Set<string>()
@@ -42,16 +42,16 @@ export class ClusterWatch {
   /** Cached keys of `#replicaViews`. Rebuilding them after each event would take longer than all the comparisons. */
   readonly #keys = new WeakMap<HostedPartition, string>()
   /** By host: the node that was last inspected, and its process's entry count at that time. */
-  readonly #lookedAt = new Map<string, LookedAt>()
-  #lookedImage: MetadataImage | undefined
+  readonly #inspections = new Map<string, Inspection>()
+  #inspectedImage: MetadataImage | undefined
   readonly #voterNames = new WeakMap<VoterSet, readonly string[]>()
   #image: MetadataImage | undefined
   /** Whether anything has changed since the replication checker last ran. */
-  #hasNews = false
+  #hasReplicaChanges = false
 
   constructor(violate: (violation: Violation) => void) {
-    this.#quorum = new QuorumRules(violate)
-    this.#replication = new ReplicationRules(violate, minIsrOf)
+    this.#quorum = new QuorumChecker(violate)
+    this.#replication = new ReplicationChecker(violate, minIsrOf)
   }
 
   /** Returns the newest committed image that any node has had. */
@@ -75,40 +75,40 @@ export class ClusterWatch {
     const id = this.#image?.topicIds.get(topic)
     if (id === undefined) return
     this.#replication.deleted(id, partition, before)
-    this.#hasNews = true
+    this.#hasReplicaChanges = true
   }
 
   /** Inspects all nodes and runs the checkers. Called after each event. */
-  look(cluster: SimCluster): void {
-    const imageBefore = this.#lookedImage
-    this.#lookedImage = this.#image
+  inspect(cluster: SimCluster): void {
+    const imageBefore = this.#inspectedImage
+    this.#inspectedImage = this.#image
     let hasChanged = false
     for (const node of cluster.nodes) {
       if (!this.#hasRun(node) && this.#image === imageBefore) continue
-      this.#lookAt(node, cluster.partsOf(node))
+      this.#inspectNode(node, cluster.partsOf(node))
       hasChanged = true
     }
     if (!hasChanged) return
     this.#quorum.observe([...this.#quorumViews.values()])
-    if (this.#image === undefined || !this.#hasNews) return
+    if (this.#image === undefined || !this.#hasReplicaChanges) return
     this.#replication.observe(this.#image, [...this.#replicaViews.values()])
-    this.#hasNews = false
+    this.#hasReplicaChanges = false
   }
 
   /** Updates the newest image without running the checkers. */
-  findImage(cluster: SimCluster): void {
-    for (const node of cluster.nodes) this.#takeImage(cluster.partsOf(node)?.metadata.current())
+  refreshImage(cluster: SimCluster): void {
+    for (const node of cluster.nodes) this.#updateImage(cluster.partsOf(node)?.metadata.current())
   }
 
   /** Inspects a response that a node is about to send. */
   onResponse({ host, api, request, outcome }: ServedRequest): void {
     if (!outcome.ok) return
     const { value } = outcome
-    const said = (value as Partial<VoteResponse>).leader?.epoch
+    const reportedEpoch = (value as Partial<VoteResponse>).leader?.epoch
     // A node whose disk has failed is about to stop, so the epochs that it reports are ignored.
-    if (said !== undefined && !this.#halted.has(host)) {
+    if (reportedEpoch !== undefined && !this.#halted.has(host)) {
       const incarnation = this.#incarnations.get(host) ?? 0
-      this.#quorum.epochSaid(host, incarnation, said)
+      this.#quorum.epochReported(host, incarnation, reportedEpoch)
     }
     if (api === 'vote') {
       const requested = request as VoteRequest
@@ -129,14 +129,14 @@ export class ClusterWatch {
   /** Whether the node has run code, started or stopped since the last inspection. */
   #hasRun({ host, machine, node, incarnation }: ClusterNode): boolean {
     const entryCount = machine.process()?.entryCount ?? 0
-    const before = this.#lookedAt.get(host)
+    const before = this.#inspections.get(host)
     const isSame = before?.node === node && before?.incarnation === incarnation
     if (isSame && before.entryCount === entryCount) return false
-    this.#lookedAt.set(host, { node, incarnation, entryCount })
+    this.#inspections.set(host, { node, incarnation, entryCount })
     return true
   }
 
-  #lookAt(node: ClusterNode, deps: NodeInternals | undefined): void {
+  #inspectNode(node: ClusterNode, deps: NodeInternals | undefined): void {
     this.#incarnations.set(node.host, node.incarnation)
     const before = this.#quorumViews.get(node.host)
     if (deps === undefined) {
@@ -155,13 +155,13 @@ export class ClusterWatch {
     if (!isHalted) this.#quorumViews.set(node.host, this.#quorumViewOf(node, deps))
     else if (before?.isLeader === true)
       this.#quorumViews.set(node.host, { ...before, isLeader: false })
-    this.#takeImage(deps.metadata.current())
+    this.#updateImage(deps.metadata.current())
     if (!this.#isRegistered(node)) return
-    for (const hosted of deps.hosted()) this.#lookAtReplica(node.planned.id, hosted)
+    for (const hosted of deps.hosted()) this.#inspectReplica(node.planned.id, hosted)
   }
 
   /** Most events leave most replicas unchanged. Their views are kept, so that the checker skips them. */
-  #lookAtReplica(node: number, hosted: HostedPartition): void {
+  #inspectReplica(node: number, hosted: HostedPartition): void {
     const { topicId, partition, log } = hosted
     const key = this.#keys.get(hosted) ?? `${topicId}-${partition}@${node}`
     this.#keys.set(hosted, key)
@@ -173,13 +173,13 @@ export class ClusterWatch {
     if (isSame && isSameLeader(before.leader, leader)) return
     const view = { node, topicId, partition, startOffset, durableOffset }
     this.#replicaViews.set(key, leader === undefined ? view : { ...view, leader })
-    this.#hasNews = true
+    this.#hasReplicaChanges = true
   }
 
-  #takeImage(image: MetadataImage | undefined): void {
+  #updateImage(image: MetadataImage | undefined): void {
     if (image === undefined || image.offset <= (this.#image?.offset ?? -1)) return
     this.#image = image
-    this.#hasNews = true
+    this.#hasReplicaChanges = true
   }
 
   /** A quorum restart within one process, after its disk was full, also counts as a new incarnation. */
@@ -226,7 +226,7 @@ export class ClusterWatch {
       if (view.node === node && view.leader !== undefined) {
         const { topicId, partition, startOffset, durableOffset } = view
         this.#replicaViews.set(key, { node, topicId, partition, startOffset, durableOffset })
-        this.#hasNews = true
+        this.#hasReplicaChanges = true
       }
   }
 }

@@ -12,7 +12,7 @@ import {
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { partitionsOf } from './final-state.ts'
-import { type Onlooker, type SideJob } from './side-work.ts'
+import { type SeedObserver, type BackgroundJob } from './side-work.ts'
 
 const topics = [offsetsTopic, transactionsTopic, shareStateTopic, scheduledTopic]
 const timeoutMs = 1000
@@ -21,11 +21,11 @@ const timeoutMs = 1000
 export function coordinatorGrowth(
   { admin }: ClusterClient,
   random: Random,
-  { image, count }: Onlooker,
-): SideJob {
+  { image, count }: SeedObserver,
+): BackgroundJob {
   const sizes = new Map<string, number>()
   // Checks the metadata image, because the response may be lost.
-  const look = (): void => {
+  const checkUnchanged = (): void => {
     const partitions = partitionsOf(image())
     for (const name of topics) {
       const size = partitions.filter(({ topic }) => topic === name).length
@@ -35,8 +35,8 @@ export function coordinatorGrowth(
     }
   }
   return {
-    act: async () => {
-      look()
+    runOnce: async () => {
+      checkUnchanged()
       const present = topics.filter((name) => sizes.has(name))
       const choice = present.length > 0 ? present : topics
       const topic = choice[random.below(choice.length)] ?? offsetsTopic
@@ -48,7 +48,7 @@ export function coordinatorGrowth(
       }
     },
     close: async () => {
-      look()
+      checkUnchanged()
       return Promise.resolve()
     },
   }

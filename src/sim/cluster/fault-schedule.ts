@@ -21,7 +21,7 @@ export class FaultSchedule {
   readonly #shape: ClusterShape
   readonly #random: Random
   readonly #counts = new Map<string, number>()
-  readonly #brittle: ClusterNode | undefined
+  readonly #faultyNode: ClusterNode | undefined
   readonly #rotRandom: Random
   readonly #clocks: ClockJumps
   /**
@@ -33,7 +33,7 @@ export class FaultSchedule {
   /** Nodes in controlled shutdown, which cannot be cancelled, with the incarnation that is shutting down. */
   readonly #stopping = new Map<ClusterNode, number>()
   /** The log directory whose disk may fail. The broker's other directories stay online. */
-  readonly #brittleDirectory: string
+  readonly #faultyDirectory: string
 
   constructor(cluster: SimCluster, shape: ClusterShape, random: Random) {
     this.#cluster = cluster
@@ -41,9 +41,9 @@ export class FaultSchedule {
     this.#random = random
     this.#rotRandom = random.fork('rot')
     this.#clocks = new ClockJumps(cluster, random.fork('clocks'))
-    this.#brittle = cluster.nodes[random.below(cluster.nodes.length)]
+    this.#faultyNode = cluster.nodes[random.below(cluster.nodes.length)]
     const { directories } = shape
-    this.#brittleDirectory = directories[random.fork('directory').below(directories.length)] ?? ''
+    this.#faultyDirectory = directories[random.fork('directory').below(directories.length)] ?? ''
   }
 
   /** Returns the number of injected faults by kind. */
@@ -56,10 +56,10 @@ export class FaultSchedule {
     const { scheduler } = this.#cluster
     const endAtMs = scheduler.nowMs() + this.#shape.faultsMs
     this.#scheduleBitRot()
-    if (this.#shape.clockPauseMs !== undefined) this.#clocks.begin(this.#shape.clockPauseMs)
+    if (this.#shape.clockPauseMs !== undefined) this.#clocks.start(this.#shape.clockPauseMs)
     while (this.#shape.faultKinds.length > 0 && scheduler.nowMs() < endAtMs) {
       await this.#pause(this.#shape.faultPauseMs * (0.2 + 1.6 * this.#random.next()))
-      this.#strike()
+      this.#injectNext()
     }
     if (scheduler.nowMs() < endAtMs) await this.#pause(endAtMs - scheduler.nowMs())
   }
@@ -67,7 +67,7 @@ export class FaultSchedule {
   /** Ends all faults: restarts all nodes, and repairs all links and disks. Idempotent. */
   heal(): void {
     this.#isHealed = true
-    this.#clocks.end()
+    this.#clocks.stop()
     const { network, nodes } = this.#cluster
     network.resetChance = 0
     network.links.delays = { ...network.links.delays, slowChance: 0 }
@@ -75,7 +75,7 @@ export class FaultSchedule {
     for (const node of nodes) {
       node.machine.disk.faults.clear()
       node.machine.disk.capacityBytes = Infinity
-      node.machine.disk.slowness = this.#shape.diskSlowness
+      node.machine.disk.latencyFactor = this.#shape.diskLatencyFactor
       node.machine.process()?.resume()
       this.#cluster.start(node)
     }
@@ -84,7 +84,7 @@ export class FaultSchedule {
   }
 
   /** After `heal`: whether the node with bit rot has run long enough to scrub all of its records. */
-  isRotFound(): boolean {
+  isScrubComplete(): boolean {
     const { rot } = this.#shape
     return rot === undefined || this.#scrubbedMs() > 3 * rot.scrubMs
   }
@@ -96,7 +96,7 @@ export class FaultSchedule {
 
   /** Returns how long the faulty node has run since it was first seen running after `heal`. */
   #scrubbedMs(): number {
-    const node = this.#brittle
+    const node = this.#faultyNode
     if (node?.node === undefined) return 0
     const nowMs = this.#cluster.scheduler.nowMs()
     if (this.#scrubbing?.incarnation !== node.incarnation)
@@ -110,16 +110,16 @@ export class FaultSchedule {
     if (rot === undefined) return
     this.#cluster.scheduler.after(rot.pauseMs * (0.2 + 1.6 * this.#rotRandom.next()), () => {
       if (this.#isHealed) return
-      this.#rot()
+      this.#flipBit()
       this.#scheduleBitRot()
     })
   }
 
-  #rot(): void {
-    const node = this.#brittle
+  #flipBit(): void {
+    const node = this.#faultyNode
     if (node === undefined) return
     const { disk } = node.machine
-    const paths = disk.filePaths().filter((path) => isRecords(path))
+    const paths = disk.filePaths().filter((path) => isDataSegment(path))
     const path = paths[this.#rotRandom.below(Math.max(1, paths.length))]
     const entry = path === undefined ? undefined : disk.find(path)
     if (path === undefined || entry?.type !== 'file' || entry.inode.size < 1024) return
@@ -132,23 +132,23 @@ export class FaultSchedule {
 
   /** A failed log directory stays offline until its process ends, so the broker must be restarted. */
   #restartFaultyNode(): void {
-    const broken = this.#brittle
-    if (broken === undefined || !this.#counts.has('disk-error')) return
-    this.#cluster.stop(broken, 'kill')
-    this.#cluster.start(broken)
+    const node = this.#faultyNode
+    if (node === undefined || !this.#counts.has('disk-error')) return
+    this.#cluster.stop(node, 'kill')
+    this.#cluster.start(node)
   }
 
-  #strike(): void {
+  #injectNext(): void {
     const kind = this.#shape.faultKinds[this.#random.below(this.#shape.faultKinds.length)]
     const node = this.#cluster.nodes[this.#random.below(this.#cluster.nodes.length)]
     if (kind === undefined || node === undefined) return
     this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1)
     this.#cluster.telemetry.note(node.host, `fault: ${kind}`)
     this.#cluster.scheduler.trace(kind)
-    this.#do(kind, node)
+    this.#inject(kind, node)
   }
 
-  #do(kind: FaultKind, node: ClusterNode): void {
+  #inject(kind: FaultKind, node: ClusterNode): void {
     const { disk } = node.machine
     switch (kind) {
       case 'kill':
@@ -181,7 +181,7 @@ export class FaultSchedule {
         })
         return
       case 'disk-error':
-        this.#breakDisk()
+        this.#injectDiskError()
         return
       case 'shutdown':
         this.#shutdown(node)
@@ -190,9 +190,9 @@ export class FaultSchedule {
         this.#restartFrom(0)
         return
       case 'slow-disk':
-        disk.slowness = 1 + this.#random.below(200)
+        disk.latencyFactor = 1 + this.#random.below(200)
         this.#afterRandomDelay(cutMsMax, () => {
-          disk.slowness = this.#shape.diskSlowness
+          disk.latencyFactor = this.#shape.diskLatencyFactor
         })
         return
     }
@@ -211,8 +211,8 @@ export class FaultSchedule {
     const { links } = this.#cluster.network
     const others = this.#cluster.nodes.filter((other) => other !== node && this.#random.chance(0.8))
     const pairs = others.flatMap(({ host }) =>
-      directions.map((way): readonly [string, string] =>
-        way === 'in' ? [host, node.host] : [node.host, host],
+      directions.map((direction): readonly [string, string] =>
+        direction === 'in' ? [host, node.host] : [node.host, host],
       ),
     )
     for (const [from, to] of pairs) links.cut(from, to)
@@ -221,10 +221,10 @@ export class FaultSchedule {
     })
   }
 
-  #breakDisk(): void {
-    const disk = this.#brittle?.machine.disk
+  #injectDiskError(): void {
+    const disk = this.#faultyNode?.machine.disk
     const on = this.#random.chance(0.5) ? 'write' : 'sync'
-    const path = this.#random.chance(0.7) ? this.#brittleDirectory : '/metadata'
+    const path = this.#random.chance(0.7) ? this.#faultyDirectory : '/metadata'
     disk?.faults.inject({ on, code: 'io', afterCount: this.#random.below(20), pathPrefix: path })
   }
 
@@ -252,7 +252,7 @@ export class FaultSchedule {
         then()
       })
     }
-    node.isWanted = false
+    node.shouldRun = false
     this.#stopping.set(node, incarnation)
     running.shutdown().then(done, done)
   }
@@ -268,6 +268,6 @@ export class FaultSchedule {
   }
 }
 
-function isRecords(path: string): boolean {
+function isDataSegment(path: string): boolean {
   return path.endsWith('.segment') && !path.startsWith('/metadata')
 }

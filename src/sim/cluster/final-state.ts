@@ -41,7 +41,7 @@ export interface ImagePartition {
 }
 
 /** The batches of one replica. */
-interface Content {
+interface ReplicaContent {
   readonly host: string
   readonly bytes: Uint8Array
 }
@@ -97,23 +97,23 @@ export async function checkFinalState(
     const logs = logsOf(cluster, target)
     const upTo = Math.min(...logs.map(({ log }) => log.endOffset()))
     const start = logs[0]?.log.startOffset() ?? 0
-    const contents: Content[] = []
-    for (const { host, log } of logs) contents.push({ host, bytes: await contentOf(log, upTo) })
+    const contents: ReplicaContent[] = []
+    for (const { host, log } of logs) contents.push({ host, bytes: await readBatches(log, upTo) })
     // A former leader may have advanced its log start offset without any other replica learning of it.
     const common = Math.max(...logs.map(({ log }) => log.startOffset()))
     const shared = contents.map(({ host, bytes }) => ({ host, bytes: bytesFrom(bytes, common) }))
-    const compared = compaction === undefined ? shared : await newestIn(contents, compaction)
+    const compared = compaction === undefined ? shared : await newestByKey(contents, compaction)
     violations.push(...differences(name, compared))
     const leader = contents[0]
     if (leader === undefined) violations.push({ rule: 'P8', message: `${name} has no replica` })
     else {
-      const whole = withStored(cluster, target, { start, bytes: leader.bytes })
-      violations.push(...repeatedMarkers(name, whole.bytes))
+      const complete = withRemoteBatches(cluster, target, { start, bytes: leader.bytes })
+      violations.push(...duplicateMarkers(name, complete.bytes))
       observe({
         type: 'final-read',
         partition: name,
-        logStartOffset: whole.start,
-        records: (await recordsIn(whole.bytes)).filter(({ offset }) => offset >= whole.start),
+        logStartOffset: complete.start,
+        records: (await recordsIn(complete.bytes)).filter(({ offset }) => offset >= complete.start),
       })
     }
   }
@@ -123,8 +123,8 @@ export async function checkFinalState(
     const log = cluster.partsOf(node)?.metadataLog
     return log === undefined ? [] : [{ host: node.host, log }]
   })
-  const contents: Content[] = []
-  for (const { host, log } of logs) contents.push({ host, bytes: await contentOf(log, upTo) })
+  const contents: ReplicaContent[] = []
+  for (const { host, log } of logs) contents.push({ host, bytes: await readBatches(log, upTo) })
   // Each node deletes its log prefix according to its own snapshots, possibly while the other logs were being read.
   const common = Math.max(...logs.map(({ log }) => log.startOffset()))
   const committed = contents.map(({ host, bytes }) => ({ host, bytes: bytesFrom(bytes, common) }))
@@ -132,15 +132,15 @@ export async function checkFinalState(
 }
 
 /** Prepends the batches in tiered storage to those of the leader's log. Where they overlap, the remote batches win. */
-function withStored(
+function withRemoteBatches(
   cluster: SimCluster,
   target: ImagePartition,
   local: { readonly start: number; readonly bytes: Uint8Array },
 ): { readonly start: number; readonly bytes: Uint8Array } {
-  const stored = storedBatches(cluster.objectStore, target)
-  if (stored === undefined) return local
-  const bytes = concatBytes([stored.bytes, bytesFrom(local.bytes, stored.end)])
-  return { start: stored.start, bytes }
+  const remote = storedBatches(cluster.objectStore, target)
+  if (remote === undefined) return local
+  const bytes = concatBytes([remote.bytes, bytesFrom(local.bytes, remote.end)])
+  return { start: remote.start, bytes }
 }
 
 /** Returns the replicas of a partition, leader first. */
@@ -166,10 +166,10 @@ function logsOf(
 /**
  * Reads a log from its start to `upTo`. If the log start offset advances meanwhile, batches below it may be missing.
  */
-export async function contentOf(
+export async function readBatches(
   log: PartitionLog,
   upTo: number,
-  provesBodies = false,
+  verifiesBodies = false,
 ): Promise<Uint8Array> {
   const slices: Uint8Array[] = []
   let from = log.startOffset()
@@ -179,7 +179,7 @@ export async function contentOf(
         from,
         upTo: offset(upTo),
         bytesMax: readBytesMax,
-        verifiesBodies: provesBodies,
+        verifiesBodies,
       })
       if (read.nextOffset <= from) break
       slices.push(...read.slices)
@@ -211,21 +211,21 @@ function bytesFrom(bytes: Uint8Array, start: number): Uint8Array {
  * Reduces each replica to the offset and value of each key's newest record. If tombstones expire, keys that can be
  * deleted are left out.
  */
-async function newestIn(
-  contents: readonly Content[],
-  { tombstonesStay }: NonNullable<ClusterShape['compaction']>,
-): Promise<readonly Content[]> {
+async function newestByKey(
+  contents: readonly ReplicaContent[],
+  { keepsTombstones }: NonNullable<ClusterShape['compaction']>,
+): Promise<readonly ReplicaContent[]> {
   return Promise.all(
     contents.map(async ({ host, bytes }) => {
       const newest = new Map<string, string>()
       for (const { key, offset, value } of await recordsIn(bytes))
-        if (tombstonesStay || !isDeletedKey(key)) newest.set(key, `${key} @${offset} ${value}`)
+        if (keepsTombstones || !isDeletedKey(key)) newest.set(key, `${key} @${offset} ${value}`)
       return { host, bytes: utf8([...newest.values()].sort().join('\n')) }
     }),
   )
 }
 
-function differences(name: string, contents: readonly Content[]): readonly Violation[] {
+function differences(name: string, contents: readonly ReplicaContent[]): readonly Violation[] {
   const [first, ...others] = contents
   if (first === undefined) return []
   return others
@@ -237,7 +237,7 @@ function differences(name: string, contents: readonly Content[]): readonly Viola
 }
 
 /** Checks T5. Each transaction ends in its own producer epoch, so the epoch identifies the transaction. */
-function repeatedMarkers(name: string, bytes: Uint8Array): readonly Violation[] {
+function duplicateMarkers(name: string, bytes: Uint8Array): readonly Violation[] {
   const found = new Map<string, string[]>()
   forEachBatch(bytes, (at) => {
     const kind = isControl(bytes, at) ? markerKind(bytes, at) : undefined

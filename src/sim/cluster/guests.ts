@@ -2,12 +2,12 @@
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Violation } from '../checker/history.ts'
 import { type SimProcess } from '../sim-process.ts'
-import { type WorkTopic } from './workload.ts'
+import { type WorkloadTopic } from './workload.ts'
 
 /** The scenario-specific workload of one seed. It runs alongside the base workload's producers and consumer. */
-export interface Guests {
+export interface ScenarioWorkload {
   /** Topics to create before `start` is called. */
-  readonly topics: readonly WorkTopic[]
+  readonly topics: readonly WorkloadTopic[]
   /** Extends the ports of a node's process, for example with connections to the scenario's own servers. */
   readonly portsOf?: (process: SimProcess, ports: Ports) => Ports
   /** Called once the topics exist, before the first fault. */
@@ -15,7 +15,7 @@ export interface Guests {
   /** Called when the faults have ended. From then on, the workload only completes what it has started. */
   readonly finish: () => void
   /** Describes work that is not finished yet. Returns undefined once everything has finished. */
-  readonly missing: () => string | undefined
+  readonly pendingWork: () => string | undefined
   /** Stops the clients, and returns the violations. */
   readonly close: () => Promise<readonly Violation[]>
   /** Returns the workload's event counters by name. */

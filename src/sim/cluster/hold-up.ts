@@ -4,7 +4,7 @@ import { type SimCluster } from '../sim-cluster.ts'
 import { type SimMachine } from '../sim-machine.ts'
 
 /** `stall` pauses the client's process. `cut` lets it run, but partitions it from all nodes. */
-export async function holdUp(
+export async function disruptClient(
   cluster: SimCluster,
   machine: SimMachine,
   { how, ms }: { readonly how: 'stall' | 'cut'; readonly ms: number },
@@ -17,11 +17,11 @@ export async function holdUp(
     return
   }
   const { links } = cluster.network
-  const wires = cluster.nodes.flatMap(({ host }) => [
+  const pairs = cluster.nodes.flatMap(({ host }) => [
     [host, machine.name] as const,
     [machine.name, host] as const,
   ])
-  for (const [from, to] of wires) links.cut(from, to)
+  for (const [from, to] of pairs) links.cut(from, to)
   await sleep(cluster.clock, ms)
-  for (const [from, to] of wires) links.heal(from, to)
+  for (const [from, to] of pairs) links.heal(from, to)
 }

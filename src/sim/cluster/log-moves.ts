@@ -5,21 +5,21 @@
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { type ClusterShape } from './cluster-shape.ts'
-import { type SideJob } from './side-work.ts'
-import { type WorkTopic } from './workload.ts'
+import { type BackgroundJob } from './side-work.ts'
+import { type WorkloadTopic } from './workload.ts'
 
 const timeoutMs = 1000
 
-export class LogMoves implements SideJob {
+export class LogMoves implements BackgroundJob {
   readonly #client: ClusterClient
   readonly #random: Random
   readonly #shape: ClusterShape
-  readonly #topics: readonly WorkTopic[]
+  readonly #topics: readonly WorkloadTopic[]
 
   constructor(
     client: ClusterClient,
     random: Random,
-    options: { readonly shape: ClusterShape; readonly topics: readonly WorkTopic[] },
+    options: { readonly shape: ClusterShape; readonly topics: readonly WorkloadTopic[] },
   ) {
     this.#client = client
     this.#random = random
@@ -28,7 +28,7 @@ export class LogMoves implements SideJob {
   }
 
   /** Requests one move. The target may be the replica's current directory. */
-  async act(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { nodes, directories } = this.#shape
     const brokers = nodes.filter(({ roles }) => roles.includes('broker'))
     const broker = brokers[this.#random.below(brokers.length)]?.id

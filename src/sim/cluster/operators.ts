@@ -9,27 +9,31 @@ import { type ClusterShape } from './cluster-shape.ts'
 import { coordinatorGrowth } from './coordinator-growth.ts'
 import { LogMoves } from './log-moves.ts'
 import { Reassignments } from './reassignments.ts'
-import { type Onlooker, type SideJob, SideWork } from './side-work.ts'
+import { type SeedObserver, type BackgroundJob, JobRunner } from './side-work.ts'
 import { TopicChurn } from './topic-churn.ts'
 import { VoterChanges } from './voter-changes.ts'
-import { type WorkTopic } from './workload.ts'
+import { type WorkloadTopic } from './workload.ts'
 
-export interface OperatedCluster extends Onlooker {
+export interface OperatedCluster extends SeedObserver {
   readonly cluster: SimCluster
   readonly shape: ClusterShape
   /** Topics whose replicas are moved between log directories. */
-  readonly movable: readonly WorkTopic[]
+  readonly movable: readonly WorkloadTopic[]
 }
 
 /** Returns a runner for each operator job that is enabled in this seed. */
-export function operatorWorks(
+export function operatorJobs(
   { cluster, shape, image, movable, count }: OperatedCluster,
   client: ClusterClient,
-): readonly SideWork[] {
-  const works: SideWork[] = []
-  const add = (name: string, pauseMsMax: number, jobOf: (random: Random) => SideJob): void => {
+): readonly JobRunner[] {
+  const runners: JobRunner[] = []
+  const add = (
+    name: string,
+    pauseMsMax: number,
+    jobOf: (random: Random) => BackgroundJob,
+  ): void => {
     const random = cluster.scheduler.random.fork(name)
-    works.push(new SideWork(jobOf(random), { random, pauseMsMax }))
+    runners.push(new JobRunner(jobOf(random), { random, pauseMsMax }))
   }
   const { nodes, replicationFactor, directories } = shape
   if (shape.hasTopicChurn)
@@ -42,13 +46,13 @@ export function operatorWorks(
     const controllers = nodes
       .filter(({ roles }) => roles.includes('controller'))
       .map(({ id }) => id)
-    const changed = (): void => {
+    const onChange = (): void => {
       count('voter changes')
     }
-    const options = { clock: cluster.clock, controllers, changed }
+    const options = { clock: cluster.clock, controllers, onChange }
     add('voters', 1500, (random) => new VoterChanges(client, random, options))
   }
-  if (shape.hasGrowth)
+  if (shape.hasCoordinatorGrowth)
     add('growth', 3000, (random) => coordinatorGrowth(client, random, { image, count }))
-  return works
+  return runners
 }

@@ -9,7 +9,7 @@ import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { partitionsOf } from './final-state.ts'
-import { type Onlooker, type SideJob } from './side-work.ts'
+import { type SeedObserver, type BackgroundJob } from './side-work.ts'
 
 const timeoutMs = 1000
 const cancelShare = 0.15
@@ -17,28 +17,28 @@ const cancelShare = 0.15
 const replicaCountMin = 2
 const replicaCountMax = 4
 
-export class Reassignments implements SideJob {
+export class Reassignments implements BackgroundJob {
   readonly #client: ClusterClient
   readonly #random: Random
-  readonly #onlooker: Onlooker
+  readonly #observer: SeedObserver
 
-  constructor(client: ClusterClient, random: Random, onlooker: Onlooker) {
+  constructor(client: ClusterClient, random: Random, observer: SeedObserver) {
     this.#client = client
     this.#random = random
-    this.#onlooker = onlooker
+    this.#observer = observer
   }
 
   /** Reassigns one partition, or cancels its reassignment. */
-  async act(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { reassignments } = this.#client.admin
-    const image = this.#onlooker.image()
+    const image = this.#observer.image()
     const partitions = partitionsOf(image)
     const chosen = partitions[this.#random.below(Math.max(1, partitions.length))]
     if (image === undefined || chosen === undefined) return
     const { topic, partition } = chosen
     if (this.#random.chance(cancelShare)) {
       const [moved] = await reassignments.cancel([{ topic, partition }], { timeoutMs })
-      if (moved?.error === undefined) this.#onlooker.count('reassignments cancelled')
+      if (moved?.error === undefined) this.#observer.count('reassignments cancelled')
       return
     }
     const brokers = [...image.brokers.keys()]
@@ -54,13 +54,15 @@ export class Reassignments implements SideJob {
    * deadline by which all replicas must be in sync after the faults.
    */
   async close(): Promise<void> {
-    const lifted = {
+    const unthrottled = {
       'leader.replication.throttled.rate': '-1',
       'follower.replication.throttled.rate': '-1',
     }
     for (;;)
       try {
-        await this.#client.admin.alterConfig({ type: 'cluster', name: '' }, lifted, { timeoutMs })
+        await this.#client.admin.alterConfig({ type: 'cluster', name: '' }, unthrottled, {
+          timeoutMs,
+        })
         return
       } catch (cause) {
         if (!(cause instanceof SluiceError)) throw cause
@@ -69,7 +71,7 @@ export class Reassignments implements SideJob {
 }
 
 /** Describes a log that remains on a broker that is no longer a replica. Returns undefined if there is none. */
-export async function leftLog(
+export async function findOrphanedLog(
   cluster: SimCluster,
   image: MetadataImage | undefined,
 ): Promise<string | undefined> {

@@ -1,12 +1,12 @@
 /** Job that deletes records from the start of partitions (DeleteRecords): usually a few, and sometimes all. */
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
-import { type SideJob } from './side-work.ts'
+import { type BackgroundJob } from './side-work.ts'
 import { type WorkloadDeps } from './workload.ts'
 
 const timeoutMs = 2000
 /** Fraction of deletions that delete all records. */
-const wholeShare = 0.15
+const deleteAllShare = 0.15
 
 export interface DeletionContext {
   readonly deps: WorkloadDeps
@@ -14,7 +14,7 @@ export interface DeletionContext {
   readonly deleted: (topic: string, partition: number, before: number) => void
 }
 
-export class RecordDeletions implements SideJob {
+export class RecordDeletions implements BackgroundJob {
   readonly #client: ClusterClient
   readonly #random: Random
   readonly #context: DeletionContext
@@ -26,14 +26,14 @@ export class RecordDeletions implements SideJob {
   }
 
   /** Deletes a prefix of one partition. */
-  async act(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { topics, highWatermarkOf, record } = this.#context.deps
     const topic = topics[this.#random.below(topics.length)]
     if (topic === undefined) return
     const { name } = topic
     const partition = this.#random.below(topic.partitionCount)
     const end = highWatermarkOf(name, partition)
-    const share = this.#random.chance(wholeShare) ? 1 : this.#random.next() ** 3
+    const share = this.#random.chance(deleteAllShare) ? 1 : this.#random.next() ** 3
     const before = Math.floor(end * share)
     record({ type: 'deletion-due', partition: `${name}-${partition}`, before })
     await this.#client.admin.deleteRecords(name, [{ partition, before }], { timeoutMs })

@@ -15,20 +15,20 @@ import { type SeedResult } from '../seed-result.ts'
 import { SimCluster } from '../sim-cluster.ts'
 import { SimScheduler } from '../sim-scheduler.ts'
 import { type ClusterShape, clusterShape } from './cluster-shape.ts'
-import { ClusterWatch } from './cluster-watch.ts'
+import { ClusterMonitor } from './cluster-watch.ts'
 import { FaultSchedule } from './fault-schedule.ts'
 import { checkFinalState, partitionsOf, unconvergedReplica } from './final-state.ts'
-import { leftLog } from './reassignments.ts'
-import { runUntilBroken } from './run-until-broken.ts'
-import { type Guests } from './guests.ts'
+import { findOrphanedLog } from './reassignments.ts'
+import { runUntilViolation } from './run-until-broken.ts'
+import { type ScenarioWorkload } from './guests.ts'
 import { startWorkload, type Workload, type WorkloadContext } from './start-workload.ts'
 
 const startMsMax = 20_000
 const healMsMax = 60_000
 const eventCountMax = 1_000_000
-const lookAgainMs = 50
+const pollMs = 50
 /** Maps the log events that are counted to the names of their counters. */
-const countedLines: Readonly<Record<string, string>> = {
+const countedEvents: Readonly<Record<string, string>> = {
   'log-start-moved': 'retentions',
   'records-deleted': 'deletions',
   'log-moved': 'log moves',
@@ -42,7 +42,7 @@ const countedLines: Readonly<Record<string, string>> = {
 export interface ClusterScenario<S extends ClusterShape> {
   readonly name: string
   readonly shapeOf: (random: Random) => S
-  readonly guests?: (context: WorkloadContext, shape: S) => Guests
+  readonly scenarioWorkload?: (context: WorkloadContext, shape: S) => ScenarioWorkload
   /**
    * Whether the quorum and replication checkers run after each event. Default: true. A scenario with many partitions
    * that only checks its own workload runs twice as fast without them, and other scenarios cover these invariants.
@@ -52,7 +52,7 @@ export interface ClusterScenario<S extends ClusterShape> {
 
 interface ClusterRun extends WorkloadContext {
   readonly faults: FaultSchedule
-  readonly guests: Guests | undefined
+  readonly scenarioWorkload: ScenarioWorkload | undefined
   /** Counters of rare events. */
   readonly counts: ReadonlyMap<string, number>
 }
@@ -74,12 +74,12 @@ async function runOne<S extends ClusterShape>(
   const violations: Violation[] = []
   const run = prepare(scenario, scheduler, (violation) => violations.push(violation))
   const { checksNodes = true } = scenario
-  await runUntilBroken(scheduler, violations, {
-    look: () => {
-      if (checksNodes) run.watch.look(run.cluster)
-      else run.watch.findImage(run.cluster)
+  await runUntilViolation(scheduler, violations, {
+    inspect: () => {
+      if (checksNodes) run.monitor.inspect(run.cluster)
+      else run.monitor.refreshImage(run.cluster)
     },
-    live: async () => live(run),
+    main: async () => runPhases(run),
     eventCountMax,
   })
   const { ok, info, fail, read } = run.history.counts()
@@ -94,7 +94,7 @@ async function runOne<S extends ClusterShape>(
       read,
       ...compactions(run),
       ...Object.fromEntries(run.counts),
-      ...run.guests?.counts(),
+      ...run.scenarioWorkload?.counts(),
       ...run.faults.counts(),
     },
     log: run.cluster.telemetry.lines(),
@@ -102,26 +102,26 @@ async function runOne<S extends ClusterShape>(
 }
 
 function prepare<S extends ClusterShape>(
-  { shapeOf, guests }: ClusterScenario<S>,
+  { shapeOf, scenarioWorkload }: ClusterScenario<S>,
   scheduler: SimScheduler,
   violate: (violation: Violation) => void,
 ): ClusterRun {
   const shape = shapeOf(scheduler.random.fork('shape'))
-  const watch = new ClusterWatch(violate)
-  const tombstonesStay = shape.compaction?.tombstonesStay ?? true
-  const history = new HistoryChecker({ tombstonesStay })
+  const monitor = new ClusterMonitor(violate)
+  const keepsTombstones = shape.compaction?.keepsTombstones ?? true
+  const history = new HistoryChecker({ keepsTombstones })
   const counts = new Map<string, number>()
   const count = (name: string): void => {
     counts.set(name, (counts.get(name) ?? 0) + 1)
   }
   const cluster: SimCluster = new SimCluster(scheduler, shape, {
     violate,
-    portsOf: (_, process, ports) => present?.portsOf?.(process, ports) ?? ports,
+    portsOf: (_, process, ports) => extraWorkload?.portsOf?.(process, ports) ?? ports,
     onResponse: (served) => {
-      watch.onResponse(served)
+      monitor.onResponse(served)
     },
-    onLine: ({ event, fields }) => {
-      const name = countedLines[event]
+    onLog: ({ event, fields }) => {
+      const name = countedEvents[event]
       if (name !== undefined) count(name)
       if (event !== 'log-start-due') return
       const partition = `${String(fields['topic'])}-${String(fields['partition'])}`
@@ -129,35 +129,39 @@ function prepare<S extends ClusterShape>(
     },
   })
   const faults = new FaultSchedule(cluster, shape, scheduler.random.fork('faults'))
-  const context = { cluster, shape, watch, history, count, isStopping: () => faults.isStopping() }
-  const present = guests?.(context, shape)
-  return { ...context, faults, counts, guests: present }
+  const context = { cluster, shape, monitor, history, count, isStopping: () => faults.isStopping() }
+  const extraWorkload = scenarioWorkload?.(context, shape)
+  return { ...context, faults, counts, scenarioWorkload: extraWorkload }
 }
 
-async function live(run: ClusterRun): Promise<readonly Violation[]> {
-  const { cluster, faults, shape, history, guests } = run
+async function runPhases(run: ClusterRun): Promise<readonly Violation[]> {
+  const { cluster, faults, shape, history, scenarioWorkload } = run
   await cluster.format()
   for (const node of cluster.nodes) cluster.start(node)
-  const workload = await startWorkload(run, { msMax: startMsMax, more: guests?.topics ?? [] })
-  if (workload === undefined) return [late('start', startMsMax, 'the topics have not been created')]
-  guests?.start()
+  const workload = await startWorkload(run, {
+    msMax: startMsMax,
+    extraTopics: scenarioWorkload?.topics ?? [],
+  })
+  if (workload === undefined)
+    return [livenessViolation('start', startMsMax, 'the topics have not been created')]
+  scenarioWorkload?.start()
   cluster.network.resetChance = shape.resetChance
-  cluster.slowDisks(shape.diskSlowness)
+  cluster.slowDisks(shape.diskLatencyFactor)
   await faults.run()
   faults.heal()
   cluster.telemetry.note('simulation', 'healed')
-  const missing = await finished(run, workload)
-  if (missing !== undefined) return [late('healing', healMsMax, missing)]
-  const partitions = workload.partitions(run.watch.image())
+  const pending = await awaitConvergence(run, workload)
+  if (pending !== undefined) return [livenessViolation('healing', healMsMax, pending)]
+  const partitions = workload.partitions(run.monitor.image())
   const differences = await checkFinalState(
     { cluster, partitions, compaction: shape.compaction },
     (event) => {
       history.observe(event)
     },
   )
-  const broken = (await guests?.close()) ?? []
+  const workloadViolations = (await scenarioWorkload?.close()) ?? []
   await workload.close()
-  return [...differences, ...history.finish(), ...broken]
+  return [...differences, ...history.finish(), ...workloadViolations]
 }
 
 /** Counts the compactions that shrank a log, and whether this seed had any. */
@@ -166,33 +170,33 @@ function compactions({ cluster }: ClusterRun): Readonly<Record<string, number>> 
   return { compactions: count, 'compacted seeds': Math.min(1, count) }
 }
 
-function late(since: string, ms: number, what: string): Violation {
+function livenessViolation(since: string, ms: number, what: string): Violation {
   return { rule: 'liveness', message: `${ms} ms after ${since}: ${what}` }
 }
 
 /** Waits until all work has finished and the cluster has converged. On timeout, describes what is still pending. */
-async function finished(run: ClusterRun, workload: Workload): Promise<string | undefined> {
+async function awaitConvergence(run: ClusterRun, workload: Workload): Promise<string | undefined> {
   const { clock, scheduler } = run.cluster
   const endAtMs = scheduler.nowMs() + healMsMax
   const finishing = workload.finish()
-  run.guests?.finish()
+  run.scenarioWorkload?.finish()
   for (;;) {
-    const missing = workload.isFinished()
-      ? (pendingWorkOf(run, workload) ?? (await leftLog(run.cluster, run.watch.image())))
+    const pending = workload.isFinished()
+      ? (pendingWorkOf(run, workload) ?? (await findOrphanedLog(run.cluster, run.monitor.image())))
       : 'sends have not completed'
-    if (missing === undefined) break
-    if (scheduler.nowMs() > endAtMs) return missing
-    await sleep(clock, lookAgainMs)
+    if (pending === undefined) break
+    if (scheduler.nowMs() > endAtMs) return pending
+    await sleep(clock, pollMs)
   }
   await finishing
   return undefined
 }
 
 function pendingWorkOf(run: ClusterRun, workload: Workload): string | undefined {
-  const { watch, cluster, faults } = run
-  const image = watch.image()
+  const { monitor, cluster, faults } = run
+  const image = monitor.image()
   if (faults.isStopping()) return 'a node is stopping'
-  if (!faults.isRotFound()) return 'the scrubber may not have found the bit rot yet'
+  if (!faults.isScrubComplete()) return 'the scrubber may not have found the bit rot yet'
   for (const { topic, partition, registration } of partitionsOf(image)) {
     const { isr, replicas } = registration
     if (isr.length < replicas.length)
@@ -202,15 +206,16 @@ function pendingWorkOf(run: ClusterRun, workload: Workload): string | undefined 
   for (const context of workload.partitions(image)) {
     const { topic, partition } = context
     const name = `${topic}-${partition}`
-    const end = watch.highWatermarkOf(topic, partition)
+    const end = monitor.highWatermarkOf(topic, partition)
     if (Math.max(workload.consumedTo(name), run.history.deletedTo(name)) < end)
       return `${name} is consumed to ${workload.consumedTo(name)} of ${end}`
     const unsettled = unconvergedReplica(cluster, context)
     if (unsettled !== undefined) return unsettled
   }
   for (const node of cluster.nodes) {
-    const known = cluster.partsOf(node)?.metadata.current().offset
-    if (known !== image?.offset) return `${node.host} has metadata up to ${known ?? 'nothing'}`
+    const metadataOffset = cluster.partsOf(node)?.metadata.current().offset
+    if (metadataOffset !== image?.offset)
+      return `${node.host} has metadata up to ${metadataOffset ?? 'nothing'}`
   }
-  return run.guests?.missing()
+  return run.scenarioWorkload?.pendingWork()
 }

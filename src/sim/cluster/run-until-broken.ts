@@ -3,7 +3,7 @@ import { type Violation } from '../checker/history.ts'
 import { type SimScheduler, SimStuckError } from '../sim-scheduler.ts'
 
 /** Aborts a run at the first violation. */
-class RuleBrokenError extends Error {
+class ViolationError extends Error {
   override readonly name = 'ViolationError'
 }
 
@@ -11,28 +11,28 @@ class RuleBrokenError extends Error {
  * Runs `main`, and adds any failure to `violations`. The run ends as soon as that array is not empty, including when a
  * checker adds to it.
  */
-export async function runUntilBroken(
+export async function runUntilViolation(
   scheduler: SimScheduler,
   violations: Violation[],
   run: {
     /** Called after each event. */
-    readonly look: () => void
+    readonly inspect: () => void
     /** The scenario. Returns the violations found by its final checks. */
-    readonly live: () => Promise<readonly Violation[]>
+    readonly main: () => Promise<readonly Violation[]>
     readonly eventCountMax: number
   },
 ): Promise<void> {
-  const { look, live, eventCountMax } = run
+  const { inspect, main, eventCountMax } = run
   scheduler.afterEachEvent(() => {
-    look()
-    if (violations.length > 0) throw new RuleBrokenError()
+    inspect()
+    if (violations.length > 0) throw new ViolationError()
   })
   try {
-    violations.push(...(await scheduler.run(live, { eventCountMax })))
+    violations.push(...(await scheduler.run(main, { eventCountMax })))
   } catch (cause) {
     if (cause instanceof SimStuckError)
       violations.push({ rule: 'liveness', message: cause.message })
-    else if (!(cause instanceof RuleBrokenError))
+    else if (!(cause instanceof ViolationError))
       violations.push({ rule: 'DEFECT', message: textOf(cause) })
   }
 }

@@ -8,32 +8,32 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 
-export interface SideJob {
+export interface BackgroundJob {
   /** Performs the operation once. A `SluiceError` is ignored, and any other error fails the seed. */
-  readonly act: () => Promise<void>
+  readonly runOnce: () => Promise<void>
   /** Called after the last attempt. */
   readonly close?: () => Promise<void>
 }
 
 /** Lets a job read the metadata without a request, and increment the seed's counters. */
-export interface Onlooker {
+export interface SeedObserver {
   /** Returns the newest committed image. */
   readonly image: () => MetadataImage | undefined
   readonly count: (name: string) => void
 }
 
-export interface SideWorkOptions {
+export interface JobRunnerOptions {
   readonly random: Random
   /** Maximum pause between two attempts, in ms. */
   readonly pauseMsMax: number
 }
 
-export class SideWork {
-  readonly #job: SideJob
-  readonly #options: SideWorkOptions
+export class JobRunner {
+  readonly #job: BackgroundJob
+  readonly #options: JobRunnerOptions
   #isStopped = false
 
-  constructor(job: SideJob, options: SideWorkOptions) {
+  constructor(job: BackgroundJob, options: JobRunnerOptions) {
     this.#job = job
     this.#options = options
   }
@@ -43,9 +43,9 @@ export class SideWork {
     const { random, pauseMsMax } = this.#options
     while (!this.#isStopped) {
       await sleep(clock, random.next() * pauseMsMax)
-      await this.#job.act().catch(expected)
+      await this.#job.runOnce().catch(ignoreSdkError)
     }
-    await this.#job.close?.().catch(expected)
+    await this.#job.close?.().catch(ignoreSdkError)
   }
 
   /** Lets the current attempt finish, and then ends `run`. */
@@ -54,6 +54,6 @@ export class SideWork {
   }
 }
 
-function expected(cause: unknown): void {
+function ignoreSdkError(cause: unknown): void {
   if (!(cause instanceof SluiceError)) throw cause
 }

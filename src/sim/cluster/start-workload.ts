@@ -7,12 +7,17 @@ import { type Clock } from '../../engine/ports/clock.ts'
 import { type HistoryChecker } from '../checker/history-checker.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type ClusterShape } from './cluster-shape.ts'
-import { type ClusterWatch } from './cluster-watch.ts'
+import { type ClusterMonitor } from './cluster-watch.ts'
 import { partitionsOf, type ImagePartition } from './final-state.ts'
-import { operatorWorks } from './operators.ts'
+import { operatorJobs } from './operators.ts'
 import { type DeletionContext, RecordDeletions } from './record-deletions.ts'
-import { SideWork } from './side-work.ts'
-import { ConsumerWork, ProducerWork, type WorkloadDeps, type WorkTopic } from './workload.ts'
+import { JobRunner } from './side-work.ts'
+import {
+  WorkloadConsumer,
+  WorkloadProducer,
+  type WorkloadDeps,
+  type WorkloadTopic,
+} from './workload.ts'
 
 const retryPauseMs = 200
 
@@ -20,7 +25,7 @@ const retryPauseMs = 200
 export interface WorkloadContext {
   readonly cluster: SimCluster
   readonly shape: ClusterShape
-  readonly watch: ClusterWatch
+  readonly monitor: ClusterMonitor
   readonly history: HistoryChecker
   /** Increments the counter of a rare event. */
   readonly count: (name: string) => void
@@ -30,22 +35,22 @@ export interface WorkloadContext {
 
 /** The base workload of one seed. */
 export class Workload {
-  readonly #producers: readonly ProducerWork[]
-  readonly #consumer: ConsumerWork
+  readonly #producers: readonly WorkloadProducer[]
+  readonly #consumer: WorkloadConsumer
   readonly #clients: readonly ClusterClient[]
-  readonly #topics: readonly WorkTopic[]
-  readonly #sideWorks: readonly SideWork[]
+  readonly #topics: readonly WorkloadTopic[]
+  readonly #jobs: readonly JobRunner[]
   readonly #stopDeleting: () => Promise<void>
   readonly #running: Promise<unknown>
   #isFinished = false
   #failure: { readonly cause: unknown } | undefined
 
   constructor(parts: {
-    readonly producers: readonly ProducerWork[]
-    readonly consumer: ConsumerWork
+    readonly producers: readonly WorkloadProducer[]
+    readonly consumer: WorkloadConsumer
     readonly clients: readonly ClusterClient[]
-    readonly topics: readonly WorkTopic[]
-    readonly sideWorks: readonly SideWork[]
+    readonly topics: readonly WorkloadTopic[]
+    readonly jobs: readonly JobRunner[]
     readonly stopDeleting: () => Promise<void>
     readonly clock: Clock
     readonly sendPauseMs: number
@@ -54,12 +59,12 @@ export class Workload {
     this.#consumer = parts.consumer
     this.#clients = parts.clients
     this.#topics = parts.topics
-    this.#sideWorks = parts.sideWorks
+    this.#jobs = parts.jobs
     this.#stopDeleting = parts.stopDeleting
     this.#running = Promise.all([
       ...parts.producers.map(async (producer) => producer.run(parts.sendPauseMs)),
       ...parts.topics.map(async ({ name }) => parts.consumer.run(name)),
-      ...parts.sideWorks.map(async (work) => work.run(parts.clock)),
+      ...parts.jobs.map(async (runner) => runner.run(parts.clock)),
     ]).catch((cause: unknown) => {
       this.#failure = { cause }
     })
@@ -86,7 +91,7 @@ export class Workload {
   /** Stops sends and deletions. Then sends one more record to every partition, repeating until all are acknowledged. */
   async finish(): Promise<void> {
     for (const producer of this.#producers) producer.stop()
-    for (const work of this.#sideWorks) work.stop()
+    for (const runner of this.#jobs) runner.stop()
     await Promise.all(this.#producers.map(async (producer) => producer.settled()))
     await this.#stopDeleting()
     const [first] = this.#producers
@@ -104,7 +109,7 @@ export class Workload {
 }
 
 /** Returns the topics of the base workload. */
-export function topicsOf({ partitionCounts }: ClusterShape): readonly WorkTopic[] {
+export function topicsOf({ partitionCounts }: ClusterShape): readonly WorkloadTopic[] {
   return partitionCounts.map((partitionCount, index) => ({
     name: `topic-${index}`,
     partitionCount,
@@ -117,9 +122,12 @@ export function topicsOf({ partitionCounts }: ClusterShape): readonly WorkTopic[
  */
 export async function startWorkload(
   context: WorkloadContext,
-  { msMax, more }: { readonly msMax: number; readonly more: readonly WorkTopic[] },
+  {
+    msMax,
+    extraTopics,
+  }: { readonly msMax: number; readonly extraTopics: readonly WorkloadTopic[] },
 ): Promise<Workload | undefined> {
-  const { cluster, shape, watch, history } = context
+  const { cluster, shape, monitor, history } = context
   const newClient = (clientId: string): ClusterClient =>
     new ClusterClient(cluster.clientPorts(), {
       bootstrap: cluster.bootstrap().map(({ host, port }) => `${host}:${port}`),
@@ -128,35 +136,37 @@ export async function startWorkload(
     })
   const topics = topicsOf(shape)
   const admin = newClient('admin')
-  if (!(await createTopics(admin, [...topics, ...more], { context, msMax }))) return undefined
+  if (!(await createTopics(admin, [...topics, ...extraTopics], { context, msMax })))
+    return undefined
   const parts = {
     topics,
     clock: cluster.clock,
     isCompacted: shape.compaction !== undefined,
-    isBulky: shape.deletion !== undefined,
+    hasLargeValues: shape.deletion !== undefined,
     record: (event: Parameters<HistoryChecker['observe']>[0]) => {
       history.observe(event)
     },
-    highWatermarkOf: (topic: string, partition: number) => watch.highWatermarkOf(topic, partition),
+    highWatermarkOf: (topic: string, partition: number) =>
+      monitor.highWatermarkOf(topic, partition),
   }
   const clients = Array.from({ length: shape.producerCount + 1 }, (_, index) =>
     newClient(`client-${index}`),
   )
-  const [reading, ...sending] = clients
-  const producers = sending.map(
+  const [consumerClient, ...producerClients] = clients
+  const producers = producerClients.map(
     (client, index) =>
-      new ProducerWork(parts, `p${index}`, client, cluster.scheduler.random.fork(`p${index}`)),
+      new WorkloadProducer(parts, `p${index}`, client, cluster.scheduler.random.fork(`p${index}`)),
   )
   return new Workload({
     producers,
-    consumer: new ConsumerWork(parts, 'c', reading ?? admin),
+    consumer: new WorkloadConsumer(parts, 'c', consumerClient ?? admin),
     clients: [admin, ...clients],
     topics,
-    sideWorks: sideWorks(context, admin, parts, [...topics, ...more]),
+    jobs: backgroundJobs(context, admin, parts, [...topics, ...extraTopics]),
     stopDeleting: async () => {
       if (shape.deletion === undefined) return
-      if (shape.deletion.awaitsRetention) await allExpired(admin, topics, cluster.clock)
-      for (const { name } of topics) await keepAll(admin, name)
+      if (shape.deletion.awaitsRetention) await awaitRetention(admin, topics, cluster.clock)
+      for (const { name } of topics) await disableRetention(admin, name)
     },
     clock: cluster.clock,
     sendPauseMs: shape.sendPauseMs,
@@ -164,29 +174,29 @@ export async function startWorkload(
 }
 
 /** Returns the seed's operator jobs, plus the job that deletes records. */
-function sideWorks(
-  { cluster, shape, watch, count }: WorkloadContext,
+function backgroundJobs(
+  { cluster, shape, monitor, count }: WorkloadContext,
   client: ClusterClient,
   deps: WorkloadDeps,
-  movable: readonly WorkTopic[],
-): readonly SideWork[] {
-  const works = operatorWorks(
-    { cluster, shape, movable, count, image: () => watch.image() },
+  movable: readonly WorkloadTopic[],
+): readonly JobRunner[] {
+  const runners = operatorJobs(
+    { cluster, shape, movable, count, image: () => monitor.image() },
     client,
   )
-  if (shape.deletion === undefined) return works
+  if (shape.deletion === undefined) return runners
   const deleted: DeletionContext['deleted'] = (topic, partition, before) => {
-    watch.deleted(topic, partition, before)
+    monitor.deleted(topic, partition, before)
   }
   const random = cluster.scheduler.random.fork('deletions')
   const job = new RecordDeletions(client, random, { deps, deleted })
-  return [...works, new SideWork(job, { random, pauseMsMax: 1500 })]
+  return [...runners, new JobRunner(job, { random, pauseMsMax: 1500 })]
 }
 
 /** Waits until retention has deleted every record. */
-async function allExpired(
+async function awaitRetention(
   { admin }: ClusterClient,
-  topics: readonly WorkTopic[],
+  topics: readonly WorkloadTopic[],
   clock: Clock,
 ): Promise<void> {
   const isEmpty = async (topic: string): Promise<boolean> => {
@@ -203,7 +213,7 @@ async function allExpired(
 }
 
 /** Disables a topic's retention, retrying until it succeeds. */
-async function keepAll(client: ClusterClient, topic: string): Promise<void> {
+async function disableRetention(client: ClusterClient, topic: string): Promise<void> {
   for (;;)
     try {
       const changes = { 'retention.ms': '-1', 'retention.bytes': '-1' }
@@ -216,25 +226,26 @@ async function keepAll(client: ClusterClient, topic: string): Promise<void> {
 
 async function createTopics(
   admin: ClusterClient,
-  topics: readonly WorkTopic[],
+  topics: readonly WorkloadTopic[],
   limits: { readonly context: WorkloadContext; readonly msMax: number },
 ): Promise<boolean> {
-  const { cluster, shape, watch } = limits.context
+  const { cluster, shape, monitor } = limits.context
   const endAtMs = cluster.scheduler.nowMs() + limits.msMax
   for (const topic of topics)
-    while (!(await isCreated(admin, topic, shape))) {
+    while (!(await tryCreateTopic(admin, topic, shape))) {
       if (cluster.scheduler.nowMs() > endAtMs) return false
       await sleep(cluster.clock, retryPauseMs)
     }
-  const isLed = (): boolean =>
-    partitionsOf(watch.image()).every(({ registration }) => registration.leader !== undefined)
-  while (!isLed() && cluster.scheduler.nowMs() < endAtMs) await sleep(cluster.clock, retryPauseMs)
-  return isLed()
+  const hasLeaders = (): boolean =>
+    partitionsOf(monitor.image()).every(({ registration }) => registration.leader !== undefined)
+  while (!hasLeaders() && cluster.scheduler.nowMs() < endAtMs)
+    await sleep(cluster.clock, retryPauseMs)
+  return hasLeaders()
 }
 
-async function isCreated(
+async function tryCreateTopic(
   admin: ClusterClient,
-  topic: WorkTopic,
+  topic: WorkloadTopic,
   { replicationFactor, compaction, deletion, topicConfig }: ClusterShape,
 ): Promise<boolean> {
   const { name, partitionCount } = topic

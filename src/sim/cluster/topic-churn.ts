@@ -5,14 +5,14 @@
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { type Producer } from '../../engine/client/producer.ts'
-import { type SideJob } from './side-work.ts'
+import { type BackgroundJob } from './side-work.ts'
 
 const nameCount = 3
 const partitionCountMax = 4
 const sendCountMax = 5
 const timeoutMs = 2000
 
-export class TopicChurn implements SideJob {
+export class TopicChurn implements BackgroundJob {
   readonly #client: Pick<ClusterClient, 'admin'>
   readonly #producer: Producer
   readonly #random: Random
@@ -30,7 +30,7 @@ export class TopicChurn implements SideJob {
   }
 
   /** Performs one random operation on one topic. */
-  async act(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { admin } = this.#client
     const topic = `churn-${this.#random.below(nameCount)}`
     const partitions = 1 + this.#random.below(partitionCountMax)

@@ -7,49 +7,49 @@ import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
-import { type SideJob } from './side-work.ts'
+import { type BackgroundJob } from './side-work.ts'
 
 const timeoutMs = 2000
 const voterCountMin = 2
 const addShare = 0.6
 const retryPauseMs = 200
 
-interface Voters {
+interface VoterChangeOptions {
   readonly clock: Clock
   readonly controllers: readonly number[]
   /** Called after each committed change. */
-  readonly changed: () => void
+  readonly onChange: () => void
 }
 
-export class VoterChanges implements SideJob {
+export class VoterChanges implements BackgroundJob {
   readonly #client: ClusterClient
   readonly #random: Random
-  readonly #options: Voters
+  readonly #options: VoterChangeOptions
 
-  constructor(client: ClusterClient, random: Random, options: Voters) {
+  constructor(client: ClusterClient, random: Random, options: VoterChangeOptions) {
     this.#client = client
     this.#random = random
     this.#options = options
   }
 
   /** Adds or removes one voter. */
-  async act(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { admin } = this.#client
-    const { voters, others } = await this.#look()
-    const isAdding = others.length > 0 && this.#random.chance(addShare)
-    const ids = isAdding ? others : voters
+    const { voters, nonVoters } = await this.#describeVoters()
+    const isAdding = nonVoters.length > 0 && this.#random.chance(addShare)
+    const ids = isAdding ? nonVoters : voters
     const id = ids[this.#random.below(ids.length)]
     if (id === undefined) return
     if (!isAdding && voters.length <= voterCountMin) return
     await (isAdding ? admin.addVoter(id, { timeoutMs }) : admin.removeVoter(id, { timeoutMs }))
-    this.#options.changed()
+    this.#options.onChange()
   }
 
   /** Makes every controller a voter, retrying until it succeeds. */
   async close(): Promise<void> {
     for (;;) {
       try {
-        const [id] = (await this.#look()).others
+        const [id] = (await this.#describeVoters()).nonVoters
         if (id === undefined) return
         await this.#client.admin.addVoter(id, { timeoutMs })
       } catch (cause) {
@@ -60,12 +60,12 @@ export class VoterChanges implements SideJob {
   }
 
   /** Returns the controllers that are currently voters, and the remaining controllers. */
-  async #look(): Promise<{
+  async #describeVoters(): Promise<{
     readonly voters: readonly number[]
-    readonly others: readonly number[]
+    readonly nonVoters: readonly number[]
   }> {
     const described = await this.#client.admin.describeQuorum({ timeoutMs })
     const voters = described.voters.map((voter): number => voter.nodeId)
-    return { voters, others: this.#options.controllers.filter((id) => !voters.includes(id)) }
+    return { voters, nonVoters: this.#options.controllers.filter((id) => !voters.includes(id)) }
   }
 }

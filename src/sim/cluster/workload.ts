@@ -13,19 +13,19 @@ import { type Clock } from '../../engine/ports/clock.ts'
 import { type HistoryEvent } from '../checker/history.ts'
 import { KeyedValues, sentValueOf } from './keyed-values.ts'
 
-export interface WorkTopic {
+export interface WorkloadTopic {
   readonly name: string
   readonly partitionCount: number
 }
 
 /** Dependencies shared by all clients of the workload. */
 export interface WorkloadDeps {
-  readonly topics: readonly WorkTopic[]
+  readonly topics: readonly WorkloadTopic[]
   readonly clock: Clock
   /** Whether the topics are compacted. If so, every record has a key. */
   readonly isCompacted: boolean
   /** Whether most values are large, so that segments fill up. */
-  readonly isBulky: boolean
+  readonly hasLargeValues: boolean
   readonly record: (event: HistoryEvent) => void
   readonly highWatermarkOf: (topic: string, partition: number) => number
 }
@@ -33,14 +33,14 @@ export interface WorkloadDeps {
 const encoder = new TextEncoder()
 const inFlightMax = 20
 /** Fraction of rounds in which a producer floods one partition with records. */
-const rushShare = 0.1
-const rushCount = 12
-const rushPauseMs = 2
+const floodShare = 0.1
+const floodCount = 12
+const floodPauseMs = 2
 /** Fraction of producers that are not idempotent. */
-const plainShare = 0.15
+const nonIdempotentShare = 0.15
 
 /** Sends unique values until it is stopped. */
-export class ProducerWork {
+export class WorkloadProducer {
   readonly #deps: WorkloadDeps
   readonly #name: string
   readonly #producer: Producer
@@ -48,7 +48,7 @@ export class ProducerWork {
   readonly #random: Random
   readonly #keys: KeyedValues | undefined
   readonly #orders = new Map<string, number>()
-  readonly #open = new Set<Promise<unknown>>()
+  readonly #inFlight = new Set<Promise<unknown>>()
   #count = 0
   #isStopped = false
 
@@ -62,7 +62,7 @@ export class ProducerWork {
     this.#name = name
     this.#random = random
     if (deps.isCompacted) this.#keys = new KeyedValues(random.fork('keys'))
-    this.#isIdempotent = !random.chance(plainShare)
+    this.#isIdempotent = !random.chance(nonIdempotentShare)
     this.#producer = client.producer({
       acks: 'all',
       deliveryTimeoutMs: 1000 + random.below(8000),
@@ -76,9 +76,10 @@ export class ProducerWork {
   /** Sends bursts of records, with pauses, until `stop` is called. */
   async run(pauseMs: number): Promise<void> {
     while (!this.#isStopped) {
-      if (this.#random.chance(rushShare)) await this.#rush()
+      if (this.#random.chance(floodShare)) await this.#flood()
       const burst = 1 + this.#random.below(4)
-      for (let count = 0; count < burst && this.#open.size < inFlightMax; count++) this.#sendAny()
+      for (let count = 0; count < burst && this.#inFlight.size < inFlightMax; count++)
+        this.#sendAny()
       await sleep(this.#deps.clock, pauseMs * 2 * this.#random.next())
     }
   }
@@ -90,7 +91,7 @@ export class ProducerWork {
 
   /** Resolves when every send has completed. */
   async settled(): Promise<void> {
-    while (this.#open.size > 0) await Promise.all(this.#open)
+    while (this.#inFlight.size > 0) await Promise.all(this.#inFlight)
   }
 
   /** Sends one value to each partition. Returns true if all were acknowledged. */
@@ -103,18 +104,18 @@ export class ProducerWork {
   }
 
   async close(): Promise<void> {
-    await this.#producer.close({ timeoutMs: 1000 }).catch(expected)
+    await this.#producer.close({ timeoutMs: 1000 }).catch(assertSdkError)
   }
 
   /** Sends values to one partition faster than they are acknowledged, so that many requests are in flight. */
-  async #rush(): Promise<void> {
+  async #flood(): Promise<void> {
     const { topics, clock } = this.#deps
     const topic = topics[this.#random.below(topics.length)]
     if (topic === undefined) return
     const partition = this.#random.below(topic.partitionCount)
-    for (let count = 0; count < rushCount && !this.#isStopped; count++) {
-      if (this.#open.size < inFlightMax) this.#start(topic.name, partition)
-      await sleep(clock, rushPauseMs * this.#random.next())
+    for (let count = 0; count < floodCount && !this.#isStopped; count++) {
+      if (this.#inFlight.size < inFlightMax) this.#start(topic.name, partition)
+      await sleep(clock, floodPauseMs * this.#random.next())
     }
   }
 
@@ -126,9 +127,9 @@ export class ProducerWork {
 
   #start(topic: string, partition: number): void {
     const work: Promise<unknown> = this.#send(topic, partition).finally(() =>
-      this.#open.delete(work),
+      this.#inFlight.delete(work),
     )
-    this.#open.add(work)
+    this.#inFlight.add(work)
   }
 
   /** Sends one value. Returns true if it was acknowledged. */
@@ -137,9 +138,9 @@ export class ProducerWork {
     const order = this.#orders.get(name) ?? 0
     this.#orders.set(name, order + 1)
     const value = `${this.#name}.${this.#count++}`
-    const { record, isBulky } = this.#deps
-    const fillerBytesMax = isBulky ? 10_000 : 3000
-    const isLong = this.#random.chance(isBulky ? 0.9 : 0.1)
+    const { record, hasLargeValues } = this.#deps
+    const fillerBytesMax = hasLargeValues ? 10_000 : 3000
+    const isLong = this.#random.chance(hasLargeValues ? 0.9 : 0.1)
     const filler = ' '.repeat(isLong ? this.#random.below(fillerBytesMax) : 0)
     const isIdempotent = this.#isIdempotent
     const keyed = this.#keys?.next()
@@ -168,7 +169,7 @@ export class ProducerWork {
 }
 
 /** Reads every partition from the beginning. */
-export class ConsumerWork {
+export class WorkloadConsumer {
   readonly #deps: WorkloadDeps
   readonly #name: string
   readonly #client: Pick<ClusterClient, 'consumer'>
@@ -199,10 +200,10 @@ export class ConsumerWork {
             offset: record.offset,
             value: sentValueOf(record),
           }))
-          this.#got(topic, batch.partition, records)
+          this.#recordPoll(topic, batch.partition, records)
         }
       } catch (cause) {
-        expected(cause)
+        assertSdkError(cause)
         await sleep(this.#deps.clock, 50, signal)
       }
     }
@@ -213,7 +214,7 @@ export class ConsumerWork {
     await Promise.all(this.#consumers.map(async (consumer) => consumer.close()))
   }
 
-  #got(
+  #recordPoll(
     topic: string,
     partition: number,
     records: readonly { readonly offset: number; readonly value: string }[],
@@ -233,6 +234,6 @@ export class ConsumerWork {
 }
 
 /** SDK errors are expected while faults are injected. Any other error is a defect. */
-function expected(cause: unknown): void {
+function assertSdkError(cause: unknown): void {
   if (!(cause instanceof SluiceError)) throw new Defect(`a client failed: ${String(cause)}`)
 }

@@ -46,16 +46,16 @@ export class CounterHistory {
 
   /** Records the state machine's decision on a request. The resulting records may still be lost. */
   decided(id: string, after: string): void {
-    this.#of(id).after = after
+    this.#requestOf(id).after = after
   }
 
   responded(id: string, response: CounterResult): void {
-    Object.assign(this.#of(id), { response, respondedAt: this.#tick() })
+    Object.assign(this.#requestOf(id), { response, respondedAt: this.#tick() })
   }
 
   /** Records that a request was rejected, so it must not take effect. */
   refused(id: string): void {
-    this.#of(id).isRejected = true
+    this.#requestOf(id).isRejected = true
   }
 
   /** Checks all responses. `newest` is the ID of the very last change, which must have been acknowledged. */
@@ -63,19 +63,23 @@ export class CounterHistory {
     const chain = this.#chainTo(newest)
     const positions = new Map(chain.map((id, index) => [id, index + 1]))
     positions.set('', 0)
-    const found: string[] = []
+    const messages: string[] = []
     const ordered: OrderedRequest[] = []
     for (const [id, request] of this.#requests) {
       const { response, isRejected, operation } = request
       if (isRejected === true && positions.has(id))
-        found.push(`${id} was rejected, but took effect`)
+        messages.push(`${id} was rejected, but took effect`)
       if (response === undefined) continue
       const position = positions.get(operation.type === 'read' ? response.after : id)
-      if (position === undefined) found.push(`${id} (${operation.type}) is not in the true history`)
+      if (position === undefined)
+        messages.push(`${id} (${operation.type}) is not in the true history`)
       else ordered.push({ ...request, id, position })
     }
-    found.push(...this.#miscounted(chain, ordered), ...staleResponses(ordered))
-    return found.map((message) => ({ rule: 'COUNTERS', message: `${this.#partition}: ${message}` }))
+    messages.push(...this.#wrongCounts(chain, ordered), ...staleResponses(ordered))
+    return messages.map((message) => ({
+      rule: 'COUNTERS',
+      message: `${this.#partition}: ${message}`,
+    }))
   }
 
   #chainTo(newest: string): readonly string[] {
@@ -89,7 +93,7 @@ export class CounterHistory {
   }
 
   /** Finds responses whose count differs from a replay of the chain. */
-  #miscounted(chain: readonly string[], ordered: readonly OrderedRequest[]): readonly string[] {
+  #wrongCounts(chain: readonly string[], ordered: readonly OrderedRequest[]): readonly string[] {
     const responsesAt = new Map<number, OrderedRequest[]>()
     for (const one of ordered)
       responsesAt.set(one.position, [...(responsesAt.get(one.position) ?? []), one])
@@ -115,7 +119,7 @@ export class CounterHistory {
     return this.#now
   }
 
-  #of(id: string): CounterRequest {
+  #requestOf(id: string): CounterRequest {
     const request = this.#requests.get(id)
     if (request === undefined) throw new Error(`${id} was never requested`)
     return request

@@ -36,12 +36,12 @@ export interface CounterWorkDeps {
   readonly random: Random
   /** Returns the node's broker. The instance is replaced if the disk was full at startup. */
   readonly broker: () => Broker | undefined
-  readonly failed: (cause: unknown) => void
+  readonly onDefect: (cause: unknown) => void
   /** The histories, by partition. */
   readonly histories: readonly CounterHistory[]
 }
 
-export class CounterWork {
+export class CounterWorkload {
   readonly #deps: CounterWorkDeps
   #coordinated:
     | { readonly broker: Broker; readonly counters: Coordinator<Counters, CounterRecord> }
@@ -100,7 +100,7 @@ export class CounterWork {
 
   /** Sends a request without waiting for it. It stays unanswered only if the process ends. */
   #start(shard: CounterShard, operation: CounterOperation): void {
-    this.request(shard, operation).catch(this.#deps.failed)
+    this.request(shard, operation).catch(this.#deps.onDefect)
   }
 
   #drawOperation(): CounterOperation {

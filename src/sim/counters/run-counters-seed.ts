@@ -9,32 +9,32 @@ import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { type Random } from '../../base/random.ts'
 import { clusterShape, type ClusterShape } from '../cluster/cluster-shape.ts'
-import { ClusterWatch } from '../cluster/cluster-watch.ts'
+import { ClusterMonitor } from '../cluster/cluster-watch.ts'
 import { FaultSchedule } from '../cluster/fault-schedule.ts'
-import { operatorWorks } from '../cluster/operators.ts'
-import { runUntilBroken } from '../cluster/run-until-broken.ts'
+import { operatorJobs } from '../cluster/operators.ts'
+import { runUntilViolation } from '../cluster/run-until-broken.ts'
 import { type RunSeed } from '../run-seeds.ts'
 import { SimCluster } from '../sim-cluster.ts'
 import { SimScheduler } from '../sim-scheduler.ts'
 import { CounterHistory } from './counter-history.ts'
-import { CounterWork, counterTopic } from './counter-work.ts'
+import { CounterWorkload, counterTopic } from './counter-work.ts'
 
 const startMsMax = 20_000
 const healMsMax = 60_000
 const eventCountMax = 1_000_000
 /** Longer than any request can take. */
-const restMs = 3000
-const lookAgainMs = 50
+const drainMs = 3000
+const pollMs = 50
 const partitionCount = 2
 
 interface CountersRun {
   readonly cluster: SimCluster
-  readonly watch: ClusterWatch
+  readonly monitor: ClusterMonitor
   readonly shape: CountersShape
   readonly faults: FaultSchedule
   readonly histories: readonly CounterHistory[]
   /** The workload of each node's latest incarnation. */
-  readonly works: Map<string, CounterWork>
+  readonly workloads: Map<string, CounterWorkload>
   /** Counters of operator actions. */
   readonly counts: Map<string, number>
   isOver: boolean
@@ -47,14 +47,14 @@ interface CountersShape extends ClusterShape {
 export const runCountersSeed: RunSeed = async ({ seed, host }) => {
   const scheduler = new SimScheduler({ seed: `counters/${seed}`, host })
   const violations: Violation[] = []
-  const watch = new ClusterWatch((violation) => violations.push(violation))
-  const run = prepare(scheduler, watch, (violation) => violations.push(violation))
+  const monitor = new ClusterMonitor((violation) => violations.push(violation))
+  const run = prepare(scheduler, monitor, (violation) => violations.push(violation))
   const { cluster, faults, histories } = run
-  await runUntilBroken(scheduler, violations, {
-    look: () => {
-      watch.look(cluster)
+  await runUntilViolation(scheduler, violations, {
+    inspect: () => {
+      monitor.inspect(cluster)
     },
-    live: async () => live(run),
+    main: async () => runPhases(run),
     eventCountMax,
   })
   return {
@@ -74,38 +74,38 @@ export const runCountersSeed: RunSeed = async ({ seed, host }) => {
 
 function prepare(
   scheduler: SimScheduler,
-  watch: ClusterWatch,
+  monitor: ClusterMonitor,
   violate: (violation: Violation) => void,
 ): CountersRun {
   const shape = compactingShape(scheduler.random.fork('shape'))
   const indexes = Array.from({ length: partitionCount }, (_, index) => index)
   const histories = indexes.map((index) => new CounterHistory(`${counterTopic}-${index}`))
-  const works = new Map<string, CounterWork>()
+  const workloads = new Map<string, CounterWorkload>()
   const cluster = new SimCluster(scheduler, shape, {
     violate,
     onResponse: (served) => {
-      watch.onResponse(served)
+      monitor.onResponse(served)
     },
     onStarted: ({ host, incarnation }, deps, { clock }) => {
       const name = `${host}/${incarnation}`
       const random = scheduler.random.fork(name)
-      const failed = (cause: unknown): void => {
+      const onDefect = (cause: unknown): void => {
         const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
         violate({ rule: 'DEFECT', message: `${name}: ${text}` })
       }
-      const work = new CounterWork({ ...deps, name, clock, random, failed, histories })
-      works.set(host, work)
-      work.run(() => run.isOver).catch(failed)
+      const work = new CounterWorkload({ ...deps, name, clock, random, onDefect, histories })
+      workloads.set(host, work)
+      work.run(() => run.isOver).catch(onDefect)
     },
   })
   const faults = new FaultSchedule(cluster, shape, scheduler.random.fork('faults'))
   const run: CountersRun = {
     cluster,
-    watch,
+    monitor,
     shape,
     faults,
     histories,
-    works,
+    workloads,
     counts: new Map(),
     isOver: false,
   }
@@ -128,17 +128,18 @@ function compactingShape(random: Random): CountersShape {
   }
 }
 
-async function live(run: CountersRun): Promise<readonly Violation[]> {
+async function runPhases(run: CountersRun): Promise<readonly Violation[]> {
   const { cluster, faults, shape, histories } = run
   await cluster.format()
   for (const node of cluster.nodes) cluster.start(node)
   const client = newClient(cluster)
-  if (!(await isTopicMade(run, client))) return [late('the topic has not been created')]
-  const operators = operatorWorks(
+  if (!(await createTopicWithRetry(run, client)))
+    return [livenessViolation('the topic has not been created')]
+  const operators = operatorJobs(
     {
       cluster,
       shape,
-      image: () => run.watch.image(),
+      image: () => run.monitor.image(),
       movable: [{ name: counterTopic, partitionCount }],
       count: (name) => run.counts.set(name, (run.counts.get(name) ?? 0) + 1),
     },
@@ -147,34 +148,35 @@ async function live(run: CountersRun): Promise<readonly Violation[]> {
   const operating = Promise.all(operators.map(async (work) => work.run(cluster.clock)))
   operating.catch(() => undefined) // Awaited after the faults have ended.
   cluster.network.resetChance = shape.resetChance
-  cluster.slowDisks(shape.diskSlowness)
+  cluster.slowDisks(shape.diskLatencyFactor)
   await faults.run()
   faults.heal()
   cluster.telemetry.note('simulation', 'healed')
   for (const work of operators) work.stop()
   await operating
   run.isOver = true
-  await sleep(cluster.clock, restMs)
+  await sleep(cluster.clock, drainMs)
   await client.close()
   const violations: Violation[] = []
   for (const [partition, history] of histories.entries()) {
     const newest = await lastChange(run, partition)
-    if (newest === undefined) return [late(`no node responds for ${counterTopic}-${partition}`)]
+    if (newest === undefined)
+      return [livenessViolation(`no node responds for ${counterTopic}-${partition}`)]
     violations.push(...history.check(newest))
   }
   return violations
 }
 
 /** Creates the topic, retrying until `startMsMax` has passed. Returns whether it succeeded. */
-async function isTopicMade(run: CountersRun, client: ClusterClient): Promise<boolean> {
+async function createTopicWithRetry(run: CountersRun, client: ClusterClient): Promise<boolean> {
   const { cluster } = run
   const endAtMs = cluster.scheduler.nowMs() + startMsMax
-  let isMade = await isCreated(client, run.shape)
-  while (!isMade && cluster.scheduler.nowMs() < endAtMs) {
-    await sleep(cluster.clock, lookAgainMs)
-    isMade = await isCreated(client, run.shape)
+  let wasCreated = await tryCreateTopic(client, run.shape)
+  while (!wasCreated && cluster.scheduler.nowMs() < endAtMs) {
+    await sleep(cluster.clock, pollMs)
+    wasCreated = await tryCreateTopic(client, run.shape)
   }
-  return isMade
+  return wasCreated
 }
 
 function newClient(cluster: SimCluster): ClusterClient {
@@ -182,7 +184,7 @@ function newClient(cluster: SimCluster): ClusterClient {
   return new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
 }
 
-async function isCreated(client: ClusterClient, shape: CountersShape): Promise<boolean> {
+async function tryCreateTopic(client: ClusterClient, shape: CountersShape): Promise<boolean> {
   const { replicationFactor, topicConfig: config } = shape
   try {
     const topic = { partitions: partitionCount, replicationFactor, config }
@@ -196,21 +198,21 @@ async function isCreated(client: ClusterClient, shape: CountersShape): Promise<b
 
 /** Makes a final change to a counter of the partition. Returns its ID, or undefined if no node responds in time. */
 async function lastChange(
-  { cluster, works }: CountersRun,
+  { cluster, workloads }: CountersRun,
   partition: number,
 ): Promise<string | undefined> {
   const endAtMs = cluster.scheduler.nowMs() + healMsMax
   while (cluster.scheduler.nowMs() < endAtMs) {
-    for (const work of works.values()) {
+    for (const work of workloads.values()) {
       const shard = work.seat(partition)
       const id = shard && (await work.request(shard, { type: 'add', name: 'end' }))
       if (id !== undefined) return id
     }
-    await sleep(cluster.clock, lookAgainMs)
+    await sleep(cluster.clock, pollMs)
   }
   return undefined
 }
 
-function late(message: string): Violation {
+function livenessViolation(message: string): Violation {
   return { rule: 'liveness', message }
 }

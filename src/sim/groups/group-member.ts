@@ -15,32 +15,32 @@ import { type HistoryEvent, type SeenRecord } from '../checker/history.ts'
 import { type MarkedRecord, sentValueOf } from '../cluster/keyed-values.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { tapped, type TapOptions } from './group-tap.ts'
-import { weakened } from './weak-line.ts'
+import { withGroupRecorder, type RecorderOptions } from './group-tap.ts'
+import { flakyTransport } from './weak-line.ts'
 
 /** State shared by all members of a group. */
 export interface MemberContext {
   readonly cluster: SimCluster
   readonly group: string
   readonly topics: readonly string[]
-  readonly tap: Omit<TapOptions, 'member'>
+  readonly recorder: Omit<RecorderOptions, 'member'>
   readonly record: (event: GroupEvent) => void
   readonly observe: (event: HistoryEvent) => void
   readonly highWatermarkOf: (topic: string, partition: number) => number
   readonly rebalanceTimeoutMs: number
   /** Fraction of the critical requests that fail (`flaky-transport.ts`). */
-  readonly lineFaultChance: number
+  readonly transportFaultChance: number
 }
 
 /** A record that the SDK delivered to the member. */
-interface Handed extends MarkedRecord {
+interface DeliveredRecord extends MarkedRecord {
   readonly topic: string
   readonly partition: number
   readonly offset: number
 }
 
 const handlerErrorShare = 0.02
-const progressTriesMax = 5
+const fetchAttemptsMax = 5
 
 /** One incarnation of a member. */
 export class GroupMember {
@@ -55,16 +55,16 @@ export class GroupMember {
   readonly #workMsMax: number
   readonly #commitIntervalMs: number
   /** Partitions from which the member has received no record since they were assigned. */
-  readonly #fresh = new Set<string>()
+  readonly #newlyAssigned = new Set<string>()
   #isClosed = false
   #isHanging = false
 
   /** With an `instanceId`, the member is static and takes over the assignment of its predecessor (KIP-345). */
   constructor(
     context: MemberContext,
-    who: { readonly name: string; readonly random: Random; readonly instanceId?: string },
+    identity: { readonly name: string; readonly random: Random; readonly instanceId?: string },
   ) {
-    const { name, random, instanceId } = who
+    const { name, random, instanceId } = identity
     const { machine, ports } = context.cluster.clientMachine()
     this.name = name
     this.machine = machine
@@ -72,14 +72,14 @@ export class GroupMember {
     this.#random = random
     this.#clock = ports.clock
     this.#workMsMax = random.chance(0.3) ? 40 : 4
-    const line = weakened(ports.transport, {
+    const flaky = flakyTransport(ports.transport, {
       clock: ports.clock,
       random: random.fork('line'),
-      faultChance: context.lineFaultChance,
+      faultChance: context.transportFaultChance,
     })
     const requestTimeoutMs = 1000 + random.below(2000)
     this.#commitIntervalMs = 50 + random.below(600)
-    const transport = tapped(line, { ...context.tap, member: name })
+    const transport = withGroupRecorder(flaky, { ...context.recorder, member: name })
     const bootstrap = context.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const options = { bootstrap, clientId: name, requestTimeoutMs: 3000 }
     this.#client = new ClusterClient({ ...ports, transport }, options)
@@ -92,14 +92,15 @@ export class GroupMember {
       assignor: random.chance(0.3) ? 'range' : 'uniform',
       ...(instanceId !== undefined && { instanceId }),
       onEvent: ({ type, partitions }) => {
-        if (type === 'assigned') for (const each of partitions) this.#fresh.add(nameOf(each))
+        if (type === 'assigned')
+          for (const each of partitions) this.#newlyAssigned.add(nameOf(each))
       },
     })
   }
 
   /** Consumes until the member leaves. */
   async run(): Promise<void> {
-    const read = this.#wayToRead()
+    const read = this.#drawConsumeLoop()
     while (!this.#isClosed) {
       try {
         await read()
@@ -122,13 +123,13 @@ export class GroupMember {
    * stay silent for longer than one call's timeout.
    */
   async fetchOffsets(): Promise<void> {
-    for (let tries = 1; ; tries++) {
+    for (let attempt = 1; ; attempt++) {
       try {
         await this.#client.admin.groups.describe(this.#context.group)
         return
       } catch (cause) {
-        const mayPass = cause instanceof SluiceError && cause.isRetriable
-        if (!mayPass || tries === progressTriesMax) throw cause
+        const isRetriable = cause instanceof SluiceError && cause.isRetriable
+        if (!isRetriable || attempt === fetchAttemptsMax) throw cause
       }
     }
   }
@@ -141,7 +142,7 @@ export class GroupMember {
     this.machine.kill()
   }
 
-  #wayToRead(): () => Promise<void> {
+  #drawConsumeLoop(): () => Promise<void> {
     const draw = this.#random.below(4)
     if (draw === 0) return async () => this.#readRecords()
     if (draw === 1) return async () => this.#readBatches()
@@ -150,9 +151,9 @@ export class GroupMember {
 
   async #readRecords(): Promise<void> {
     for await (const record of this.#consumer.subscribe(this.#context.topics)) {
-      this.#got([record])
-      await this.#work()
-      this.#done(record)
+      this.#recordPoll([record])
+      await this.#process()
+      this.#recordProcessed(record)
       record.done()
     }
   }
@@ -160,9 +161,9 @@ export class GroupMember {
   async #readBatches(): Promise<void> {
     for await (const batch of this.#consumer.batches(this.#context.topics)) {
       const records = [...batch]
-      this.#got(records)
-      await this.#work()
-      for (const record of records) this.#done(record)
+      this.#recordPoll(records)
+      await this.#process()
+      for (const record of records) this.#recordProcessed(record)
       await batch.commit()
     }
   }
@@ -171,10 +172,10 @@ export class GroupMember {
     await this.#consumer.run(
       this.#context.topics,
       async (record, { attempt }) => {
-        if (attempt === 1) this.#got([record])
-        await this.#work()
+        if (attempt === 1) this.#recordPoll([record])
+        await this.#process()
         if (attempt === 1 && this.#random.chance(handlerErrorShare)) throw new Error('once')
-        this.#done(record)
+        this.#recordProcessed(record)
       },
       {
         concurrency: { by, max: 1 + this.#random.below(8) },
@@ -183,18 +184,18 @@ export class GroupMember {
     )
   }
 
-  async #work(): Promise<void> {
+  async #process(): Promise<void> {
     if (this.#random.chance(0.5)) await sleep(this.#clock, this.#random.next() * this.#workMsMax)
     if (this.#isHanging) await new Promise(() => undefined)
   }
 
   /** Records a poll. The records are from one partition and in order. */
-  #got(records: readonly Handed[]): void {
+  #recordPoll(records: readonly DeliveredRecord[]): void {
     const [first] = records
     if (first === undefined) return
     const partition = nameOf(first)
     const { observe, record, highWatermarkOf } = this.#context
-    if (this.#fresh.delete(partition)) {
+    if (this.#newlyAssigned.delete(partition)) {
       const { offset } = first
       record({ type: 'began', member: this.name, partition, offset })
       observe({ type: 'assigned', consumer: this.name, partition, offset })
@@ -203,12 +204,12 @@ export class GroupMember {
       type: 'polled',
       consumer: this.name,
       partition,
-      records: records.map(seen),
+      records: records.map(toSeenRecord),
       highWatermark: highWatermarkOf(first.topic, first.partition),
     })
   }
 
-  #done(record: Handed): void {
+  #recordProcessed(record: DeliveredRecord): void {
     this.#context.record({ type: 'done', partition: nameOf(record), offset: record.offset })
   }
 }
@@ -217,6 +218,6 @@ function nameOf({ topic, partition }: TopicPartition): string {
   return `${topic}-${partition}`
 }
 
-function seen(record: Handed): SeenRecord {
+function toSeenRecord(record: DeliveredRecord): SeenRecord {
   return { offset: record.offset, value: sentValueOf(record) }
 }

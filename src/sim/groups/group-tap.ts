@@ -9,7 +9,7 @@ import { type PartitionName } from '../checker/history.ts'
 import { wrapRequests } from '../wrap-requests.ts'
 
 /** The member whose requests are recorded. */
-export interface TapOptions {
+export interface RecorderOptions {
   readonly member: string
   readonly clock: Clock
   readonly record: (event: GroupEvent) => void
@@ -20,7 +20,7 @@ export interface TapOptions {
 }
 
 /** Wraps a transport, so that heartbeats, commits and offset fetches are recorded. */
-export function tapped(transport: Transport, options: TapOptions): Transport {
+export function withGroupRecorder(transport: Transport, options: RecorderOptions): Transport {
   return wrapRequests(transport, (channel) => async (api, request, how) => {
     const sentAtMs = options.clock.nowMs()
     recordRequest(options, api, request)
@@ -31,43 +31,43 @@ export function tapped(transport: Transport, options: TapOptions): Transport {
 }
 
 function recordRequest(
-  { member, clock, record, nameOf }: TapOptions,
+  { member, clock, record, nameOf }: RecorderOptions,
   api: ApiName,
   request: Apis[ApiName]['request'],
 ): void {
   if (api !== 'consumer-group-heartbeat') return
   const { memberEpoch, owned } = request as Apis['consumer-group-heartbeat']['request']
-  const isOut = memberEpoch <= joiningEpoch
-  if (!isOut && owned === undefined) return
-  const partitions = isOut ? [] : namesIn(owned ?? [], nameOf)
-  record({ type: 'keeps', member, atMs: clock.nowMs(), partitions, isOut })
+  const hasLeft = memberEpoch <= joiningEpoch
+  if (!hasLeft && owned === undefined) return
+  const partitions = hasLeft ? [] : namesIn(owned ?? [], nameOf)
+  record({ type: 'keeps', member, atMs: clock.nowMs(), partitions, hasLeft })
 }
 
 function recordResponse(
-  { member, clock, record, nameOf, partitions }: TapOptions,
-  what: {
+  { member, clock, record, nameOf, partitions }: RecorderOptions,
+  exchange: {
     readonly api: ApiName
     readonly request: Apis[ApiName]['request']
     readonly outcome: Outcome<unknown> & { readonly ok: true }
     readonly sentAtMs: number
   },
 ): void {
-  const { api, request, outcome, sentAtMs } = what
-  const when = { sentAtMs, atMs: clock.nowMs() }
+  const { api, request, outcome, sentAtMs } = exchange
+  const times = { sentAtMs, atMs: clock.nowMs() }
   if (api === 'consumer-group-heartbeat') {
     const { memberEpoch, assignment, repeatFor } = outcome.value as Apis[typeof api]['response']
     if (memberEpoch < joiningEpoch || repeatFor !== undefined) return
-    const owns = assignment && { owns: namesIn(assignment, nameOf) }
-    record({ type: 'told', member, ...when, ...owns })
+    const assigned = assignment && { assigned: namesIn(assignment, nameOf) }
+    record({ type: 'told', member, ...times, ...assigned })
   } else if (api === 'commit-offsets') {
     const { partitions: recordRequest } = request as Apis[typeof api]['request']
-    const { partitions: taken } = outcome.value as Apis[typeof api]['response']
+    const { partitions: results } = outcome.value as Apis[typeof api]['response']
     for (const [index, { topicId, partition, offset }] of recordRequest.entries())
-      if (offset !== undefined && taken[index]?.error === undefined)
+      if (offset !== undefined && results[index]?.error === undefined)
         record({
           type: 'committed',
           member,
-          ...when,
+          ...times,
           partition: nameOf(topicId, partition),
           offset,
         })
@@ -79,17 +79,17 @@ function recordResponse(
         committed?.offset,
       ]),
     )
-    const { partitions: wanted } = request as Apis[typeof api]['request']
-    for (const partition of wanted === 'all' ? partitions : offsets.keys()) {
+    const { partitions: requested } = request as Apis[typeof api]['request']
+    for (const partition of requested === 'all' ? partitions : offsets.keys()) {
       const offset = offsets.get(partition)
-      record({ type: 'offset-read', partition, ...when, ...(offset !== undefined && { offset }) })
+      record({ type: 'offset-read', partition, ...times, ...(offset !== undefined && { offset }) })
     }
   }
 }
 
 function namesIn(
   lists: readonly TopicPartitionList[],
-  nameOf: TapOptions['nameOf'],
+  nameOf: RecorderOptions['nameOf'],
 ): readonly PartitionName[] {
   return lists.flatMap(({ topicId, partitions }) =>
     partitions.map((partition) => nameOf(topicId, partition)),

@@ -6,41 +6,41 @@
 import { type Random } from '../../base/random.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
-import { GroupRules, type GroupTerms } from '../checker/group-rules.ts'
+import { GroupChecker, type GroupTimeouts } from '../checker/group-rules.ts'
 import { type PartitionName, type Violation } from '../checker/history.ts'
-import { type Guests } from '../cluster/guests.ts'
-import { holdUp } from '../cluster/hold-up.ts'
+import { type ScenarioWorkload } from '../cluster/guests.ts'
+import { disruptClient } from '../cluster/hold-up.ts'
 import { topicsOf, type WorkloadContext } from '../cluster/start-workload.ts'
 import { GroupMember, type MemberContext } from './group-member.ts'
-import { lateMsMax } from './weak-line.ts'
+import { commitDelayMsMax } from './weak-line.ts'
 
 /** The configuration of a seed's groups. */
 export interface GroupPlan {
   readonly groupCount: number
   /** Number of slots in each group. */
   readonly memberCount: number
-  readonly terms: GroupTerms
+  readonly timeouts: GroupTimeouts
   /** Whether some members are static, so that the next member in the slot takes over their assignment. */
   readonly hasStaticMembers: boolean
   /** Maximum time until a member's next fault, in ms. */
-  readonly stayMsMax: number
+  readonly lifetimeMsMax: number
   /** Fraction of the critical requests that the members' transports fail. */
-  readonly lineFaultChance: number
+  readonly transportFaultChance: number
 }
 
-type MemberEnd = 'leave' | 'kill' | 'stall' | 'cut'
+type MemberFault = 'leave' | 'kill' | 'stall' | 'cut'
 
-export class GroupWork implements Guests {
+export class GroupWorkload implements ScenarioWorkload {
   readonly topics = []
   readonly #context: WorkloadContext
-  readonly #groups: readonly WorkingGroup[]
+  readonly #groups: readonly GroupDriver[]
   readonly #running: Promise<unknown>[] = []
 
   constructor(slot: WorkloadContext, plan: GroupPlan) {
     this.#context = slot
     this.#groups = Array.from({ length: plan.groupCount }, (_, index) => {
       const name = `group-${index}`
-      return new WorkingGroup(slot, plan, {
+      return new GroupDriver(slot, plan, {
         name,
         random: slot.cluster.scheduler.random.fork(name),
       })
@@ -55,18 +55,18 @@ export class GroupWork implements Guests {
     for (const group of this.#groups) group.finish()
   }
 
-  missing(): string | undefined {
+  pendingWork(): string | undefined {
     for (const group of this.#groups) {
-      const missing = group.missing((name) => this.#endOf(name))
-      if (missing !== undefined) return missing
+      const pending = group.pendingWork((name) => this.#endOf(name))
+      if (pending !== undefined) return pending
     }
     return undefined
   }
 
   async close(): Promise<readonly Violation[]> {
     await Promise.all(this.#running)
-    const broken = await Promise.all(this.#groups.map(async (group) => group.close()))
-    return broken.flat()
+    const violations = await Promise.all(this.#groups.map(async (group) => group.close()))
+    return violations.flat()
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -78,7 +78,7 @@ export class GroupWork implements Guests {
 
   #endOf(partition: PartitionName): number {
     const at = partition.lastIndexOf('-')
-    return this.#context.watch.highWatermarkOf(
+    return this.#context.monitor.highWatermarkOf(
       partition.slice(0, at),
       Number(partition.slice(at + 1)),
     )
@@ -86,31 +86,31 @@ export class GroupWork implements Guests {
 }
 
 /** Drives the members of one group, and checks their history. */
-class WorkingGroup {
+class GroupDriver {
   readonly counts = new Map<string, number>()
-  readonly #rules: GroupRules
+  readonly #checker: GroupChecker
   readonly #partitions: readonly PartitionName[]
   readonly #context: MemberContext
   readonly #plan: GroupPlan
   readonly #random: Random
   readonly #clock: Clock
-  readonly #failed: (cause: unknown) => void
-  readonly #last: GroupMember[] = []
+  readonly #onFailure: (cause: unknown) => void
+  readonly #finalMembers: GroupMember[] = []
   /** The host name of each member. */
   readonly #hosts = new Map<string, string>()
   #failure: { readonly cause: unknown } | undefined
   #isFinishing = false
 
   constructor(
-    { cluster, watch, history, shape }: WorkloadContext,
+    { cluster, monitor, history, shape }: WorkloadContext,
     plan: GroupPlan,
     { name, random }: { readonly name: string; readonly random: Random },
   ) {
     this.#plan = plan
     this.#random = random
     this.#clock = cluster.clock
-    this.#rules = new GroupRules(plan.terms)
-    this.#failed = (cause) => {
+    this.#checker = new GroupChecker(plan.timeouts)
+    this.#onFailure = (cause) => {
       this.#failure ??= { cause }
     }
     const topics = topicsOf(shape)
@@ -120,35 +120,37 @@ class WorkingGroup {
     const record: MemberContext['record'] = (event) => {
       if (event.type === 'committed') this.#count('commits')
       if (event.type === 'began') this.#count('assignments')
-      this.#rules.observe(event)
+      this.#checker.observe(event)
     }
     this.#context = {
       cluster,
       group: name,
       topics: topics.map((topic) => topic.name),
       record,
-      tap: {
+      recorder: {
         clock: cluster.clock,
         record,
         partitions: this.#partitions,
         nameOf: (topicId, partition) => {
-          const topic = [...(watch.image()?.topics.values() ?? [])].find(({ id }) => id === topicId)
+          const topic = [...(monitor.image()?.topics.values() ?? [])].find(
+            ({ id }) => id === topicId,
+          )
           return `${topic?.name ?? topicId}-${partition}`
         },
       },
       observe: (event) => {
         history.observe(event)
       },
-      highWatermarkOf: (topic, partition) => watch.highWatermarkOf(topic, partition),
+      highWatermarkOf: (topic, partition) => monitor.highWatermarkOf(topic, partition),
       rebalanceTimeoutMs: 1000,
-      lineFaultChance: plan.lineFaultChance,
+      transportFaultChance: plan.transportFaultChance,
     }
   }
 
   /** Replaces members until `finish` is called. After that, one member stays in each slot. */
   async run(): Promise<void> {
     const slots = Array.from({ length: this.#plan.memberCount }, async (_, index) =>
-      this.#fill(index),
+      this.#runSlot(index),
     )
     await Promise.all(slots)
   }
@@ -158,27 +160,27 @@ class WorkingGroup {
   }
 
   /** Describes a partition that the group has not committed to its end. */
-  missing(endOf: (partition: PartitionName) => number): string | undefined {
+  pendingWork(endOf: (partition: PartitionName) => number): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
     const { group } = this.#context
-    if (this.#last.length < this.#plan.memberCount)
+    if (this.#finalMembers.length < this.#plan.memberCount)
       return `members of ${group} are still being replaced`
-    const behind = this.#partitions.find((name) => this.#rules.committedTo(name) < endOf(name))
+    const behind = this.#partitions.find((name) => this.#checker.committedTo(name) < endOf(name))
     if (behind === undefined) return undefined
-    return `${group} is at ${this.#rules.committedTo(behind)} of ${endOf(behind)} in ${behind}`
+    return `${group} is at ${this.#checker.committedTo(behind)} of ${endOf(behind)} in ${behind}`
   }
 
   async close(): Promise<readonly Violation[]> {
     // Waits for delayed commits, which must not change the group's offsets.
-    await sleep(this.#clock, lateMsMax)
-    await this.#last[0]?.fetchOffsets()
-    await Promise.all(this.#last.map(async (member) => member.leave()))
+    await sleep(this.#clock, commitDelayMsMax)
+    await this.#finalMembers[0]?.fetchOffsets()
+    await Promise.all(this.#finalMembers.map(async (member) => member.leave()))
     const { brokenAtMs } = this.#context.cluster.network
-    return this.#rules.finish((member) => brokenAtMs.get(this.#hosts.get(member) ?? '') ?? [])
+    return this.#checker.finish((member) => brokenAtMs.get(this.#hosts.get(member) ?? '') ?? [])
   }
 
   /** Runs a succession of members in one slot. */
-  async #fill(slot: number): Promise<void> {
+  async #runSlot(slot: number): Promise<void> {
     const random = this.#random.fork(`place-${slot}`)
     const isStatic = this.#plan.hasStaticMembers && random.chance(0.5)
     for (let incarnation = 0; ; incarnation++) {
@@ -192,10 +194,10 @@ class WorkingGroup {
       })
       this.#count('members')
       this.#hosts.set(name, member.machine.name)
-      member.run().catch(this.#failed)
-      while (await this.#stays(member, random));
+      member.run().catch(this.#onFailure)
+      while (await this.#runUntilFault(member, random));
       if (member.machine.process() === undefined) continue
-      this.#last.push(member)
+      this.#finalMembers.push(member)
       return
     }
   }
@@ -204,13 +206,13 @@ class WorkingGroup {
    * Lets the member run for a while, then injects a fault. Returns false if the member is gone or the faults have
    * ended.
    */
-  async #stays(member: GroupMember, random: Random): Promise<boolean> {
-    await sleep(this.#clock, random.next() * this.#plan.stayMsMax)
+  async #runUntilFault(member: GroupMember, random: Random): Promise<boolean> {
+    await sleep(this.#clock, random.next() * this.#plan.lifetimeMsMax)
     if (this.#isFinishing) return false
-    const endings: readonly MemberEnd[] = ['leave', 'kill', 'stall', 'cut']
-    const ending = endings[random.below(endings.length)] ?? 'leave'
-    this.#count(`member ${ending}`)
-    switch (ending) {
+    const faults: readonly MemberFault[] = ['leave', 'kill', 'stall', 'cut']
+    const fault = faults[random.below(faults.length)] ?? 'leave'
+    this.#count(`member ${fault}`)
+    switch (fault) {
       case 'leave':
         await member.leave()
         return false
@@ -221,8 +223,8 @@ class WorkingGroup {
       case 'stall':
       case 'cut': {
         // Often longer than the session timeout.
-        const ms = random.next() * 2 * this.#plan.terms.sessionTimeoutMs
-        await holdUp(this.#context.cluster, member.machine, { how: ending, ms })
+        const ms = random.next() * 2 * this.#plan.timeouts.sessionTimeoutMs
+        await disruptClient(this.#context.cluster, member.machine, { how: fault, ms })
         return true
       }
     }

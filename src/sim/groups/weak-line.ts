@@ -20,16 +20,16 @@ import { type Transport } from '../../engine/ports/transport.ts'
 import { wrapRequests } from '../wrap-requests.ts'
 
 /** Maximum delay of a commit, in ms. */
-export const lateMsMax = 1500
+export const commitDelayMsMax = 1500
 
-export interface WeakLineOptions {
+export interface FlakyTransportOptions {
   readonly clock: Clock
   readonly random: Random
   /** Probability of a fault for each commit, each report of owned partitions, and each response with an assignment. */
   readonly faultChance: number
 }
 
-export function weakened(transport: Transport, options: WeakLineOptions): Transport {
+export function flakyTransport(transport: Transport, options: FlakyTransportOptions): Transport {
   const { clock, random, faultChance } = options
   const heldReports: (() => void)[] = []
   return wrapRequests(transport, (channel) => async (api, request, how) => {
@@ -42,12 +42,12 @@ export function weakened(transport: Transport, options: WeakLineOptions): Transp
       throw new TransportFault('disconnected', 'the heartbeat is delayed')
     }
     if (api === 'commit-offsets' && random.chance(faultChance)) {
-      clock.after(random.next() * lateMsMax, sendLate)
+      clock.after(random.next() * commitDelayMsMax, sendLate)
       throw new TransportFault('disconnected', 'the commit is delayed')
     }
     const outcome = await channel.request(api, request, how)
-    if (hasNews(api, outcome) && random.chance(0.5)) heldReports.shift()?.()
-    if (hasNews(api, outcome) && random.chance(faultChance))
+    if (hasAssignment(api, outcome) && random.chance(0.5)) heldReports.shift()?.()
+    if (hasAssignment(api, outcome) && random.chance(faultChance))
       throw new TransportFault('disconnected', 'the response is lost')
     return outcome
   })
@@ -59,7 +59,7 @@ function reportsOwned(api: ApiName, request: unknown): boolean {
 }
 
 /** Whether the response carries an assignment. */
-function hasNews(api: ApiName, outcome: Outcome<unknown>): boolean {
+function hasAssignment(api: ApiName, outcome: Outcome<unknown>): boolean {
   if (api !== 'consumer-group-heartbeat' || !outcome.ok) return false
   return (outcome.value as ConsumerGroupHeartbeatResponse).assignment !== undefined
 }

@@ -14,18 +14,18 @@ import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { ScheduledChecker, type TrackedRecord, type TimingChecks } from '../checker/later-rules.ts'
 import { checkFinalState, partitionsOf } from '../cluster/final-state.ts'
-import { type Guests } from '../cluster/guests.ts'
-import { SideWork } from '../cluster/side-work.ts'
+import { type ScenarioWorkload } from '../cluster/guests.ts'
+import { JobRunner } from '../cluster/side-work.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
-import { type WorkTopic } from '../cluster/workload.ts'
-import { expected } from '../transactions/writer.ts'
-import { leftInIndexes } from './left-in-indexes.ts'
+import { type WorkloadTopic } from '../cluster/workload.ts'
+import { assertSdkError } from '../transactions/writer.ts'
+import { findLeftoverRows } from './left-in-indexes.ts'
 
 /** The configuration of a seed's scheduled records. */
 export interface ScheduledPlan {
-  readonly jobs: WorkTopic
+  readonly jobs: WorkloadTopic
   readonly hasTransactions: boolean
-  readonly hasDeaths: boolean
+  readonly hasDeadLetters: boolean
   /** Maximum delay of a record, and maximum pause between two sends, in ms. */
   readonly waitMsMax: number
   readonly pauseMsMax: number
@@ -34,26 +34,26 @@ export interface ScheduledPlan {
   readonly timing: TimingChecks
 }
 
-const lookAgainMs = 50
+const pollMs = 50
 const producerOptions = { deliveryTimeoutMs: 4000, requestTimeoutMs: 1000 }
 /** Makes a record exceed the topic's size limit while that limit is low. */
 const padding = ' '.repeat(1500)
 
-export class ScheduledWorkload implements Guests {
-  readonly topics: readonly WorkTopic[]
+export class ScheduledWorkload implements ScenarioWorkload {
+  readonly topics: readonly WorkloadTopic[]
   readonly #context: WorkloadContext
   readonly #plan: ScheduledPlan
-  readonly #rules: ScheduledChecker
+  readonly #checker: ScheduledChecker
   readonly #client: ClusterClient
   readonly #wallMs: () => number
-  readonly #works: SideWork[] = []
+  readonly #jobs: JobRunner[] = []
   readonly #pending = new Set<Promise<unknown>>()
   /** Acknowledged records that have not been cancelled or delivered on request, newest last. */
-  readonly #waiting: { readonly scheduleId: string; readonly facts: TrackedRecord }[] = []
+  readonly #waiting: { readonly scheduleId: string; readonly tracked: TrackedRecord }[] = []
   readonly #readTo = new Map<number, number>()
   readonly #stopReading = new AbortController()
   #sentCount = 0
-  #missing: string | undefined = 'records are being sent'
+  #pendingWork: string | undefined = 'records are being sent'
   #failure: { readonly cause: unknown } | undefined
 
   constructor(context: WorkloadContext, plan: ScheduledPlan) {
@@ -63,23 +63,24 @@ export class ScheduledWorkload implements Guests {
     this.topics = [plan.jobs]
     this.#context = context
     this.#plan = plan
-    this.#rules = new ScheduledChecker(plan.timing)
+    this.#checker = new ScheduledChecker(plan.timing)
     this.#client = new ClusterClient(ports, { bootstrap, requestTimeoutMs: 3000 })
     this.#wallMs = ports.clock.wallMs
   }
 
   start(): void {
-    const { hasTransactions, hasDeaths, pauseMsMax, tombstoneMs } = this.#plan
+    const { hasTransactions, hasDeadLetters, pauseMsMax, tombstoneMs } = this.#plan
     const plain = this.#client.producer(producerOptions)
     const transactions = { transactionalId: 'later', transactionTimeoutMs: 3000 }
     const transactional = this.#client.producer({ ...producerOptions, ...transactions })
     this.#repeat('send', pauseMsMax, async (random) => this.#sendSome(plain, random))
-    this.#repeat('cancel', 3 * pauseMsMax, async (random) => this.#change(random))
+    this.#repeat('cancel', 3 * pauseMsMax, async (random) => this.#cancelOrDeliverNow(random))
     if (hasTransactions)
       this.#repeat('transact', 3 * pauseMsMax, async (random) =>
         this.#transact(transactional, random),
       )
-    if (hasDeaths) this.#repeat('limit', 1500, async (random) => this.#limit(random.chance(0.5)))
+    if (hasDeadLetters)
+      this.#repeat('limit', 1500, async (random) => this.#setSizeLimit(random.chance(0.5)))
     if (tombstoneMs !== undefined)
       this.#repeat('compact', 1000, async () => this.#compact(tombstoneMs))
     this.#read().catch((cause: unknown) => {
@@ -88,47 +89,48 @@ export class ScheduledWorkload implements Guests {
   }
 
   finish(): void {
-    for (const work of this.#works) work.stop()
-    this.#spawn(this.#bringToEnd([...this.#pending]))
+    for (const work of this.#jobs) work.stop()
+    this.#spawn(this.#drain([...this.#pending]))
   }
 
-  missing(): string | undefined {
+  pendingWork(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
     const { jobs } = this.#plan
     for (let partition = 0; partition < jobs.partitionCount; partition++) {
-      const end = this.#context.watch.highWatermarkOf(jobs.name, partition)
+      const end = this.#context.monitor.highWatermarkOf(jobs.name, partition)
       if ((this.#readTo.get(partition) ?? 0) < end)
         return `${jobs.name} has not been read to its end`
     }
-    return this.#missing ?? leftInIndexes(this.#context.cluster)
+    return this.#pendingWork ?? findLeftoverRows(this.#context.cluster)
   }
 
   async close(): Promise<readonly Violation[]> {
-    const { cluster, watch } = this.#context
+    const { cluster, monitor } = this.#context
     this.#stopReading.abort()
     await this.#client.close()
-    const partitions = partitionsOf(watch.image()).filter(
+    const partitions = partitionsOf(monitor.image()).filter(
       ({ topic }) => topic === this.#plan.jobs.name,
     )
     const context = { cluster, partitions, compaction: undefined }
-    return [...(await checkFinalState(context, () => undefined)), ...this.#rules.finish()]
+    return [...(await checkFinalState(context, () => undefined)), ...this.#checker.finish()]
   }
 
   counts(): Readonly<Record<string, number>> {
-    return { 'scheduled delivered': this.#rules.arrivedCount() }
+    return { 'scheduled delivered': this.#checker.deliveredCount() }
   }
 
   async #sendSome(producer: Producer, random: Random): Promise<void> {
-    for (let left = 1 + random.below(4); left > 0; left--) {
-      const { facts, sent } = this.#send(producer, random)
+    for (let remaining = 1 + random.below(4); remaining > 0; remaining--) {
+      const { tracked, sent } = this.#send(producer, random)
       const noted = sent.then(
         (scheduleId) => {
-          facts.fate = 'kept'
-          this.#waiting.push({ scheduleId, facts })
+          tracked.expectation = 'kept'
+          this.#waiting.push({ scheduleId, tracked })
         },
         (cause: unknown) => {
-          expected(cause)
-          if (isRejected(cause)) Object.assign(facts, { fate: 'gone', why: 'it was rejected' })
+          assertSdkError(cause)
+          if (isRejected(cause))
+            Object.assign(tracked, { expectation: 'gone', reason: 'it was rejected' })
         },
       )
       this.#spawn(noted)
@@ -139,8 +141,8 @@ export class ScheduledWorkload implements Guests {
   #send(
     producer: Pick<Producer, 'send'>,
     random: Random,
-  ): { readonly facts: TrackedRecord; readonly sent: Promise<string> } {
-    const { jobs, waitMsMax, hasDeaths } = this.#plan
+  ): { readonly tracked: TrackedRecord; readonly sent: Promise<string> } {
+    const { jobs, waitMsMax, hasDeadLetters } = this.#plan
     const { scheduler } = this.#context.cluster
     const name = `record-${this.#sentCount++}`
     const partition = random.below(jobs.partitionCount)
@@ -148,18 +150,21 @@ export class ScheduledWorkload implements Guests {
     // Rounds the time, so that many records share one and the order check is meaningful.
     const deliverAtMs = Math.ceil((this.#wallMs() + random.below(waitMsMax)) / 100) * 100
     const delayMs = kind === 'at' ? deliverAtMs - this.#wallMs() : random.below(waitMsMax)
-    const line = kind === 'at' && !hasDeaths ? String(partition) : undefined
+    const orderKey = kind === 'at' && !hasDeadLetters ? String(partition) : undefined
     const earliestMs =
       kind === 'at' ? Math.floor(scheduler.nowMs()) + delayMs : scheduler.nowMs() + delayMs
-    const facts = this.#rules.sending({ name, line, kind, earliestMs })
-    const record = { partition, value: hasDeaths && random.chance(0.3) ? name + padding : name }
+    const tracked = this.#checker.track({ name, orderKey, kind, earliestMs })
+    const record = {
+      partition,
+      value: hasDeadLetters && random.chance(0.3) ? name + padding : name,
+    }
     const due = kind === 'at' ? { deliverAtMs } : { delayMs }
     const sent = producer.send(jobs.name, { ...record, ...due }).then(({ scheduleId }) => {
       const nowMs = scheduler.nowMs()
-      facts.latestMs = kind === 'at' ? Math.max(nowMs, earliestMs) : nowMs + delayMs
+      tracked.latestMs = kind === 'at' ? Math.max(nowMs, earliestMs) : nowMs + delayMs
       return scheduleId
     })
-    return { facts, sent }
+    return { tracked, sent }
   }
 
   async #transact(producer: Producer, random: Random): Promise<void> {
@@ -167,50 +172,54 @@ export class ScheduledWorkload implements Guests {
     const abort = new SluiceError('CANCELLED', 'planned abort')
     try {
       await producer.transaction(async (transaction) => {
-        for (let left = 1 + random.below(3); left > 0; left--) {
-          const { facts, sent } = this.#send(transaction, random)
-          all.push(facts)
-          facts.line = undefined
+        for (let remaining = 1 + random.below(3); remaining > 0; remaining--) {
+          const { tracked, sent } = this.#send(transaction, random)
+          all.push(tracked)
+          tracked.orderKey = undefined
           await sent
           // The record is not due before its transaction has ended, however long that takes.
-          facts.latestMs = Infinity
+          tracked.latestMs = Infinity
           await sleep(this.#context.cluster.clock, random.below(300))
         }
         if (random.chance(0.4)) throw abort
       })
-      for (const facts of all) facts.fate = 'kept'
+      for (const tracked of all) tracked.expectation = 'kept'
       this.#context.count('scheduled commits')
     } catch (cause) {
       if (cause !== abort) throw cause
-      for (const facts of all) Object.assign(facts, { fate: 'gone', why: 'it was aborted' })
+      for (const tracked of all)
+        Object.assign(tracked, { expectation: 'gone', reason: 'it was aborted' })
       this.#context.count('scheduled aborts')
     }
   }
 
   /** Cancels one of the newest records, or requests its immediate delivery. Many of them are about to become due. */
-  async #change(random: Random): Promise<void> {
+  async #cancelOrDeliverNow(random: Random): Promise<void> {
     const [chosen] = this.#waiting.splice(-1 - random.below(8), 1)
     if (chosen === undefined) return
-    const { scheduleId, facts } = chosen
+    const { scheduleId, tracked } = chosen
     const { admin } = this.#client
-    facts.line = undefined
+    tracked.orderKey = undefined
     if (random.chance(0.25)) {
-      facts.earliestMs = -Infinity
+      tracked.earliestMs = -Infinity
       await admin.scheduled.deliverNow(scheduleId)
       return
     }
-    facts.fate = 'unknown'
+    tracked.expectation = 'unknown'
     try {
       const isCancelled = await admin.scheduled.cancel(scheduleId)
-      Object.assign(facts, { fate: isCancelled ? 'gone' : 'kept', why: 'it was cancelled' })
+      Object.assign(tracked, {
+        expectation: isCancelled ? 'gone' : 'kept',
+        reason: 'it was cancelled',
+      })
       this.#context.count(isCancelled ? 'cancelled' : 'cancelled too late')
     } catch (cause) {
-      if (isRejected(cause)) facts.fate = 'kept'
+      if (isRejected(cause)) tracked.expectation = 'kept'
       throw cause
     }
   }
 
-  async #limit(isStrict: boolean): Promise<void> {
+  async #setSizeLimit(isStrict: boolean): Promise<void> {
     const set = { 'max.message.bytes': isStrict ? '1024' : '1048576' }
     await this.#client.admin.alterConfig({ type: 'topic', name: this.#plan.jobs.name }, set)
   }
@@ -229,56 +238,58 @@ export class ScheduledWorkload implements Guests {
     const { signal } = this.#stopReading
     const { clock, scheduler } = this.#context.cluster
     const consumer = this.#client.consumer({ from: 'earliest', requestTimeoutMs: 1000 })
-    const readOn = async (): Promise<void> => {
+    const consume = async (): Promise<void> => {
       for await (const record of consumer.subscribe(this.#plan.jobs.name, { signal })) {
         const { topic, partition, offset } = record
         const at = { partition: `${topic}-${partition}`, offset, nowMs: scheduler.nowMs() }
-        this.#rules.arrived(nameIn(record.value), at)
+        this.#checker.delivered(nameIn(record.value), at)
         this.#readTo.set(partition, offset + 1)
       }
     }
     while (!signal.aborted) {
-      await readOn().catch(expected)
-      await sleep(clock, lookAgainMs)
+      await consume().catch(assertSdkError)
+      await sleep(clock, pollMs)
     }
   }
 
-  async #bringToEnd(works: readonly Promise<unknown>[]): Promise<void> {
+  async #drain(works: readonly Promise<unknown>[]): Promise<void> {
     await Promise.all(works)
-    this.#missing = 'the cluster has not reported its pending records'
+    this.#pendingWork = 'the cluster has not reported its pending records'
     for (let isOver = false; !isOver;) {
-      await sleep(this.#context.cluster.clock, 4 * lookAgainMs)
-      isOver = (await this.#isOver().catch(expected)) === true
+      await sleep(this.#context.cluster.clock, 4 * pollMs)
+      isOver = (await this.#pollCompletion().catch(assertSdkError)) === true
     }
-    this.#missing = undefined
+    this.#pendingWork = undefined
   }
 
   /** Retries the dead letters, and returns true if no work is left. */
-  async #isOver(): Promise<boolean> {
+  async #pollCompletion(): Promise<boolean> {
     const { admin } = this.#client
     const { name } = this.#plan.jobs
-    if (this.#plan.hasDeaths) {
-      await this.#limit(false)
+    if (this.#plan.hasDeadLetters) {
+      await this.#setSizeLimit(false)
       const { letters } = await admin.deadLetters.list(name, { countMax: Infinity })
       for (const { value, reason } of letters) {
-        const facts = this.#rules.find(nameIn(value))
-        if (facts !== undefined && reason.includes('may have arrived')) facts.mayRepeat = true
+        const tracked = this.#checker.find(nameIn(value))
+        if (tracked !== undefined && reason.includes('may have arrived')) tracked.mayRepeat = true
         this.#context.count('dead letters')
       }
       await admin.deadLetters.retry(name, { ids: letters.map(({ id }) => id) })
     }
-    const awaited = this.#rules.awaited()
-    const [left] = await admin.scheduled.counts()
-    this.#missing =
-      awaited === undefined ? JSON.stringify(left) : `${awaited} has not been delivered`
-    return awaited === undefined && left === undefined && this.#pending.size === 1
+    const undelivered = this.#checker.firstUndelivered()
+    const [remaining] = await admin.scheduled.counts()
+    this.#pendingWork =
+      undelivered === undefined
+        ? JSON.stringify(remaining)
+        : `${undelivered} has not been delivered`
+    return undelivered === undefined && remaining === undefined && this.#pending.size === 1
   }
 
-  #repeat(name: string, pauseMsMax: number, act: (random: Random) => Promise<void>): void {
+  #repeat(name: string, pauseMsMax: number, job: (random: Random) => Promise<void>): void {
     const { scheduler, clock } = this.#context.cluster
     const random = scheduler.random.fork(`later/${name}`)
-    const work = new SideWork({ act: async () => act(random) }, { random, pauseMsMax })
-    this.#works.push(work)
+    const work = new JobRunner({ runOnce: async () => job(random) }, { random, pauseMsMax })
+    this.#jobs.push(work)
     this.#spawn(work.run(clock))
   }
 

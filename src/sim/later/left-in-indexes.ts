@@ -10,7 +10,7 @@ import { type SimCluster } from '../sim-cluster.ts'
 const waitingKinds = ['entry', 'held', 'lane'] as const
 
 /** Describes an index that still has rows for pending records. Returns undefined if there is none. */
-export function leftInIndexes(cluster: SimCluster): string | undefined {
+export function findLeftoverRows(cluster: SimCluster): string | undefined {
   for (const node of cluster.nodes)
     for (const { topicName, partition, log } of cluster.partsOf(node)?.hosted() ?? []) {
       if (topicName !== scheduledTopic) continue

@@ -15,13 +15,13 @@ import {
 } from '../../core/record/batch-header.ts'
 import { type HostedPartition } from '../../engine/partitions/hosted-partition.ts'
 import { type Violation } from '../checker/history.ts'
-import { contentOf } from '../cluster/final-state.ts'
+import { readBatches } from '../cluster/final-state.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type SourceBatch, type SourceLog } from './source-log.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 
 /** A batch must match the source from this byte on. The earlier bytes are its offset, length and leader epoch. */
-const sameFrom = 16
+const comparedFromByte = 16
 
 /** Returns the replicas of a partition on the running nodes. */
 export function replicasOf(
@@ -41,10 +41,10 @@ export function replicasOf(
 export async function checkMirrorLog(
   { log, topicName, partition }: HostedPartition,
   source: SourceLog,
-  { endOffset, isWhole }: { readonly endOffset: number; readonly isWhole: boolean },
+  { endOffset, isWhole: isComplete }: { readonly endOffset: number; readonly isWhole: boolean },
 ): Promise<readonly Violation[]> {
   const start = log.startOffset()
-  const bytes = await contentOf(log, endOffset)
+  const bytes = await readBatches(log, endOffset)
   const batches: Uint8Array[] = []
   forEachBatch(bytes, (at, length) => {
     const isKept = recordCount(bytes, at) > 0 && nextOffset(bytes, at) > start
@@ -54,21 +54,21 @@ export async function checkMirrorLog(
     start,
     Math.min(source.startOffset, batches[0] ? baseOffset(batches[0], 0) : endOffset),
   )
-  const histories = isWhole ? [source.history] : [source.history, ...source.lostHistories]
+  const histories = isComplete ? [source.history] : [source.history, ...source.lostHistories]
   const differences = histories.map((history) =>
     differenceOf(batches, history, { from, endOffset }),
   )
-  const wrong = [
+  const problems = [
     differences.includes(undefined) ? undefined : differences[0],
     start > source.startOffset
       ? `starts at ${start}, the source at ${source.startOffset}`
       : undefined,
-    isWhole && endOffset !== source.endOffset
+    isComplete && endOffset !== source.endOffset
       ? `ends at ${endOffset}, the source at ${source.endOffset}`
       : undefined,
   ]
-  return wrong.flatMap((what) =>
-    what === undefined ? [] : { rule: 'M1', message: `${topicName}-${partition} ${what}` },
+  return problems.flatMap((problem) =>
+    problem === undefined ? [] : { rule: 'M1', message: `${topicName}-${partition} ${problem}` },
   )
 }
 
@@ -94,24 +94,24 @@ function differenceOf(
   let index = 0
   for (const { base, next, bytes, isCompacted } of history) {
     const copy = batches[index]
-    const isThere = copy !== undefined && baseOffset(copy, 0) === base
-    if (isThere && !isSame(copy, bytes)) return `has a different batch at ${base}`
-    if (isThere) index += 1
+    const exists = copy !== undefined && baseOffset(copy, 0) === base
+    if (exists && !isSame(copy, bytes)) return `has a different batch at ${base}`
+    if (exists) index += 1
     else if (!isCompacted && next > from && base < endOffset) return `lacks the batch at ${base}`
   }
-  const more = batches[index]
-  return more && `has a batch at ${baseOffset(more, 0)} that the source lacks`
+  const extra = batches[index]
+  return extra && `has a batch at ${baseOffset(extra, 0)} that the source lacks`
 }
 
 function isSame(copy: Uint8Array, original: Uint8Array): boolean {
-  return equalBytes(copy.subarray(sameFrom), original.subarray(sameFrom))
+  return equalBytes(copy.subarray(comparedFromByte), original.subarray(comparedFromByte))
 }
 
 /**
  * Reads all replicas of a topic with full checksum verification, and returns true if one is corrupt. An ordinary read
  * verifies only batch headers, and leaves a flipped bit in a record for the consumer's checksum to find.
  */
-export async function hasFoundRot(
+export async function detectsCorruption(
   cluster: Parameters<typeof replicasOf>[0],
   topic: string,
   partitionCount: number,
@@ -119,7 +119,7 @@ export async function hasFoundRot(
   try {
     for (let partition = 0; partition < partitionCount; partition++)
       for (const { log } of replicasOf(cluster, topic, partition))
-        await contentOf(log, log.endOffset(), true)
+        await readBatches(log, log.endOffset(), true)
     return false
   } catch (cause) {
     if (cause instanceof StorageFault && cause.code === 'corrupt') return true

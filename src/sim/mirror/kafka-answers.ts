@@ -63,32 +63,32 @@ export interface KafkaState {
   readonly maybeCorrupt: (records: Uint8Array) => Uint8Array
 }
 
-interface SourceRequest {
+interface RequestContext {
   readonly kafka: KafkaState
   readonly brokerId: number
   readonly mayWait: boolean
 }
 
-interface Served {
+interface ApiHandler {
   readonly api: Api
   /** The highest version that Kafka 2.4 and Kafka 4.3 support, in that order. */
-  readonly newest: readonly [number, number]
-  readonly handle: (request: never, context: SourceRequest) => unknown
+  readonly maxVersions: readonly [number, number]
+  readonly handle: (request: never, context: RequestContext) => unknown
 }
 
 /** Returns the response to a request frame or, for a fetch that has to wait, the maximum wait in ms. */
 export function handleFrame(
   kafka: KafkaState,
-  { frame, ...context }: Omit<SourceRequest, 'kafka'> & { readonly frame: Uint8Array },
+  { frame, ...context }: Omit<RequestContext, 'kafka'> & { readonly frame: Uint8Array },
 ): Uint8Array | number {
-  const rowOf = (key: number): Served =>
+  const handlerOf = (key: number): ApiHandler =>
     present(
-      served.find(({ api }) => api.key === key),
+      handlers.find(({ api }) => api.key === key),
       `API ${key}`,
     )
   const from = new WireReader(frame)
-  const header = readRequestHeader(from, (key, version) => isFlexible(rowOf(key).api, version))
-  const { api, handle } = rowOf(header.apiKey)
+  const header = readRequestHeader(from, (key, version) => isFlexible(handlerOf(key).api, version))
+  const { api, handle } = handlerOf(header.apiKey)
   const request = codecOf(api, api.request, header.version).read(from)
   const response = handle(request as never, { ...context, kafka })
   if (typeof response === 'number') return response
@@ -100,10 +100,10 @@ export function handleFrame(
 
 function serve<A extends Api>(
   api: A,
-  newest: Served['newest'],
-  handle: (request: Read<A['request']>, context: SourceRequest) => Written<A['response']> | number,
-): Served {
-  return { api, newest, handle }
+  maxVersions: ApiHandler['maxVersions'],
+  handle: (request: Read<A['request']>, context: RequestContext) => Written<A['response']> | number,
+): ApiHandler {
+  return { api, maxVersions, handle }
 }
 
 const defaults = {
@@ -112,14 +112,14 @@ const defaults = {
   'segment.ms': '604800000',
 }
 
-const served: readonly Served[] = [
+const handlers: readonly ApiHandler[] = [
   serve(apiVersionsApi, [3, 4], (_, { kafka }) => ({
     errorCode: 0,
-    apiKeys: served
-      .map(({ api, newest }) => ({
+    apiKeys: handlers
+      .map(({ api, maxVersions }) => ({
         apiKey: api.key,
         minVersion: 0,
-        maxVersion: newest[kafka.isOld ? 0 : 1],
+        maxVersion: maxVersions[kafka.isOld ? 0 : 1],
       }))
       .filter(({ maxVersion }) => maxVersion >= 0),
   })),
@@ -146,7 +146,7 @@ const served: readonly Served[] = [
     topics: topics.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(({ partitionIndex, currentLeaderEpoch, timestamp }) => {
-        const log = ledLog(
+        const log = leaderLogOf(
           context,
           context.kafka.topics.get(name),
           partitionIndex,
@@ -165,7 +165,12 @@ const served: readonly Served[] = [
     topics: topics.map(({ topic, partitions }) => ({
       topic,
       partitions: partitions.map(({ partition, currentLeaderEpoch, leaderEpoch }) => {
-        const log = ledLog(context, context.kafka.topics.get(topic), partition, currentLeaderEpoch)
+        const log = leaderLogOf(
+          context,
+          context.kafka.topics.get(topic),
+          partition,
+          currentLeaderEpoch,
+        )
         if (typeof log === 'number') return { partition, errorCode: log }
         return { partition, errorCode: 0, ...log.epochEnd(leaderEpoch) }
       }),
@@ -237,15 +242,15 @@ const served: readonly Served[] = [
 
 function fetch(
   request: Read<typeof fetchApi.request>,
-  context: SourceRequest,
+  context: RequestContext,
 ): Written<typeof fetchApi.response> | number {
   const { kafka } = context
   let leftBytes = request.maxBytes
   const responses = request.topics.map(({ topic, topicId, partitions }) => {
     const found =
       kafka.topics.get(topic) ?? [...kafka.topics.values()].find(({ id }) => id === topicId)
-    const results = partitions.map(({ partition: partitionIndex, fetchOffset, ...wanted }) => {
-      const log = ledLog(context, found, partitionIndex, wanted.currentLeaderEpoch)
+    const results = partitions.map(({ partition: partitionIndex, fetchOffset, ...requested }) => {
+      const log = leaderLogOf(context, found, partitionIndex, requested.currentLeaderEpoch)
       const none = {
         partitionIndex,
         highWatermark: -1,
@@ -256,7 +261,7 @@ function fetch(
       const { startOffset: logStartOffset, endOffset: highWatermark } = log
       if (fetchOffset < logStartOffset || fetchOffset > highWatermark)
         return { ...none, errorCode: errorNumbers.OFFSET_OUT_OF_RANGE }
-      const bytesMax = Math.min(wanted.partitionMaxBytes, kafka.partitionBytesMax, leftBytes)
+      const bytesMax = Math.min(requested.partitionMaxBytes, kafka.partitionBytesMax, leftBytes)
       const records =
         bytesMax > 0 ? kafka.maybeCorrupt(log.read(fetchOffset, bytesMax)) : none.records
       leftBytes -= records.length
@@ -267,13 +272,13 @@ function fetch(
   const hasErrors = responses.some(({ partitions }) =>
     partitions.some(({ errorCode }) => errorCode !== 0),
   )
-  const hasNews = hasErrors || leftBytes < request.maxBytes
-  return context.mayWait && !hasNews ? request.maxWaitMs : { errorCode: 0, responses }
+  const hasResult = hasErrors || leftBytes < request.maxBytes
+  return context.mayWait && !hasResult ? request.maxWaitMs : { errorCode: 0, responses }
 }
 
 /** Returns the partition's log if this broker leads it in the given epoch, and otherwise a Kafka error code. */
-function ledLog(
-  { brokerId }: SourceRequest,
+function leaderLogOf(
+  { brokerId }: RequestContext,
   topic: SimTopic | undefined,
   partition: number,
   knownEpoch: number,
@@ -292,7 +297,7 @@ function coordinatorOf({ brokerIds }: KafkaState, group: string): number | undef
 }
 
 function fetchOffsets(
-  { kafka, brokerId }: SourceRequest,
+  { kafka, brokerId }: RequestContext,
   group: string,
 ): { readonly errorCode: number; readonly topics: ReturnType<typeof committed> } {
   if (kafka.unlistedGroups.get(group) === 'denied')

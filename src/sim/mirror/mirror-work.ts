@@ -18,39 +18,39 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
-import { type Guests } from '../cluster/guests.ts'
+import { type ScenarioWorkload } from '../cluster/guests.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { type SimProcess } from '../sim-process.ts'
-import { hasFoundRot, checkMirrorLog, checkProducerState, replicasOf } from './copy-rules.ts'
+import { detectsCorruption, checkMirrorLog, checkProducerState, replicasOf } from './copy-rules.ts'
 import { SimKafka, simKafkaAddress } from './sim-kafka.ts'
-import { type SourcePlan, SourceWork } from './source-work.ts'
+import { type SourcePlan, SourceWorkload } from './source-work.ts'
 
 export interface MirrorPlan extends SourcePlan {
   /** When writes to `switch` stop, and whether it is promoted without waiting for the mirror to catch up. */
   readonly switchAfterMs: number
-  readonly isNow: boolean
+  readonly promotesImmediately: boolean
   readonly bytesPerSecondMax: number | undefined
 }
 
 const retryMs = 200
 
-export class MirrorWork implements Guests {
+export class MirrorWorkload implements ScenarioWorkload {
   readonly topics = [{ name: 'own', partitionCount: 1 }]
   readonly #context: WorkloadContext
   readonly #plan: MirrorPlan
   readonly #random: Random
   readonly #kafka: SimKafka
-  readonly #orders: SourceWork
-  readonly #switch: SourceWork
+  readonly #orders: SourceWorkload
+  readonly #switch: SourceWorkload
   readonly #client: ClusterClient
   readonly #violations: Violation[] = []
-  #writing: readonly SourceWork[]
+  #writing: readonly SourceWorkload[]
   #isHealed = false
-  #waitsFor: string | undefined = 'the start'
+  #waitingFor: string | undefined = 'the start'
   #failure: { readonly cause: unknown } | undefined
 
   constructor(context: WorkloadContext, plan: MirrorPlan) {
-    const { cluster, watch, count } = context
+    const { cluster, monitor, count } = context
     this.#context = context
     this.#plan = plan
     const random = cluster.scheduler.random.fork('mirror')
@@ -59,22 +59,22 @@ export class MirrorWork implements Guests {
     this.#kafka = kafka
     kafka.isOld = plan.isOld
     kafka.partitionBytesMax = 100 + random.below(2000)
-    const copiedTo = (topic: string, partition: number): number =>
-      watch.highWatermarkOf(topic, partition)
-    const source = { kafka, random, count, copiedTo, wallMs: () => cluster.clock.wallMs() }
-    this.#orders = new SourceWork(source, plan, 'orders')
-    this.#switch = new SourceWork(source, { ...plan, faults: [] }, 'switch')
+    const mirroredTo = (topic: string, partition: number): number =>
+      monitor.highWatermarkOf(topic, partition)
+    const source = { kafka, random, count, mirroredTo, wallMs: () => cluster.clock.wallMs() }
+    this.#orders = new SourceWorkload(source, plan, 'orders')
+    this.#switch = new SourceWorkload(source, { ...plan, faults: [] }, 'switch')
     this.#writing = [this.#orders, this.#switch]
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
   }
 
   portsOf(process: SimProcess, ports: Ports): Ports {
-    return { ...ports, kafka: this.#kafka.linesOf(process) }
+    return { ...ports, kafka: this.#kafka.connectionsOf(process) }
   }
 
   start(): void {
-    this.#live().catch((cause: unknown) => {
+    this.#migrate().catch((cause: unknown) => {
       this.#failure = { cause }
     })
   }
@@ -83,9 +83,9 @@ export class MirrorWork implements Guests {
     this.#isHealed = true
   }
 
-  missing(): string | undefined {
+  pendingWork(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
-    return this.#waitsFor === undefined ? undefined : `the mirror waits for ${this.#waitsFor}`
+    return this.#waitingFor === undefined ? undefined : `the mirror waits for ${this.#waitingFor}`
   }
 
   async close(): Promise<readonly Violation[]> {
@@ -98,85 +98,87 @@ export class MirrorWork implements Guests {
     return { copied: logs.reduce((sum, { servedTo }) => sum + servedTo, 0) }
   }
 
-  async #live(): Promise<void> {
+  async #migrate(): Promise<void> {
     const { mirrors } = this.#client.admin
     const { bytesPerSecondMax } = this.#plan
     const limit = bytesPerSecondMax !== undefined && { bytesPerSecondMax }
-    const { cluster, watch } = this.#context
+    const { cluster, monitor } = this.#context
     await this.#until(
       'all brokers',
-      () => watch.image()?.brokers.size === cluster.bootstrap().length,
+      () => monitor.image()?.brokers.size === cluster.bootstrap().length,
     )
-    await this.#insist('the start', async () =>
+    await this.#retry('the start', async () =>
       mirrors.start({ from: simKafkaAddress, topics: '.*', syncMs: 500, ...limit }),
     )
-    const [, switched] = await Promise.all([this.#disturb(), this.#switchOver()])
+    const [, switched] = await Promise.all([this.#driveSource(), this.#switchOver()])
     await this.#checkPromoted(this.#switch, switched)
-    this.#orders.endAll()
+    this.#orders.abortAll()
     const stopped = await this.#awaitCaughtUp()
     if (stopped) await this.#restart()
     // The mirror is restarted with a long interval, so that only the promotion itself can see the last changes.
-    await this.#insist('the restart with a long sync interval', async () =>
+    await this.#retry('the restart with a long sync interval', async () =>
       mirrors.start({ from: simKafkaAddress, topics: '.*', syncMs: 60_000, ...limit }),
     )
     await this.#sleep(1000)
-    this.#orders.changeLate()
-    const { topics } = await this.#insist('the last promotion', async () => mirrors.promote())
+    this.#orders.changeConfigAndOffsets()
+    const { topics } = await this.#retry('the last promotion', async () => mirrors.promote())
     await this.#checkPromoted(this.#orders, topics[0])
-    this.#waitsFor = undefined
+    this.#waitingFor = undefined
   }
 
   /** Drives writes and faults on the source until the cluster's faults have ended. */
-  async #disturb(): Promise<void> {
+  async #driveSource(): Promise<void> {
     const [kafka, random] = [this.#kafka, this.#random]
     kafka.chances.reset = random.chance(0.5) ? 0.02 : 0
     kafka.chances.flip = random.chance(0.5) ? 0.02 : 0
     while (!this.#isHealed) {
       await this.#sleep(random.next() * this.#plan.pauseMsMax)
-      for (const work of this.#writing) work.step()
+      for (const source of this.#writing) source.step()
       if (random.chance(0.01))
-        kafka.away.set(1 + random.below(2), random.chance(0.8) ? 'down' : 'silent')
-      else if (random.chance(0.1)) kafka.away.clear()
+        kafka.outages.set(1 + random.below(2), random.chance(0.8) ? 'down' : 'silent')
+      else if (random.chance(0.1)) kafka.outages.clear()
     }
-    kafka.away.clear()
+    kafka.outages.clear()
     Object.assign(kafka.chances, { reset: 0, flip: 0 })
   }
 
   async #switchOver(): Promise<MirroredTopicStatus | undefined> {
-    const { switchAfterMs, isNow: now } = this.#plan
+    const { switchAfterMs, promotesImmediately: now } = this.#plan
     await this.#sleep(switchAfterMs)
     this.#writing = [this.#orders]
-    if (!now) this.#switch.endAll()
-    this.#switch.changeLate()
+    if (!now) this.#switch.abortAll()
+    this.#switch.changeConfigAndOffsets()
     const promote = async () => this.#client.admin.mirrors.promote({ topics: 'switch', now })
-    return (await this.#insist('the promotion of switch', promote)).topics[0]
+    return (await this.#retry('the promotion of switch', promote)).topics[0]
   }
 
   /**
    * Waits until each partition of `orders` has caught up or stopped, and checks it. Returns true if one has stopped.
    */
   async #awaitCaughtUp(): Promise<boolean> {
-    const work = this.#orders
-    const { partitions } = await this.#insist('the end of orders', async () => {
+    const source = this.#orders
+    const { partitions } = await this.#retry('the end of orders', async () => {
       const { topics, missing } = await this.#client.admin.mirrors.describe()
-      const topic = topics.find(({ name }) => name === work.name)
-      const left = topic?.partitions.find(
+      const topic = topics.find(({ name }) => name === source.name)
+      const lagging = topic?.partitions.find(
         ({ state }) => state !== 'caught-up' && state !== 'stopped',
       )
-      const isWhole = missing.length === 0 || work.replaced !== undefined
-      if (topic !== undefined && left === undefined && isWhole) return topic
-      throw new SluiceError('TIMED_OUT', JSON.stringify({ left, missing }))
+      const isComplete = missing.length === 0 || source.replaced !== undefined
+      if (topic !== undefined && lagging === undefined && isComplete) return topic
+      throw new SluiceError('TIMED_OUT', JSON.stringify({ left: lagging, missing }))
     })
-    await this.#replicated(work.name, partitions.length)
+    await this.#awaitReplicated(source.name, partitions.length)
     for (const { partition, state, endOffset = 0, message = '' } of partitions) {
-      const log = (work.replaced ?? work.topic).logs[partition]
+      const log = (source.replaced ?? source.topic).logs[partition]
       if (log === undefined) continue
       const isStopped = state === 'stopped'
       if (isStopped) this.#context.count('stopped mirrors')
-      const isReplaced = work.replaced !== undefined
-      if (isStopped ? !isReplaced && !work.mayStop.has(log) : isReplaced || work.mustStop.has(log))
-        this.#broken('M3', `orders-${partition} is ${state} ${message}`)
-      for (const hosted of replicasOf(this.#context.cluster, work.name, partition))
+      const isReplaced = source.replaced !== undefined
+      if (
+        isStopped ? !isReplaced && !source.mayStop.has(log) : isReplaced || source.mustStop.has(log)
+      )
+        this.#report('M3', `orders-${partition} is ${state} ${message}`)
+      for (const hosted of replicasOf(this.#context.cluster, source.name, partition))
         this.#violations.push(
           ...(await checkMirrorLog(hosted, log, {
             endOffset: isStopped ? hosted.log.endOffset() : endOffset,
@@ -188,23 +190,26 @@ export class MirrorWork implements Guests {
   }
 
   async #restart(): Promise<void> {
-    const idOf = (): string | undefined => this.#context.watch.image()?.topicIds.get('orders')
+    const idOf = (): string | undefined => this.#context.monitor.image()?.topicIds.get('orders')
     const before = idOf()
-    await this.#insist(
+    await this.#retry(
       'the restart',
       async () => idOf() !== before || this.#client.admin.mirrors.restart('orders'),
     )
     await this.#until('the recreated mirror topic', () => idOf() !== undefined && idOf() !== before)
   }
 
-  async #checkPromoted(work: SourceWork, status: MirroredTopicStatus | undefined): Promise<void> {
-    const { name, topic } = work
-    const isWhole = work !== this.#switch || !this.#plan.isNow
+  async #checkPromoted(
+    source: SourceWorkload,
+    status: MirroredTopicStatus | undefined,
+  ): Promise<void> {
+    const { name, topic } = source
+    const isComplete = source !== this.#switch || !this.#plan.promotesImmediately
     const { partitions = [], areGroupsBehind = false } = status ?? {}
-    if (isWhole && (areGroupsBehind || partitions.length !== topic.logs.length))
-      this.#broken('M1', `${name} was promoted as ${JSON.stringify(status)}`)
-    await this.#replicated(name, partitions.length)
-    if (isWhole || status?.report !== undefined) await this.#checkConfig(work)
+    if (isComplete && (areGroupsBehind || partitions.length !== topic.logs.length))
+      this.#report('M1', `${name} was promoted as ${JSON.stringify(status)}`)
+    await this.#awaitReplicated(name, partitions.length)
+    if (isComplete || status?.report !== undefined) await this.#checkConfig(source)
     const producer = this.#client.producer()
     for (const { partition, endOffset = 0, openTransactionCount } of partitions) {
       const log = topic.logs[partition]
@@ -213,31 +218,31 @@ export class MirrorWork implements Guests {
       for (const hosted of replicasOf(this.#context.cluster, name, partition))
         this.#violations.push(
           ...checkProducerState(hosted),
-          ...(await checkMirrorLog(hosted, log, { endOffset, isWhole })),
+          ...(await checkMirrorLog(hosted, log, { endOffset, isWhole: isComplete })),
         )
       if (!areGroupsBehind) await this.#checkGroups(name, { partition, endOffset })
-      const sent = await this.#insist('a record', async () =>
+      const sent = await this.#retry('a record', async () =>
         producer.send(name, { partition, value: 'new' }),
       )
       if (sent.offset <= endOffset)
-        this.#broken('M5', `${name}-${partition}: a new record is at ${sent.offset}`)
+        this.#report('M5', `${name}-${partition}: a new record is at ${sent.offset}`)
     }
     await producer.close()
   }
 
-  async #checkConfig({ name, topic }: SourceWork): Promise<void> {
-    const { watch } = this.#context
+  async #checkConfig({ name, topic }: SourceWorkload): Promise<void> {
+    const { monitor } = this.#context
     const isPromoted = (): boolean => {
-      const id = watch.image()?.topicIds.get(name)
-      return id !== undefined && watch.image()?.mirrors.topics.get(id)?.phase === 'promoted'
+      const id = monitor.image()?.topicIds.get(name)
+      return id !== undefined && monitor.image()?.mirrors.topics.get(id)?.phase === 'promoted'
     }
     await this.#until(`the promotion of ${name} in the metadata`, isPromoted)
-    const found = watch.image()?.configs.get(`topic/${name}`)?.['segment.ms']
-    const wanted = topic.configs['segment.ms']
-    if (found !== wanted)
-      this.#broken(
+    const found = monitor.image()?.configs.get(`topic/${name}`)?.['segment.ms']
+    const expected = topic.configs['segment.ms']
+    if (found !== expected)
+      this.#report(
         'M6',
-        `segment.ms of ${name} is ${String(found)}, at the source ${String(wanted)}`,
+        `segment.ms of ${name} is ${String(found)}, at the source ${String(expected)}`,
       )
   }
 
@@ -246,9 +251,9 @@ export class MirrorWork implements Guests {
     { partition, endOffset }: { readonly partition: number; readonly endOffset: number },
   ): Promise<void> {
     for (const [group, offsets] of this.#kafka.groups) {
-      const wanted = offsets.get(`${topic}-${partition}`)
-      if (wanted === 'unstable') continue
-      const { partitions } = await this.#insist(group, async () =>
+      const expected = offsets.get(`${topic}-${partition}`)
+      if (expected === 'unstable') continue
+      const { partitions } = await this.#retry(group, async () =>
         this.#client.admin.groups.describe(group).catch((cause: unknown) => {
           if (cause instanceof SluiceError && cause.code === 'GROUP_ID_NOT_FOUND')
             return { partitions: [] }
@@ -258,20 +263,20 @@ export class MirrorWork implements Guests {
       const found = partitions.find(
         (one) => one.topic === topic && one.partition === partition,
       )?.committed
-      if (found !== (wanted === undefined ? undefined : Math.min(wanted, endOffset)))
-        this.#broken(
+      if (found !== (expected === undefined ? undefined : Math.min(expected, endOffset)))
+        this.#report(
           'M4',
-          `${group} is at ${String(found)} in ${topic}-${partition}, at the source at ${String(wanted)}`,
+          `${group} is at ${String(found)} in ${topic}-${partition}, at the source at ${String(expected)}`,
         )
     }
   }
 
   /** Waits until all replicas of a topic are online and have the same end offset. */
-  async #replicated(topic: string, partitionCount: number): Promise<void> {
-    const { cluster, watch, isStopping } = this.#context
-    const isEven = (_: unknown, partition: number): boolean => {
+  async #awaitReplicated(topic: string, partitionCount: number): Promise<void> {
+    const { cluster, monitor, isStopping } = this.#context
+    const isReplicated = (_: unknown, partition: number): boolean => {
       const replicas = replicasOf(cluster, topic, partition)
-      const end = watch.highWatermarkOf(topic, partition)
+      const end = monitor.highWatermarkOf(topic, partition)
       const isDone = replicas.every(
         ({ log, producers }) =>
           log.endOffset() === end && producers.isCurrent() && log.corruptFrom() === undefined,
@@ -282,35 +287,35 @@ export class MirrorWork implements Guests {
     do {
       await this.#until(
         `the replicas of ${topic}`,
-        () => !isStopping() && Array.from({ length: partitionCount }).every(isEven),
+        () => !isStopping() && Array.from({ length: partitionCount }).every(isReplicated),
       )
-    } while (await hasFoundRot(cluster, topic, partitionCount))
+    } while (await detectsCorruption(cluster, topic, partitionCount))
   }
 
   /** Retries a call until it succeeds. */
-  async #insist<T>(what: string, call: () => Promise<T>): Promise<T> {
-    this.#waitsFor = what
+  async #retry<T>(what: string, call: () => Promise<T>): Promise<T> {
+    this.#waitingFor = what
     for (;;) {
       try {
         return await call()
       } catch (cause) {
         if (!(cause instanceof SluiceError)) throw cause
-        this.#waitsFor = `${what}: ${cause.message}`
+        this.#waitingFor = `${what}: ${cause.message}`
         await this.#sleep(retryMs)
       }
     }
   }
 
-  async #until(what: string, holds: () => boolean): Promise<void> {
-    this.#waitsFor = what
-    while (!holds()) await this.#sleep(retryMs / 4)
+  async #until(what: string, condition: () => boolean): Promise<void> {
+    this.#waitingFor = what
+    while (!condition()) await this.#sleep(retryMs / 4)
   }
 
   async #sleep(ms: number): Promise<void> {
     await sleep(this.#context.cluster.clock, ms)
   }
 
-  #broken(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     this.#violations.push({ rule, message })
   }
 }

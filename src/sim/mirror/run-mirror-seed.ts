@@ -3,9 +3,9 @@
  * of the cluster scenario.
  */
 import { type Random } from '../../base/random.ts'
-import { keepingShape, type ClusterShape } from '../cluster/cluster-shape.ts'
+import { shapeWithoutDeletion, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
-import { type MirrorPlan, MirrorWork } from './mirror-work.ts'
+import { type MirrorPlan, MirrorWorkload } from './mirror-work.ts'
 import { sourceFaults } from './source-work.ts'
 
 interface MirrorShape extends ClusterShape {
@@ -15,13 +15,13 @@ interface MirrorShape extends ClusterShape {
 export const runMirrorSeed = clusterScenario({
   name: 'mirror',
   shapeOf: mirrorShape,
-  guests: (context, shape) => new MirrorWork(context, shape.mirror),
+  scenarioWorkload: (context, shape) => new MirrorWorkload(context, shape.mirror),
 })
 
 function mirrorShape(random: Random): MirrorShape {
-  const shape = keepingShape(random)
-  const own = random.fork('mirror')
-  const isOld = own.chance(0.3)
+  const shape = shapeWithoutDeletion(random)
+  const stream = random.fork('mirror')
+  const isOld = stream.chance(0.3)
   return {
     ...shape,
     settings: { ...shape.settings, 'offsets.topic.num.partitions': '1' },
@@ -30,11 +30,13 @@ function mirrorShape(random: Random): MirrorShape {
     mirror: {
       isOld,
       // Without topic IDs, a recreated topic can be indistinguishable from the old one.
-      faults: sourceFaults.filter((fault) => own.chance(0.4) && !(isOld && fault === 'recreate')),
-      pauseMsMax: 20 + own.below(150),
-      switchAfterMs: own.below(shape.faultsMs),
-      isNow: own.chance(0.5),
-      bytesPerSecondMax: own.chance(0.3) ? 10_000 + own.below(50_000) : undefined,
+      faults: sourceFaults.filter(
+        (fault) => stream.chance(0.4) && !(isOld && fault === 'recreate'),
+      ),
+      pauseMsMax: 20 + stream.below(150),
+      switchAfterMs: stream.below(shape.faultsMs),
+      promotesImmediately: stream.chance(0.5),
+      bytesPerSecondMax: stream.chance(0.3) ? 10_000 + stream.below(50_000) : undefined,
     },
   }
 }

@@ -32,7 +32,7 @@ export class SimKafka implements KafkaState {
   readonly deniedTopics = new Set<string>()
   isClusterDenied = false
   /** Brokers that refuse connections (`down`), or that accept requests and never respond (`silent`). */
-  readonly away = new Map<number, 'down' | 'silent'>()
+  readonly outages = new Map<number, 'down' | 'silent'>()
   /** Probabilities that an exchange ends in a connection reset, and that a bit flips in its records. */
   readonly chances = { reset: 0, flip: 0 }
   /** Maximum bytes per partition in a fetch response, regardless of the request. */
@@ -40,7 +40,7 @@ export class SimKafka implements KafkaState {
   readonly #timeline: Timeline
   readonly #random: Random
   /** Fetches that are waiting for records. */
-  readonly #parked = new Set<() => void>()
+  readonly #delayedFetches = new Set<() => void>()
 
   constructor(timeline: Timeline) {
     this.#timeline = timeline
@@ -55,11 +55,11 @@ export class SimKafka implements KafkaState {
   create(name: string, partitionCount: number, configs: SimTopic['configs'] = {}): SimTopic {
     const topic = { id: simEntropy(this.#random).uuid(), configs, logs: [] }
     this.topics.set(name, topic)
-    for (let index = 0; index < partitionCount; index++) this.grow(topic)
+    for (let index = 0; index < partitionCount; index++) this.addPartition(topic)
     return topic
   }
 
-  grow({ logs }: SimTopic): void {
+  addPartition({ logs }: SimTopic): void {
     logs.push(
       new SourceLog(1 + (logs.length % this.brokerIds.length), () => {
         this.#wake()
@@ -78,7 +78,7 @@ export class SimKafka implements KafkaState {
   }
 
   /** Returns the Kafka connection port of one process. */
-  linesOf(process: SimProcess): KafkaLines {
+  connectionsOf(process: SimProcess): KafkaLines {
     return {
       open: ({ host }) => this.#open(process, Number(host.replace('kafka-', ''))),
       token: async () =>
@@ -122,33 +122,33 @@ export class SimKafka implements KafkaState {
   }
 
   #serve(brokerId: number, frame: Uint8Array, send: (response: Uint8Array | 'down') => void): void {
-    const look = (mayWait: boolean): void => {
-      const away = this.brokerIds.includes(brokerId) ? this.away.get(brokerId) : 'down'
-      if (away === 'silent') return
-      const response = away ?? handleFrame(this, { brokerId, frame, mayWait })
+    const tryRespond = (mayWait: boolean): void => {
+      const outage = this.brokerIds.includes(brokerId) ? this.outages.get(brokerId) : 'down'
+      if (outage === 'silent') return
+      const response = outage ?? handleFrame(this, { brokerId, frame, mayWait })
       if (typeof response !== 'number') {
         send(response)
         return
       }
       const wake = (): void => {
         timer.cancel()
-        this.#parked.delete(wake)
-        look(false)
+        this.#delayedFetches.delete(wake)
+        tryRespond(false)
       }
       const timer = this.#timeline.after(response, wake)
-      this.#parked.add(wake)
+      this.#delayedFetches.add(wake)
     }
     this.#timeline.after(this.#delayMs(), () => {
-      look(true)
+      tryRespond(true)
     })
   }
 
   /** Completes delayed fetches in a later event, so that they see all changes of the current one. */
   #wake(): void {
-    if (this.#parked.size === 0) return
-    const parked = this.#parked
+    if (this.#delayedFetches.size === 0) return
+    const delayed = this.#delayedFetches
     this.#timeline.after(this.#delayMs(), () => {
-      for (const wake of [...parked]) wake()
+      for (const wake of [...delayed]) wake()
     })
   }
 

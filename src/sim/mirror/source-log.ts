@@ -27,7 +27,7 @@ export interface SourceWrite {
   readonly producer?: { readonly id: number; readonly epoch: number }
   readonly isTransactional?: boolean
   /** Compresses the records with gzip. */
-  readonly pack?: (plain: Uint8Array) => Uint8Array
+  readonly compress?: (plain: Uint8Array) => Uint8Array
 }
 
 export class SourceLog {
@@ -55,7 +55,7 @@ export class SourceLog {
     timestampMs,
     producer,
     isTransactional = false,
-    pack,
+    compress,
   }: SourceWrite): SourceBatch {
     const key = `${producer?.id ?? ''}/${producer?.epoch ?? ''}`
     const baseSequence = this.#sequences.get(key) ?? 0
@@ -67,13 +67,13 @@ export class SourceLog {
       isTransactional,
       ...(producer && { producer: { ...producer, baseSequence } }),
     })
-    const records = pack?.(plain.subarray(batchHeaderBytes))
+    const records = compress?.(plain.subarray(batchHeaderBytes))
     return this.append(
       records === undefined ? plain : repackBatch(plain, 0, { codec: 'gzip', records }),
     )
   }
 
-  mark(
+  writeMarker(
     producer: { readonly id: number; readonly epoch: number },
     isCommit: boolean,
     timestampMs: number,
@@ -113,7 +113,7 @@ export class SourceLog {
   }
 
   /** Deletes the records below an offset, as retention or DeleteRecords does. */
-  dropTo(startOffset: number): void {
+  deleteBefore(startOffset: number): void {
     this.startOffset = Math.max(this.startOffset, Math.min(startOffset, this.endOffset))
     this.#changed()
   }
@@ -127,9 +127,9 @@ export class SourceLog {
     let left = bytesMax
     for (const { next, bytes, isCompacted } of this.history) {
       if (next <= from || isCompacted) continue
-      const isWhole = parts.length === 0 || bytes.length <= left
-      parts.push(isWhole ? bytes : bytes.subarray(0, left))
-      if (isWhole) this.servedTo = Math.max(this.servedTo, next)
+      const isComplete = parts.length === 0 || bytes.length <= left
+      parts.push(isComplete ? bytes : bytes.subarray(0, left))
+      if (isComplete) this.servedTo = Math.max(this.servedTo, next)
       left -= bytes.length
       if (left <= 0) break
     }

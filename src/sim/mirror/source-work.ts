@@ -21,7 +21,7 @@ export interface SourceContext {
   readonly random: Random
   readonly wallMs: () => number
   /** Returns the high watermark of a mirror partition. */
-  readonly copiedTo: (topic: string, partition: number) => number
+  readonly mirroredTo: (topic: string, partition: number) => number
   readonly count: (name: string) => void
 }
 
@@ -29,7 +29,7 @@ export interface SourceContext {
 const idempotentIds = [0, 1, 1000, 2000]
 const transactionalId = 2
 
-export class SourceWork {
+export class SourceWorkload {
   readonly name: string
   /** Logs whose mirroring may have stopped, and logs whose mirroring must have stopped. */
   readonly mayStop = new Set<SourceLog>()
@@ -50,12 +50,12 @@ export class SourceWork {
     this.topic = context.kafka.create(name, 1 + context.random.below(2))
     for (let count = context.random.below(40); count > 0; count--) this.#write(this.#pick().log)
     for (const log of this.topic.logs)
-      if (context.random.chance(0.3)) log.dropTo(context.random.below(80))
+      if (context.random.chance(0.3)) log.deleteBefore(context.random.below(80))
   }
 
   /** Performs one random action. */
   step(): void {
-    const { kafka, random, copiedTo } = this.#context
+    const { kafka, random, mirroredTo } = this.#context
     const { log, partition } = this.#pick()
     const draw = random.below(100)
     if (draw < 70) this.#write(log)
@@ -64,13 +64,13 @@ export class SourceWork {
       kafka.commit(`group-${random.below(2)}`, `${this.name}-${partition}`, log.endOffset)
     else if (draw < 91) log.elect(1 + random.below(2))
     else if (draw < 94)
-      log.dropTo(random.below(1 + Math.min(log.servedTo, copiedTo(this.name, partition))))
-    else if (draw < 95 && this.topic.logs.length < 3) kafka.grow(this.topic)
-    else if (draw >= 97) this.#misbehave(log)
+      log.deleteBefore(random.below(1 + Math.min(log.servedTo, mirroredTo(this.name, partition))))
+    else if (draw < 95 && this.topic.logs.length < 3) kafka.addPartition(this.topic)
+    else if (draw >= 97) this.#injectFault(log)
   }
 
   /** Changes the topic's configuration and committed offsets, but not its records. It may run during a promotion. */
-  changeLate(): void {
+  changeConfigAndOffsets(): void {
     const { kafka, random, count } = this.#context
     count('late changes')
     this.topic.configs = random.chance(0.7)
@@ -87,12 +87,12 @@ export class SourceWork {
   /** Ends the transaction in all of its partitions. */
   endTransaction(isCommit: boolean): void {
     const producer = { id: transactionalId, epoch: ++this.#producerEpoch }
-    for (const log of this.#open) log.mark(producer, isCommit, this.#context.wallMs())
+    for (const log of this.#open) log.writeMarker(producer, isCommit, this.#context.wallMs())
     this.#open.clear()
   }
 
   /** Writes an abort marker to every partition, including those that lost a marker in an unclean election. */
-  endAll(): void {
+  abortAll(): void {
     for (const log of this.topic.logs) this.#open.add(log)
     this.endTransaction(false)
   }
@@ -124,7 +124,7 @@ export class SourceWork {
     }
   }
 
-  #misbehave(log: SourceLog): void {
+  #injectFault(log: SourceLog): void {
     const { kafka, random, count } = this.#context
     const fault = this.#plan.faults[random.below(Math.max(1, this.#plan.faults.length))]
     if (fault === undefined) return
@@ -134,7 +134,7 @@ export class SourceWork {
     else if (fault === 'drop-early') {
       this.#write(log)
       if (log.servedTo > 0) this.mustStop.add(log)
-      log.dropTo(log.endOffset)
+      log.deleteBefore(log.endOffset)
     } else if (this.replaced === undefined) {
       this.replaced = this.topic
       this.topic = kafka.create(this.name, this.topic.logs.length)

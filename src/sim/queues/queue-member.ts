@@ -15,10 +15,13 @@ import { TransportFault } from '../../engine/ports/fault.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { offsetsIn, type QueueTap, tappedShares } from './queue-tap.ts'
+import { offsetsIn, type QueueRecorder, withQueueRecorder } from './queue-tap.ts'
 
 /** State shared by all members of a group. */
-export interface QueueMemberContext extends Pick<QueueTap, 'faultChance' | 'record' | 'nameOf'> {
+export interface QueueMemberContext extends Pick<
+  QueueRecorder,
+  'faultChance' | 'record' | 'nameOf'
+> {
   readonly cluster: SimCluster
   readonly group: string
   readonly topic: string
@@ -28,7 +31,7 @@ export interface QueueMemberContext extends Pick<QueueTap, 'faultChance' | 'reco
 }
 
 /** One record in this many is a poison message, for which every attempt fails. */
-const badEvery = 13
+const poisonEvery = 13
 
 export class QueueMember {
   readonly machine: SimMachine
@@ -51,8 +54,8 @@ export class QueueMember {
     this.#name = name
     this.#random = random
     this.#clock = ports.clock
-    const tap = { ...place, member: name, clock: cluster.clock, random: random.fork('line') }
-    const transport = tappedShares(ports.transport, tap)
+    const recorder = { ...place, member: name, clock: cluster.clock, random: random.fork('line') }
+    const transport = withQueueRecorder(ports.transport, recorder)
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, clientId: name })
   }
@@ -73,7 +76,7 @@ export class QueueMember {
   async #keepWorking(): Promise<void> {
     while (!this.#stop.signal.aborted) {
       try {
-        await (this.#context.isPlain ? this.#fetchPlainly() : this.#work())
+        await (this.#context.isPlain ? this.#runPlainMember() : this.#runWorker())
       } catch (cause) {
         if (!(cause instanceof SluiceError)) throw cause
         await sleep(this.#clock, 50)
@@ -81,7 +84,7 @@ export class QueueMember {
     }
   }
 
-  async #work(): Promise<void> {
+  async #runWorker(): Promise<void> {
     const { topic, group, lockMs, deadLetter } = this.#context
     const random = this.#random
     const queue = this.#client.queue(topic, { group, lockMs, stopTimeoutMs: random.below(300) })
@@ -105,32 +108,37 @@ export class QueueMember {
       record({ type: 'begun-after-stop', member: this.#name, recordName })
     await sleep(this.#clock, random.next() * (random.chance(0.03) ? 2 * lockMs : 20), signal)
     if (signal.aborted) throw new Error('told to stop')
-    if (at % badEvery === 1 || random.chance(0.1)) throw new Error('failed')
+    if (at % poisonEvery === 1 || random.chance(0.1)) throw new Error('failed')
     record({ type: 'handled', recordName })
   }
 
-  async #fetchPlainly(): Promise<void> {
+  async #runPlainMember(): Promise<void> {
     const { group, topic } = this.#context
     const { signal } = this.#stop
     const cluster = this.#client.connection()
     const member = new ShareMember(cluster, group, [topic])
-    const words = new Map<number, readonly Acknowledgement[]>()
+    const acknowledgements = new Map<number, readonly Acknowledgement[]>()
     cluster.use(topic)
     await member.report(signal)
     while (!signal.aborted) {
       const { id: topicId, partitions = [] } = cluster.cache.topic(topic) ?? {}
       const { leader } = partitions[this.#random.below(Math.max(1, partitions.length))] ?? {}
-      const requested = partitions.flatMap(({ partition, leader: its }): PartitionShare | [] => {
-        if (its !== leader || topicId === undefined) return []
-        return {
-          topicId,
-          partition,
-          from: 'earliest',
-          acknowledgements: words.get(partition) ?? [],
-        }
-      })
-      for (const { partition } of requested) words.delete(partition)
-      if (leader !== undefined && (await this.#fetchOnce(leader, { member, requested, words })))
+      const requested = partitions.flatMap(
+        ({ partition, leader: partitionLeader }): PartitionShare | [] => {
+          if (partitionLeader !== leader || topicId === undefined) return []
+          return {
+            topicId,
+            partition,
+            from: 'earliest',
+            acknowledgements: acknowledgements.get(partition) ?? [],
+          }
+        },
+      )
+      for (const { partition } of requested) acknowledgements.delete(partition)
+      if (
+        leader !== undefined &&
+        (await this.#fetchOnce(leader, { member, requested, acknowledgements }))
+      )
         continue
       cluster.refreshSoon()
       await sleep(this.#clock, 100)
@@ -143,7 +151,7 @@ export class QueueMember {
     call: {
       readonly member: ShareMember
       readonly requested: readonly PartitionShare[]
-      readonly words: Map<number, readonly Acknowledgement[]>
+      readonly acknowledgements: Map<number, readonly Acknowledgement[]>
     },
   ): Promise<boolean> {
     const { group: groupId, topic, record } = this.#context
@@ -164,13 +172,13 @@ export class QueueMember {
       for (const { partition, acquired } of outcome.value.partitions) {
         // Some records are never acknowledged, so that their locks expire.
         const offsets = acquired.flatMap(offsetsIn).filter(() => !random.chance(0.02))
-        const said = offsets.map((at): Acknowledgement => {
+        const decisions = offsets.map((at): Acknowledgement => {
           const type = random.chance(0.2) ? 'release' : 'accept'
           if (type === 'accept')
             record({ type: 'handled', recordName: `${topic}-${partition}@${at}` })
           return { first: offset(at), last: offset(at), type }
         })
-        call.words.set(partition, said)
+        call.acknowledgements.set(partition, decisions)
       }
       await sleep(this.#clock, random.next() * 50)
       return outcome.value.partitions.every(({ error }) => error === undefined)

@@ -15,7 +15,7 @@ import { type Transport } from '../../engine/ports/transport.ts'
 import { type QueueEvent } from '../checker/queue-rules.ts'
 import { wrapRequests } from '../wrap-requests.ts'
 
-export interface QueueTap {
+export interface QueueRecorder {
   readonly member: string
   /** The simulation's clock. A member's own clock fires no timers while the member is paused. */
   readonly clock: Clock
@@ -26,17 +26,17 @@ export interface QueueTap {
   readonly nameOf: (topicId: string, partition: number) => string
 }
 
-const lateMsMax = 1500
+const delayMsMax = 1500
 
 /** Wraps a transport, so that share fetches are recorded and sometimes fail. */
-export function tappedShares(transport: Transport, tap: QueueTap): Transport {
-  const { clock, random, faultChance } = tap
+export function withQueueRecorder(transport: Transport, recorder: QueueRecorder): Transport {
+  const { clock, random, faultChance } = recorder
   return wrapRequests(transport, (channel) => async (api, request, how) => {
     if (api !== 'share-fetch') return channel.request(api, request, how)
     const sent = { request: request as ShareFetchRequest, sentAtMs: clock.nowMs() }
-    const hasWords = noteWords(tap, sent)
-    if (hasWords && random.chance(faultChance / 2)) {
-      clock.after(random.next() * lateMsMax, () => {
+    const hasAcknowledgements = recordAcknowledgements(recorder, sent)
+    if (hasAcknowledgements && random.chance(faultChance / 2)) {
+      clock.after(random.next() * delayMsMax, () => {
         const ignore = (): void => undefined
         channel.request(api, request, { timeoutMs: how.timeoutMs }).then(ignore, ignore)
       })
@@ -45,7 +45,7 @@ export function tappedShares(transport: Transport, tap: QueueTap): Transport {
     const outcome = await channel.request(api, request, how)
     const response = outcome as Outcome<ShareFetchResponse>
     if (!response.ok || response.value.partitions.length === 0) return outcome
-    recordResponse(tap, { ...sent, broker: String(channel.peer()?.nodeId) }, response.value)
+    recordResponse(recorder, { ...sent, broker: String(channel.peer()?.nodeId) }, response.value)
     if (random.chance(faultChance / 2))
       throw new TransportFault('disconnected', 'the response is lost')
     return outcome
@@ -57,28 +57,28 @@ interface SentFetch {
   readonly sentAtMs: number
 }
 
-function noteWords(
-  { member, record, nameOf }: QueueTap,
+function recordAcknowledgements(
+  { member, record, nameOf }: QueueRecorder,
   { request, sentAtMs }: SentFetch,
 ): boolean {
   if (request.isLeaving === true) record({ type: 'leaves', member, sentAtMs })
   for (const { topicId, partition, acknowledgements } of request.partitions)
-    for (const { type: word, deliveryCount, ...range } of acknowledgements)
+    for (const { type: acknowledgeType, deliveryCount, ...range } of acknowledgements)
       for (const at of offsetsIn(range)) {
         const recordName = `${nameOf(topicId, partition)}@${at}`
-        record({ type: 'said', member, recordName, sentAtMs, word, deliveryCount })
+        record({ type: 'said', member, recordName, sentAtMs, acknowledgeType, deliveryCount })
       }
   return request.partitions.some(({ acknowledgements }) => acknowledgements.length > 0)
 }
 
 function recordResponse(
-  { member, clock, record, nameOf }: QueueTap,
+  { member, clock, record, nameOf }: QueueRecorder,
   { request, ...sent }: SentFetch & { readonly broker: string },
   response: ShareFetchResponse,
 ): void {
   const lock = request.worker && { lockMs: response.lockMs }
   for (const { topicId, partition, acknowledgeError, lost, acquired } of response.partitions) {
-    const about = (at: number) => {
+    const eventFields = (at: number) => {
       return {
         member,
         ...sent,
@@ -89,14 +89,14 @@ function recordResponse(
     const entry = request.partitions.find(
       (one) => one.topicId === topicId && one.partition === partition,
     )
-    const words = acknowledgeError === undefined ? (entry?.acknowledgements ?? []) : []
-    const late = new Set(lost.flatMap(offsetsIn))
-    for (const { type: word, deliveryCount, ...range } of words)
-      for (const at of offsetsIn(range).filter((one) => !late.has(one)))
-        record({ type: 'taken', ...about(at), word, deliveryCount })
+    const acknowledged = acknowledgeError === undefined ? (entry?.acknowledgements ?? []) : []
+    const lostOffsets = new Set(lost.flatMap(offsetsIn))
+    for (const { type: acknowledgeType, deliveryCount, ...range } of acknowledged)
+      for (const at of offsetsIn(range).filter((one) => !lostOffsets.has(one)))
+        record({ type: 'taken', ...eventFields(at), acknowledgeType, deliveryCount })
     for (const { deliveryCount, ...range } of acquired)
       for (const at of offsetsIn(range))
-        record({ type: 'delivered', ...about(at), deliveryCount, ...lock })
+        record({ type: 'delivered', ...eventFields(at), deliveryCount, ...lock })
   }
 }
 

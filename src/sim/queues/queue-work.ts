@@ -9,9 +9,9 @@ import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
-import { QueueRules } from '../checker/queue-rules.ts'
-import { type Guests } from '../cluster/guests.ts'
-import { holdUp } from '../cluster/hold-up.ts'
+import { QueueChecker } from '../checker/queue-rules.ts'
+import { type ScenarioWorkload } from '../cluster/guests.ts'
+import { disruptClient } from '../cluster/hold-up.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { QueueMember, type QueueMemberContext } from './queue-member.ts'
 
@@ -19,32 +19,32 @@ import { QueueMember, type QueueMemberContext } from './queue-member.ts'
 export interface QueuePlan extends Pick<QueueMemberContext, 'isPlain' | 'lockMs' | 'faultChance'> {
   readonly memberCount: number
   /** Maximum time until a member's next fault, in ms. */
-  readonly stayMsMax: number
+  readonly lifetimeMsMax: number
 }
 
 const [group, topic, deadLetter] = ['workers', 'topic-0', 'dead']
-const endings = ['leave', 'kill', 'stall', 'cut'] as const
+const faults = ['leave', 'kill', 'stall', 'cut'] as const
 
-export class QueueWork implements Guests {
+export class QueueWorkload implements ScenarioWorkload {
   readonly topics = [{ name: deadLetter, partitionCount: 1 }]
-  readonly #world: WorkloadContext
+  readonly #context: WorkloadContext
   readonly #plan: QueuePlan
   readonly #memberContext: QueueMemberContext
-  readonly #rules = new QueueRules()
+  readonly #checker = new QueueChecker()
   readonly #counts: Record<string, number> = {}
-  readonly #last: QueueMember[] = []
+  readonly #finalMembers: QueueMember[] = []
   readonly #running: Promise<void>[] = []
   /** By partition: the offset below which all records are finished, as last reported by the cluster. */
   #doneTo: ReadonlyMap<number, number> = new Map()
   #phase: 'working' | 'finishing' | 'closed' = 'working'
   #failure: { readonly cause: unknown } | undefined
 
-  constructor(world: WorkloadContext, plan: QueuePlan) {
-    this.#world = world
+  constructor(context: WorkloadContext, plan: QueuePlan) {
+    this.#context = context
     this.#plan = plan
     this.#memberContext = {
       ...plan,
-      cluster: world.cluster,
+      cluster: context.cluster,
       group,
       topic,
       deadLetter,
@@ -52,28 +52,28 @@ export class QueueWork implements Guests {
       record: (event) => {
         if (event.type === 'delivered')
           this.#count(event.deliveryCount === 1 ? 'first deliveries' : 'redeliveries')
-        if (event.type === 'taken') this.#count(`${event.word}s`)
-        this.#rules.observe(event)
+        if (event.type === 'taken') this.#count(`${event.acknowledgeType}s`)
+        this.#checker.observe(event)
       },
     }
   }
 
   start(): void {
-    const random = this.#world.cluster.scheduler.random.fork('queue')
+    const random = this.#context.cluster.scheduler.random.fork('queue')
     for (let slot = 0; slot < this.#plan.memberCount; slot++)
-      this.#spawn(this.#fill(slot, random.fork(`place-${slot}`)))
+      this.#spawn(this.#runSlot(slot, random.fork(`place-${slot}`)))
   }
 
   finish(): void {
     this.#phase = 'finishing'
-    this.#spawn(this.#watch())
+    this.#spawn(this.#pollProgress())
   }
 
-  missing(): string | undefined {
+  pendingWork(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
-    if (this.#last.length < this.#plan.memberCount)
+    if (this.#finalMembers.length < this.#plan.memberCount)
       return `members of ${group} are still being replaced`
-    if (this.#rules.broken() !== undefined) return undefined
+    if (this.#checker.firstViolation() !== undefined) return undefined
     for (const [partition, end] of this.#ends().entries()) {
       const doneTo = this.#doneTo.get(partition) ?? 0
       if (doneTo < end) return `${group} is at ${doneTo} of ${end} in ${topic}-${partition}`
@@ -84,11 +84,11 @@ export class QueueWork implements Guests {
   async close(): Promise<readonly Violation[]> {
     this.#phase = 'closed'
     await Promise.all(this.#running)
-    await Promise.all(this.#last.map(async (member) => member.leave()))
+    await Promise.all(this.#finalMembers.map(async (member) => member.leave()))
     const recordNames = this.#ends().flatMap((end, partition) =>
       Array.from({ length: end }, (_, at) => `${topic}-${partition}@${at}`),
     )
-    return this.#rules.finish(recordNames, await this.#deadLettered())
+    return this.#checker.finish(recordNames, await this.#deadLettered())
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -96,8 +96,8 @@ export class QueueWork implements Guests {
   }
 
   /** Runs a succession of members in one slot. */
-  async #fill(slot: number, random: Random): Promise<void> {
-    const { clock } = this.#world.cluster
+  async #runSlot(slot: number, random: Random): Promise<void> {
+    const { clock } = this.#context.cluster
     for (let incarnation = 0; ; incarnation++) {
       await sleep(clock, random.next() * 500)
       const name = `${group}/${slot}.${incarnation}`
@@ -108,9 +108,9 @@ export class QueueWork implements Guests {
       member.run().catch((cause: unknown) => {
         this.#failure ??= { cause }
       })
-      while (await this.#stays(member, random));
+      while (await this.#runUntilFault(member, random));
       if (member.machine.process() === undefined) continue
-      this.#last.push(member)
+      this.#finalMembers.push(member)
       return
     }
   }
@@ -119,27 +119,27 @@ export class QueueWork implements Guests {
    * Lets the member run for a while, then injects a fault. Returns false if the member is gone or the faults have
    * ended.
    */
-  async #stays(member: QueueMember, random: Random): Promise<boolean> {
-    const { cluster } = this.#world
-    await sleep(cluster.clock, random.next() * this.#plan.stayMsMax)
+  async #runUntilFault(member: QueueMember, random: Random): Promise<boolean> {
+    const { cluster } = this.#context
+    await sleep(cluster.clock, random.next() * this.#plan.lifetimeMsMax)
     if (this.#phase !== 'working') return false
-    const ending = endings[random.below(endings.length)] ?? 'leave'
-    this.#count(`worker ${ending}`)
-    if (ending === 'leave') await member.leave()
-    else if (ending === 'kill') member.machine.kill()
+    const fault = faults[random.below(faults.length)] ?? 'leave'
+    this.#count(`worker ${fault}`)
+    if (fault === 'leave') await member.leave()
+    else if (fault === 'kill') member.machine.kill()
     else
-      await holdUp(cluster, member.machine, {
-        how: ending,
+      await disruptClient(cluster, member.machine, {
+        how: fault,
         ms: random.next() * 2 * this.#plan.lockMs,
       })
     return member.machine.process() !== undefined
   }
 
   /** Polls the group's progress, because a member may be killed before it sees that its acknowledgements succeeded. */
-  async #watch(): Promise<void> {
+  async #pollProgress(): Promise<void> {
     const client = this.#newClient()
     while (this.#phase === 'finishing') {
-      await sleep(this.#world.cluster.clock, 300)
+      await sleep(this.#context.cluster.clock, 300)
       try {
         const { partitions } = await client.admin.groups.describe(group, { timeoutMs: 3000 })
         this.#doneTo = new Map(partitions.map((one) => [one.partition, one.committed ?? 0]))
@@ -156,8 +156,8 @@ export class QueueWork implements Guests {
     const recordNames = new Set<string>()
     const all = { from: 'earliest', until: 'end' } as const
     for await (const { headers } of client.consumer().subscribe(deadLetter, all)) {
-      const [partition, at] = ['partition', 'offset'].map((fact) => {
-        const header = headers.find(({ name }) => name === `dead-letter-${fact}`)
+      const [partition, at] = ['partition', 'offset'].map((field) => {
+        const header = headers.find(({ name }) => name === `dead-letter-${field}`)
         return textOf(header?.value ?? new Uint8Array())
       })
       recordNames.add(`${topic}-${partition ?? ''}@${at ?? ''}`)
@@ -168,16 +168,16 @@ export class QueueWork implements Guests {
   }
 
   #newClient(): ClusterClient {
-    const { cluster } = this.#world
+    const { cluster } = this.#context
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     return new ClusterClient(cluster.clientPorts(), { bootstrap })
   }
 
   /** Returns the high watermarks of the topic's original partitions. */
   #ends(): readonly number[] {
-    const { shape, watch } = this.#world
+    const { shape, monitor } = this.#context
     const length = shape.partitionCounts[0] ?? 0
-    return Array.from({ length }, (_, partition) => watch.highWatermarkOf(topic, partition))
+    return Array.from({ length }, (_, partition) => monitor.highWatermarkOf(topic, partition))
   }
 
   #spawn(work: Promise<void>): void {

@@ -12,7 +12,7 @@ import { type Violation } from '../checker/history.ts'
 import { emptyState, type SimBatch, type SimSnapshot, type SimState } from './sim-batch.ts'
 
 /** The checker's view of a node. */
-export interface WatchedNode {
+export interface CheckedNode {
   readonly key: ReplicaKey
   /** The node's effective voter set. */
   readonly voters: () => VoterSet
@@ -44,7 +44,7 @@ const violationsMax = 5
 
 export class RaftChecker {
   readonly violations: Violation[] = []
-  #nodes: readonly WatchedNode[] = []
+  #nodes: readonly CheckedNode[] = []
   readonly #histories = new Map<string, NodeHistory>()
   readonly #leaders = new Map<Epoch, string>()
   readonly #votes = new Map<string, string>()
@@ -59,7 +59,7 @@ export class RaftChecker {
   #highestActiveEpoch = -1
 
   /** Sets the complete list of nodes. Call it before a new node starts. */
-  watch(nodes: readonly WatchedNode[]): void {
+  setNodes(nodes: readonly CheckedNode[]): void {
     this.#nodes = nodes
     for (const { key } of nodes) {
       const name = nameOf(key)
@@ -81,9 +81,9 @@ export class RaftChecker {
 
   /** Whether no log contains an uncommitted voter change. */
   areVotersCommitted(): boolean {
-    const isOpen = (batch: SimBatch): boolean =>
+    const isUncommitted = (batch: SimBatch): boolean =>
       batch.voters !== undefined && batch.baseOffset > 0 && !this.#isCommitted(batch)
-    return !this.#nodes.some((node) => node.log().some(isOpen))
+    return !this.#nodes.some((node) => node.log().some(isUncommitted))
   }
 
   /** Returns the end offset of the last committed batch. */
@@ -92,10 +92,10 @@ export class RaftChecker {
   }
 
   /** Called when a node starts. It has lost its volatile state, but must remember its epoch (R2). */
-  started(node: WatchedNode, status: RaftStatus): void {
+  started(node: CheckedNode, status: RaftStatus): void {
     const history = this.#historyOf(node)
     if (status.leader.epoch < history.exposedEpoch) {
-      this.#broken(
+      this.#report(
         'R2',
         `node ${node.key.nodeId} exposed epoch ${history.exposedEpoch}, but restarts with ${status.leader.epoch}`,
       )
@@ -106,33 +106,33 @@ export class RaftChecker {
   }
 
   /** Called after a node has handled an event. */
-  stepped(node: WatchedNode, status: RaftStatus): void {
+  stepped(node: CheckedNode, status: RaftStatus): void {
     const history = this.#historyOf(node)
     const before = history.status
     history.status = status
     const id = node.key.nodeId
     const { epoch } = status.leader
     if (before !== undefined && epoch < before.leader.epoch) {
-      this.#broken('R2', `node ${id} went from epoch ${before.leader.epoch} to ${epoch}`)
+      this.#report('R2', `node ${id} went from epoch ${before.leader.epoch} to ${epoch}`)
     }
     if (status.role === 'leader') {
       const isNew = before?.role !== 'leader' || before.leader.epoch !== epoch
       if (isNew) this.#elected(node, epoch)
     }
     if (before !== undefined && status.highWatermark < before.highWatermark) {
-      this.#broken('R4', `node ${id}: ${before.highWatermark} back to ${status.highWatermark}`)
+      this.#report('R4', `node ${id}: ${before.highWatermark} back to ${status.highWatermark}`)
     }
     if (status.role === 'leader' && status.highWatermark > (before?.highWatermark ?? 0)) {
       this.#leaderCommits(node, status, before)
     }
-    if (status.highWatermark > history.applied) this.#applies(node, history, status)
+    if (status.highWatermark > history.applied) this.#applyCommitted(node, history, status)
   }
 
   /**
    * Called when a node sends a message or saves its election state. From then on it must remember that epoch, even
    * after a restart.
    */
-  epochExposed(node: WatchedNode, epoch: Epoch): void {
+  epochExposed(node: CheckedNode, epoch: Epoch): void {
     const history = this.#historyOf(node)
     history.exposedEpoch = Math.max(history.exposedEpoch, epoch)
   }
@@ -143,7 +143,7 @@ export class RaftChecker {
     const chosen = nameOf(candidate)
     const earlier = this.#votes.get(name)
     if (earlier !== undefined && earlier !== chosen) {
-      this.#broken('R3', `node ${voter.nodeId} voted for ${earlier} and ${chosen} in ${epoch}`)
+      this.#report('R3', `node ${voter.nodeId} voted for ${earlier} and ${chosen} in ${epoch}`)
     }
     this.#votes.set(name, chosen)
   }
@@ -154,55 +154,57 @@ export class RaftChecker {
    * different change in progress.
    */
   changingVoters(
-    node: WatchedNode,
+    node: CheckedNode,
     { epoch, voters }: { readonly epoch: Epoch; readonly voters: VoterSet },
   ): void {
     const last = node.log().findLast((batch) => batch.voters !== undefined)?.voters
     if (last !== undefined && differenceOf(last, voters) !== 1) {
-      this.#broken('R11', `leader ${node.key.nodeId} changes more than one voter at once`)
+      this.#report('R11', `leader ${node.key.nodeId} changes more than one voter at once`)
     }
-    const open = node.log().find((batch) => batch.voters !== undefined && !this.#isCommitted(batch))
-    if (open !== undefined) {
-      this.#broken(
+    const uncommitted = node
+      .log()
+      .find((batch) => batch.voters !== undefined && !this.#isCommitted(batch))
+    if (uncommitted !== undefined) {
+      this.#report(
         'R11',
-        `leader ${node.key.nodeId} changes voters while the change at ${open.baseOffset} is uncommitted`,
+        `leader ${node.key.nodeId} changes voters while the change at ${uncommitted.baseOffset} is uncommitted`,
       )
     }
     if (!this.#committed.some((batch) => batch.epoch === epoch)) {
-      this.#broken('R11', `leader ${node.key.nodeId} changes voters before it commits in ${epoch}`)
+      this.#report('R11', `leader ${node.key.nodeId} changes voters before it commits in ${epoch}`)
     }
   }
 
   /** Called when an operator receives the result of a voter change. A successful change must be committed. */
-  changed({ outcome }: VoterChangeResponse): void {
+  votersChanged({ outcome }: VoterChangeResponse): void {
     if (!outcome.ok) return
     const { voters } = outcome.value
     const isSet = (set: VoterSet): boolean =>
       set.voters.length === voters.length && voters.every((key) => set.has(key))
     if (this.#committed.some((batch) => batch.voters !== undefined && isSet(batch.voters))) return
-    this.#broken(
+    this.#report(
       'R11',
       `the voters ${voters.map(nameOf).join(', ')} were acknowledged, but are not committed`,
     )
   }
 
   /** Called when batches are appended to a node's log. Checks the Log Matching property (R6). */
-  appended(node: WatchedNode, batches: readonly SimBatch[]): void {
+  appended(node: CheckedNode, batches: readonly SimBatch[]): void {
     for (const batch of batches) {
       const name = `${batch.epoch}:${batch.endOffset}`
       const known = this.#prefixes.get(name)
       if (known !== undefined && known !== batch.chain) {
-        this.#broken('R6', `node ${node.key.nodeId} has a different prefix up to ${name}`)
+        this.#report('R6', `node ${node.key.nodeId} has a different prefix up to ${name}`)
       }
       this.#prefixes.set(name, batch.chain)
     }
   }
 
   /** Called before a node truncates its log. No committed batch may be lost (R8). */
-  truncating(node: WatchedNode, endOffset: Offset): void {
+  truncating(node: CheckedNode, endOffset: Offset): void {
     const known = this.#historyOf(node).status?.highWatermark ?? 0
     if (endOffset < known) {
-      this.#broken(
+      this.#report(
         'R8',
         `node ${node.key.nodeId} truncates to ${endOffset}, below its high watermark ${known}`,
       )
@@ -217,7 +219,7 @@ export class RaftChecker {
     const { start, batches } = node.entries()
     const isTruncated = lost.baseOffset < start || batches.some(({ chain }) => chain === lost.chain)
     if (own?.chain === lost.chain && isTruncated) {
-      this.#broken(
+      this.#report(
         'R8',
         `node ${node.key.nodeId} truncates to ${endOffset}, below committed offset ${lost.endOffset}`,
       )
@@ -228,7 +230,7 @@ export class RaftChecker {
    * Called when a node's state machine has applied the log, starting from a snapshot or from offset 0. Its state must
    * equal the state that the complete log gives (R13).
    */
-  applied(node: WatchedNode, state: SimState): void {
+  applied(node: CheckedNode, state: SimState): void {
     const history = this.#historyOf(node)
     if (history.state === state) return
     history.state = state
@@ -236,16 +238,16 @@ export class RaftChecker {
     const last = this.#committed.findLast((batch) => batch.endOffset <= offset)
     const expected = last ?? { endOffset: emptyState.offset, chain: emptyState.chain }
     if (expected.endOffset === offset && expected.chain === chain) return
-    this.#broken(
+    this.#report(
       'R13',
       `the state of node ${node.key.nodeId} at ${offset} differs from that of the log`,
     )
   }
 
   /** Called when a node deletes its log below `startOffset`. A snapshot must cover the deleted prefix (R10). */
-  cutting(node: WatchedNode, startOffset: Offset): void {
+  deletingPrefix(node: CheckedNode, startOffset: Offset): void {
     if (node.snapshots().some(({ id }) => id.endOffset === startOffset)) return
-    this.#broken(
+    this.#report(
       'R10',
       `node ${node.key.nodeId} deletes its log below ${startOffset} without a snapshot`,
     )
@@ -255,10 +257,10 @@ export class RaftChecker {
    * Called when a node replaces its log with a leader's snapshot. A leader never does this (R10). No committed batch
    * may be lost, unless the node had lost its snapshot: its log was then unusable and has already been excused.
    */
-  installing(node: WatchedNode, { id, batches }: SimSnapshot): void {
+  installing(node: CheckedNode, { id, batches }: SimSnapshot): void {
     const history = this.#historyOf(node)
     if (history.status?.role === 'leader')
-      this.#broken('R10', `leader ${node.key.nodeId} installs a snapshot`)
+      this.#report('R10', `leader ${node.key.nodeId} installs a snapshot`)
     if (!node.hasLostState()) this.truncating(node, id.endOffset)
     this.appended(node, batches)
     for (const batch of batches) if (batch.endOffset > history.applied) this.#applyOne(node, batch)
@@ -269,21 +271,21 @@ export class RaftChecker {
    * Called before an injected disk fault destroys synced batches. They keep counting toward a majority, because the
    * node acknowledged them correctly.
    */
-  excuse(node: WatchedNode): void {
+  excuse(node: CheckedNode): void {
     for (const batch of node.durable()) {
       this.#excused.set(batch.chain, (this.#excused.get(batch.chain) ?? 0) + 1)
     }
   }
 
   /** Checks the end of a run, after all faults: every node must have the same log, and all of it must be committed. */
-  finished(statuses: readonly { readonly node: WatchedNode; readonly status: RaftStatus }[]): void {
+  finished(statuses: readonly { readonly node: CheckedNode; readonly status: RaftStatus }[]): void {
     const leader = statuses.find((one) => one.status.role === 'leader')
     if (leader === undefined) {
-      this.#broken('liveness', 'there is no leader after healing')
+      this.#report('liveness', 'there is no leader after healing')
       return
     }
     if (!leader.node.voters().has(leader.node.key)) {
-      this.#broken(
+      this.#report(
         'liveness',
         `node ${leader.node.key.nodeId} leads after healing, but is not a voter`,
       )
@@ -292,7 +294,7 @@ export class RaftChecker {
       ({ node, status }) => status.voterCount !== node.voters().voters.length,
     )
     if (wrong !== undefined) {
-      this.#broken(
+      this.#report(
         'R11',
         `node ${wrong.node.key.nodeId} uses a different voter set than its log specifies`,
       )
@@ -302,7 +304,7 @@ export class RaftChecker {
       const isSame =
         status.highWatermark === leader.status.logEndOffset && node.log().at(-1)?.chain === chain
       if (isSame && status.leader.epoch === leader.status.leader.epoch) continue
-      this.#broken(
+      this.#report(
         'liveness',
         `after healing, node ${node.key.nodeId} is ${status.role} at epoch ${status.leader.epoch}, ` +
           `committed ${status.highWatermark} of ${leader.status.logEndOffset}`,
@@ -311,24 +313,24 @@ export class RaftChecker {
   }
 
   /** Checks that every batch that was acknowledged to a client is committed and unchanged. */
-  keeps(acknowledged: readonly SimBatch[]): void {
+  checkAcknowledged(acknowledged: readonly SimBatch[]): void {
     const chains = new Set(this.#committed.map((batch) => batch.chain))
     const lost = acknowledged.find((batch) => !chains.has(batch.chain))
-    if (lost !== undefined) this.#broken('R7', `acknowledged offset ${lost.baseOffset} is lost`)
+    if (lost !== undefined) this.#report('R7', `acknowledged offset ${lost.baseOffset} is lost`)
   }
 
   /** Reports a violation that only the caller can detect. */
-  broken(rule: string, message: string): void {
-    this.#broken(rule, message)
+  report(rule: string, message: string): void {
+    this.#report(rule, message)
   }
 
-  #elected(node: WatchedNode, epoch: Epoch): void {
+  #elected(node: CheckedNode, epoch: Epoch): void {
     const id = nameOf(node.key)
     const other = this.#leaders.get(epoch)
     // A sole voter is elected before its vote is saved. If it crashes at that point, no other node has seen the epoch.
-    const isUnheard = other === id && this.#historyOf(node).exposedEpoch < epoch
-    if (other !== undefined && !isUnheard) {
-      this.#broken('R1', `${other} and ${id} lead epoch ${epoch}`)
+    const wasNeverExposed = other === id && this.#historyOf(node).exposedEpoch < epoch
+    if (other !== undefined && !wasNeverExposed) {
+      this.#report('R1', `${other} and ${id} lead epoch ${epoch}`)
     }
     this.#leaders.set(epoch, id)
     const last = this.#committed.at(-1)
@@ -337,21 +339,21 @@ export class RaftChecker {
     if (last === undefined || epoch < this.#highestActiveEpoch) return
     const own = node.log().find((batch) => batch.endOffset === last.endOffset)
     if (own?.chain !== last.chain) {
-      this.#broken('R7', `leader ${id} of epoch ${epoch} lacks committed offset ${last.endOffset}`)
+      this.#report('R7', `leader ${id} of epoch ${epoch} lacks committed offset ${last.endOffset}`)
     }
   }
 
-  #leaderCommits(node: WatchedNode, status: RaftStatus, before: RaftStatus | undefined): void {
+  #leaderCommits(node: CheckedNode, status: RaftStatus, before: RaftStatus | undefined): void {
     const { epoch } = status.leader
     const wasLeader = before?.role === 'leader' && before.leader.epoch === epoch
     const lastBatch = node.log().find((batch) => batch.endOffset === status.highWatermark)
     if (lastBatch === undefined) {
-      this.#broken(
+      this.#report(
         'R9',
         `leader ${node.key.nodeId} commits inside a batch at ${status.highWatermark}`,
       )
     } else if (lastBatch.epoch !== epoch && wasLeader) {
-      this.#broken(
+      this.#report(
         'R9',
         `leader of epoch ${epoch} directly commits an entry of epoch ${lastBatch.epoch}`,
       )
@@ -363,7 +365,11 @@ export class RaftChecker {
    * Applies all batches up to the node's high watermark. They must be the same on all nodes (R12), and a majority must
    * have them on disk (R5).
    */
-  #applies(node: WatchedNode, history: NodeHistory, { highWatermark, leader }: RaftStatus): void {
+  #applyCommitted(
+    node: CheckedNode,
+    history: NodeHistory,
+    { highWatermark, leader }: RaftStatus,
+  ): void {
     const log = node.log()
     const from = log.findIndex((batch) => batch.endOffset > history.applied)
     for (const batch of from < 0 ? [] : log.slice(from)) {
@@ -373,18 +379,18 @@ export class RaftChecker {
     }
   }
 
-  #applyOne(node: WatchedNode, batch: SimBatch, epoch = 0): void {
+  #applyOne(node: CheckedNode, batch: SimBatch, epoch = 0): void {
     const end = this.committedEnd()
     if (batch.baseOffset >= end) {
-      if (batch.baseOffset > end) this.#broken('R12', `a gap before ${batch.baseOffset}`)
-      this.#mustBeHeld(node, batch)
+      if (batch.baseOffset > end) this.#report('R12', `a gap before ${batch.baseOffset}`)
+      this.#checkMajority(node, batch)
       this.#committed.push(batch)
       this.#committedIn.set(batch, epoch)
       return
     }
     const known = this.#committed.find((one) => one.endOffset === batch.endOffset)
     if (known?.chain !== batch.chain) {
-      this.#broken(
+      this.#report(
         'R12',
         `node ${node.key.nodeId} applies a different batch at ${batch.baseOffset}`,
       )
@@ -396,7 +402,7 @@ export class RaftChecker {
   }
 
   /** `node` is the first to see the batch as committed, so it is the leader and its voter set defines the majority. */
-  #mustBeHeld(node: WatchedNode, batch: SimBatch): void {
+  #checkMajority(node: CheckedNode, batch: SimBatch): void {
     const { voters } = node.voters()
     const holders = this.#nodes.filter(
       (one) =>
@@ -405,20 +411,20 @@ export class RaftChecker {
     )
     const count = holders.length + (this.#excused.get(batch.chain) ?? 0)
     if (count * 2 <= voters.length) {
-      this.#broken(
+      this.#report(
         'R5',
         `offset ${batch.baseOffset} is committed with ${count} synced copies of ${voters.length}`,
       )
     }
   }
 
-  #historyOf(node: WatchedNode): NodeHistory {
+  #historyOf(node: CheckedNode): NodeHistory {
     const history = this.#histories.get(nameOf(node.key))
     if (history === undefined) throw new Error(`node ${node.key.nodeId} is unknown to the checker`)
     return history
   }
 
-  #broken(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     if (this.violations.length < violationsMax) this.violations.push({ rule, message })
   }
 }

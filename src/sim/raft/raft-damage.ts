@@ -65,8 +65,8 @@ export class RaftCorruption {
     const disk = victim.disk()
     // The core may already have advanced the log start, as for a leader's snapshot, with the disk about to follow.
     const start = Math.max(disk.contents().start, victim.raft()?.status().logStartOffset ?? 0)
-    const sound = disk.snapshots().filter((one) => !one.isCorrupt && one.id.endOffset >= start)
-    if (sound.length === 0) return
+    const valid = disk.snapshots().filter((one) => !one.isCorrupt && one.id.endOffset >= start)
+    if (valid.length === 0) return
     if (mayLoseState && !this.#hasLostState && start > 0 && operator.canSpareOne()) {
       this.#hasLostState = true
       count('states lost')
@@ -74,7 +74,7 @@ export class RaftCorruption {
       restart(victim, 20)
       disk.corruptSnapshots(Infinity)
       operator.noteCorruption(victim)
-    } else if ((sound.length > 1 || start === 0) && disk.snapshots().at(-2)?.isCorrupt !== true) {
+    } else if ((valid.length > 1 || start === 0) && disk.snapshots().at(-2)?.isCorrupt !== true) {
       // Only the two newest snapshots are retained, so a valid older one may be about to be deleted.
       count('snapshots corrupted')
       disk.corruptSnapshots(1)

@@ -37,7 +37,7 @@ export class RaftDisk {
   #writes: Write[] = []
   #mark: SimMark | undefined
   /** Caches the full logs for `#durable` and `#volatile`, including the batches that exist only in snapshots. */
-  #whole: Partial<Record<'durable' | 'volatile', readonly SimBatch[] | undefined>> = {}
+  #fullLogs: Partial<Record<'durable' | 'volatile', readonly SimBatch[] | undefined>> = {}
 
   constructor(first: readonly SimBatch[]) {
     this.#durable = { start: offset(0), batches: first }
@@ -64,14 +64,14 @@ export class RaftDisk {
 
   /** Returns the log as the process sees it, including writes in flight and the batches that snapshots cover. */
   log(): readonly SimBatch[] {
-    this.#whole.volatile ??= wholeOf(this.#volatile, this.#snapshots)
-    return this.#whole.volatile
+    this.#fullLogs.volatile ??= fullLogOf(this.#volatile, this.#snapshots)
+    return this.#fullLogs.volatile
   }
 
   /** Returns the part of `log` that is certain to survive a power loss. */
   durable(): readonly SimBatch[] {
-    this.#whole.durable ??= wholeOf(this.#durable, this.#snapshots)
-    return this.#whole.durable
+    this.#fullLogs.durable ??= fullLogOf(this.#durable, this.#snapshots)
+    return this.#fullLogs.durable
   }
 
   beginSave(state: ElectionState): void {
@@ -84,18 +84,18 @@ export class RaftDisk {
   }
 
   /** Makes a snapshot durable, like the final rename of a real snapshot file. */
-  keepSnapshot(snapshot: SimSnapshot): void {
+  saveSnapshot(snapshot: SimSnapshot): void {
     const others = this.#snapshots.filter((one) => !isSameSnapshot(one.id, snapshot.id))
     this.#snapshots = [...others, snapshot].sort(
       (left, right) => left.id.endOffset - right.id.endOffset,
     )
-    this.#whole = {}
+    this.#fullLogs = {}
   }
 
   /** Deletes the snapshots that end before `from`. */
   deleteSnapshots(from: Offset): void {
     this.#snapshots = this.#snapshots.filter(({ id }) => id.endOffset >= from)
-    this.#whole = {}
+    this.#fullLogs = {}
   }
 
   /** Corrupts the newest `count` snapshots. */
@@ -104,18 +104,18 @@ export class RaftDisk {
     this.#snapshots = this.#snapshots.map((one, index) =>
       index >= from ? { ...one, isCorrupt: true } : one,
     )
-    this.#whole = {}
+    this.#fullLogs = {}
   }
 
   /** Starts a write. It is not durable until `sync`. */
   write(write: Write): void {
-    this.#volatile = written(this.#volatile, write)
+    this.#volatile = applyWrite(this.#volatile, write)
     this.#writes.push(write)
-    const { volatile } = this.#whole
+    const { volatile } = this.#fullLogs
     // Extends the cached log, to avoid rebuilding a thousand batches on each append.
     if (write.type === 'append' && volatile !== undefined) {
-      this.#whole.volatile = [...volatile, ...write.batches]
-    } else this.#whole.volatile = undefined
+      this.#fullLogs.volatile = [...volatile, ...write.batches]
+    } else this.#fullLogs.volatile = undefined
   }
 
   /** Makes all writes up to this number durable, in order. */
@@ -136,12 +136,15 @@ export class RaftDisk {
     const torn = this.#writes[kept]
     for (const write of this.#writes.slice(0, kept)) this.#apply(write)
     if (torn?.type === 'append') {
-      const whole = random.below(torn.batches.length + 1)
-      this.#durable = written(this.#durable, { ...torn, batches: torn.batches.slice(0, whole) })
+      const keptBatchCount = random.below(torn.batches.length + 1)
+      this.#durable = applyWrite(this.#durable, {
+        ...torn,
+        batches: torn.batches.slice(0, keptBatchCount),
+      })
     }
     this.#writes = []
     this.#volatile = this.#durable
-    this.#whole = {}
+    this.#fullLogs = {}
   }
 
   /** Simulates a faulty disk: synced batches are lost, although the commit mark still covers them. */
@@ -150,7 +153,7 @@ export class RaftDisk {
     const kept = (start === 0 ? 1 : 0) + random.below(Math.max(1, batches.length))
     this.#durable = { start, batches: batches.slice(0, kept) }
     this.#volatile = this.#durable
-    this.#whole = {}
+    this.#fullLogs = {}
   }
 
   /**
@@ -159,15 +162,15 @@ export class RaftDisk {
    */
   #apply(write: Write): void {
     const wasShort = isBelow(endOf(this.durable()), this.#mark)
-    this.#durable = written(this.#durable, write)
-    this.#whole.durable = undefined
+    this.#durable = applyWrite(this.#durable, write)
+    this.#fullLogs.durable = undefined
     const end = endOf(this.durable())
-    const sinks = write.type === 'truncate' && !wasShort
-    if (sinks || isBelow(this.#mark, end)) this.#mark = end
+    const lowersMark = write.type === 'truncate' && !wasShort
+    if (lowersMark || isBelow(this.#mark, end)) this.#mark = end
   }
 }
 
-function written({ start, batches }: Contents, write: Write): Contents {
+function applyWrite({ start, batches }: Contents, write: Write): Contents {
   switch (write.type) {
     case 'append':
       return { start, batches: [...batches, ...write.batches] }
@@ -186,7 +189,7 @@ function written({ start, batches }: Contents, write: Write): Contents {
  * Returns all batches that a log and its snapshots represent. The result is empty if no valid snapshot reaches the log
  * start, because the entries are useless without the state before them.
  */
-function wholeOf(
+function fullLogOf(
   { start, batches }: Contents,
   snapshots: readonly SimSnapshot[],
 ): readonly SimBatch[] {

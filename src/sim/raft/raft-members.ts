@@ -6,7 +6,7 @@ import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type ReplicaKey } from '../../core/api/quorum.ts'
 import { VoterSet } from '../../core/raft/voter-set.ts'
 import { RaftDisk } from './raft-disk.ts'
-import { SimRaftNode, type NodeWorld } from './raft-node.ts'
+import { SimRaftNode, type NodeEnvironment } from './raft-node.ts'
 import { type RaftPlan } from './raft-plan.ts'
 import { bootstrapBatch } from './sim-batch.ts'
 
@@ -15,15 +15,15 @@ const times = { fetchTimeoutMs: 1000, fetchWaitMsMax: 300, retryMs: 50, fetchByt
 
 export class RaftMembers {
   /** The voter set with which every log starts. */
-  readonly firstVoters: VoterSet
+  readonly initialVoters: VoterSet
   readonly #random: Random
-  readonly #world: NodeWorld
+  readonly #world: NodeEnvironment
   readonly #electionTimeoutMs: number
   #nodes: readonly SimRaftNode[]
   #directoryCount = 0
 
   /** The first nodes are voters, followed by controllers that can become voters, and then brokers. */
-  constructor(plan: RaftPlan, parts: { readonly random: Random; readonly world: NodeWorld }) {
+  constructor(plan: RaftPlan, parts: { readonly random: Random; readonly world: NodeEnvironment }) {
     this.#random = parts.random
     this.#world = parts.world
     this.#electionTimeoutMs = plan.electionTimeoutMs
@@ -32,13 +32,13 @@ export class RaftMembers {
     const keys = Array.from({ length: controllerCount + observerCount }, (_, index) =>
       this.#newKey(nodeId(index + 1)),
     )
-    this.firstVoters = new VoterSet(
+    this.initialVoters = new VoterSet(
       keys.slice(0, voterCount).map((key) => ({ ...key, endpoints: [endpointOf(key.nodeId)] })),
     )
     this.#nodes = keys.map((key, index) =>
-      this.#make(key, {
+      this.#createNode(key, {
         endpoint: index < controllerCount ? endpointOf(key.nodeId) : undefined,
-        disk: new RaftDisk(index < voterCount ? [bootstrapBatch(this.firstVoters)] : []),
+        disk: new RaftDisk(index < voterCount ? [bootstrapBatch(this.initialVoters)] : []),
         priorIncarnations: 0,
       }),
     )
@@ -70,7 +70,7 @@ export class RaftMembers {
   /** Replaces a stopped node, whose disk is lost, by one with an empty disk and a new directory ID. */
   replace(lost: SimRaftNode): SimRaftNode {
     const { nodeId: id } = lost.key
-    const added = this.#make(this.#newKey(id), {
+    const added = this.#createNode(this.#newKey(id), {
       endpoint: endpointOf(id),
       disk: new RaftDisk([]),
       priorIncarnations: lost.incarnation(),
@@ -84,7 +84,7 @@ export class RaftMembers {
     return { nodeId: id, directoryId: directoryId(String(this.#directoryCount).padStart(22, '0')) }
   }
 
-  #make(
+  #createNode(
     key: ReplicaKey,
     parts: {
       readonly endpoint: Endpoint | undefined

@@ -26,19 +26,19 @@ import {
   type Ready,
 } from '../../core/raft/ready.ts'
 import { VoterSet } from '../../core/raft/voter-set.ts'
-import { type RaftChecker, type WatchedNode } from './raft-checker.ts'
+import { type RaftChecker, type CheckedNode } from './raft-checker.ts'
 import { type RaftDisk } from './raft-disk.ts'
-import { RaftSnapshots, type SimPiece } from './raft-snapshots.ts'
+import { RaftSnapshots, type SimChunk } from './raft-snapshots.ts'
 import { chained, emptyState, runOf, type SimBatch, type SimSnapshot } from './sim-batch.ts'
 
 /** A response on the network. A fetch response carries its batches, and a snapshot response carries a chunk. */
 export type SimResponse = OutboundResponse & {
   readonly batches?: readonly SimBatch[]
-  readonly piece?: SimPiece
+  readonly chunk?: SimChunk
 }
 
 /** What a node needs from the simulation. */
-export interface NodeWorld {
+export interface NodeEnvironment {
   readonly nowMs: () => number
   readonly checker: RaftChecker
   /** Runs work on this node after a delay, unless the node crashes first. */
@@ -53,7 +53,7 @@ export interface NodeWorld {
   readonly onVoterChangeResult: (response: VoterChangeResponse) => void
 }
 
-export interface NodeMake {
+export interface NodeOptions {
   readonly key: ReplicaKey
   readonly clusterId: ClusterId
   /** Absent for a broker, which can never be a voter. */
@@ -70,11 +70,11 @@ interface Proposal {
   readonly epoch: number
 }
 
-export class SimRaftNode implements WatchedNode {
+export class SimRaftNode implements CheckedNode {
   readonly key: ReplicaKey
   readonly isController: boolean
-  readonly #world: NodeWorld
-  readonly #make: NodeMake
+  readonly #environment: NodeEnvironment
+  readonly #options: NodeOptions
   readonly #snapshots: RaftSnapshots
   #raft: Raft | undefined
   #incarnation: number
@@ -90,13 +90,13 @@ export class SimRaftNode implements WatchedNode {
   #stalledUntilMs = 0
   #committed = offset(0)
 
-  constructor(make: NodeMake, world: NodeWorld) {
-    this.#make = make
-    this.#world = world
-    this.#snapshots = new RaftSnapshots(make.disk)
-    this.key = make.key
-    this.isController = make.endpoint !== undefined
-    this.#incarnation = make.priorIncarnations ?? 0
+  constructor(options: NodeOptions, environment: NodeEnvironment) {
+    this.#options = options
+    this.#environment = environment
+    this.#snapshots = new RaftSnapshots(options.disk)
+    this.key = options.key
+    this.isController = options.endpoint !== undefined
+    this.#incarnation = options.priorIncarnations ?? 0
   }
 
   /** Increases each time the node starts. A message for an earlier incarnation is dropped. */
@@ -113,19 +113,19 @@ export class SimRaftNode implements WatchedNode {
   }
 
   disk(): RaftDisk {
-    return this.#make.disk
+    return this.#options.disk
   }
 
   log(): readonly SimBatch[] {
-    return this.#make.disk.log()
+    return this.#options.disk.log()
   }
 
-  entries(): ReturnType<WatchedNode['entries']> {
-    return this.#make.disk.contents()
+  entries(): ReturnType<CheckedNode['entries']> {
+    return this.#options.disk.contents()
   }
 
   snapshots(): readonly SimSnapshot[] {
-    return this.#make.disk.snapshots()
+    return this.#options.disk.snapshots()
   }
 
   hasLostState(): boolean {
@@ -141,7 +141,7 @@ export class SimRaftNode implements WatchedNode {
   }
 
   durable(): readonly SimBatch[] {
-    return this.#make.disk.durable()
+    return this.#options.disk.durable()
   }
 
   stalledUntilMs(): number {
@@ -154,7 +154,7 @@ export class SimRaftNode implements WatchedNode {
   }
 
   start(): void {
-    const { key, clusterId, endpoint, disk, times, random } = this.#make
+    const { key, clusterId, endpoint, disk, times, random } = this.#options
     const saved = disk.election()
     const log = this.#snapshots.start()
     this.#incarnation += 1
@@ -168,10 +168,10 @@ export class SimRaftNode implements WatchedNode {
         times,
         random: random.fork(`life ${this.#incarnation}`),
       },
-      this.#world.nowMs(),
+      this.#environment.nowMs(),
     )
-    this.#world.checker.started(this, this.#raft.status())
-    this.#world.checker.applied(this, this.#snapshots.state())
+    this.#environment.checker.started(this, this.#raft.status())
+    this.#environment.checker.applied(this, this.#snapshots.state())
     this.step({ type: 'tick' })
   }
 
@@ -188,35 +188,35 @@ export class SimRaftNode implements WatchedNode {
     this.#proposals = []
     this.#proposalIds = new Map()
     this.#armedAtMs = Infinity
-    this.#make.disk.crash(this.#make.random)
+    this.#options.disk.crash(this.#options.random)
   }
 
   /** Handles one event, and starts performing the resulting `Ready`. */
   step(event: RaftEvent): void {
     const raft = this.#raft
     if (raft === undefined) return
-    const ready = raft.step(event, this.#world.nowMs())
+    const ready = raft.step(event, this.#environment.nowMs())
     for (const operation of ready.log) this.#checkOperation(operation)
     this.#ready = mergeReady(this.#ready, ready)
     if (!this.#isPerforming) this.#perform()
-    this.#world.checker.stepped(this, raft.status())
-    this.#world.checker.applied(this, this.#snapshots.state())
+    this.#environment.checker.stepped(this, raft.status())
+    this.#environment.checker.applied(this, this.#snapshots.state())
     this.#completeProposals(raft)
-    this.#arm(raft)
+    this.#armTimer(raft)
   }
 
   /** Proposes records to this node. Returns false if it is not the leader. */
   propose(recordCount: number): boolean {
     const status = this.#raft?.status()
     if (this.#raft === undefined || status?.role !== 'leader') return false
-    this.#proposalIds.set(status.logEndOffset, this.#world.nextBatchId())
+    this.#proposalIds.set(status.logEndOffset, this.#environment.nextBatchId())
     this.step({ type: 'propose', epoch: status.leader.epoch, recordCount })
     return true
   }
 
   /** Submits an operator's request to change the voters. */
   changeVoters(change: VoterChange): void {
-    this.step({ type: 'change-voters', requestId: this.#world.nextBatchId(), change })
+    this.step({ type: 'change-voters', requestId: this.#environment.nextBatchId(), change })
   }
 
   /** Writes a snapshot of the committed state, unless one already exists. */
@@ -224,15 +224,15 @@ export class SimRaftNode implements WatchedNode {
     const raft = this.#raft
     const snapshot = raft && this.#snapshots.take((endOffset) => raft.votersAt(endOffset))
     if (snapshot === undefined) return
-    this.#afterKeeping(snapshot, () => {
+    this.#afterSaving(snapshot, () => {
       this.step({ type: 'snapshot-taken', snapshot: snapshot.id, mayTrim })
     })
   }
 
   /** Saves a snapshot, and calls `work` once it is durable. */
-  #afterKeeping(snapshot: SimSnapshot, work: () => void): void {
-    this.#after(this.#world.syncMs() * 3, () => {
-      this.#make.disk.keepSnapshot(snapshot)
+  #afterSaving(snapshot: SimSnapshot, work: () => void): void {
+    this.#after(this.#environment.syncMs() * 3, () => {
+      this.#options.disk.saveSnapshot(snapshot)
       work()
     })
   }
@@ -240,14 +240,14 @@ export class SimRaftNode implements WatchedNode {
   /** Delivers the response to one of this node's requests. */
   onResponse(requestId: number, response: SimResponse): void {
     if (response.api === 'fetch-snapshot') {
-      const { api, error, leader, piece } = response
-      const gathered = piece ? this.#snapshots.gather(piece) : { position: 0 }
-      const result = { api, leader, ...(error !== undefined && { error }), ...gathered }
+      const { api, error, leader, chunk } = response
+      const progress = chunk ? this.#snapshots.addChunk(chunk) : { position: 0 }
+      const result = { api, leader, ...(error !== undefined && { error }), ...progress }
       const step = (): void => {
         this.step({ type: 'response', requestId, response: result })
       }
       if (result.loaded === undefined) step()
-      else this.#afterKeeping(this.#snapshots.loaded(result.loaded.snapshot), step)
+      else this.#afterSaving(this.#snapshots.loaded(result.loaded.snapshot), step)
       return
     }
     if (response.api !== 'quorum-fetch') {
@@ -264,12 +264,13 @@ export class SimRaftNode implements WatchedNode {
 
   #checkOperation(operation: LogOperation): void {
     if (operation.type === 'install-snapshot') {
-      this.#world.checker.installing(this, this.#snapshots.loaded(operation.snapshot))
+      this.#environment.checker.installing(this, this.#snapshots.loaded(operation.snapshot))
     }
-    if (operation.type === 'truncate') this.#world.checker.truncating(this, operation.endOffset)
+    if (operation.type === 'truncate')
+      this.#environment.checker.truncating(this, operation.endOffset)
     if (operation.type === 'append-voters') {
       const voters = new VoterSet(operation.voters)
-      this.#world.checker.changingVoters(this, { epoch: operation.epoch, voters })
+      this.#environment.checker.changingVoters(this, { epoch: operation.epoch, voters })
       this.#changed = { epoch: operation.epoch, voters }
     }
     // The fetched batches are only available during this step, so they are kept until the operation is performed.
@@ -289,10 +290,10 @@ export class SimRaftNode implements WatchedNode {
       return
     }
     const { epoch } = ready.save
-    this.#make.disk.beginSave(ready.save)
-    this.#after(this.#world.syncMs() * 2, () => {
-      this.#make.disk.endSave()
-      this.#world.checker.epochExposed(this, epoch)
+    this.#options.disk.beginSave(ready.save)
+    this.#after(this.#environment.syncMs() * 2, () => {
+      this.#options.disk.endSave()
+      this.#environment.checker.epochExposed(this, epoch)
       this.#write(ready, 0)
     })
   }
@@ -304,7 +305,7 @@ export class SimRaftNode implements WatchedNode {
       this.#sendOutputs(ready)
       return
     }
-    const { disk } = this.#make
+    const { disk } = this.#options
     const { number } = operation
     if (operation.type === 'install-snapshot') {
       this.#install(number, operation.snapshot.endOffset, () => {
@@ -314,9 +315,10 @@ export class SimRaftNode implements WatchedNode {
     }
     if (operation.type === 'cut-start') {
       const { startOffset, snapshotsFrom } = operation
-      if (startOffset > disk.contents().start) this.#world.checker.cutting(this, startOffset)
+      if (startOffset > disk.contents().start)
+        this.#environment.checker.deletingPrefix(this, startOffset)
       disk.write({ type: 'cut', number, startOffset })
-      this.#after(this.#world.syncMs(), () => {
+      this.#after(this.#environment.syncMs(), () => {
         disk.sync(number)
         disk.deleteSnapshots(snapshotsFrom)
         this.step({ type: 'synced', number })
@@ -326,7 +328,7 @@ export class SimRaftNode implements WatchedNode {
     }
     if (operation.type === 'truncate') {
       disk.write({ type: 'truncate', number, endOffset: operation.endOffset })
-      this.#after(this.#world.syncMs(), () => {
+      this.#after(this.#environment.syncMs(), () => {
         disk.sync(number)
         this.step({ type: 'synced', number })
         this.#write(ready, from + 1)
@@ -339,8 +341,8 @@ export class SimRaftNode implements WatchedNode {
       disk.write({ type: 'restart', number, at: offset(0) })
     }
     disk.write({ type: 'append', number, batches })
-    this.#world.checker.appended(this, batches)
-    this.#after(this.#world.syncMs(), () => {
+    this.#environment.checker.appended(this, batches)
+    this.#after(this.#environment.syncMs(), () => {
       disk.sync(number)
       this.step({ type: 'synced', number })
     })
@@ -349,8 +351,8 @@ export class SimRaftNode implements WatchedNode {
 
   /** Replaces the log with a leader's snapshot, which is already durable. A power loss may come first. */
   #install(number: number, endOffset: Offset, next: () => void): void {
-    const { disk } = this.#make
-    this.#after(this.#world.syncMs(), () => {
+    const { disk } = this.#options
+    this.#after(this.#environment.syncMs(), () => {
       disk.write({ type: 'restart', number, at: endOffset })
       disk.sync(number)
       disk.deleteSnapshots(endOffset)
@@ -360,37 +362,37 @@ export class SimRaftNode implements WatchedNode {
   }
 
   #sendOutputs(ready: Ready): void {
-    const { checker } = this.#world
+    const { checker } = this.#environment
     this.#committed = ready.highWatermark ?? this.#committed
     if (ready.highWatermark !== undefined || ready.log.length > 0) {
       this.#snapshots.applyTo(this.#committed)
     }
     for (const response of ready.responses) {
       checker.epochExposed(this, response.leader.epoch)
-      this.#world.reply(this, response.requestId, this.#filled(response))
+      this.#environment.reply(this, response.requestId, this.#withPayload(response))
     }
     for (const send of ready.sends) {
       this.#checkSend(send.request)
-      this.#world.post(this, send)
+      this.#environment.post(this, send)
     }
-    for (const response of ready.changeResponses) this.#world.onVoterChangeResult(response)
+    for (const response of ready.changeResponses) this.#environment.onVoterChangeResult(response)
     this.#isPerforming = false
     this.#perform()
   }
 
   #checkSend(request: RaftRequest): void {
     if (request.api !== 'vote') return
-    this.#world.checker.epochExposed(this, request.epoch)
+    this.#environment.checker.epochExposed(this, request.epoch)
     if (!request.isPreVote) {
-      this.#world.checker.voted(this.key, request.epoch, this.key)
+      this.#environment.checker.voted(this.key, request.epoch, this.key)
     }
   }
 
-  #filled(response: OutboundResponse): SimResponse {
+  #withPayload(response: OutboundResponse): SimResponse {
     if (response.api === 'fetch-snapshot' && response.read !== undefined) {
-      const countMax = this.#world.batchesPerFetchMax() * 10
-      const piece = this.#snapshots.piece({ ...response.read, countMax })
-      if (piece !== undefined) return { ...response, piece }
+      const countMax = this.#environment.batchesPerFetchMax() * 10
+      const chunk = this.#snapshots.readChunk({ ...response.read, countMax })
+      if (chunk !== undefined) return { ...response, chunk }
       this.takeSnapshot(false)
       return { ...response, error: 'SNAPSHOT_NOT_FOUND' }
     }
@@ -406,10 +408,10 @@ export class SimRaftNode implements WatchedNode {
       }
     }
     const { from, upTo } = response.read
-    const { batches: own } = this.#make.disk.contents()
+    const { batches: own } = this.#options.disk.contents()
     const first = own.findIndex((batch) => batch.endOffset > from)
     const batches = own
-      .slice(first, first + this.#world.batchesPerFetchMax())
+      .slice(first, first + this.#environment.batchesPerFetchMax())
       .filter((batch) => batch.endOffset <= upTo)
     return { ...response, batches }
   }
@@ -426,7 +428,7 @@ export class SimRaftNode implements WatchedNode {
     const count = operation.type === 'append-proposal' ? operation.recordCount : 1
     const isChange = operation.type === 'append-voters'
     const id = isChange
-      ? this.#world.nextBatchId()
+      ? this.#environment.nextBatchId()
       : (this.#proposalIds.get(baseOffset) ?? 0 - epoch)
     const before = this.log().at(-1)
     const state = before ? { offset: before.endOffset, chain: before.chain } : emptyState
@@ -451,17 +453,17 @@ export class SimRaftNode implements WatchedNode {
     const open: Proposal[] = []
     for (const proposal of this.#proposals) {
       if (!raft.leads(proposal.batch.epoch)) continue
-      if (proposal.batch.endOffset <= highWatermark) this.#world.acknowledged(proposal.batch)
+      if (proposal.batch.endOffset <= highWatermark) this.#environment.acknowledged(proposal.batch)
       else open.push(proposal)
     }
     this.#proposals = open
   }
 
-  #arm(raft: Raft): void {
+  #armTimer(raft: Raft): void {
     const dueAtMs = raft.nextDeadlineMs()
     if (dueAtMs >= this.#armedAtMs || dueAtMs === Infinity) return
     this.#armedAtMs = dueAtMs
-    this.#after(Math.max(0.01, dueAtMs - this.#world.nowMs()), () => {
+    this.#after(Math.max(0.01, dueAtMs - this.#environment.nowMs()), () => {
       if (this.#armedAtMs !== dueAtMs) return
       this.#armedAtMs = Infinity
       this.step({ type: 'tick' })
@@ -469,7 +471,7 @@ export class SimRaftNode implements WatchedNode {
   }
 
   #after(delayMs: number, work: () => void): void {
-    this.#world.schedule(this, delayMs, work)
+    this.#environment.schedule(this, delayMs, work)
   }
 }
 

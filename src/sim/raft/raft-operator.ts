@@ -72,7 +72,7 @@ export class RaftOperator {
   canSpareOne(): boolean {
     const voters = this.#voters()
     return (
-      voters.voters.length >= 3 && this.#isWhole(voters) && this.#deps.checker.areVotersCommitted()
+      voters.voters.length >= 3 && this.#isIntact(voters) && this.#deps.checker.areVotersCommitted()
     )
   }
 
@@ -80,7 +80,7 @@ export class RaftOperator {
     const { members, random } = this.#deps
     const lost = this.#lostVoter(voters)
     if (lost !== undefined) return { api: 'remove-voter', ...lost }
-    if (!this.#isWhole(this.#voters())) return undefined
+    if (!this.#isIntact(this.#voters())) return undefined
     const count = voters.voters.length
     const spare = members.controllers().filter((node) => !voters.has(node.key))
     const added = spare[random.below(Math.max(1, spare.length))]
@@ -94,10 +94,10 @@ export class RaftOperator {
 
   /** Returns the committed voter set, regardless of any single leader's view. */
   #voters(): VoterSet {
-    return this.#deps.checker.voters() ?? this.#deps.members.firstVoters
+    return this.#deps.checker.voters() ?? this.#deps.members.initialVoters
   }
 
-  #isWhole(voters: VoterSet): boolean {
+  #isIntact(voters: VoterSet): boolean {
     const present = this.#deps.members.voters(voters)
     for (const node of this.#corrupted)
       if (node.raft()?.isShortOfMark() === false) this.#corrupted.delete(node)

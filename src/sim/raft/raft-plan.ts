@@ -54,8 +54,8 @@ export interface RaftPlan {
 
 /** Draws a plan. Each fault is enabled in only some seeds, so that each also occurs in isolation. */
 export function drawPlan(random: Random): RaftPlan {
-  const some = (chance: number, most: number): number =>
-    random.chance(chance) ? random.next() * most : 0
+  const maybeRate = (chance: number, max: number): number =>
+    random.chance(chance) ? random.next() * max : 0
   // In a contested seed, voters become candidates simultaneously and lose power just after voting, which tests that
   // votes are durable.
   const isContested = random.chance(0.3)
@@ -65,20 +65,20 @@ export function drawPlan(random: Random): RaftPlan {
     observerCount: random.below(3),
     faultMs: 8000 + random.below(16_000),
     delayMsMax: random.chance(0.3) && !isContested ? 150 : 2 + random.below(20),
-    dropRate: some(0.5, 0.2),
-    duplicateRate: some(0.4, 0.3),
-    stragglerRate: some(0.4, 0.1),
+    dropRate: maybeRate(0.5, 0.2),
+    duplicateRate: maybeRate(0.4, 0.3),
+    stragglerRate: maybeRate(0.4, 0.1),
     syncMsMax: random.chance(0.3) ? 100 : 1 + random.below(8),
     perSecond: {
-      crash: isContested ? 1 : some(0.8, 1.2),
-      stall: some(0.4, 0.6),
-      cut: some(0.6, 1),
-      halt: some(0.2, 0.1),
-      resign: some(0.3, 0.3),
+      crash: isContested ? 1 : maybeRate(0.8, 1.2),
+      stall: maybeRate(0.4, 0.6),
+      cut: maybeRate(0.6, 1),
+      halt: maybeRate(0.2, 0.1),
+      resign: maybeRate(0.3, 0.3),
       clients: 2 + random.below(30),
     },
     batchesPerFetchMax: 1 + random.below(8),
-    crashAfterVoteRate: isContested ? 0.4 : some(0.3, 0.6),
+    crashAfterVoteRate: isContested ? 0.4 : maybeRate(0.3, 0.6),
     electionTimeoutMs: isContested ? 40 : ([500, 500, 150][random.below(3)] ?? 500),
     healsMajorityFirst: voterCount >= 3 && random.chance(0.5),
     losesSynced: voterCount >= 3 && random.chance(0.5),
@@ -104,7 +104,7 @@ export function drawPlan(random: Random): RaftPlan {
 }
 
 /** Returns the plan for the time after the faults: all messages arrive, and nothing fails. */
-export function healed(plan: RaftPlan): RaftPlan {
+export function healedPlan(plan: RaftPlan): RaftPlan {
   return {
     ...plan,
     delayMsMax: 10,

@@ -12,7 +12,7 @@ import { voterSetAt, type VoterSet } from '../../core/raft/voter-set.ts'
 import { EpochHistory } from '../../core/record/epoch-history.ts'
 import { type RaftDisk } from './raft-disk.ts'
 import {
-  applied,
+  applyBatch,
   emptyState,
   epochsOf,
   voterSetsOf,
@@ -22,7 +22,7 @@ import {
 } from './sim-batch.ts'
 
 /** A chunk of a snapshot on the network. One batch counts as one byte. */
-export interface SimPiece {
+export interface SimChunk {
   readonly snapshot: SnapshotId
   readonly position: number
   readonly sizeBytes: number
@@ -41,7 +41,7 @@ export class RaftSnapshots {
    */
   #applied: SimBatch[] = []
   #hasLostState = false
-  #gathered: { readonly snapshot: SnapshotId; readonly batches: readonly SimBatch[] } | undefined
+  #partial: { readonly snapshot: SnapshotId; readonly batches: readonly SimBatch[] } | undefined
   /** Snapshots received from leaders, by end offset. A late response may complete one while another is being installed. */
   readonly #loaded = new Map<Offset, SimSnapshot>()
 
@@ -63,20 +63,20 @@ export class RaftSnapshots {
   start(): RaftLog {
     const disk = this.#disk
     const { start, batches } = disk.contents()
-    const sound = disk.snapshots().filter(({ isCorrupt }) => !isCorrupt)
+    const valid = disk.snapshots().filter(({ isCorrupt }) => !isCorrupt)
     const endOffset = batches.at(-1)?.endOffset ?? start
     const epochs = epochsOf(batches)
     const plan = planStart({
       startOffset: start,
       endOffset,
       epochs: new EpochHistory(epochs),
-      snapshots: sound.map(({ id }) => id),
+      snapshots: valid.map(({ id }) => id),
     })
     this.#hasLostState = plan.type === 'lost'
     const mark = disk.mark()
     const common = mark && { mark }
-    const newest = sound.at(-1)
-    this.#beginWith(plan.type === 'lost' ? undefined : newest)
+    const newest = valid.at(-1)
+    this.#resetTo(plan.type === 'lost' ? undefined : newest)
     if (plan.type === 'lost') {
       return { endOffset: offset(0), epochs: [], voterSets: [], ...common }
     }
@@ -101,11 +101,11 @@ export class RaftSnapshots {
   applyTo(highWatermark: Offset): void {
     const { start, batches } = this.#disk.contents()
     const installed = this.#loaded.get(start)
-    if (this.#state.offset < start && installed !== undefined) this.#beginWith(installed)
+    if (this.#state.offset < start && installed !== undefined) this.#resetTo(installed)
     const { offset: from } = this.#state
     for (const batch of batches.slice(batches.findLastIndex((one) => one.baseOffset < from) + 1)) {
       if (batch.endOffset > highWatermark) return
-      this.#state = applied(this.#state, batch)
+      this.#state = applyBatch(this.#state, batch)
       this.#applied.push(batch)
     }
   }
@@ -113,8 +113,8 @@ export class RaftSnapshots {
   /** Returns a snapshot of the state, or undefined if a valid one already exists. */
   take(votersAt: (endOffset: Offset) => VoterSet): SimSnapshot | undefined {
     const state = this.#state
-    const sound = this.#disk.snapshots().findLast(({ isCorrupt }) => !isCorrupt)
-    const newestEnd = sound?.id.endOffset ?? 0
+    const valid = this.#disk.snapshots().findLast(({ isCorrupt }) => !isCorrupt)
+    const newestEnd = valid?.id.endOffset ?? 0
     if (state.offset <= newestEnd) return undefined
     const batches = [...this.#applied]
     const last = batches.at(-1)
@@ -124,11 +124,11 @@ export class RaftSnapshots {
   }
 
   /** Reads one chunk. Returns undefined if the snapshot is deleted or corrupt. */
-  piece(read: {
+  readChunk(read: {
     readonly snapshot: SnapshotId
     readonly position: number
     readonly countMax: number
-  }): SimPiece | undefined {
+  }): SimChunk | undefined {
     const { snapshot, position, countMax } = read
     const found = this.#disk.snapshots().find(({ id }) => isSameSnapshot(id, snapshot))
     if (found === undefined || found.isCorrupt) return undefined
@@ -138,20 +138,20 @@ export class RaftSnapshots {
   }
 
   /** Adds a received chunk, and returns the download's progress. */
-  gather(piece: SimPiece): Pick<FetchSnapshotResult, 'position' | 'loaded' | 'error'> {
-    const { snapshot, sizeBytes, state, voters } = piece
+  addChunk(chunk: SimChunk): Pick<FetchSnapshotResult, 'position' | 'loaded' | 'error'> {
+    const { snapshot, sizeBytes, state, voters } = chunk
     const before =
-      this.#gathered !== undefined && isSameSnapshot(this.#gathered.snapshot, snapshot)
-        ? this.#gathered.batches
+      this.#partial !== undefined && isSameSnapshot(this.#partial.snapshot, snapshot)
+        ? this.#partial.batches
         : []
-    if (piece.position !== before.length) return { position: before.length }
-    const batches = [...before, ...piece.batches]
-    this.#gathered = { snapshot, batches }
+    if (chunk.position !== before.length) return { position: before.length }
+    const batches = [...before, ...chunk.batches]
+    this.#partial = { snapshot, batches }
     if (batches.length < sizeBytes) return { position: batches.length }
-    this.#gathered = undefined
-    const whole = batches.reduce(applied, emptyState)
-    if (whole.chain !== state.chain) return { position: 0, error: 'CORRUPT_MESSAGE' }
-    const loaded = { id: snapshot, state: whole, voters, batches, isCorrupt: false }
+    this.#partial = undefined
+    const rebuilt = batches.reduce(applyBatch, emptyState)
+    if (rebuilt.chain !== state.chain) return { position: 0, error: 'CORRUPT_MESSAGE' }
+    const loaded = { id: snapshot, state: rebuilt, voters, batches, isCorrupt: false }
     this.#loaded.set(snapshot.endOffset, loaded)
     return { position: sizeBytes, loaded: { snapshot, voters } }
   }
@@ -163,12 +163,12 @@ export class RaftSnapshots {
 
   /** Discards all volatile state. */
   crash(): void {
-    this.#gathered = undefined
+    this.#partial = undefined
     this.#loaded.clear()
-    this.#beginWith(undefined)
+    this.#resetTo(undefined)
   }
 
-  #beginWith(snapshot: SimSnapshot | undefined): void {
+  #resetTo(snapshot: SimSnapshot | undefined): void {
     this.#state = snapshot?.state ?? emptyState
     this.#applied = [...(snapshot?.batches ?? [])]
   }

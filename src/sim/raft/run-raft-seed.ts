@@ -12,9 +12,9 @@ import { RaftChecker } from './raft-checker.ts'
 import { NetworkPartitions } from './raft-cuts.ts'
 import { RaftCorruption } from './raft-damage.ts'
 import { RaftMembers } from './raft-members.ts'
-import { type NodeWorld, type SimRaftNode, type SimResponse } from './raft-node.ts'
+import { type NodeEnvironment, type SimRaftNode, type SimResponse } from './raft-node.ts'
 import { RaftOperator } from './raft-operator.ts'
-import { type Action, actions, drawPlan, healed, type RaftPlan } from './raft-plan.ts'
+import { type Action, actions, drawPlan, healedPlan, type RaftPlan } from './raft-plan.ts'
 import { type SimBatch } from './sim-batch.ts'
 
 interface SimEvent {
@@ -49,11 +49,11 @@ const quietMs = 3000
 const eventCountMax = 400_000
 
 export async function runRaftSeed(options: { readonly seed: number }): Promise<SeedResult> {
-  const world = new RaftWorld(options.seed)
+  const world = new RaftSimulation(options.seed)
   return Promise.resolve(world.run())
 }
 
-class RaftWorld {
+class RaftSimulation {
   readonly #seed: number
   readonly #events = new Heap<SimEvent>(isBefore)
   readonly #network: Random
@@ -90,8 +90,8 @@ class RaftWorld {
     const majorityFirstMs = this.#plan.healsMajorityFirst ? majorityMs : 0
     this.#endMs = this.#plan.faultMs + majorityFirstMs + healMs
     this.#checker = new RaftChecker()
-    this.#members = new RaftMembers(this.#plan, { random, world: this.#worldOfNodes() })
-    this.#checker.watch(this.#members.all())
+    this.#members = new RaftMembers(this.#plan, { random, world: this.#nodeEnvironment() })
+    this.#checker.setNodes(this.#members.all())
     this.#operator = new RaftOperator({
       members: this.#members,
       checker: this.#checker,
@@ -118,7 +118,7 @@ class RaftWorld {
 
   run(): SeedResult {
     for (const node of this.#members.all()) node.start()
-    for (const action of actions) this.#every(action)
+    for (const action of actions) this.#scheduleRecurring(action)
     if (this.#plan.losesSynced) {
       const atMs = this.#faults.next() * this.#plan.faultMs
       this.#at(atMs, { work: this.#corruption.loseSynced.bind(this.#corruption) })
@@ -139,7 +139,7 @@ class RaftWorld {
     }
   }
 
-  #worldOfNodes(): NodeWorld {
+  #nodeEnvironment(): NodeEnvironment {
     return {
       nowMs: () => this.#nowMs,
       checker: this.#checker,
@@ -161,20 +161,20 @@ class RaftWorld {
       },
       onVoterChangeResult: (response) => {
         // Deferred to a new event, because the checker only learns of the commit when the current event ends.
-        this.#at(this.#nowMs, { work: this.#checker.changed.bind(this.#checker, response) })
+        this.#at(this.#nowMs, { work: this.#checker.votersChanged.bind(this.#checker, response) })
         this.#count(response.outcome.ok ? 'voters changed' : `change: ${response.outcome.code}`)
       },
     }
   }
 
-  #at(atMs: number, what: Work): void {
+  #at(atMs: number, task: Work): void {
     this.#events.push({
       atMs,
       tieBreak: this.#ties.next(),
       number: ++this.#eventNumber,
-      node: what.node,
-      incarnation: what.node?.incarnation() ?? 0,
-      work: what.work,
+      node: task.node,
+      incarnation: task.node?.incarnation() ?? 0,
+      work: task.work,
     })
   }
 
@@ -184,17 +184,17 @@ class RaftWorld {
       if (event === undefined || event.atMs > endMs) break
       this.#events.pop()
       this.#nowMs = event.atMs
-      this.#do(event)
+      this.#runEvent(event)
       if (this.#checker.violations.length > 0) return
       if (this.#eventNumber > eventCountMax) {
-        this.#checker.broken('liveness', `more than ${eventCountMax} events`)
+        this.#checker.report('liveness', `more than ${eventCountMax} events`)
         return
       }
     }
     this.#nowMs = endMs
   }
 
-  #do(event: SimEvent): void {
+  #runEvent(event: SimEvent): void {
     const { node } = event
     if (node !== undefined) {
       if (!node.isUp() || node.incarnation() !== event.incarnation) return
@@ -208,7 +208,7 @@ class RaftWorld {
       event.work()
     } catch (error) {
       if (!(error instanceof Defect)) throw error
-      this.#checker.broken('defect', `node ${node?.key.nodeId ?? 0}: ${error.message}`)
+      this.#checker.report('defect', `node ${node?.key.nodeId ?? 0}: ${error.message}`)
     }
   }
 
@@ -224,7 +224,7 @@ class RaftWorld {
   }
 
   /** Schedules one kind of action as a Poisson process, which stops when its rate drops to zero. */
-  #every(action: Action): void {
+  #scheduleRecurring(action: Action): void {
     const random = seededRandom(`raft ${this.#seed} ${action}`)
     const rate = (): number =>
       action === 'clients' && this.#isQuiet() ? 0 : this.#plan.perSecond[action]
@@ -344,7 +344,7 @@ class RaftWorld {
   }
 
   #takeSnapshot(): void {
-    const node = this.#someone()
+    const node = this.#randomNode()
     if (node?.isUp() !== true || node.stalledUntilMs() > this.#nowMs) return
     this.#count('snapshots')
     node.takeSnapshot(this.#plan.deletesPrefixes)
@@ -355,16 +355,16 @@ class RaftWorld {
     return this.#nowMs > this.#endMs - quietMs
   }
 
-  #someone(): SimRaftNode | undefined {
+  #randomNode(): SimRaftNode | undefined {
     const nodes = this.#members.all()
     return nodes[this.#faults.below(nodes.length)]
   }
 
   /** Cuts the power of a random node, the leader, or all nodes. */
   #crash(): void {
-    const isEverybody = this.#faults.chance(0.05)
-    const one = this.#faults.chance(0.4) ? this.#members.leader() : this.#someone()
-    for (const node of isEverybody ? this.#members.all() : [one]) {
+    const hitsAll = this.#faults.chance(0.05)
+    const one = this.#faults.chance(0.4) ? this.#members.leader() : this.#randomNode()
+    for (const node of hitsAll ? this.#members.all() : [one]) {
       if (node?.isUp() !== true) continue
       this.#count('crashes')
       this.#restartWithin(node, this.#faults.chance(0.5) ? 50 : 2000)
@@ -394,7 +394,7 @@ class RaftWorld {
   #replace(lost: SimRaftNode): void {
     if (lost.isUp()) this.#takeDown(lost)
     const added = this.#members.replace(lost)
-    this.#checker.watch(this.#members.all())
+    this.#checker.setNodes(this.#members.all())
     this.#at(this.#nowMs + this.#faults.next() * 1000, {
       work: () => {
         if (!added.isUp()) added.start()
@@ -428,13 +428,13 @@ class RaftWorld {
 
   #stall(): void {
     this.#count('stalls')
-    this.#someone()?.stall(this.#nowMs + this.#faults.next() * 3000)
+    this.#randomNode()?.stall(this.#nowMs + this.#faults.next() * 3000)
   }
 
   /** Partitions one node from some of the others for a while, in one direction or both. */
   #partition(): void {
     this.#count('cuts')
-    const one = this.#faults.chance(0.5) ? this.#members.leader() : this.#someone()
+    const one = this.#faults.chance(0.5) ? this.#members.leader() : this.#randomNode()
     const untilMs = this.#nowMs + this.#faults.next() * 4000
     const isOneWay = this.#faults.chance(0.4)
     for (const other of this.#members.all()) {
@@ -447,7 +447,7 @@ class RaftWorld {
   /** Fails a node's disk. The node stops participating until it is restarted. */
   #halt(): void {
     this.#count('halts')
-    this.#someone()?.step({ type: 'halt' })
+    this.#randomNode()?.step({ type: 'halt' })
   }
 
   #resign(): void {
@@ -457,7 +457,7 @@ class RaftWorld {
 
   /** Ends all faults, and restarts nodes that are down or halted. */
   #heal(): void {
-    this.#plan = healed(this.#plan)
+    this.#plan = healedPlan(this.#plan)
     this.#partitions.clear()
     for (const node of this.#members.all()) {
       if (node.isUp()) {
@@ -473,24 +473,24 @@ class RaftWorld {
   #healMajority(): void {
     const voters = this.#voters()
     const leader = voters.find((node) => node.raft()?.status().role === 'leader')
-    const left = leader ?? present(voters[this.#faults.below(voters.length)], 'a voter')
+    const isolated = leader ?? present(voters[this.#faults.below(voters.length)], 'a voter')
     const untilMs = this.#nowMs + majorityMs
-    const canGoOn = this.#operator.canSpareOne()
-    this.#isolate(left, untilMs)
+    const canSpareOne = this.#operator.canSpareOne()
+    this.#isolate(isolated, untilMs)
     this.#runUntil(untilMs - majorityMs / 2)
     const before = this.#acknowledged.length
     this.#runUntil(untilMs)
     // A voter that lost batches does not count until it has recovered them.
-    const isWhole = voters.every((node) => node.raft()?.isShortOfMark() !== true)
-    if (!isWhole || !canGoOn) return
+    const isIntact = voters.every((node) => node.raft()?.isShortOfMark() !== true)
+    if (!isIntact || !canSpareOne) return
     if (this.#acknowledged.length === before && this.#checker.violations.length === 0) {
-      this.#checker.broken('liveness', 'a healed majority acknowledges nothing')
+      this.#checker.report('liveness', 'a healed majority acknowledges nothing')
     }
   }
 
   /** Returns the voters of the committed voter set. */
   #voters(): readonly SimRaftNode[] {
-    return this.#members.voters(this.#checker.voters() ?? this.#members.firstVoters)
+    return this.#members.voters(this.#checker.voters() ?? this.#members.initialVoters)
   }
 
   #isolate(node: SimRaftNode, untilMs: number): void {
@@ -500,20 +500,20 @@ class RaftWorld {
   #checkEnd(acknowledgedBefore: number): void {
     if (this.#checker.violations.length > 0) return
     if (this.#acknowledged.length === acknowledgedBefore) {
-      this.#checker.broken('liveness', 'nothing was acknowledged after healing')
+      this.#checker.report('liveness', 'nothing was acknowledged after healing')
     }
     const statuses = this.#members.all().flatMap((node) => {
       const status = node.raft()?.status()
       return status === undefined ? [] : [{ node, status }]
     })
     this.#checker.finished(statuses)
-    this.#checker.keeps(this.#acknowledged)
+    this.#checker.checkAcknowledged(this.#acknowledged)
   }
 }
 
 /** Orders events by time, then by a random number, then by sequence number. */
-function isBefore(left: SimEvent, right: SimEvent): boolean {
-  if (left.atMs !== right.atMs) return left.atMs < right.atMs
-  if (left.tieBreak !== right.tieBreak) return left.tieBreak < right.tieBreak
-  return left.number < right.number
+function isBefore(isolated: SimEvent, right: SimEvent): boolean {
+  if (isolated.atMs !== right.atMs) return isolated.atMs < right.atMs
+  if (isolated.tieBreak !== right.tieBreak) return isolated.tieBreak < right.tieBreak
+  return isolated.number < right.number
 }

@@ -40,7 +40,7 @@ export interface SimSnapshot {
 }
 
 /** The state after one more batch. */
-export function applied(state: SimState, batch: Omit<SimBatch, 'chain'>): SimState {
+export function applyBatch(state: SimState, batch: Omit<SimBatch, 'chain'>): SimState {
   let { chain } = state
   for (const part of [batch.baseOffset, batch.endOffset, batch.epoch, batch.id]) {
     chain = Math.imul(chain ^ part, 0x01000193)
@@ -51,7 +51,7 @@ export function applied(state: SimState, batch: Omit<SimBatch, 'chain'>): SimSta
 
 /** Completes a batch with the hash of the log up to and including it. */
 export function chained(before: SimState, batch: Omit<SimBatch, 'chain'>): SimBatch {
-  return { ...batch, chain: applied(before, batch).chain }
+  return { ...batch, chain: applyBatch(before, batch).chain }
 }
 
 /** The first batch of every initial voter's log. It contains the voter set. */

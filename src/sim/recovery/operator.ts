@@ -18,7 +18,7 @@ export async function recoverOnBest(
 ): Promise<SurvivingLog> {
   const run = async (
     { machine, settings }: ClusterNode,
-    isWanted: boolean,
+    confirms: boolean,
   ): Promise<SurvivingLog> => {
     let found: SurvivingLog | undefined
     await recoverQuorum({
@@ -27,7 +27,7 @@ export async function recoverOnBest(
       ...(lostBrokers !== undefined && { lostBrokers }),
       decide: async (copy) => {
         found = copy
-        return Promise.resolve(isWanted)
+        return Promise.resolve(confirms)
       },
     })
     machine.kill()

@@ -10,7 +10,7 @@ import { ClusterClient } from '../../engine/client/client.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { partitionsOf, type ImagePartition } from '../cluster/final-state.ts'
-import { runUntilBroken } from '../cluster/run-until-broken.ts'
+import { runUntilViolation } from '../cluster/run-until-broken.ts'
 import { type RunSeed } from '../run-seeds.ts'
 import { type ClusterNode, SimCluster } from '../sim-cluster.ts'
 import { SimScheduler } from '../sim-scheduler.ts'
@@ -28,9 +28,9 @@ export const runRecoverySeed: RunSeed = async ({ seed, host }) => {
   const scheduler = new SimScheduler({ seed: `recovery/${seed}`, host })
   const violations: Violation[] = []
   const run = new RecoveryRun(scheduler, (violation) => violations.push(violation))
-  await runUntilBroken(scheduler, violations, {
-    look: () => undefined,
-    live: async () => run.live(),
+  await runUntilViolation(scheduler, violations, {
+    inspect: () => undefined,
+    main: async () => run.runPhases(),
     eventCountMax,
   })
   return {
@@ -73,7 +73,7 @@ class RecoveryRun {
     }
   }
 
-  async live(): Promise<readonly Violation[]> {
+  async runPhases(): Promise<readonly Violation[]> {
     const { cluster } = this
     await cluster.format()
     for (const node of cluster.nodes) cluster.start(node)
@@ -126,7 +126,8 @@ class RecoveryRun {
         if (!this.#lostPathsOf(node).includes(hosted.log.directory().path))
           this.#ledger.noteSurvivor(node.planned.id, hosted)
       this.cluster.stop(node, 'power-loss')
-      if (this.#random.chance(0.4) || !this.cluster.nodes.some(({ isWanted }) => isWanted)) continue
+      if (this.#random.chance(0.4) || !this.cluster.nodes.some(({ shouldRun }) => shouldRun))
+        continue
       await sleep(this.cluster.clock, 2500)
       await this.#ledger.sendToAll(client)
     }
@@ -236,10 +237,10 @@ class RecoveryRun {
     return new ClusterClient(this.cluster.clientPorts(), { bootstrap, connectTimeoutMs: waitMsMax })
   }
 
-  async #until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
+  async #until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
     const { clock } = this.cluster
     const endAtMs = clock.nowMs() + waitMsMax
-    while (!(await isSo())) {
+    while (!(await condition())) {
       if (clock.nowMs() > endAtMs)
         this.#violate({ rule: 'liveness', message: `waited ${waitMsMax} ms for ${what}` })
       await sleep(clock, 200)

@@ -28,15 +28,15 @@ export interface ComparedLog {
 
 /** The compaction state of one log. */
 export class CompactedLog {
-  readonly #tombstonesStay: boolean
-  readonly #offers: (upTo: number) => void
+  readonly #keepsTombstones: boolean
+  readonly #onCompact: (upTo: number) => void
   /** Records at or above this offset were never eligible for compaction. */
   compactedTo = 0
 
   /** `keepsTombstones` means that no tombstone ever expires. `onCompact` is called before each compaction starts. */
-  constructor(tombstonesStay: boolean, offers: (upTo: number) => void = () => undefined) {
-    this.#tombstonesStay = tombstonesStay
-    this.#offers = offers
+  constructor(keepsTombstones: boolean, onCompact: (upTo: number) => void = () => undefined) {
+    this.#keepsTombstones = keepsTombstones
+    this.#onCompact = onCompact
   }
 
   /** Compacts all eligible segments. From then on, the log is never truncated below their end. */
@@ -45,8 +45,8 @@ export class CompactedLog {
     const sealed = log.segments().filter(({ isActive, next }) => !isActive && next <= durable)
     const upTo = sealed.at(-1)?.next ?? offset(0)
     this.compactedTo = Math.max(this.compactedTo, upTo)
-    this.#offers(this.compactedTo)
-    const deleteRetentionMs = this.#tombstonesStay ? foreverMs : 0
+    this.#onCompact(this.compactedTo)
+    const deleteRetentionMs = this.#keepsTombstones ? foreverMs : 0
     await log.compact(compactionTask(log, clock, { upTo, deleteRetentionMs }))
   }
 
@@ -54,20 +54,21 @@ export class CompactedLog {
   mismatch({ appended, found, start }: ComparedLog): string | undefined {
     const before = recordsFrom(appended, start)
     const after = recordsFrom(found, start)
-    const left = new Set(after.map((record) => record.offset))
-    const unlike = firstUnlike(before, after)
-    if (unlike !== undefined) return unlike
+    const remaining = new Set(after.map((record) => record.offset))
+    const mismatched = firstMismatch(before, after)
+    if (mismatched !== undefined) return mismatched
     const untouched = before.find(
-      (each) => each.offset >= this.compactedTo && !left.has(each.offset),
+      (each) => each.offset >= this.compactedTo && !remaining.has(each.offset),
     )
     if (untouched !== undefined)
       return `@${untouched.offset} is missing, but compaction only reached ${this.compactedTo}`
     // Records above `compactedTo` do not supersede anything.
-    const offered = before.filter((record) => record.offset < this.compactedTo)
-    const newest = new Map(offered.map((record) => [record.key, record]))
+    const eligible = before.filter((record) => record.offset < this.compactedTo)
+    const newest = new Map(eligible.map((record) => [record.key, record]))
     for (const record of newest.values()) {
-      const mayGo = record.value === undefined && !this.#tombstonesStay
-      if (!left.has(record.offset) && !mayGo) return `the newest record of ${record.key} is missing`
+      const mayExpire = record.value === undefined && !this.#keepsTombstones
+      if (!remaining.has(record.offset) && !mayExpire)
+        return `the newest record of ${record.key} is missing`
     }
     const values = valuesByKey(after)
     const expected = valuesByKey(before)
@@ -78,7 +79,7 @@ export class CompactedLog {
 
 /** Draws a batch of records with few distinct keys, including some tombstones. */
 export function drawKeyedBatch(
-  of: {
+  spec: {
     readonly base: number
     readonly tag: string
     readonly bytes: number
@@ -88,24 +89,24 @@ export function drawKeyedBatch(
 ): Uint8Array {
   const count = 1 + random.below(3)
   const records = Array.from({ length: count }, () => {
-    const value = of.tag.repeat(Math.ceil(of.bytes / count / of.tag.length))
+    const value = spec.tag.repeat(Math.ceil(spec.bytes / count / spec.tag.length))
     const isTombstone = random.chance(tombstoneShare)
     return [`key ${random.below(keyCount)}`, isTombstone ? undefined : value] as const
   })
-  return keyedBatch(of.base, records, of.epoch)
+  return keyedBatch(spec.base, records, spec.epoch)
 }
 
 /** Describes the first record of `after` that is missing from `before` or differs there. */
-export function firstUnlike(
+export function firstMismatch(
   before: readonly KeyedRecord[],
   after: readonly KeyedRecord[],
 ): string | undefined {
   const known = new Map(before.map((record) => [record.offset, record]))
-  const unlike = after.find((record) => {
+  const mismatched = after.find((record) => {
     const appended = known.get(record.offset)
     return appended?.key !== record.key || appended.value !== record.value
   })
-  return unlike && `the record at ${unlike.offset} differs from the appended one`
+  return mismatched && `the record at ${mismatched.offset} differs from the appended one`
 }
 
 /** Returns the records at or above offset `from`. */

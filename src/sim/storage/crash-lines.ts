@@ -29,7 +29,7 @@ import { matchesRun } from '../../engine/storage/log/run.ts'
 import { segmentHeaderBytes, sharedOwner } from '../../engine/storage/files/segment-files.ts'
 
 /** Crash points that can be detected from the files. */
-export const fileLines = [
+export const fileCrashPoints = [
   'after the journal write, before the checkpoint',
   'after the run write, before its table batch',
   'after the table batch, before the journal is used again',
@@ -41,13 +41,13 @@ export const fileLines = [
 ] as const
 
 /** Crash points that only the harness that kills the process or cuts the power can detect. */
-export const endingLines = [
+export const harnessCrashPoints = [
   'a new file’s name lost',
   'killed, opened again, then power lost',
   'interval, power lost',
 ] as const
 
-type FileLine = (typeof fileLines)[number]
+type FileCrashPoint = (typeof fileCrashPoints)[number]
 
 /** The contents of a log directory after a crash. */
 export interface CrashedDirectory {
@@ -67,22 +67,22 @@ interface JournalGroup extends DecodedGroup {
 }
 
 /** A valid journal entry of a log that was not dropped. */
-interface Counting {
+interface LiveEntry {
   readonly entry: JournalEntry
   readonly group: JournalGroup
   /** Whether the table already reflects the entry. */
-  readonly isReflected: boolean
+  readonly isCheckpointed: boolean
 }
 
 /** Returns the crash points that the directory shows. */
-export function linesOf(directory: CrashedDirectory): ReadonlySet<FileLine> {
-  const lines = new Set<FileLine>()
+export function crashPointsOf(directory: CrashedDirectory): ReadonlySet<FileCrashPoint> {
+  const points = new Set<FileCrashPoint>()
   const modes: readonly FlushMode[] = ['ack', 'interval']
-  const counting: Counting[] = []
+  const liveEntries: LiveEntry[] = []
   for (const mode of modes) {
     const seed = ringSeed(directory.directoryId, mode)
-    const files = [...directory.journals].flatMap(([name, bytes]) =>
-      name.startsWith(`${mode}-`) ? [{ bytes, groups: groupsIn(bytes, seed) }] : [],
+    const files = [...directory.journals].flatMap(([reference, bytes]) =>
+      reference.startsWith(`${mode}-`) ? [{ bytes, groups: groupsIn(bytes, seed) }] : [],
     )
     const groups = files.flatMap((file) => file.groups)
     for (const group of groups)
@@ -93,16 +93,17 @@ export function linesOf(directory: CrashedDirectory): ReadonlySet<FileLine> {
     const isReusedTorn = files.some(
       (file) => file.groups.length > 0 && decodeGroup(file.bytes, 0, seed) === undefined,
     )
-    if (isReusedTorn) lines.add('first write of a reused journal torn')
+    if (isReusedTorn) points.add('first write of a reused journal torn')
     if (groups.some(({ isVoid }) => isVoid))
-      lines.add('second crash after a torn group was truncated')
+      points.add('second crash after a torn group was truncated')
     if (endsTorn(groups, seed, directory))
-      lines.add('a group torn, or not all of its files durable')
-    counting.push(...countingIn(groups, mode, directory))
+      points.add('a group torn, or not all of its files durable')
+    liveEntries.push(...liveEntriesIn(groups, mode, directory))
   }
-  for (const each of counting) for (const line of lineOfEntry(each, counting)) lines.add(line)
-  for (const line of linesOfDeadBytes(directory, counting)) lines.add(line)
-  return lines
+  for (const each of liveEntries)
+    for (const point of pointsOfEntry(each, liveEntries)) points.add(point)
+  for (const point of pointsOfDeadBytes(directory, liveEntries)) points.add(point)
+  return points
 }
 
 function groupsIn(bytes: Uint8Array, seed: number): readonly JournalGroup[] {
@@ -130,24 +131,24 @@ function endsTorn(
   )
   if (last === undefined) return false
   const { bytes, endAt, bodiesAt, bodiesBytes } = last
-  const isBegun = endAt < bytes.length && groupHeadBytesAt(bytes, endAt) !== undefined
-  if (isBegun && decodeGroup(bytes, endAt, seed) === undefined) return true
+  const isStarted = endAt < bytes.length && groupHeadBytesAt(bytes, endAt) !== undefined
+  if (isStarted && decodeGroup(bytes, endAt, seed) === undefined) return true
   const bodies = bytes.subarray(bodiesAt, bodiesAt + bodiesBytes)
   return last.entries.some((entry) => {
     if (entry.kind === 'held') return heldRun(entry, bodies) === undefined
     if (entry.kind !== 'extent') return false
     const { run, position, fileId } = entry
-    const there = directory.segments.get(fileId)?.subarray(position, position + run.length)
-    if (there === undefined) return true
-    return !matchesRun(there, run, true)
+    const stored = directory.segments.get(fileId)?.subarray(position, position + run.length)
+    if (stored === undefined) return true
+    return !matchesRun(stored, run, true)
   })
 }
 
-function countingIn(
+function liveEntriesIn(
   groups: readonly JournalGroup[],
   mode: FlushMode,
   { rows }: CrashedDirectory,
-): readonly Counting[] {
+): readonly LiveEntry[] {
   const checkpointedThrough = new Map<number, number>()
   for (const row of rowsOf(rows, 'log')) {
     const log = decodeLogRow(row)
@@ -162,17 +163,17 @@ function countingIn(
     group.entries.flatMap((entry) => {
       const checkpointed = checkpointedThrough.get(entry.logId)
       if (group.isVoid || checkpointed === undefined) return []
-      return [{ entry, group, isReflected: group.number <= checkpointed }]
+      return [{ entry, group, isCheckpointed: group.number <= checkpointed }]
     }),
   )
 }
 
-function lineOfEntry(
-  { entry, group, isReflected }: Counting,
-  all: readonly Counting[],
-): readonly FileLine[] {
-  if (isReflected) {
-    const isNeeded = all.some((other) => !other.isReflected && other.group.life === group.life)
+function pointsOfEntry(
+  { entry, group, isCheckpointed }: LiveEntry,
+  all: readonly LiveEntry[],
+): readonly FileCrashPoint[] {
+  if (isCheckpointed) {
+    const isNeeded = all.some((other) => !other.isCheckpointed && other.group.life === group.life)
     return isNeeded ? ['after the table batch, before the journal is used again'] : []
   }
   if (entry.kind === 'held') return ['after the journal write, before the checkpoint']
@@ -180,64 +181,64 @@ function lineOfEntry(
 }
 
 /** Returns the crash points shown by bytes at the end of a segment file that no row references. */
-function linesOfDeadBytes(
+function pointsOfDeadBytes(
   { rows, segments }: CrashedDirectory,
-  counting: readonly Counting[],
-): readonly FileLine[] {
-  const named = new Map<number, number>()
+  liveEntries: readonly LiveEntry[],
+): readonly FileCrashPoint[] {
+  const referencedEnds = new Map<number, number>()
   const ends = new Map<number, number>()
-  const name = (fileId: number, end: number): void => {
-    named.set(fileId, Math.max(named.get(fileId) ?? segmentHeaderBytes, end))
+  const reference = (fileId: number, end: number): void => {
+    referencedEnds.set(fileId, Math.max(referencedEnds.get(fileId) ?? segmentHeaderBytes, end))
   }
   for (const row of rowsOf(rows, 'extent')) {
     const extent = decodeExtent(row)
     if (extent === undefined) continue
-    name(extent.fileId, extent.position + extent.length)
+    reference(extent.fileId, extent.position + extent.length)
     ends.set(idOf(row.key), extent.next)
   }
-  for (const { entry } of counting) {
-    if (entry.kind === 'extent') name(entry.fileId, entry.position + entry.run.length)
+  for (const { entry } of liveEntries) {
+    if (entry.kind === 'extent') reference(entry.fileId, entry.position + entry.run.length)
     if (entry.kind === 'held' || entry.kind === 'extent')
       ends.set(entry.logId, Math.max(ends.get(entry.logId) ?? 0, entry.run.next))
   }
-  const doomed = new Set(rowsOf(rows, 'doomed').map(({ key }) => idOf(key)))
+  const obsolete = new Set(rowsOf(rows, 'doomed').map(({ key }) => idOf(key)))
   const newest = new Map<number, number>()
   const shared: (readonly [number, number])[] = []
   for (const [fileId, bytes] of segments) {
-    if (bytes.length <= segmentHeaderBytes || doomed.has(fileId)) continue
+    if (bytes.length <= segmentHeaderBytes || obsolete.has(fileId)) continue
     const owner = ownerOf(bytes)
     if (owner === sharedOwner.logId) shared.push([owner, fileId])
     else newest.set(owner, Math.max(newest.get(owner) ?? 0, fileId))
   }
-  const lines: FileLine[] = []
+  const points: FileCrashPoint[] = []
   const isEnd = (base: number): boolean =>
     base > 0 && [...ends.values()].some((end) => end === base)
   for (const [logId, fileId] of [...newest, ...shared]) {
     const bytes = segments.get(fileId) ?? new Uint8Array(0)
-    const at = named.get(fileId) ?? segmentHeaderBytes
+    const at = referencedEnds.get(fileId) ?? segmentHeaderBytes
     if (wholeBatchBytes(bytes, at) === undefined || !hasValidOffsetAndEpoch(bytes, at)) continue
     const base = baseOffset(bytes, at)
-    const isHeld = counting.some(
-      ({ entry, isReflected }) =>
+    const isHeld = liveEntries.some(
+      ({ entry, isCheckpointed }) =>
         entry.kind === 'held' &&
-        !isReflected &&
+        !isCheckpointed &&
         (logId === sharedOwner.logId || entry.logId === logId) &&
         entry.run.first === base &&
         entry.run.epoch === leaderEpoch(bytes, at),
     )
     // Bytes that a truncation left behind are also unreferenced.
-    const wasTruncated = counting.some(
+    const wasTruncated = liveEntries.some(
       ({ entry }) =>
         entry.logId === logId && (entry.kind === 'truncate' || entry.kind === 'restart'),
     )
-    if (isHeld) lines.push('after the run write, before its table batch')
+    if (isHeld) points.push('after the run write, before its table batch')
     else if (
       !wasTruncated &&
       (logId === sharedOwner.logId ? isEnd(base) : base === ends.get(logId))
     )
-      lines.push('direct bytes durable, journal row torn')
+      points.push('direct bytes durable, journal row torn')
   }
-  return lines
+  return points
 }
 
 /** Returns the ID of the log that owns a segment file, from the file's header. */

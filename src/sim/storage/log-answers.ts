@@ -12,7 +12,7 @@ import {
 } from '../../core/record/batch-header.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
 
-interface Claim {
+interface BatchSummary {
   readonly base: number
   readonly next: number
   readonly timestampMs: number
@@ -20,22 +20,22 @@ interface Claim {
 }
 
 /** Looks up a random timestamp in the log. `appended` holds the log's batches from `from` to the end. */
-export async function wrongTimes(
+export async function checkTimestamps(
   log: PartitionLog,
-  { from, held }: { readonly from: number; readonly held: Uint8Array },
+  { from, appended }: { readonly from: number; readonly appended: Uint8Array },
   random: Random,
 ): Promise<string | undefined> {
-  const claims = claimsOf(held)
-  const drawn = claims[random.below(claims.length)]
+  const batches = summarize(appended)
+  const drawn = batches[random.below(batches.length)]
   if (drawn === undefined) return undefined
   const timestampMs = Math.max(0, drawn.timestampMs + random.below(3) - 1)
   const upTo = offset(random.chance(0.5) ? log.endOffset() : drawn.next)
-  const within = claims.filter(({ next }) => next <= upTo)
+  const within = batches.filter(({ next }) => next <= upTo)
   const [found, greatest] = await Promise.all([
     log.batchAtTime({ timestampMs, from: offset(from), upTo }),
     log.greatestTimestampMs({ upTo, below: timestampMs }),
   ])
-  const first = within.find((claim) => claim.timestampMs >= timestampMs)
+  const first = within.find((batch) => batch.timestampMs >= timestampMs)
   const foundAt = found && baseOffset(found, 0)
   if (foundAt !== first?.base)
     return `time ${timestampMs} from ${from} to ${upTo} is at ${foundAt}, not ${first?.base}`
@@ -51,17 +51,18 @@ export async function wrongTimes(
 }
 
 /** Checks the segments of a newly opened log against `appended`, which holds all of its batches. */
-export function wrongSegments(log: PartitionLog, held: Uint8Array): string | undefined {
+export function checkSegments(log: PartitionLog, appended: Uint8Array): string | undefined {
   const segments = log.segments()
-  const claims = claimsOf(held)
+  const batches = summarize(appended)
   for (const [index, { base, next, bytes, maxTimestampMs: greatestMs }] of segments.entries()) {
     const end = segments[index + 1]?.base ?? log.endOffset()
     if (next !== end) return `the segment at ${base} ends at ${next}, not ${end}`
     // The first segment may contain batches below the log start offset.
     if (base < log.startOffset()) continue
-    const within = claims.filter((claim) => claim.base >= base && claim.next <= next)
-    const heldBytes = within.reduce((sum, claim) => sum + claim.bytes, 0)
-    if (bytes !== heldBytes) return `the segment at ${base} has ${bytes} bytes, not ${heldBytes}`
+    const within = batches.filter((batch) => batch.base >= base && batch.next <= next)
+    const expectedBytes = within.reduce((sum, batch) => sum + batch.bytes, 0)
+    if (bytes !== expectedBytes)
+      return `the segment at ${base} has ${bytes} bytes, not ${expectedBytes}`
     const expectedMs = Math.max(-1, ...within.map(({ timestampMs }) => timestampMs))
     if (greatestMs !== expectedMs) return `time ${greatestMs} at ${base}, not ${expectedMs}`
   }
@@ -69,11 +70,16 @@ export function wrongSegments(log: PartitionLog, held: Uint8Array): string | und
   return first > log.startOffset() ? `the first segment begins at ${first}` : undefined
 }
 
-function claimsOf(held: Uint8Array): readonly Claim[] {
-  const claims: Claim[] = []
-  forEachBatch(held, (at, bytes) => {
-    const timestampMs = maxTimestampMs(held, at)
-    claims.push({ base: baseOffset(held, at), next: nextOffset(held, at), timestampMs, bytes })
+function summarize(appended: Uint8Array): readonly BatchSummary[] {
+  const batches: BatchSummary[] = []
+  forEachBatch(appended, (at, bytes) => {
+    const timestampMs = maxTimestampMs(appended, at)
+    batches.push({
+      base: baseOffset(appended, at),
+      next: nextOffset(appended, at),
+      timestampMs,
+      bytes,
+    })
   })
-  return claims
+  return batches
 }

@@ -39,7 +39,7 @@ interface Timeline {
 const timelinesMax = 40
 
 /** The state of a log after its directory was opened. */
-export interface FoundLog {
+export interface RecoveredLog {
   readonly start: number
   readonly end: number
   readonly durable: number
@@ -49,7 +49,7 @@ export interface FoundLog {
 }
 
 /** Reads an entire log. */
-export async function foundIn(log: PartitionLog): Promise<FoundLog> {
+export async function readRecovered(log: PartitionLog): Promise<RecoveredLog> {
   const bytes = concatBytes(await readAll(log))
   return {
     start: log.startOffset(),
@@ -160,7 +160,7 @@ export class LogModel {
   }
 
   /** Describes how a producer snapshot contradicts the log. Returns undefined if it matches. */
-  wrongProducers(snapshot: ProducersSnapshot): string | undefined {
+  checkProducers(snapshot: ProducersSnapshot): string | undefined {
     return producersMismatch(this.#current(), snapshot)
   }
 
@@ -171,30 +171,30 @@ export class LogModel {
   }
 
   /** Checks the log that was found after the directory was opened. `found` is undefined if there is none. */
-  check(found: FoundLog | undefined, isExcused: boolean): string | undefined {
+  check(found: RecoveredLog | undefined, isUnclean: boolean): string | undefined {
     const { presence } = this
     this.presence = found === undefined ? 'gone' : 'there'
     if (found === undefined)
       return presence === 'there' ? `log ${this.index} is missing` : undefined
     if (presence === 'gone') return `dropped log ${this.index} has reappeared`
-    return this.#compare(found, isExcused)
+    return this.#compare(found, isUnclean)
   }
 
   /**
    * Compares the recovered log with the possible timelines, and continues with the one that matches. Describes the
    * mismatch if none does. `isUnclean` means that the directory reported the log as unclean.
    */
-  #compare(found: FoundLog, isExcused: boolean): string | undefined {
+  #compare(found: RecoveredLog, isUnclean: boolean): string | undefined {
     const { end } = found
     if (found.durable !== end)
       return `log ${this.index} ends at ${end}, durable at ${found.durable}`
-    const tried: string[] = []
-    const candidates = [...(isExcused ? this.#former : []), ...this.#timelines]
+    const mismatches: string[] = []
+    const candidates = [...(isUnclean ? this.#former : []), ...this.#timelines]
     for (const candidate of candidates.reverse()) {
-      const timeline = isExcused ? this.#withStart(candidate, found.start) : candidate
-      const why = this.#mismatch(timeline, found, isExcused)
-      if (why !== undefined) {
-        tried.push(why)
+      const timeline = isUnclean ? this.#withStart(candidate, found.start) : candidate
+      const reason = this.#mismatch(timeline, found, isUnclean)
+      if (reason !== undefined) {
+        mismatches.push(reason)
         continue
       }
       const batches = timeline.batches.filter(({ next }) => next <= end)
@@ -202,11 +202,11 @@ export class LogModel {
       this.#former = []
       return undefined
     }
-    return `log ${this.index} (${this.flush}): ${tried.join('; ')}`
+    return `log ${this.index} (${this.flush}): ${mismatches.join('; ')}`
   }
 
   /** Continues with the recovered log without checking it. */
-  adopt(found: FoundLog): void {
+  adopt(found: RecoveredLog): void {
     const batches: ModelBatch[] = []
     forEachBatch(found.bytes, (at, length) => {
       const bytes = found.bytes.subarray(at, at + length)
@@ -216,12 +216,12 @@ export class LogModel {
     this.#former = []
   }
 
-  #mismatch(timeline: Timeline, found: FoundLog, isExcused: boolean): string | undefined {
+  #mismatch(timeline: Timeline, found: RecoveredLog, isUnclean: boolean): string | undefined {
     const kept = timeline.batches.filter(({ next }) => next <= found.end)
-    const why = endMismatch(timeline, found, isExcused)
-    if (why !== undefined) return why
-    const mayLack = timeline.needsProducers !== true || isExcused || this.flush !== 'ack'
-    if (found.producers === undefined && !mayLack) return 'its producer snapshot is lost'
+    const reason = endMismatch(timeline, found, isUnclean)
+    if (reason !== undefined) return reason
+    const mayLackProducers = timeline.needsProducers !== true || isUnclean || this.flush !== 'ack'
+    if (found.producers === undefined && !mayLackProducers) return 'its producer snapshot is lost'
     const wrong = found.producers && producersMismatch(timeline, found.producers)
     if (wrong !== undefined) return wrong
     if (this.compacted === undefined) return bytesMismatch(kept, found)
@@ -271,15 +271,19 @@ function endOf({ start, batches }: Timeline): number {
   return batches.at(-1)?.next ?? start
 }
 
-function endMismatch(timeline: Timeline, found: FoundLog, isExcused: boolean): string | undefined {
+function endMismatch(
+  timeline: Timeline,
+  found: RecoveredLog,
+  isUnclean: boolean,
+): string | undefined {
   if (found.start !== timeline.start) return `starts at ${found.start}, not ${timeline.start}`
-  if (found.end < timeline.acked && !isExcused)
+  if (found.end < timeline.acked && !isUnclean)
     return `ends at ${found.end}, acknowledged to ${timeline.acked}`
   if (found.end > endOf(timeline)) return `ends at ${found.end}, appended to ${endOf(timeline)}`
   return undefined
 }
 
-function bytesMismatch(kept: readonly ModelBatch[], found: FoundLog): string | undefined {
+function bytesMismatch(kept: readonly ModelBatch[], found: RecoveredLog): string | undefined {
   let at = 0
   for (const { base, bytes } of kept) {
     if (compareBytes(bytes, found.bytes.subarray(at, at + bytes.length)) !== 0)

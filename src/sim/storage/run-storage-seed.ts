@@ -10,12 +10,12 @@ import { type Violation } from '../checker/history.ts'
 import { type SeedResult } from '../seed-result.ts'
 import { type SimHost } from '../sim-scheduler.ts'
 import { CompactedLog } from './compacted-log.ts'
-import { linesOf } from './crash-lines.ts'
-import { wrongSegments } from './log-answers.ts'
-import { foundIn, LogModel } from './log-model.ts'
-import { wrongSharedRows } from './shared-rows.ts'
+import { crashPointsOf } from './crash-lines.ts'
+import { checkSegments } from './log-answers.ts'
+import { readRecovered, LogModel } from './log-model.ts'
+import { checkSharedRows } from './shared-rows.ts'
 import { StorageActor } from './storage-actor.ts'
-import { drawSettings, partition, StorageWorld, topicOf } from './storage-world.ts'
+import { drawSettings, partition, StorageFixture, topicOf } from './storage-world.ts'
 
 const roundCount = 7
 const kib = 1024
@@ -33,12 +33,12 @@ type ProcessEnd = 'kill' | 'power' | 'close'
 class StorageRun {
   readonly #seed: number
   readonly #random: Random
-  readonly #world: StorageWorld
+  readonly #fixture: StorageFixture
   readonly #models: readonly LogModel[]
   readonly #violations: Violation[] = []
   readonly #counts = new Map<string, number>()
   /** How the last process ended. After a power loss, `interval` logs may have lost any unsynced data. */
-  #lastEnding: ProcessEnd = 'close'
+  #lastProcessEnd: ProcessEnd = 'close'
   #hadIoFault = false
   /** Whether the previous process was killed without a power loss. */
   #isSinceKill = false
@@ -47,7 +47,7 @@ class StorageRun {
     this.#seed = options.seed
     this.#random = seededRandom(`storage ${options.seed}`)
     const { random } = this.#fork('settings')
-    this.#world = new StorageWorld({
+    this.#fixture = new StorageFixture({
       ...options,
       settings: drawSettings(random),
     })
@@ -63,11 +63,11 @@ class StorageRun {
   }
 
   async run(): Promise<SeedResult> {
-    const { scheduler } = this.#world
+    const { scheduler } = this.#fixture
     try {
       await scheduler.run(async () => this.#rounds(), { eventCountMax: 2_000_000 })
     } catch (cause) {
-      this.#violated(cause instanceof Error ? (cause.stack ?? cause.message) : String(cause))
+      this.#report(cause instanceof Error ? (cause.stack ?? cause.message) : String(cause))
     }
     return {
       seed: this.#seed,
@@ -80,7 +80,7 @@ class StorageRun {
   }
 
   async #rounds(): Promise<void> {
-    await this.#world.format()
+    await this.#fixture.format()
     for (let round = 0; round < roundCount; round++) {
       const { random } = this.#fork(`round ${round}`)
       const directory = await this.#open(random)
@@ -89,17 +89,17 @@ class StorageRun {
       if (this.#violations.length > 0) return
       await this.#round(directory, random)
     }
-    this.#world.machine.disk.faults.clear()
+    this.#fixture.machine.disk.faults.clear()
     const directory = await this.#open(this.#random)
     if (directory !== undefined) await this.#compare(directory)
   }
 
   /** Opens the directory. Returns undefined if a crash interrupts the recovery. */
   async #open(random: Random): Promise<LogDirectory | undefined> {
-    this.#world.machine.disk.faults.clear()
-    if (!random.chance(0.2)) return this.#opening()
+    this.#fixture.machine.disk.faults.clear()
+    if (!random.chance(0.2)) return this.#openAndClassify()
     const crashAtMs = random.next() * 15
-    const opened = this.#opening()
+    const opened = this.#openAndClassify()
     const directory = await Promise.race([opened, this.#after(crashAtMs)])
     if (directory !== undefined) return directory
     this.#count('crashes while opening')
@@ -108,13 +108,13 @@ class StorageRun {
   }
 
   /** Opens the directory, and counts the crash points that the last crash hit. */
-  async #opening(): Promise<LogDirectory> {
-    return this.#world.open(undefined, ({ files, stores }) => ({
+  async #openAndClassify(): Promise<LogDirectory> {
+    return this.#fixture.open(undefined, ({ files, stores }) => ({
       files,
       stores: {
         open: async (path, how) => {
           const store = await stores.open(path, how)
-          for (const line of linesOf(this.#world.asItLies())) this.#count(line)
+          for (const point of crashPointsOf(this.#fixture.rawContents())) this.#count(point)
           return store
         },
       },
@@ -122,8 +122,8 @@ class StorageRun {
   }
 
   async #round(directory: LogDirectory, random: Random): Promise<void> {
-    const { disk } = this.#world.machine
-    disk.slowness = random.chance(0.2) ? 8 : 1
+    const { disk } = this.#fixture.machine
+    disk.latencyFactor = random.chance(0.2) ? 8 : 1
     const fault = random.next()
     const hasInjectedFault = fault < 0.29
     if (fault < 0.15)
@@ -135,17 +135,17 @@ class StorageRun {
     const actors = this.#models.map(
       (model) =>
         new StorageActor({
-          pass: async (ms) => this.#world.pass(ms),
+          sleep: async (ms) => this.#fixture.sleep(ms),
           directory,
           model,
           random: random.fork(`actor ${model.index}`),
           segmentBytes: model.index % 2 === 0 ? 16 * kib : 1024 * kib,
-          clock: this.#world.clock,
-          count: (what) => {
-            this.#count(what)
+          clock: this.#fixture.clock,
+          count: (name) => {
+            this.#count(name)
           },
-          violated: (message) => {
-            this.#violated(message)
+          onViolation: (message) => {
+            this.#report(message)
           },
           isMetadata: false,
         }),
@@ -163,7 +163,7 @@ class StorageRun {
     }
     const state = directory.state()
     if (state !== 'online' && !hasInjectedFault)
-      this.#violated(`the directory is ${state} without an injected fault`)
+      this.#report(`the directory is ${state} without an injected fault`)
     if (state === 'offline') this.#hadIoFault = true
     this.#count(directory.state())
     this.#end(ending === 'close' ? 'kill' : ending)
@@ -183,16 +183,16 @@ class StorageRun {
   #end(how: 'kill' | 'power'): void {
     if (how === 'power' && this.#isSinceKill) this.#count('killed, opened again, then power lost')
     this.#isSinceKill = how === 'kill'
-    this.#lastEnding = how === 'power' || this.#lastEnding === 'power' ? 'power' : 'kill'
+    this.#lastProcessEnd = how === 'power' || this.#lastProcessEnd === 'power' ? 'power' : 'kill'
     if (how === 'power') this.#losePower()
-    else this.#world.kill()
+    else this.#fixture.kill()
     this.#count(how)
   }
 
   #losePower(): void {
-    const { disk } = this.#world.machine
+    const { disk } = this.#fixture.machine
     const before = disk.filePaths()
-    this.#world.powerOff()
+    this.#fixture.powerOff()
     const after = new Set(disk.filePaths())
     if (before.some((path) => !after.has(path))) this.#count('a new file’s name lost')
   }
@@ -205,25 +205,25 @@ class StorageRun {
       const log = directory.find(topicId, partition)
       const unclean = uncleanLogs.find((each) => each.topicId === topicId)
       if (unclean?.reason === 'corrupt' && !this.#hadIoFault)
-        this.#violated(`log ${model.index} was reported as corrupt`)
+        this.#report(`log ${model.index} was reported as corrupt`)
       if (unclean?.reason === 'interval') this.#count('interval, power lost')
-      const found = log === undefined ? undefined : await foundIn(log)
-      const why = model.check(found, unclean !== undefined)
-      if (why !== undefined) this.#violated(`${why} (after ${this.#lastEnding})`)
-      const wrong = log && found && wrongSegments(log, found.bytes)
-      if (wrong !== undefined) this.#violated(`log ${model.index}: ${wrong}`)
+      const found = log === undefined ? undefined : await readRecovered(log)
+      const reason = model.check(found, unclean !== undefined)
+      if (reason !== undefined) this.#report(`${reason} (after ${this.#lastProcessEnd})`)
+      const problem = log && found && checkSegments(log, found.bytes)
+      if (problem !== undefined) this.#report(`log ${model.index}: ${problem}`)
     }
-    const wrong = wrongSharedRows(this.#world.asItLies().rows)
-    if (wrong !== undefined) this.#violated(wrong)
+    const problem = checkSharedRows(this.#fixture.rawContents().rows)
+    if (problem !== undefined) this.#report(problem)
     await directory.acknowledgeReport()
     this.#hadIoFault = false
-    this.#lastEnding = 'close'
+    this.#lastProcessEnd = 'close'
     this.#count('comparisons')
   }
 
   async #after(ms: number): Promise<undefined> {
     return new Promise((resolve) => {
-      this.#world.scheduler.after(ms, () => {
+      this.#fixture.scheduler.after(ms, () => {
         resolve(undefined)
       })
     })
@@ -233,11 +233,11 @@ class StorageRun {
     return { random: this.#random.fork(name) }
   }
 
-  #count(what: string): void {
-    this.#counts.set(what, (this.#counts.get(what) ?? 0) + 1)
+  #count(name: string): void {
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
   }
 
-  #violated(message: string): void {
+  #report(message: string): void {
     this.#violations.push({ rule: 'storage', message })
   }
 }

@@ -8,17 +8,20 @@ import { SharedTally } from '../../engine/storage/files/shared-tally.ts'
 /**
  * Describes a file whose recorded live bytes differ from the sum of its extents. Returns undefined if there is none.
  */
-export function wrongSharedRows(rows: readonly KeyValueEntry[]): string | undefined {
-  const named = new SharedTally()
+export function checkSharedRows(rows: readonly KeyValueEntry[]): string | undefined {
+  const tally = new SharedTally()
   for (const row of ofKind(rows, 'extent')) {
     const extent = decodeExtent(row)
-    if (extent !== undefined) named.add(extent)
+    if (extent !== undefined) tally.add(extent)
   }
-  const said = new Map(ofKind(rows, 'shared').map((row) => [idOf(row.key), decodeSharedRow(row)]))
-  for (const fileId of new Set([...said.keys(), ...named.added.keys()])) {
-    const live = said.get(fileId)?.live
-    const due = named.added.get(fileId) ?? 0
-    if (live !== due) return `shared file ${fileId} records ${live} live bytes, expected ${due}`
+  const recorded = new Map(
+    ofKind(rows, 'shared').map((row) => [idOf(row.key), decodeSharedRow(row)]),
+  )
+  for (const fileId of new Set([...recorded.keys(), ...tally.added.keys()])) {
+    const live = recorded.get(fileId)?.live
+    const expected = tally.added.get(fileId) ?? 0
+    if (live !== expected)
+      return `shared file ${fileId} records ${live} live bytes, expected ${expected}`
   }
   return undefined
 }

@@ -11,10 +11,10 @@ import { StorageFault } from '../../engine/ports/fault.ts'
 import { type LogDirectory } from '../../engine/storage/log-directory.ts'
 import { sizeOnlyPolicy } from '../../engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
-import { drawKeyedBatch, firstUnlike, recordsFrom } from './compacted-log.ts'
-import { wrongTimes } from './log-answers.ts'
+import { drawKeyedBatch, firstMismatch, recordsFrom } from './compacted-log.ts'
+import { checkTimestamps } from './log-answers.ts'
 import { producersAfter, type LogModel } from './log-model.ts'
-import { makeBatch, makeLog, partition, topicOf } from './storage-world.ts'
+import { createBatch, createLog, partition, topicOf } from './storage-world.ts'
 
 /** Fraction of steps in which an actor compacts, if its log is compacted. */
 const compactShare = 0.06
@@ -40,10 +40,10 @@ export type ActorModel = Pick<
   | 'epoch'
   | 'isModeKnown'
 > &
-  Partial<Pick<LogModel, 'compacted' | 'wrongProducers' | 'needsProducers'>>
+  Partial<Pick<LogModel, 'compacted' | 'checkProducers' | 'needsProducers'>>
 
 export interface ActorDeps {
-  readonly pass: (ms: number) => Promise<void>
+  readonly sleep: (ms: number) => Promise<void>
   readonly directory: LogDirectory
   readonly model: ActorModel
   readonly random: Random
@@ -52,7 +52,7 @@ export interface ActorDeps {
   readonly clock?: Clock
   /** Increments a named counter. */
   readonly count: (what: string) => void
-  readonly violated: (message: string) => void
+  readonly onViolation: (message: string) => void
   /** Whether the log is a metadata log, which is never dropped and keeps its flush mode. */
   readonly isMetadata: boolean
 }
@@ -61,9 +61,9 @@ export interface ActorDeps {
 export class StorageActor {
   readonly #deps: ActorDeps
   /** Random stream that only compacted logs use. */
-  readonly #keyed: Random
+  readonly #keyedRandom: Random
   /** Random stream for secondary decisions, which must not shift the main stream. */
-  readonly #beside: Random
+  readonly #auxiliaryRandom: Random
   #epoch = 0
   #tag = 0
   #wasTruncated = false
@@ -71,23 +71,23 @@ export class StorageActor {
 
   constructor(deps: ActorDeps) {
     this.#deps = deps
-    this.#keyed = deps.random.fork('keyed')
-    this.#beside = deps.random.fork('beside')
+    this.#keyedRandom = deps.random.fork('keyed')
+    this.#auxiliaryRandom = deps.random.fork('beside')
   }
 
   /** Resolves when the actor has been stopped or its directory has failed. */
   async run(): Promise<void> {
-    const { directory, model, violated } = this.#deps
+    const { directory, model, onViolation } = this.#deps
     try {
       let log = await this.#open()
       this.#epoch = Math.max(log.lastEpoch() ?? 0, model.epoch)
       while (!this.isStopped) {
-        log = await this.#act(log)
+        log = await this.#step(log)
         this.#checkProducers(log)
       }
     } catch (cause) {
       if (cause instanceof StorageFault && directory.state() !== 'online') return
-      violated(
+      onViolation(
         `log ${model.index}: ${cause instanceof Error ? (cause.stack ?? '') : String(cause)}`,
       )
     }
@@ -99,26 +99,26 @@ export class StorageActor {
       model.begin()
       model.presence = 'maybe'
     }
-    const log = await makeLog(directory, model.index, model.flush, segmentBytes)
+    const log = await createLog(directory, model.index, model.flush, segmentBytes)
     model.presence = 'there'
     return log
   }
 
-  async #act(log: PartitionLog): Promise<PartitionLog> {
-    const { random, pass, isMetadata, model } = this.#deps
-    if (model.compacted !== undefined && this.#keyed.chance(compactShare)) {
+  async #step(log: PartitionLog): Promise<PartitionLog> {
+    const { random, sleep, isMetadata, model } = this.#deps
+    if (model.compacted !== undefined && this.#keyedRandom.chance(compactShare)) {
       await this.#compact(log)
       return log
     }
     const draw = random.next()
     if (draw < 0.6) await this.#append(log)
-    else if (draw < 0.83) await (this.#isToSeek() ? this.#seek(log) : this.#read(log))
-    else if (draw < 0.9) await pass(random.next() * 30)
+    else if (draw < 0.83) await (this.#shouldSeek() ? this.#seek(log) : this.#read(log))
+    else if (draw < 0.9) await sleep(random.next() * 30)
     else if (draw < 0.94 && !isMetadata) await this.#moveStart(log)
     else if (draw < 0.97) await this.#truncate(log)
     else if (draw < 0.98) await this.#restart(log)
     else if (isMetadata || model.compacted !== undefined) return log
-    else if (draw < 0.99) await this.#flush(log)
+    else if (draw < 0.99) await this.#toggleFlushMode(log)
     else return this.#drop(log)
     return log
   }
@@ -132,15 +132,16 @@ export class StorageActor {
       this.#tag += 1
       const base = log.endOffset()
       const bytes = random.chance(0.15) ? 3000 + random.below(9000) : 20 + random.below(900)
-      const of = {
+      const spec = {
         base,
         tag: `${model.index}.${this.#tag}.${random.below(1000)} `,
         bytes,
         count: 1 + random.below(3),
         epoch: this.#epoch,
-        timestampMs: base + this.#beside.below(50),
+        timestampMs: base + this.#auxiliaryRandom.below(50),
       }
-      const batch = model.compacted === undefined ? makeBatch(of) : drawKeyedBatch(of, this.#keyed)
+      const batch =
+        model.compacted === undefined ? createBatch(spec) : drawKeyedBatch(spec, this.#keyedRandom)
       model.epoch = this.#epoch
       const durable = log.append(batch)
       const end = log.endOffset()
@@ -148,7 +149,9 @@ export class StorageActor {
       appended.push(
         durable.then((durableEnd) => {
           if (durableEnd < end)
-            this.#deps.violated(`an append up to ${end} was acknowledged only up to ${durableEnd}`)
+            this.#deps.onViolation(
+              `an append up to ${end} was acknowledged only up to ${durableEnd}`,
+            )
           model.acknowledge(end)
           count('acknowledged')
         }),
@@ -157,7 +160,7 @@ export class StorageActor {
     if (random.chance(0.5)) appended.push(this.#read(log))
     const results = await Promise.allSettled(appended)
     for (const result of results) if (result.status === 'rejected') throw result.reason
-    if (this.#beside.chance(0.1)) this.#saveProducers(log)
+    if (this.#auxiliaryRandom.chance(0.1)) this.#saveProducers(log)
   }
 
   /** Saves a producer snapshot. The last batch stands in for the producer state. */
@@ -171,21 +174,25 @@ export class StorageActor {
   }
 
   #checkProducers(log: PartitionLog): void {
-    const { model, violated } = this.#deps
+    const { model, onViolation } = this.#deps
     const snapshot = log.producersSnapshot()
-    const why = snapshot && model.wrongProducers?.(snapshot)
-    if (why !== undefined) violated(`log ${model.index}: ${why}`)
+    const reason = snapshot && model.checkProducers?.(snapshot)
+    if (reason !== undefined) onViolation(`log ${model.index}: ${reason}`)
   }
 
-  #isToSeek(): boolean {
-    return this.#deps.model.compacted === undefined && this.#beside.chance(seekShare)
+  #shouldSeek(): boolean {
+    return this.#deps.model.compacted === undefined && this.#auxiliaryRandom.chance(seekShare)
   }
 
   async #seek(log: PartitionLog): Promise<void> {
-    const { model, violated, count } = this.#deps
-    const from = model.offsetAt(this.#beside.next())
-    const why = await wrongTimes(log, { from, held: model.bytesFrom(from) }, this.#beside)
-    if (why !== undefined) violated(`log ${model.index}: ${why}`)
+    const { model, onViolation, count } = this.#deps
+    const from = model.offsetAt(this.#auxiliaryRandom.next())
+    const reason = await checkTimestamps(
+      log,
+      { from, appended: model.bytesFrom(from) },
+      this.#auxiliaryRandom,
+    )
+    if (reason !== undefined) onViolation(`log ${model.index}: ${reason}`)
     count('seeks')
   }
 
@@ -194,55 +201,55 @@ export class StorageActor {
    * corruption.
    */
   async #readDuring(log: PartitionLog, change: () => Promise<void>): Promise<void> {
-    const { model, violated, pass } = this.#deps
-    const from = offset(model.offsetAt(this.#beside.next()))
-    const held = model.bytesFrom(from)
-    const pauseMs = this.#beside.next() * 4
+    const { model, onViolation, sleep } = this.#deps
+    const from = offset(model.offsetAt(this.#auxiliaryRandom.next()))
+    const expected = model.bytesFrom(from)
+    const pauseMs = this.#auxiliaryRandom.next() * 4
     const read = async (): Promise<void> => {
-      await pass(pauseMs)
+      await sleep(pauseMs)
       const { slices } = await log.read({ from, bytesMax: 20_000 })
-      if (!this.#isHeld(concatBytes(slices), held, from))
-        violated(`log ${model.index}: wrong bytes from ${from} during a truncation`)
+      if (!this.#matchesModel(concatBytes(slices), expected, from))
+        onViolation(`log ${model.index}: wrong bytes from ${from} during a truncation`)
     }
-    const reading = this.#beside.chance(0.4) ? read().catch(assertNotCorrupt) : undefined
+    const reading = this.#auxiliaryRandom.chance(0.4) ? read().catch(assertNotCorrupt) : undefined
     await change()
     await reading
   }
 
-  #isHeld(bytes: Uint8Array, held: Uint8Array, from: Offset): boolean {
+  #matchesModel(bytes: Uint8Array, expected: Uint8Array, from: Offset): boolean {
     if (this.#deps.model.compacted === undefined)
-      return compareBytes(bytes, held.subarray(0, bytes.length)) === 0
-    return firstUnlike(recordsFrom(held, from), recordsFrom(bytes, from)) === undefined
+      return compareBytes(bytes, expected.subarray(0, bytes.length)) === 0
+    return firstMismatch(recordsFrom(expected, from), recordsFrom(bytes, from)) === undefined
   }
 
   async #read(log: PartitionLog): Promise<void> {
-    const { model, random, violated, count } = this.#deps
+    const { model, random, onViolation, count } = this.#deps
     const from = offset(
       model.offsetAt(random.chance(0.5) ? random.next() : 1 - random.next() * 0.1),
     )
     const read = await log.read({ from, bytesMax: 200 + random.below(20_000) })
     const bytes = concatBytes(read.slices)
     const enoughBytes = model.compacted === undefined ? bytes.length : Infinity
-    if (!this.#isHeld(bytes, model.bytesFrom(from, enoughBytes), from))
-      violated(`log ${model.index}: wrong bytes from ${from}`)
+    if (!this.#matchesModel(bytes, model.bytesFrom(from, enoughBytes), from))
+      onViolation(`log ${model.index}: wrong bytes from ${from}`)
     if (bytes.length === 0 && from < log.endOffset())
-      violated(`log ${model.index}: nothing at ${from} of ${log.endOffset()}`)
+      onViolation(`log ${model.index}: nothing at ${from} of ${log.endOffset()}`)
     read.slices.forEach(letGo)
     count('reads')
   }
 
   async #truncate(log: PartitionLog): Promise<void> {
-    const { model, random, violated, count } = this.#deps
+    const { model, random, onViolation, count } = this.#deps
     const drawn = model.offsetAt(random.chance(0.3) ? random.next() : 1 - random.next() * 0.2)
-    const wanted = offset(Math.max(drawn, model.compacted?.compactedTo ?? 0))
-    if (wanted >= log.endOffset()) return
+    const target = offset(Math.max(drawn, model.compacted?.compactedTo ?? 0))
+    if (target >= log.endOffset()) return
     this.#wasTruncated = true
     let end = 0
     await this.#readDuring(log, async () => {
-      end = model.truncate(wanted)
-      await log.truncateTo(wanted)
+      end = model.truncate(target)
+      await log.truncateTo(target)
     })
-    if (log.endOffset() !== end) violated(`truncated to ${log.endOffset()}, not ${end}`)
+    if (log.endOffset() !== end) onViolation(`truncated to ${log.endOffset()}, not ${end}`)
     model.confirmChange()
     this.#epoch = Math.max(this.#epoch, log.lastEpoch() ?? 0) + 1
     count('truncations')
@@ -250,18 +257,18 @@ export class StorageActor {
 
   /** Advances the log start, often to the log end, concurrently with appends and reads. */
   async #moveStart(log: PartitionLog): Promise<void> {
-    const { model, random, violated, count } = this.#deps
+    const { model, random, onViolation, count } = this.#deps
     const isAll = random.chance(0.2)
     const at = offset(isAll ? log.endOffset() : model.offsetAt(random.next()))
     this.#wasTruncated = true
     // After this, the deleted batches can no longer be read.
-    const isSaved = this.#beside.chance(0.5) && this.#saveProducers(log)
+    const isSaved = this.#auxiliaryRandom.chance(0.5) && this.#saveProducers(log)
     model.moveStart(at)
     const work = [log.startAt(at)]
     if (random.chance(0.7)) work.push(this.#append(log))
     for (const result of await Promise.allSettled(work))
       if (result.status === 'rejected') throw result.reason
-    if (log.startOffset() < at) violated(`starts at ${log.startOffset()}, not ${at}`)
+    if (log.startOffset() < at) onViolation(`starts at ${log.startOffset()}, not ${at}`)
     model.confirmChange()
     if (isSaved) model.needsProducers?.()
     count('start moves')
@@ -279,7 +286,7 @@ export class StorageActor {
       count('compactions aborted')
     })
     const work = [compacted]
-    if (this.#keyed.chance(0.7)) work.push(this.#append(log))
+    if (this.#keyedRandom.chance(0.7)) work.push(this.#append(log))
     for (const result of await Promise.allSettled(work))
       if (result.status === 'rejected') throw result.reason
     count('compactions')
@@ -299,7 +306,7 @@ export class StorageActor {
     count('restarts')
   }
 
-  async #flush(log: PartitionLog): Promise<void> {
+  async #toggleFlushMode(log: PartitionLog): Promise<void> {
     const { model, count } = this.#deps
     const mode = model.flush === 'ack' ? 'interval' : 'ack'
     // Until the change is acknowledged, only the weaker guarantee holds.

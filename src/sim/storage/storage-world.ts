@@ -75,9 +75,9 @@ export function drawSettings(random: Random): StorageSettings {
 const path = '/sluice/data'
 const cluster = clusterId('C'.repeat(22))
 
-type Disk = Pick<Ports, 'files' | 'stores'>
+type StoragePorts = Pick<Ports, 'files' | 'stores'>
 
-export class StorageWorld {
+export class StorageFixture {
   readonly scheduler: SimScheduler
   readonly machine: SimMachine
   readonly settings: StorageSettings
@@ -126,12 +126,12 @@ export class StorageWorld {
   /** Starts a process that opens the directory. `wrap` may intercept its storage ports. */
   async open(
     settings: StorageSettings = this.settings,
-    over: (disk: Disk) => Disk = (disk) => disk,
+    wrap: (disk: StoragePorts) => StoragePorts = (disk) => disk,
   ): Promise<LogDirectory> {
     const { ports, process } = this.machine.start()
     this.#process = process
     this.#clock = ports.clock
-    const { files, stores } = over(ports)
+    const { files, stores } = wrap(ports)
     return LogDirectory.open({
       ports: { ...ports, files, stores },
       path,
@@ -143,7 +143,7 @@ export class StorageWorld {
   }
 
   /** Returns the directory's files and rows as they are on disk now, without recovery. */
-  asItLies(): CrashedDirectory {
+  rawContents(): CrashedDirectory {
     const { disk } = this.machine
     const journals = new Map<string, Uint8Array>()
     const segments = new Map<number, Uint8Array>()
@@ -172,7 +172,7 @@ export class StorageWorld {
   }
 
   /** Lets virtual time pass in the current process. */
-  async pass(ms: number): Promise<void> {
+  async sleep(ms: number): Promise<void> {
     await new Promise<void>((resolve) => {
       present(this.#process, 'a running process').after(ms, resolve)
     })
@@ -188,7 +188,7 @@ export function topicOf(index: number): TopicId {
 export const partition: PartitionIndex = partitionIndex(0)
 
 /** Creates the log of the `index`th topic, or returns it if it exists. */
-export async function makeLog(
+export async function createLog(
   directory: LogDirectory,
   index: number,
   flush: FlushMode = 'ack',
@@ -202,7 +202,7 @@ export async function makeLog(
 }
 
 /** Builds a batch of `count` records at offset `base`, about `bytes` long. The values repeat `tag`. */
-export function makeBatch(of: {
+export function createBatch(spec: {
   readonly base: number
   readonly tag: string
   readonly bytes?: number
@@ -210,18 +210,18 @@ export function makeBatch(of: {
   readonly epoch?: number
   readonly timestampMs?: number
 }): Uint8Array {
-  const count = of.count ?? 1
-  const value = new Uint8Array(Math.max(1, Math.floor((of.bytes ?? 100) / count)))
-  const tag = utf8(of.tag)
+  const count = spec.count ?? 1
+  const value = new Uint8Array(Math.max(1, Math.floor((spec.bytes ?? 100) / count)))
+  const tag = utf8(spec.tag)
   value.set(tag.subarray(0, value.length))
   for (let at = tag.length; at > 0 && at < value.length; at *= 2) value.copyWithin(at, 0, at)
   return encodeBatch({
     records: Array.from({ length: count }, () => ({
       value,
-      timestampMs: of.timestampMs ?? of.base,
+      timestampMs: spec.timestampMs ?? spec.base,
     })),
-    baseOffset: offset(of.base),
-    leaderEpoch: epoch(of.epoch ?? 1),
+    baseOffset: offset(spec.base),
+    leaderEpoch: epoch(spec.epoch ?? 1),
   })
 }
 
@@ -229,9 +229,9 @@ export function makeBatch(of: {
 export async function appendTo(
   log: PartitionLog,
   tag: string,
-  of: { readonly bytes?: number; readonly count?: number; readonly epoch?: number } = {},
+  spec: { readonly bytes?: number; readonly count?: number; readonly epoch?: number } = {},
 ): Promise<Offset> {
-  return log.append(makeBatch({ base: log.endOffset(), tag, ...of }))
+  return log.append(createBatch({ base: log.endOffset(), tag, ...spec }))
 }
 
 /** Reads a log from its start to its end. */

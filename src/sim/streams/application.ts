@@ -6,19 +6,19 @@ import { StreamsApp } from '../../engine/streams/streams-app.ts'
 import { type TaskMetrics } from '../../engine/streams/task-host.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { expected } from '../transactions/writer.ts'
+import { assertSdkError } from '../transactions/writer.ts'
 import { type OperatorPlan, topologyOf } from './planned-topology.ts'
 
 /** Options shared by all processes of a seed. */
 export interface ApplicationPlan {
   readonly operators: OperatorPlan
-  readonly isExact: boolean
+  readonly isExactlyOnce: boolean
   /** Whether state stores are on the machine's disk, which outlives the process. */
   readonly hasDisk: boolean
   readonly standbyReplicas: number
   readonly commitIntervalMs: number
   /** Whether the store cache is so small that rows are constantly evicted. */
-  readonly isCramped: boolean
+  readonly hasTinyCache: boolean
 }
 
 const restartPauseMs = 100
@@ -32,8 +32,8 @@ export class Application {
   #isStopped = false
 
   /** `previous` is the machine of the preceding process, if its disk is to be reused. */
-  constructor(cluster: SimCluster, plan: ApplicationPlan, on: SimMachine | undefined) {
-    const { machine, ports } = cluster.clientMachine(on)
+  constructor(cluster: SimCluster, plan: ApplicationPlan, previous: SimMachine | undefined) {
+    const { machine, ports } = cluster.clientMachine(previous)
     this.machine = machine
     this.#plan = plan
     this.#clock = ports.clock
@@ -47,32 +47,32 @@ export class Application {
 
   /** Runs until `stop` is called. An application that fails is restarted, as a supervisor would do. */
   async run(): Promise<void> {
-    const { operators, isExact, hasDisk, standbyReplicas, commitIntervalMs } = this.#plan
+    const { operators, isExactlyOnce, hasDisk, standbyReplicas, commitIntervalMs } = this.#plan
     while (!this.#isStopped) {
       this.#app = new StreamsApp(this.#client, topologyOf(operators), {
         applicationId: 'app',
         standbyReplicas,
         commitIntervalMs,
-        guarantee: isExact ? 'exactly-once' : 'at-least-once',
+        guarantee: isExactlyOnce ? 'exactly-once' : 'at-least-once',
         ...(hasDisk && { stateDir: '/state' }),
-        ...(this.#plan.isCramped && { cachedRowsMax: 2, cachedBytesMax: 4096 }),
+        ...(this.#plan.hasTinyCache && { cachedRowsMax: 2, cachedBytesMax: 4096 }),
       })
       try {
         await this.#app.start()
         await this.#app.finished
       } catch (cause) {
-        expected(cause)
-        await this.#app.close().catch(expected)
+        assertSdkError(cause)
+        await this.#app.close().catch(assertSdkError)
         await sleep(this.#clock, restartPauseMs)
       }
     }
-    await this.#client.close({ timeoutMs: 1000 }).catch(expected)
+    await this.#client.close({ timeoutMs: 1000 }).catch(assertSdkError)
     this.machine.kill()
   }
 
   stop(): void {
     this.#isStopped = true
-    this.#app?.close().catch(expected)
+    this.#app?.close().catch(assertSdkError)
   }
 
   /** Returns the metrics of this process's tasks. */

@@ -37,8 +37,8 @@ export function batchResults(
         addResult(results, name, { key, value })
   }
   // One driver per partition, because each task has its own stream time.
-  const ofOneTask = plan.results.filter((name) => name !== 'digits')
-  for (const partition of input.lefts.keys()) run([partition], ofOneTask)
+  const taskLocal = plan.results.filter((name) => name !== 'digits')
+  for (const partition of input.lefts.keys()) run([partition], taskLocal)
   if (plan.results.includes('digits')) run(input.lefts.keys(), ['digits'])
   return results
 }
@@ -60,48 +60,55 @@ export function addResult(
 export function differenceOf(
   found: Results,
   batch: Results,
-  how: {
-    readonly isExact: boolean
+  options: {
+    readonly isExactlyOnce: boolean
     readonly operators: OperatorPlan
     readonly lefts: InputRecords
   },
 ): string | undefined {
-  const { window, results } = how.operators
+  const { window, results } = options.operators
   for (const name of results) {
-    if (name === 'windows' && !how.isExact && (window === 'sliding' || window === 'session')) {
-      const difference = repeatedDifference(found, batch, how)
+    if (
+      name === 'windows' &&
+      !options.isExactlyOnce &&
+      (window === 'sliding' || window === 'session')
+    ) {
+      const difference = repeatedDifference(found, batch, options)
       if (difference !== undefined) return difference
       continue
     }
-    const form = forms[name][how.isExact ? 'exact' : 'repeated']
-    const [mine, other] = [found.get(name), batch.get(name)]
-    for (const key of new Set([...(mine?.keys() ?? []), ...(other?.keys() ?? [])])) {
-      const [written, expected] = [form(mine?.get(key) ?? []), form(other?.get(key) ?? [])]
+    const normalize = normalizers[name][options.isExactlyOnce ? 'exact' : 'repeated']
+    const [actualByKey, expectedByKey] = [found.get(name), batch.get(name)]
+    for (const key of new Set([...(actualByKey?.keys() ?? []), ...(expectedByKey?.keys() ?? [])])) {
+      const [written, expected] = [
+        normalize(actualByKey?.get(key) ?? []),
+        normalize(expectedByKey?.get(key) ?? []),
+      ]
       if (written === expected) continue
-      return `${name} for '${key}' is ${shown(written)}, expected ${shown(expected)}`
+      return `${name} for '${key}' is ${display(written)}, expected ${display(expected)}`
     }
   }
   return undefined
 }
 
 /** Normalizes one key's results to a string that is equal for equivalent results. */
-type ResultForm = (values: readonly string[]) => string
+type Normalizer = (values: readonly string[]) => string
 
-const inOrder: ResultForm = (values) => values.join(' | ')
-const last: ResultForm = (values) => values.at(-1) ?? ''
-const lastOnce: ResultForm = (values) => [...new Set(last(values).split(' '))].join(' ')
-const lastSorted: ResultForm = (values) => last(values).split(' ').sort().join(' ')
-const lastSortedOnce: ResultForm = (values) =>
+const inOrder: Normalizer = (values) => values.join(' | ')
+const last: Normalizer = (values) => values.at(-1) ?? ''
+const lastOnce: Normalizer = (values) => [...new Set(last(values).split(' '))].join(' ')
+const lastSorted: Normalizer = (values) => last(values).split(' ').sort().join(' ')
+const lastSortedOnce: Normalizer = (values) =>
   [...new Set(last(values).split(' '))].sort().join(' ')
-const sorted: ResultForm = (values) => values.toSorted().join(' ')
-const sortedOnce: ResultForm = (values) => [...new Set(values)].sort().join(' ')
+const sorted: Normalizer = (values) => values.toSorted().join(' ')
+const sortedOnce: Normalizer = (values) => [...new Set(values)].sort().join(' ')
 
 /**
  * Where records from several tasks or topics meet, their order is nondeterministic. So is which side of `newest` is
  * updated first.
  */
-const forms: Readonly<
-  Record<ResultTopic, { readonly exact: ResultForm; readonly repeated: ResultForm }>
+const normalizers: Readonly<
+  Record<ResultTopic, { readonly exact: Normalizer; readonly repeated: Normalizer }>
 > = {
   windows: { exact: inOrder, repeated: lastOnce },
   digits: { exact: lastSorted, repeated: lastSortedOnce },
@@ -109,6 +116,6 @@ const forms: Readonly<
   newest: { exact: last, repeated: last },
 }
 
-function shown(text: string): string {
+function display(text: string): string {
   return text === '' ? 'nothing' : text
 }

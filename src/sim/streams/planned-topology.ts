@@ -11,24 +11,24 @@ import { type Topology } from '../../core/topology/topology.ts'
 import { serde } from '../../engine/client/serde.ts'
 import { topic } from '../../engine/client/topic-handle.ts'
 
-const texts = { key: serde.string, value: serde.string }
+const stringSerdes = { key: serde.string, value: serde.string }
 /** No record of a seed is later than this, so joins drop none. */
-const longMs = 600_000
+const joinGraceMs = 600_000
 
 /** The input topics. */
-export const lefts = topic('lefts', texts)
-export const rights = topic('rights', texts)
+export const lefts = topic('lefts', stringSerdes)
+export const rights = topic('rights', stringSerdes)
 
 /** The output topics, one for each kind of operator. */
 export const resultTopics = {
   /** The lists of names by key and window. */
-  windows: topic('windows', texts),
+  windows: topic('windows', stringSerdes),
   /** The lists of names by the name's last digit, which repartitions records across all tasks. */
-  digits: topic('digits', texts),
+  digits: topic('digits', stringSerdes),
   /** Pairs of a left and a right record with the same key and nearly the same timestamp (stream-stream join). */
-  pairs: topic('pairs', texts),
+  pairs: topic('pairs', stringSerdes),
   /** The newest left and right record of each key (table-table join). */
-  newest: topic('newest', texts),
+  newest: topic('newest', stringSerdes),
 } as const
 
 export type ResultTopic = keyof typeof resultTopics
@@ -39,7 +39,7 @@ export interface OperatorPlan {
   /**
    * When a window's result is emitted: on every update, or once when it closes, by the emit strategy or by `suppress`.
    */
-  readonly sends: 'changes' | 'final' | 'suppressed'
+  readonly emit: 'changes' | 'final' | 'suppressed'
   readonly sizeMs: number
   readonly graceMs: number
   readonly results: readonly ResultTopic[]
@@ -51,7 +51,7 @@ export function plannedOperators(random: Random): OperatorPlan {
   const others = (['digits', 'pairs', 'newest'] as const).filter(() => random.chance(0.4))
   return {
     window: kinds[random.below(kinds.length)] ?? 'tumbling',
-    sends: random.chance(0.5) ? 'changes' : random.chance(0.5) ? 'final' : 'suppressed',
+    emit: random.chance(0.5) ? 'changes' : random.chance(0.5) ? 'final' : 'suppressed',
     sizeMs: 100 + random.below(1500),
     graceMs: random.below(500),
     results: ['windows', ...others],
@@ -76,7 +76,7 @@ export function topologyOf(plan: OperatorPlan): Topology {
 }
 
 function sendWindows(grouped: KGroupedStream<string, string>, plan: OperatorPlan): void {
-  const { window, sends, sizeMs, graceMs } = plan
+  const { window, emit: sends, sizeMs, graceMs } = plan
   const emit = { emit: sends === 'final' ? 'on-window-close' : 'on-update' } as const
   const stored = { store: 'windows', value: serde.string } as const
   const table =
@@ -87,9 +87,9 @@ function sendWindows(grouped: KGroupedStream<string, string>, plan: OperatorPlan
       : grouped
           .windowedBy(timeWindow(window, sizeMs, graceMs), emit)
           .aggregate(noNames, addName, stored)
-  const shown =
+  const emitted =
     sends === 'suppressed' ? table.suppress({ store: 'held', until: 'window-closes' }) : table
-  shown
+  emitted
     .toStream((_, { key, startMs, endMs }) => `${key} ${startMs} ${endMs}`, { key: serde.string })
     .mapValues((names) => names ?? '', { value: serde.string })
     .to(resultTopics.windows)
@@ -101,18 +101,27 @@ function timeWindow(type: TimeWindow['type'], sizeMs: number, graceMs: number): 
   return windows.hopping({ sizeMs, advanceMs: Math.ceil(sizeMs / 3), graceMs })
 }
 
-type Texts = KStream<string | undefined, string>
+type StringStream = KStream<string | undefined, string>
 
-function sendJoins(left: Texts, right: Texts, { results, sizeMs }: OperatorPlan): void {
-  const both = (one: string, other: string): string => `${one}+${other}`
+function sendJoins(
+  left: StringStream,
+  right: StringStream,
+  { results, sizeMs }: OperatorPlan,
+): void {
+  const joiner = (one: string, other: string): string => `${one}+${other}`
   if (results.includes('pairs'))
     left
-      .join(right, both, { store: 'pairs', withinMs: sizeMs, graceMs: longMs, value: serde.string })
+      .join(right, joiner, {
+        store: 'pairs',
+        withinMs: sizeMs,
+        graceMs: joinGraceMs,
+        value: serde.string,
+      })
       .to(resultTopics.pairs)
   if (results.includes('newest'))
     left
       .toTable({ store: 'newest-left' })
-      .join(right.toTable({ store: 'newest-right' }), both, { value: serde.string })
+      .join(right.toTable({ store: 'newest-right' }), joiner, { value: serde.string })
       .toStream()
       .mapValues((pair) => pair ?? '', { value: serde.string })
       .to(resultTopics.newest)

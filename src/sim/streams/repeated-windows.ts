@@ -37,10 +37,10 @@ export function repeatedDifference(
   const [written, expected] = [lastResults(found), lastResults(batch)]
   const arrivals = arrivalsByKey(operators, lefts)
   for (const key of new Set([...written.keys(), ...expected.keys()])) {
-    const [mine, other] = [written.get(key) ?? [], expected.get(key) ?? []]
+    const [actual, reference] = [written.get(key) ?? [], expected.get(key) ?? []]
     const difference =
-      lostFrom(mine, other, operators) ??
-      addedTo(mine, other, { operators, arrivals: arrivals.get(key) ?? [] })
+      findLost(actual, reference, operators) ??
+      findUnexplained(actual, reference, { operators, arrivals: arrivals.get(key) ?? [] })
     if (difference !== undefined) return difference
   }
   return undefined
@@ -50,7 +50,7 @@ export function repeatedDifference(
  * Checks that each batch result was written for the same window, with the same names in the same order, possibly with
  * late names in between. A session may have been merged into a longer one.
  */
-function lostFrom(
+function findLost(
   written: readonly Result[],
   expected: readonly Result[],
   { window: kind }: OperatorPlan,
@@ -58,10 +58,10 @@ function lostFrom(
   const byWindow = new Map(written.map((result) => [result.window, result]))
   for (const result of expected) {
     const same = byWindow.get(result.window)
-    if (same !== undefined && holds(same, result)) continue
-    const isPart = written.some((longer) => isIn(result, longer) && holds(longer, result))
+    if (same !== undefined && contains(same, result)) continue
+    const isPart = written.some((longer) => isIn(result, longer) && contains(longer, result))
     if (kind === 'session' && isPart) continue
-    return `window '${result.window}' is ${shown(same)}, expected ${shown(result)}`
+    return `window '${result.window}' is ${display(same)}, expected ${display(result)}`
   }
   return undefined
 }
@@ -70,38 +70,38 @@ function lostFrom(
  * Checks that each written result has all on-time records, and only those late records that arrived while the window
  * was open. Only a late record can create a window that the batch lacks.
  */
-function addedTo(
+function findUnexplained(
   written: readonly Result[],
   expected: readonly Result[],
-  how: { readonly operators: OperatorPlan; readonly arrivals: readonly Arrival[] },
+  options: { readonly operators: OperatorPlan; readonly arrivals: readonly Arrival[] },
 ): string | undefined {
-  const { window: kind, sends, sizeMs } = how.operators
+  const { window: kind, emit, sizeMs } = options.operators
   const ofBatch = new Set(expected.map(({ window }) => window))
-  const late = how.arrivals.filter(isLate)
+  const late = options.arrivals.filter(isLate)
   for (const result of written) {
     const { window, startMs, endMs, names } = result
-    const lost = how.arrivals.find(
+    const lost = options.arrivals.find(
       (one) => !isLate(one) && isBetween(one, startMs, endMs) && !names.has(one.name),
     )
-    if (lost !== undefined) return `window '${window}' is ${shown(result)}, without ${lost.name}`
+    if (lost !== undefined) return `window '${window}' is ${display(result)}, without ${lost.name}`
     // A late record may have no sliding window that starts right after it. The next window is then copied from one that
     // contains the record, and so includes it despite starting later. Kafka Streams behaves the same way.
     const fromMs = kind === 'session' ? startMs : startMs - sizeMs
-    const mayHave = how.arrivals.filter((one) =>
+    const mayHave = options.arrivals.filter((one) =>
       isLate(one)
         ? one.closedMs <= endMs && isBetween(one, fromMs, endMs)
         : isBetween(one, startMs, endMs),
     )
-    const strange = [...names].find((name) => !mayHave.some((one) => one.name === name))
-    if (strange !== undefined) return `${strange} cannot be in window '${window}'`
+    const unexpected = [...names].find((name) => !mayHave.some((one) => one.name === name))
+    if (unexpected !== undefined) return `${unexpected} cannot be in window '${window}'`
     // A late record lies inside the session that it created, or just before the sliding window that it created.
-    const isMadeBy = ({ name, timestampMs }: Arrival): boolean =>
+    const isCreatedBy = ({ name, timestampMs }: Arrival): boolean =>
       kind === 'session' ? names.has(name) : timestampMs === startMs - 1
-    if (!ofBatch.has(window) && !late.some(isMadeBy))
-      return `window '${window}' is ${shown(result)}, expected nothing`
+    if (!ofBatch.has(window) && !late.some(isCreatedBy))
+      return `window '${window}' is ${display(result)}, expected nothing`
     // A final result is not retracted, even if its session grows during reprocessing.
-    const outer = written.find((other) => other !== result && isIn(result, other))
-    if (kind === 'session' && sends === 'changes' && outer !== undefined)
+    const outer = written.find((reference) => reference !== result && isIn(result, reference))
+    if (kind === 'session' && emit === 'changes' && outer !== undefined)
       return `window '${window}' still exists, but was merged into '${outer.window}'`
   }
   return undefined
@@ -116,8 +116,8 @@ function isBetween({ timestampMs }: Arrival, fromMs: number, toMs: number): bool
   return timestampMs >= fromMs && timestampMs <= toMs
 }
 
-function holds({ names }: Result, part: Result): boolean {
-  return [...names].filter((name) => part.names.has(name)).join(' ') === shown(part)
+function contains({ names }: Result, part: Result): boolean {
+  return [...names].filter((name) => part.names.has(name)).join(' ') === display(part)
 }
 
 function isIn(inner: Result, outer: Result): boolean {
@@ -155,6 +155,6 @@ function arrivalsByKey(
   return byKey
 }
 
-function shown(result: Result | undefined): string {
+function display(result: Result | undefined): string {
   return result === undefined ? 'nothing' : [...result.names].join(' ')
 }

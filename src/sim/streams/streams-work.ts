@@ -11,11 +11,11 @@ import { type Producer } from '../../engine/client/producer.ts'
 import { type TopicHandle } from '../../engine/client/topic-handle.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
-import { type Guests } from '../cluster/guests.ts'
+import { type ScenarioWorkload } from '../cluster/guests.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
-import { type WorkTopic } from '../cluster/workload.ts'
+import { type WorkloadTopic } from '../cluster/workload.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { expected } from '../transactions/writer.ts'
+import { assertSdkError } from '../transactions/writer.ts'
 import { Application, type ApplicationPlan } from './application.ts'
 import { addResult, batchResults, differenceOf } from './batch-result.ts'
 import { type InputRecords, type TextRecord } from './results.ts'
@@ -27,7 +27,7 @@ export interface StreamsPlan extends ApplicationPlan {
   readonly partitionCount: number
   readonly processCount: number
   /** Maximum time until a process's next fault, in ms. */
-  readonly stayMsMax: number
+  readonly lifetimeMsMax: number
   /** Mean pause between two records, in ms. */
   readonly sendPauseMs: number
 }
@@ -42,14 +42,14 @@ type TextTopic = TopicHandle<string, string>
 const keyCount = 4
 const lateShare = 0.2
 const lateMsMax = 2000
-const lookAgainMs = 100
+const pollMs = 100
 /** How long results may differ from the batch after every task has reached the end of its input. */
-const differMsMax = 20_000
+const convergeMsMax = 20_000
 const stallMsMax = 5000
-const endings = ['leave', 'kill', 'kill', 'power-loss', 'stall'] as const
+const faults = ['leave', 'kill', 'kill', 'power-loss', 'stall'] as const
 
-export class StreamsWork implements Guests {
-  readonly topics: readonly WorkTopic[]
+export class StreamsWorkload implements ScenarioWorkload {
+  readonly topics: readonly WorkloadTopic[]
   readonly #context: WorkloadContext
   readonly #plan: StreamsPlan
   readonly #client: ClusterClient
@@ -63,11 +63,11 @@ export class StreamsWork implements Guests {
   /** The value of the last record in each input partition. */
   readonly #lastValues = new Set<string>()
   readonly #results = new Map<ResultTopic, Map<string, string[]>>()
-  readonly #living = new Set<Application>()
+  readonly #applications = new Set<Application>()
   readonly #counts = new Map<string, number>()
   #readCount = 0
   #isFinishing = false
-  #missing: string | undefined = 'the application is still running'
+  #pendingWork: string | undefined = 'the application is still running'
   #failure: { readonly cause: unknown } | undefined
   #violation: Violation | undefined
 
@@ -96,18 +96,18 @@ export class StreamsWork implements Guests {
       })
     const writing = this.#write(random.fork('writer'))
     const slots = Array.from({ length: this.#plan.processCount }, async (_, index) =>
-      this.#fill(random.fork(`process/${index}`)),
+      this.#runSlot(random.fork(`process/${index}`)),
     )
-    this.#spawn(this.#bringToEnd(writing, slots))
+    this.#spawn(this.#drain(writing, slots))
   }
 
   finish(): void {
     this.#isFinishing = true
   }
 
-  missing(): string | undefined {
+  pendingWork(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
-    return this.#missing
+    return this.#pendingWork
   }
 
   async close(): Promise<readonly Violation[]> {
@@ -138,7 +138,7 @@ export class StreamsWork implements Guests {
       }
       const sent: Promise<unknown> = producer
         .send(isLeft ? lefts : rights, record)
-        .catch(expected)
+        .catch(assertSdkError)
         .finally(() => sends.delete(sent))
       sends.add(sent)
       await sleep(clock, random.next() * 2 * this.#plan.sendPauseMs)
@@ -150,7 +150,7 @@ export class StreamsWork implements Guests {
           partition,
           value: `${topic === lefts ? 'l' : 'r'}${count++}`,
         })
-    await producer.close().catch(expected)
+    await producer.close().catch(assertSdkError)
   }
 
   /**
@@ -169,38 +169,38 @@ export class StreamsWork implements Guests {
         await producer.send(topic, record)
         isWritten = true
       } catch (cause) {
-        expected(cause)
-        await sleep(clock, lookAgainMs)
+        assertSdkError(cause)
+        await sleep(clock, pollMs)
       }
     }
     this.#lastValues.add(value)
   }
 
   /** Runs a succession of processes in one slot. Resolves with the last one when the faults have ended. */
-  async #fill(random: Random): Promise<RunningApplication> {
+  async #runSlot(random: Random): Promise<RunningApplication> {
     const { cluster } = this.#context
     let machine: SimMachine | undefined
     for (;;) {
       const application = new Application(cluster, this.#plan, machine)
-      this.#living.add(application)
+      this.#applications.add(application)
       const ended = application.run()
       this.#spawn(ended)
-      let ending: (typeof endings)[number] = 'stall'
-      while (ending === 'stall') {
-        await sleep(cluster.clock, random.next() * this.#plan.stayMsMax)
+      let fault: (typeof faults)[number] = 'stall'
+      while (fault === 'stall') {
+        await sleep(cluster.clock, random.next() * this.#plan.lifetimeMsMax)
         if (this.#isFinishing) return { application, ended }
-        ending = endings[random.below(endings.length)] ?? 'leave'
+        fault = faults[random.below(faults.length)] ?? 'leave'
         // Without transactions, nothing fences a process that resumes after its tasks were reassigned.
-        if (ending === 'stall' && !this.#plan.isExact) ending = 'kill'
-        this.#count(`${ending} in streams`)
-        if (ending === 'stall') await this.#stall(application.machine, random)
+        if (fault === 'stall' && !this.#plan.isExactlyOnce) fault = 'kill'
+        this.#count(`${fault} in streams`)
+        if (fault === 'stall') await this.#stall(application.machine, random)
       }
-      if (ending === 'leave') {
+      if (fault === 'leave') {
         application.stop()
         await ended
-      } else if (ending === 'kill') application.machine.kill()
+      } else if (fault === 'kill') application.machine.kill()
       else application.machine.powerOff()
-      this.#living.delete(application)
+      this.#applications.delete(application)
       machine = this.#plan.hasDisk ? application.machine : undefined
     }
   }
@@ -212,31 +212,31 @@ export class StreamsWork implements Guests {
     process?.resume()
   }
 
-  async #bringToEnd(
+  async #drain(
     writing: Promise<void>,
     slots: readonly Promise<RunningApplication>[],
   ): Promise<void> {
     const { clock } = this.#context.cluster
-    this.#missing = 'the input has not ended'
+    this.#pendingWork = 'the input has not ended'
     await writing
     const running = await Promise.all(slots)
     for (;;) {
-      this.#missing = this.#idleTask()
-      if (this.#missing === undefined) break
-      await sleep(clock, lookAgainMs)
+      this.#pendingWork = this.#laggingTask()
+      if (this.#pendingWork === undefined) break
+      await sleep(clock, pollMs)
     }
-    this.#missing = 'the results have not been compared yet'
-    let different = await this.#difference()
+    this.#pendingWork = 'the results have not been compared yet'
+    let mismatch = await this.#difference()
     for (const { application } of running) application.stop()
     await Promise.all(running.map(async ({ ended }) => ended))
-    different ??= await this.#difference()
-    if (different !== undefined) this.#violation = { rule: 'batch', message: different }
-    this.#missing = undefined
+    mismatch ??= await this.#difference()
+    if (mismatch !== undefined) this.#violation = { rule: 'batch', message: mismatch }
+    this.#pendingWork = undefined
   }
 
   /** Describes a task that is not running or is lagging. Returns undefined if there is none. */
-  #idleTask(): string | undefined {
-    const tasks = [...this.#living].flatMap((application) => application.tasks())
+  #laggingTask(): string | undefined {
+    const tasks = [...this.#applications].flatMap((application) => application.tasks())
     const running = new Map(
       tasks.filter(({ state }) => state === 'running').map((task) => [task.task, task]),
     )
@@ -252,24 +252,23 @@ export class StreamsWork implements Guests {
   /** Waits until the results equal those of the batch. On timeout, describes the difference. */
   async #difference(): Promise<string | undefined> {
     const { clock } = this.#context.cluster
-    const { operators, isExact } = this.#plan
-    const endAtMs = clock.nowMs() + differMsMax
+    const { operators, isExactlyOnce } = this.#plan
+    const endAtMs = clock.nowMs() + convergeMsMax
     for (;;) {
       const readCount = this.#readCount
       const input = {
         lefts: this.#input.get(lefts) ?? new Map(),
         rights: this.#input.get(rights) ?? new Map(),
       }
-      const different =
+      const mismatch =
         this.#unread(input) ??
         differenceOf(this.#results, batchResults(operators, input), {
-          isExact,
+          isExactlyOnce,
           operators,
           ...input,
         })
-      if (different === undefined || clock.nowMs() > endAtMs) return different
-      while (this.#readCount === readCount && clock.nowMs() <= endAtMs)
-        await sleep(clock, lookAgainMs)
+      if (mismatch === undefined || clock.nowMs() > endAtMs) return mismatch
+      while (this.#readCount === readCount && clock.nowMs() <= endAtMs) await sleep(clock, pollMs)
     }
   }
 
@@ -281,21 +280,21 @@ export class StreamsWork implements Guests {
   }
 
   /** Consumes a topic from the beginning, in the background. */
-  #read(topic: TextTopic, take: (partition: number, record: TextRecord) => void): void {
+  #read(topic: TextTopic, onRecord: (partition: number, record: TextRecord) => void): void {
     const { signal } = this.#stopReading
     const consumer = this.#client.consumer({ from: 'beginning', requestTimeoutMs: 1000 })
     this.#consumers.push(consumer)
-    const readOn = async (): Promise<void> => {
+    const consume = async (): Promise<void> => {
       for await (const batch of consumer.batches(topic, { signal }))
         for (const { key = '', value, timestampMs } of batch) {
           this.#readCount++
-          take(batch.partition, { key, value, timestampMs })
+          onRecord(batch.partition, { key, value, timestampMs })
         }
     }
     const read = async (): Promise<void> => {
       while (!signal.aborted) {
-        await readOn().catch(expected)
-        await sleep(this.#context.cluster.clock, lookAgainMs, signal)
+        await consume().catch(assertSdkError)
+        await sleep(this.#context.cluster.clock, pollMs, signal)
       }
     }
     this.#reading.push(read())

@@ -25,7 +25,7 @@ import { manifestAt } from './stored-batches.ts'
 /** Limit on the violations that are kept. Later ones usually repeat the first. */
 const violationCountMax = 5
 
-export class BucketRules {
+export class BucketChecker {
   readonly violations: Violation[] = []
   readonly #store: SimObjectStore
   /** Keyed by `TOPIC-ID/PARTITION`, like `HostedPartition.key`. */
@@ -37,11 +37,11 @@ export class BucketRules {
 
   /** Called when a key is written or removed. */
   changed(key: string, isRemoved: boolean): void {
-    const { prefix, partition, name } = partsOf(key)
+    const { prefix, partition, name } = parseKey(key)
     const before = this.#manifests.get(partition)
     if (name !== manifestName) {
       if (isRemoved && before !== undefined && namesIn(before).has(name))
-        this.#broken('O1', `${key} was removed while the manifest references it`)
+        this.#report('O1', `${key} was removed while the manifest references it`)
       return
     }
     const after = manifestAt(this.#store, prefix)
@@ -50,27 +50,30 @@ export class BucketRules {
       return
     }
     this.#manifests.set(partition, after)
-    const lacking = [...namesIn(after)].find((each) => !this.#store.objects.has(prefix + each))
-    if (lacking !== undefined)
-      this.#broken('O1', `${key} references ${lacking}, which does not exist`)
+    const missing = [...namesIn(after)].find((each) => !this.#store.objects.has(prefix + each))
+    if (missing !== undefined)
+      this.#report('O1', `${key} references ${missing}, which does not exist`)
     const numbersOf = (of: Manifest): readonly number[] => [of.leaderEpoch, of.start, endOf(of)]
-    const [was, is] = [numbersOf(before ?? after), numbersOf(after)]
-    if (is.some((value, index) => value < (was[index] ?? 0)) || after.setAside.length > 0)
-      this.#broken('O2', `epoch, start and end of ${key} went from ${was.join()} to ${is.join()}`)
+    const [previous, current] = [numbersOf(before ?? after), numbersOf(after)]
+    if (current.some((value, index) => value < (previous[index] ?? 0)) || after.setAside.length > 0)
+      this.#report(
+        'O2',
+        `epoch, start and end of ${key} went from ${previous.join()} to ${current.join()}`,
+      )
   }
 
   /** Checks a replica of a tiered topic (O3 and O5). */
-  lookAt(host: string, hosted: HostedPartition): void {
+  inspect(host: string, hosted: HostedPartition): void {
     const name = `${hosted.topicName}-${hosted.partition}`
     const [localStart, end] = [hosted.log.startOffset(), this.endOf(hosted.key)]
     if (localStart > end)
-      this.#broken(
+      this.#report(
         'O3',
         `${name} starts at ${localStart} on ${host}, but the bucket ends at ${end}`,
       )
     const [first, start] = [hosted.firstOffset(), this.#manifests.get(hosted.key)?.start ?? 0]
     if (hosted.state.leader() !== undefined && first > start)
-      this.#broken(
+      this.#report(
         'O5',
         `leader ${host} starts ${name} at ${first}, but the bucket starts at ${start}`,
       )
@@ -81,10 +84,10 @@ export class BucketRules {
     for (const { topicId, partition, records } of partitions) {
       const run = concatBytes(records)
       forEachBatch(run, (at) => {
-        const wrong = verifyBatch(run, at)
+        const error = verifyBatch(run, at)
         const location = `${topicId}/${partition} at ${baseOffset(run, at)}`
-        if (wrong !== undefined)
-          this.#broken('O6', `a consumer of ${location} received a corrupt batch: ${wrong}`)
+        if (error !== undefined)
+          this.#report('O6', `a consumer of ${location} received a corrupt batch: ${error}`)
       })
     }
   }
@@ -96,9 +99,9 @@ export class BucketRules {
   }
 
   /** Returns a key that its partition's manifest does not reference, or that belongs to a deleted topic. */
-  litter(isLive: (topicId: string) => boolean): string | undefined {
+  findOrphan(isLive: (topicId: string) => boolean): string | undefined {
     return [...this.#store.objects.keys()].find((key) => {
-      const { topicId, partition, name } = partsOf(key)
+      const { topicId, partition, name } = parseKey(key)
       if (!isUuid(topicId)) return false
       if (!isLive(topicId)) return true
       const manifest = this.#manifests.get(partition)
@@ -107,12 +110,12 @@ export class BucketRules {
     })
   }
 
-  #broken(rule: string, message: string): void {
+  #report(rule: string, message: string): void {
     if (this.violations.length < violationCountMax) this.violations.push({ rule, message })
   }
 }
 
-function partsOf(
+function parseKey(
   key: string,
 ): Readonly<Record<'prefix' | 'topicId' | 'partition' | 'name', string>> {
   const [, topicId = '', index = '', name = ''] = key.split('/')

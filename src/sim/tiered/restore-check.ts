@@ -101,12 +101,12 @@ export class RestoreCheck {
   }
 
   /** Commits the end of partition 0 and adds that commit to the copy, as if offsets had been uploaded after the last records. */
-  async #commitAtEnd({ facts }: TopicBackup): Promise<number> {
+  async #commitAtEnd({ facts: topicInfo }: TopicBackup): Promise<number> {
     const { admin } = this.#client
     const { clock, objectStore } = this.#context.cluster
-    const { id: topicId } = await admin.describeTopic(facts.name)
+    const { id: topicId } = await admin.describeTopic(topicInfo.name)
     const offset = present(
-      (await admin.listOffsets(facts.name, { type: 'latest' }))[0]?.offset,
+      (await admin.listOffsets(topicInfo.name, { type: 'latest' }))[0]?.offset,
       'an end',
     )
     const partitions = [{ topicId, partition: partitionIndex(0), offset, metadata }]
@@ -132,13 +132,13 @@ export class RestoreCheck {
   async #restore(backups: Backups, backup: TopicBackup): Promise<RestoredTopic> {
     const name = `${backup.facts.name}-restored`
     for (let attempt = 1; ; attempt++) {
-      const isHindered = attempt < attemptCountMax
+      const injectsFaults = attempt < attemptCountMax
       this.#copy.faults = () => {
-        if (!isHindered || !this.#random.chance(storeFaultChance)) return undefined
+        if (!injectsFaults || !this.#random.chance(storeFaultChance)) return undefined
         return this.#random.chance(0.5) ? 'garbled' : 'unanswered'
       }
       const onCopied = (): void => {
-        if (isHindered && this.#random.chance(interruptionChance)) throw new Interruption()
+        if (injectsFaults && this.#random.chance(interruptionChance)) throw new Interruption()
       }
       try {
         return await restoreTopic(
@@ -148,7 +148,7 @@ export class RestoreCheck {
         )
       } catch (cause) {
         const mayResume = cause instanceof Interruption || cause instanceof ObjectStoreFault
-        if (!isHindered || !mayResume) throw cause
+        if (!injectsFaults || !mayResume) throw cause
         this.#context.count('restores resumed')
       } finally {
         this.#copy.faults = () => undefined
@@ -157,7 +157,7 @@ export class RestoreCheck {
   }
 
   async #compareRecords(
-    { facts }: TopicBackup,
+    { facts: topicInfo }: TopicBackup,
     { name, partitions }: RestoredTopic,
     reported: readonly NotRestored[],
   ): Promise<readonly Violation[]> {
@@ -165,11 +165,11 @@ export class RestoreCheck {
     const aborted = reported.find(({ kind }) => kind === 'transactions')?.names ?? []
     for (const isolation of ['uncommitted', 'committed'] as const) {
       const [original, copy] = [
-        await this.#read(facts.name, isolation),
+        await this.#read(topicInfo.name, isolation),
         await this.#read(name, isolation),
       ]
       // Queried after the read, because retention may have advanced the log start meanwhile.
-      const starts = await this.#client.admin.listOffsets(facts.name, { type: 'earliest' })
+      const starts = await this.#client.admin.listOffsets(topicInfo.name, { type: 'earliest' })
       for (const [partition, { end }] of partitions.entries()) {
         const start = starts[partition]?.offset ?? 0
         const within = (records: readonly SeenRecord[]): readonly string[] =>
@@ -178,10 +178,10 @@ export class RestoreCheck {
               ? [one.text]
               : [],
           )
-        const [wanted, found] = [new Set(within(original)), new Set(within(copy))]
+        const [expected, found] = [new Set(within(original)), new Set(within(copy))]
         const mayLack = isolation === 'committed' && aborted.includes(`${name}-${partition}`)
-        const extra = [...found].find((text) => !wanted.has(text))
-        const lacking = mayLack ? undefined : [...wanted].find((text) => !found.has(text))
+        const extra = [...found].find((text) => !expected.has(text))
+        const lacking = mayLack ? undefined : [...expected].find((text) => !found.has(text))
         if (extra === undefined && lacking === undefined) continue
         const message = `${name}-${partition} ${extra === undefined ? 'lacks' : 'adds'} ${extra ?? lacking ?? ''}`
         violations.push({ rule: isolation === 'committed' ? 'B2' : 'B1', message })

@@ -8,8 +8,8 @@ import { type ClusterShape, clusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
 import { storeFaultKinds } from '../sim-object-store.ts'
 import { transactionsShape } from '../transactions/run-transactions-seed.ts'
-import { type TransactionPlan, TransactionWork } from '../transactions/transaction-work.ts'
-import { type StorePlan, TieredWork } from './tiered-work.ts'
+import { type TransactionPlan, TransactionWorkload } from '../transactions/transaction-work.ts'
+import { type StorePlan, TieredWorkload } from './tiered-work.ts'
 
 interface TieredShape extends ClusterShape {
   readonly store: StorePlan
@@ -19,15 +19,19 @@ interface TieredShape extends ClusterShape {
 export const runTieredSeed = clusterScenario({
   name: 'tiered',
   shapeOf: tieredShape,
-  guests: (context, { store, transactions }) =>
-    new TieredWork(context, store, transactions && new TransactionWork(context, transactions)),
+  scenarioWorkload: (context, { store, transactions }) =>
+    new TieredWorkload(
+      context,
+      store,
+      transactions && new TransactionWorkload(context, transactions),
+    ),
 })
 
 function tieredShape(random: Random): TieredShape {
-  const own = random.fork('tiered')
-  const between = (low: number, high: number): string => String(low + own.below(high - low))
-  const shape = own.chance(1 / 3) ? transactionsShape(random) : plainShape(random)
-  const faultKinds = storeFaultKinds.filter(() => own.chance(0.6))
+  const stream = random.fork('tiered')
+  const between = (low: number, high: number): string => String(low + stream.below(high - low))
+  const shape = stream.chance(1 / 3) ? transactionsShape(random) : uncompactedShape(random)
+  const faultKinds = storeFaultKinds.filter(() => stream.chance(0.6))
   return {
     ...shape,
     settings: {
@@ -37,7 +41,7 @@ function tieredShape(random: Random): TieredShape {
       'remote.log.manager.task.interval.ms': between(50, 400),
       'remote.log.upload.interval.ms': between(100, 1500),
       'remote.log.object.bytes': between(1024, 40_000),
-      'remote.log.cache.bytes': own.chance(0.3) ? '100000' : '10000000',
+      'remote.log.cache.bytes': stream.chance(0.3) ? '100000' : '10000000',
       'remote.log.request.timeout.ms': between(500, 2500),
       'log.retention.check.interval.ms': '200',
     },
@@ -47,19 +51,19 @@ function tieredShape(random: Random): TieredShape {
       'segment.ms': between(100, 1000),
       // Never above the total retention, which would be rejected.
       'local.retention.ms': between(0, 500),
-      'local.retention.bytes': own.chance(0.5) ? '0' : '-2',
+      'local.retention.bytes': stream.chance(0.5) ? '0' : '-2',
     },
     store: {
       faultKinds: faultKinds.length === 0 ? ['refused'] : faultKinds,
-      faultChance: [0, 0.03, 0.1, 0.25][own.below(4)] ?? 0,
-      hasOutages: own.chance(0.5),
-      isRestored: own.chance(0.7),
+      faultChance: [0, 0.03, 0.1, 0.25][stream.below(4)] ?? 0,
+      hasOutages: stream.chance(0.5),
+      isRestored: stream.chance(0.7),
     },
   }
 }
 
 /** Disables compaction, because compacted topics are not tiered. */
-function plainShape(random: Random): ClusterShape {
+function uncompactedShape(random: Random): ClusterShape {
   const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } = clusterShape(random)
   delete shape.compaction
   return shape

@@ -10,12 +10,12 @@ import { ClusterClient } from '../../engine/client/client.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { partitionsOf } from '../cluster/final-state.ts'
-import { type Guests } from '../cluster/guests.ts'
+import { type ScenarioWorkload } from '../cluster/guests.ts'
 import { topicsOf, type WorkloadContext } from '../cluster/start-workload.ts'
-import { ConsumerWork, type WorkTopic } from '../cluster/workload.ts'
+import { WorkloadConsumer, type WorkloadTopic } from '../cluster/workload.ts'
 import { type StoreFaultKind, type StoreRequest } from '../sim-object-store.ts'
 import { wrapRequests } from '../wrap-requests.ts'
-import { BucketRules } from './bucket-rules.ts'
+import { BucketChecker } from './bucket-rules.ts'
 import { RestoreCheck } from './restore-check.ts'
 
 /** The object store faults of one seed. */
@@ -29,38 +29,38 @@ export interface StorePlan {
   readonly isRestored: boolean
 }
 
-const lookMs = 20
-const readerStayMsMax = 2500
+const inspectMs = 20
+const readerLifetimeMsMax = 2500
 const outageMsMax = 2500
 /** Mean interval between copies of the bucket. The last copy is restored. */
 const backupEveryMs = 3000
 
-export class TieredWork implements Guests {
-  readonly topics: readonly WorkTopic[]
+export class TieredWorkload implements ScenarioWorkload {
+  readonly topics: readonly WorkloadTopic[]
   readonly #context: WorkloadContext
   readonly #plan: StorePlan
-  readonly #inner: Guests | undefined
-  readonly #rules: BucketRules
+  readonly #inner: ScenarioWorkload | undefined
+  readonly #checker: BucketChecker
   readonly #random: Random
   readonly #client: ClusterClient
   readonly #restore: RestoreCheck | undefined
   readonly #running: Promise<unknown>[] = []
-  #reader: ConsumerWork | undefined
+  #reader: WorkloadConsumer | undefined
   /** The consumer that started after the faults, and reads to the end. */
-  #lastReader: ConsumerWork | undefined
+  #lastReader: WorkloadConsumer | undefined
   #outage: { readonly untilMs: number; readonly host: string | undefined } | undefined
   #phase: 'faults' | 'finishing' | 'closed' = 'faults'
 
-  constructor(context: WorkloadContext, plan: StorePlan, inner: Guests | undefined) {
+  constructor(context: WorkloadContext, plan: StorePlan, inner: ScenarioWorkload | undefined) {
     const { cluster } = context
     this.#context = context
     this.#plan = plan
     this.#inner = inner
     this.topics = inner?.topics ?? []
     this.#random = cluster.scheduler.random.fork('store-faults')
-    this.#rules = new BucketRules(cluster.objectStore)
+    this.#checker = new BucketChecker(cluster.objectStore)
     cluster.objectStore.onChange = (key, bytes) => {
-      this.#rules.changed(key, bytes === undefined)
+      this.#checker.changed(key, bytes === undefined)
       if (key.endsWith('.records'))
         context.count(bytes === undefined ? 'objects removed' : 'objects')
     }
@@ -69,7 +69,7 @@ export class TieredWork implements Guests {
     const transport = wrapRequests(ports.transport, (channel) => async (api, request, how) => {
       const outcome = await channel.request(api, request, how)
       if (api === 'fetch' && outcome.ok && context.shape.rot === undefined)
-        this.#rules.fetched(outcome.value as FetchResponse)
+        this.#checker.fetched(outcome.value as FetchResponse)
       return outcome
     })
     this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, requestTimeoutMs: 3000 })
@@ -79,7 +79,7 @@ export class TieredWork implements Guests {
   start(): void {
     this.#context.cluster.objectStore.faults = (request) => this.#faultOf(request)
     this.#inner?.start()
-    this.#running.push(this.#watch(), this.#readAgainAndAgain())
+    this.#running.push(this.#monitorLoop(), this.#readRepeatedly())
   }
 
   finish(): void {
@@ -87,21 +87,21 @@ export class TieredWork implements Guests {
     this.#inner?.finish()
   }
 
-  missing(): string | undefined {
+  pendingWork(): string | undefined {
     // After a violation, do not wait for convergence, which may never happen.
-    if (this.#rules.violations.length > 0) return undefined
-    return this.#inner?.missing() ?? this.#unfinished()
+    if (this.#checker.violations.length > 0) return undefined
+    return this.#inner?.pendingWork() ?? this.#unfinished()
   }
 
   async close(): Promise<readonly Violation[]> {
     this.#phase = 'closed'
     await this.#reader?.close()
     await Promise.all(this.#running)
-    const { violations } = this.#rules
-    const ofInner = violations.length > 0 ? [] : ((await this.#inner?.close()) ?? [])
-    const ofRestore = violations.length > 0 ? [] : ((await this.#restore?.check()) ?? [])
+    const { violations } = this.#checker
+    const innerViolations = violations.length > 0 ? [] : ((await this.#inner?.close()) ?? [])
+    const restoreViolations = violations.length > 0 ? [] : ((await this.#restore?.check()) ?? [])
     await this.#client.close()
-    return [...violations, ...ofInner, ...ofRestore]
+    return [...violations, ...innerViolations, ...restoreViolations]
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -114,53 +114,54 @@ export class TieredWork implements Guests {
     if (this.#phase !== 'faults') return undefined
     const { faultKinds, faultChance } = this.#plan
     const outage = this.#outage
-    const isOut =
+    const isInOutage =
       outage !== undefined &&
       cluster.scheduler.nowMs() < outage.untilMs &&
       (outage.host ?? from) === from
-    if (!isOut && !this.#random.chance(faultChance)) return undefined
+    if (!isInOutage && !this.#random.chance(faultChance)) return undefined
     count('store faults')
     return faultKinds[this.#random.below(faultKinds.length)]
   }
 
   /** Periodically inspects all replicas, starts outages, and copies the bucket. */
-  async #watch(): Promise<void> {
+  async #monitorLoop(): Promise<void> {
     const { cluster } = this.#context
     const random = this.#random.fork('outages')
     const backups = this.#random.fork('backups')
     while (this.#phase !== 'closed') {
-      this.#lookAtReplicas()
-      if (backups.chance(lookMs / backupEveryMs)) this.#restore?.takeBackup()
-      if (this.#plan.hasOutages && random.chance(lookMs / (2 * outageMsMax))) {
+      this.#inspectReplicas()
+      if (backups.chance(inspectMs / backupEveryMs)) this.#restore?.takeBackup()
+      if (this.#plan.hasOutages && random.chance(inspectMs / (2 * outageMsMax))) {
         const host = cluster.nodes[random.below(2 * cluster.nodes.length)]?.host
         this.#outage = { untilMs: cluster.scheduler.nowMs() + random.next() * outageMsMax, host }
       }
-      await sleep(cluster.clock, lookMs)
+      await sleep(cluster.clock, inspectMs)
     }
   }
 
-  #lookAtReplicas(): void {
-    const { cluster, watch } = this.#context
-    const image = watch.image()
+  #inspectReplicas(): void {
+    const { cluster, monitor } = this.#context
+    const image = monitor.image()
     if (image === undefined) return
     for (const node of cluster.nodes)
       for (const hosted of cluster.partsOf(node)?.hosted() ?? [])
-        if (isRemoteStorageEnabled(image, hosted.topicName)) this.#rules.lookAt(node.host, hosted)
+        if (isRemoteStorageEnabled(image, hosted.topicName))
+          this.#checker.inspect(node.host, hosted)
   }
 
-  async #readAgainAndAgain(): Promise<void> {
-    const { cluster, shape, history, watch } = this.#context
+  async #readRepeatedly(): Promise<void> {
+    const { cluster, shape, history, monitor } = this.#context
     const random = this.#random.fork('readers')
     const parts = {
       topics: topicsOf(shape),
       clock: cluster.clock,
       isCompacted: false,
-      isBulky: false,
+      hasLargeValues: false,
       record: history.observe.bind(history),
-      highWatermarkOf: watch.highWatermarkOf.bind(watch),
+      highWatermarkOf: monitor.highWatermarkOf.bind(monitor),
     }
     for (let count = 0; this.#phase !== 'closed'; count++) {
-      const reader = new ConsumerWork(parts, `again-${count}`, this.#client)
+      const reader = new WorkloadConsumer(parts, `again-${count}`, this.#client)
       this.#reader = reader
       const reading = Promise.all(parts.topics.map(async ({ name }) => reader.run(name)))
       if (this.#phase === 'finishing') {
@@ -168,29 +169,29 @@ export class TieredWork implements Guests {
         await reading
         return
       }
-      await sleep(cluster.clock, random.next() * readerStayMsMax)
+      await sleep(cluster.clock, random.next() * readerLifetimeMsMax)
       await reader.close()
       await reading
     }
   }
 
   #unfinished(): string | undefined {
-    const { cluster, watch, history, shape } = this.#context
-    const image = watch.image()
+    const { cluster, monitor, history, shape } = this.#context
+    const image = monitor.image()
     if (image === undefined || cluster.objectStore.pendingCount > 0)
       return 'the object store has requests in flight'
     for (const { topic, topicId, partition } of partitionsOf(image)) {
       if (!isRemoteStorageEnabled(image, topic)) continue
       const name = `${topic}-${partition}`
-      const end = watch.highWatermarkOf(topic, partition)
-      const stored = this.#rules.endOf(`${topicId}/${partition}`)
+      const end = monitor.highWatermarkOf(topic, partition)
+      const stored = this.#checker.endOf(`${topicId}/${partition}`)
       if (stored < end) return `O4: ${name} is uploaded to ${stored} of ${end}`
       const read = Math.max(this.#lastReader?.position(name) ?? 0, history.deletedTo(name))
       const isRead = read >= end || !topicsOf(shape).some((own) => own.name === topic)
       if (!isRead) return `${name} has been reread to ${read} of ${end}`
     }
     const ids = new Set<string>(image.topics.keys())
-    const litter = this.#rules.litter((topicId) => ids.has(topicId))
-    return litter === undefined ? undefined : `O4: no manifest references ${litter}`
+    const orphan = this.#checker.findOrphan((topicId) => ids.has(topicId))
+    return orphan === undefined ? undefined : `O4: no manifest references ${orphan}`
   }
 }

@@ -10,7 +10,12 @@ import { serde } from '../../engine/client/serde.ts'
 import { type Transaction } from '../../engine/client/transaction.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { expected, type Incarnation, TransactionalClient, type WriterContext } from './writer.ts'
+import {
+  assertSdkError,
+  type Incarnation,
+  TransactionalClient,
+  type WriterContext,
+} from './writer.ts'
 
 const handlerErrorShare = 0.02
 
@@ -25,16 +30,16 @@ export class Copier {
   readonly #stop = new AbortController()
   #count = 0
 
-  constructor(context: WriterContext, who: Incarnation) {
+  constructor(context: WriterContext, identity: Incarnation) {
     this.#context = context
-    this.#name = who.name
-    this.#random = who.random
-    this.#client = new TransactionalClient(context, who)
+    this.#name = identity.name
+    this.#random = identity.random
+    this.#client = new TransactionalClient(context, identity)
     this.#consumer = this.#client.client.consumer({
       group: 'copiers',
       from: 'beginning',
       rebalanceTimeoutMs: 1000,
-      requestTimeoutMs: 1000 + who.random.below(2000),
+      requestTimeoutMs: 1000 + identity.random.below(2000),
     })
   }
 
@@ -50,10 +55,10 @@ export class Copier {
       try {
         await (hasOwnLoop ? this.#copyBatches(signal) : this.#copyAll(signal))
       } catch (cause) {
-        if (!this.#client.survives(cause)) this.stop()
+        if (!this.#client.shouldContinue(cause)) this.stop()
         await sleep(this.#client.clock, 50, signal)
       }
-    await this.#consumer.close().catch(expected)
+    await this.#consumer.close().catch(assertSdkError)
     await this.#client.close()
   }
 
@@ -116,8 +121,8 @@ export class Copier {
   }
 
   #nameOf(transaction: Transaction): string {
-    const known = this.#names.get(transaction)
-    if (known !== undefined) return known
+    const existing = this.#names.get(transaction)
+    if (existing !== undefined) return existing
     const name = `${this.#name}.${this.#count++}`
     this.#names.set(transaction, name)
     return name

@@ -3,9 +3,9 @@
  * transactions and a consumer group copies their records exactly once.
  */
 import { type Random } from '../../base/random.ts'
-import { keepingShape, type ClusterShape } from '../cluster/cluster-shape.ts'
+import { shapeWithoutDeletion, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
-import { type TransactionPlan, TransactionWork } from './transaction-work.ts'
+import { type TransactionPlan, TransactionWorkload } from './transaction-work.ts'
 
 export interface TransactionsShape extends ClusterShape {
   readonly transactions: TransactionPlan
@@ -14,32 +14,32 @@ export interface TransactionsShape extends ClusterShape {
 export const runTransactionsSeed = clusterScenario({
   name: 'transactions',
   shapeOf: transactionsShape,
-  guests: (context, shape) => new TransactionWork(context, shape.transactions),
+  scenarioWorkload: (context, shape) => new TransactionWorkload(context, shape.transactions),
 })
 
 /** Timeouts and sessions are short, so that they expire during a run. */
 export function transactionsShape(random: Random): TransactionsShape {
-  const shape = keepingShape(random)
-  const own = random.fork('transactions')
-  const sessionTimeoutMs = 500 + own.below(2000)
+  const shape = shapeWithoutDeletion(random)
+  const stream = random.fork('transactions')
+  const sessionTimeoutMs = 500 + stream.below(2000)
   return {
     ...shape,
     settings: {
       ...shape.settings,
       'offsets.topic.num.partitions': '1',
-      'transaction.state.log.num.partitions': String(1 + own.below(2)),
+      'transaction.state.log.num.partitions': String(1 + stream.below(2)),
       'group.consumer.session.timeout.ms': String(sessionTimeoutMs),
-      'group.consumer.heartbeat.interval.ms': String(50 + own.below(sessionTimeoutMs / 3)),
+      'group.consumer.heartbeat.interval.ms': String(50 + stream.below(sessionTimeoutMs / 3)),
     },
     partitionCounts: [],
     producerCount: 0,
     transactions: {
-      ledger: { name: 'ledger', partitionCount: 1 + own.below(3) },
-      copies: { name: 'copies', partitionCount: 1 + own.below(2) },
-      writerCount: 1 + own.below(3),
-      copierCount: 1 + own.below(2),
-      transactionTimeoutMs: 500 + own.below(2500),
-      stayMsMax: 1000 + own.below(4000),
+      ledger: { name: 'ledger', partitionCount: 1 + stream.below(3) },
+      copies: { name: 'copies', partitionCount: 1 + stream.below(2) },
+      writerCount: 1 + stream.below(3),
+      copierCount: 1 + stream.below(2),
+      transactionTimeoutMs: 500 + stream.below(2500),
+      lifetimeMsMax: 1000 + stream.below(4000),
     },
   }
 }

@@ -5,36 +5,36 @@ import { type ProduceRequest, type ProduceResponse } from '../../core/api/produc
 import { claimOf } from '../../core/replica/producer-state.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Transport } from '../../engine/ports/transport.ts'
-import { type ProducerName, type TransactionEvent } from '../checker/transaction-rules.ts'
-import { type ClusterWatch } from '../cluster/cluster-watch.ts'
+import { type ProducerIncarnation, type TransactionEvent } from '../checker/transaction-rules.ts'
+import { type ClusterMonitor } from '../cluster/cluster-watch.ts'
 import { wrapRequests } from '../wrap-requests.ts'
 
 /** Where the recorder sends its events, and where it reads the high watermarks. */
-export interface TransactionTap {
+export interface TransactionRecorder {
   readonly record: (event: TransactionEvent) => void
-  readonly watch: ClusterWatch
+  readonly monitor: ClusterMonitor
 }
 
-type Grant = Omit<Extract<TransactionEvent, { type: 'acted' }>, 'type' | 'sentAtMs' | 'what'>
+type Acceptance = Omit<Extract<TransactionEvent, { type: 'acted' }>, 'type' | 'sentAtMs' | 'api'>
 
 /** Wraps a transport, so that each accepted request of a transactional producer is recorded. */
-export function tapped(
+export function withTransactionRecorder(
   transport: Transport,
   clock: Clock,
-  { record, watch }: TransactionTap,
+  { record, monitor }: TransactionRecorder,
 ): Transport {
   return wrapRequests(transport, (channel) => async (api, request, how) => {
     const sentAtMs = clock.nowMs()
     // Parses the request before it is sent, because its buffers are reused.
-    const grantsIn = grantReaderOf(api, request)
+    const acceptancesIn = responseReaderOf(api, request)
     const outcome = await channel.request(api, request, how)
     if (!outcome.ok) return outcome
-    for (const grant of grantsIn(outcome.value))
-      record({ type: 'acted', sentAtMs, what: api, ...grant })
+    for (const acceptance of acceptancesIn(outcome.value))
+      record({ type: 'acted', sentAtMs, api, ...acceptance })
     if (api === 'init-producer-id') {
       const { transactionalId, incarnationId = '' } = request as Apis['init-producer-id']['request']
       const identity = outcome.value as Apis['init-producer-id']['response']
-      const when = { atMs: clock.nowMs(), highWatermarks: watch.highWatermarks() }
+      const when = { atMs: clock.nowMs(), highWatermarks: monitor.highWatermarks() }
       if (transactionalId !== undefined)
         record({ type: 'began', ...when, transactionalId, incarnationId, ...identity })
     }
@@ -45,19 +45,19 @@ export function tapped(
 /**
  * Returns a function that extracts the acceptances from a request's response. A write has one per accepted partition.
  */
-function grantReaderOf(
+function responseReaderOf(
   api: ApiName,
   request: Apis[ApiName]['request'],
-): (response: unknown) => readonly Grant[] {
+): (response: unknown) => readonly Acceptance[] {
   if (api === 'produce') return writeReaderOf(request as ProduceRequest)
   const producer = producerOf(api, request)
-  return (response) => (producer !== undefined && isGranted(response) ? [producer] : [])
+  return (response) => (producer !== undefined && isAccepted(response) ? [producer] : [])
 }
 
 function writeReaderOf({
   transactionalId,
   partitions,
-}: ProduceRequest): (response: unknown) => readonly Grant[] {
+}: ProduceRequest): (response: unknown) => readonly Acceptance[] {
   if (transactionalId === undefined) return () => []
   const claims = partitions.map(({ records }) => claimOf(records))
   return (response) =>
@@ -71,19 +71,22 @@ function writeReaderOf({
 }
 
 /** Returns the producer of a transactional offset commit or of an EndTxn, and undefined for other requests. */
-function producerOf(api: ApiName, request: Apis[ApiName]['request']): ProducerName | undefined {
+function producerOf(
+  api: ApiName,
+  request: Apis[ApiName]['request'],
+): ProducerIncarnation | undefined {
   if (api === 'end-transaction') return nameOf(request as Apis[typeof api]['request'])
   if (api !== 'commit-offsets') return undefined
   const { transaction } = request as Apis[typeof api]['request']
   return transaction && nameOf(transaction)
 }
 
-function nameOf({ transactionalId, producerId: id, producerEpoch: epoch }: ProducerName) {
+function nameOf({ transactionalId, producerId: id, producerEpoch: epoch }: ProducerIncarnation) {
   return { transactionalId, producerId: id, producerEpoch: epoch }
 }
 
 /** A response with per-partition results may have rejected every partition. */
-function isGranted(response: unknown): boolean {
+function isAccepted(response: unknown): boolean {
   const { partitions } = response as {
     readonly partitions?: readonly { readonly error?: unknown }[]
   }

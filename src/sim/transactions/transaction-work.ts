@@ -9,24 +9,24 @@ import { ClusterClient } from '../../engine/client/client.ts'
 import { type Producer } from '../../engine/client/producer.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type HistoryEvent, type SeenRecord, type Violation } from '../checker/history.ts'
-import { TransactionRules } from '../checker/transaction-rules.ts'
+import { TransactionChecker } from '../checker/transaction-rules.ts'
 import { checkFinalState, partitionsOf } from '../cluster/final-state.ts'
-import { type Guests } from '../cluster/guests.ts'
+import { type ScenarioWorkload } from '../cluster/guests.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
-import { ConsumerWork, type WorkTopic } from '../cluster/workload.ts'
+import { WorkloadConsumer, type WorkloadTopic } from '../cluster/workload.ts'
 import { type SimMachine } from '../sim-machine.ts'
 import { Copier } from './copier.ts'
-import { expected, type Incarnation, Writer, type WriterContext } from './writer.ts'
+import { assertSdkError, type Incarnation, Writer, type WriterContext } from './writer.ts'
 
 /** The configuration of a seed's transactions. */
 export interface TransactionPlan {
-  readonly ledger: WorkTopic
-  readonly copies: WorkTopic
+  readonly ledger: WorkloadTopic
+  readonly copies: WorkloadTopic
   readonly writerCount: number
   readonly copierCount: number
   readonly transactionTimeoutMs: number
   /** Maximum time until an incarnation is replaced, in ms. */
-  readonly stayMsMax: number
+  readonly lifetimeMsMax: number
 }
 
 /** A writer or a copier. */
@@ -41,92 +41,92 @@ interface RunningWorker {
   readonly ended: Promise<void>
 }
 
-type WorkerFactory = (who: Incarnation) => SimWorker
+type WorkerFactory = (identity: Incarnation) => SimWorker
 
-const lookAgainMs = 50
-const endings = ['leave', 'kill', 'kill', 'stall', 'zombie'] as const
+const pollMs = 50
+const faults = ['leave', 'kill', 'kill', 'stall', 'zombie'] as const
 /** Separates a copied value from the name of the transaction that copied it. */
 const copySeparator = ' by '
 
-export class TransactionWork implements Guests {
-  readonly topics: readonly WorkTopic[]
+export class TransactionWorkload implements ScenarioWorkload {
+  readonly topics: readonly WorkloadTopic[]
   readonly #context: WorkloadContext
   readonly #plan: TransactionPlan
   readonly #writerContext: WriterContext
-  readonly #rules = new TransactionRules()
+  readonly #checker = new TransactionChecker()
   readonly #counts = new Map<string, number>()
   readonly #client: ClusterClient
-  readonly #reader: ConsumerWork
-  readonly #lastReader: ConsumerWork
+  readonly #reader: WorkloadConsumer
+  readonly #finalReader: WorkloadConsumer
   /** The records of the final read, by partition. */
-  readonly #last = new Map<string, SeenRecord[]>()
+  readonly #finalRecords = new Map<string, SeenRecord[]>()
   readonly #seen = new Set<string>()
   readonly #copied = new Set<string>()
   readonly #running: Promise<unknown>[] = []
   #isFinishing = false
-  #missing: string | undefined = 'transactions are still running'
+  #pendingWork: string | undefined = 'transactions are still running'
   #failure: { readonly cause: unknown } | undefined
 
   constructor(context: WorkloadContext, plan: TransactionPlan) {
-    const { cluster, watch } = context
+    const { cluster, monitor } = context
     this.#context = context
     this.#plan = plan
     this.topics = [plan.ledger, plan.copies]
     const record: WriterContext['record'] = (event) => {
       if (event.type === 'ended') this.#count(event.outcome)
-      this.#rules.observe(event)
+      this.#checker.observe(event)
     }
     const { ledger, copies, transactionTimeoutMs } = plan
-    this.#writerContext = { cluster, ledger, copies, transactionTimeoutMs, record, watch }
+    this.#writerContext = { cluster, ledger, copies, transactionTimeoutMs, record, monitor }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
     this.#reader = this.#newReader((partition, records) => {
-      this.#rules.observe({ type: 'got', partition, records })
+      this.#checker.observe({ type: 'got', partition, records })
       for (const { value } of records) {
         this.#seen.add(value)
         const at = value.indexOf(copySeparator)
         if (at > 0) this.#copied.add(value.slice(0, at))
       }
     })
-    this.#lastReader = this.#newReader((partition, records) => {
-      this.#last.set(partition, [...(this.#last.get(partition) ?? []), ...records])
+    this.#finalReader = this.#newReader((partition, records) => {
+      this.#finalRecords.set(partition, [...(this.#finalRecords.get(partition) ?? []), ...records])
     })
   }
 
   start(): void {
     const { writerCount, copierCount } = this.#plan
-    this.#begin(this.#reader)
-    const writers = this.#runSlots('writer', writerCount, (who) => {
-      return new Writer(this.#writerContext, who)
+    this.#startReader(this.#reader)
+    const writers = this.#runSlots('writer', writerCount, (identity) => {
+      return new Writer(this.#writerContext, identity)
     })
-    const copiers = this.#runSlots('copier', copierCount, (who) => {
-      return new Copier(this.#writerContext, who)
+    const copiers = this.#runSlots('copier', copierCount, (identity) => {
+      return new Copier(this.#writerContext, identity)
     })
-    this.#spawn(this.#bringToEnd(writers, copiers))
+    this.#spawn(this.#drain(writers, copiers))
   }
 
   finish(): void {
     this.#isFinishing = true
   }
 
-  missing(): string | undefined {
+  pendingWork(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
-    return this.#missing
+    return this.#pendingWork
   }
 
   async close(): Promise<readonly Violation[]> {
-    const { cluster, watch } = this.#context
-    await Promise.all([this.#reader.close(), this.#lastReader.close()])
+    const { cluster, monitor } = this.#context
+    await Promise.all([this.#reader.close(), this.#finalReader.close()])
     await Promise.all(this.#running)
     await this.#client.close()
-    for (const [partition, records] of this.#last)
-      this.#rules.observe({ type: 'read-at-last', partition, records })
-    const partitions = partitionsOf(watch.image()).filter(({ topic }) =>
+    for (const [partition, records] of this.#finalRecords)
+      this.#checker.observe({ type: 'read-at-last', partition, records })
+    const partitions = partitionsOf(monitor.image()).filter(({ topic }) =>
       this.topics.some(({ name }) => name === topic),
     )
     const context = { cluster, partitions, compaction: undefined }
     const differences = await checkFinalState(context, () => undefined)
-    return [...differences, ...this.#rules.finish(new Set(namesOf(this.#plan.ledger)))]
+    return [...differences, ...this.#checker.finish(new Set(namesOf(this.#plan.ledger)))]
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -141,18 +141,18 @@ export class TransactionWork implements Guests {
   ): Promise<readonly RunningWorker[]> {
     const slots = Array.from({ length: count }, async (_, index) => {
       const transactionalId = `${kind}-${index}`
-      return this.#fill(transactionalId, createWorker)
+      return this.#runSlot(transactionalId, createWorker)
     })
     return (await Promise.all(slots)).flat()
   }
 
-  async #fill(
+  async #runSlot(
     transactionalId: string,
     createWorker: WorkerFactory,
   ): Promise<readonly RunningWorker[]> {
     const { clock, scheduler } = this.#context.cluster
     const random = scheduler.random.fork(transactionalId)
-    const { stayMsMax, transactionTimeoutMs } = this.#plan
+    const { lifetimeMsMax, transactionTimeoutMs } = this.#plan
     const older: RunningWorker[] = []
     let newest = 0
     for (let count = 0; ; count++) {
@@ -163,16 +163,16 @@ export class TransactionWork implements Guests {
       const ended = worker.run()
       this.#spawn(ended)
       const running = { worker, ended }
-      await sleep(clock, random.next() * stayMsMax)
+      await sleep(clock, random.next() * lifetimeMsMax)
       if (this.#isFinishing) {
         for (const { worker: old } of older) old.stop()
         return [...older, running]
       }
-      const ending = endings[random.below(endings.length)] ?? 'leave'
-      this.#count(`${ending} in transactions`)
-      if (ending === 'kill') worker.machine.kill()
-      else if (ending === 'zombie') older.push(running)
-      else if (ending === 'leave') {
+      const fault = faults[random.below(faults.length)] ?? 'leave'
+      this.#count(`${fault} in transactions`)
+      if (fault === 'kill') worker.machine.kill()
+      else if (fault === 'zombie') older.push(running)
+      else if (fault === 'leave') {
         worker.stop()
         older.push(running)
       } else {
@@ -185,30 +185,32 @@ export class TransactionWork implements Guests {
     }
   }
 
-  async #bringToEnd(
+  async #drain(
     writers: Promise<readonly RunningWorker[]>,
     copiers: Promise<readonly RunningWorker[]>,
   ): Promise<void> {
     const { ledger, copies } = this.#plan
-    this.#missing = 'writers have not ended'
+    this.#pendingWork = 'writers have not ended'
     await ended(await writers)
     const producer = this.#client.producer({ deliveryTimeoutMs: 3000, requestTimeoutMs: 1000 })
-    this.#missing = `${ledger.name} has not been read to its end`
-    await this.#allSeen(await endOf(ledger, producer))
-    this.#missing = `${ledger.name} has not been copied to its end`
+    this.#pendingWork = `${ledger.name} has not been read to its end`
+    await this.#allSeen(await writeEndRecords(ledger, producer))
+    this.#pendingWork = `${ledger.name} has not been copied to its end`
     await this.#until(() => this.#isCopied())
-    this.#missing = 'copiers have not ended'
+    this.#pendingWork = 'copiers have not ended'
     await ended(await copiers)
-    this.#missing = `${copies.name} has not been read to its end`
-    const ends = await endOf(copies, producer)
+    this.#pendingWork = `${copies.name} has not been read to its end`
+    const ends = await writeEndRecords(copies, producer)
     await this.#allSeen(ends)
-    this.#missing = 'the final read is incomplete'
-    this.#begin(this.#lastReader)
+    this.#pendingWork = 'the final read is incomplete'
+    this.#startReader(this.#finalReader)
     await this.#until(() => {
-      const lastValues = new Set([...this.#last.values()].map((records) => records.at(-1)?.value))
+      const lastValues = new Set(
+        [...this.#finalRecords.values()].map((records) => records.at(-1)?.value),
+      )
       return ends.every((value) => lastValues.has(value)) && this.#isLedgerRead()
     })
-    this.#missing = undefined
+    this.#pendingWork = undefined
   }
 
   #isCopied(): boolean {
@@ -219,7 +221,7 @@ export class TransactionWork implements Guests {
 
   #isLedgerRead(): boolean {
     return namesOf(this.#plan.ledger).every((partition) => {
-      return this.#reader.position(partition) === this.#lastReader.position(partition)
+      return this.#reader.position(partition) === this.#finalReader.position(partition)
     })
   }
 
@@ -227,27 +229,29 @@ export class TransactionWork implements Guests {
     await this.#until(() => values.every((value) => this.#seen.has(value)))
   }
 
-  async #until(isSo: () => boolean): Promise<void> {
-    while (!isSo()) await sleep(this.#context.cluster.clock, lookAgainMs)
+  async #until(condition: () => boolean): Promise<void> {
+    while (!condition()) await sleep(this.#context.cluster.clock, pollMs)
   }
 
-  #newReader(got: (partition: string, records: readonly SeenRecord[]) => void): ConsumerWork {
-    const { cluster, watch } = this.#context
+  #newReader(
+    onRecords: (partition: string, records: readonly SeenRecord[]) => void,
+  ): WorkloadConsumer {
+    const { cluster, monitor } = this.#context
     const parts = {
       topics: this.topics,
       clock: cluster.clock,
       isCompacted: false,
-      isBulky: false,
+      hasLargeValues: false,
       record: (event: HistoryEvent) => {
-        if (event.type === 'polled') got(event.partition, event.records)
+        if (event.type === 'polled') onRecords(event.partition, event.records)
       },
       highWatermarkOf: (topic: string, partition: number) =>
-        watch.highWatermarkOf(topic, partition),
+        monitor.highWatermarkOf(topic, partition),
     }
-    return new ConsumerWork(parts, 'committed', this.#client)
+    return new WorkloadConsumer(parts, 'committed', this.#client)
   }
 
-  #begin(reader: ConsumerWork): void {
+  #startReader(reader: WorkloadConsumer): void {
     for (const { name } of this.topics) this.#spawn(reader.run(name))
   }
 
@@ -269,25 +273,25 @@ async function ended(running: readonly RunningWorker[]): Promise<void> {
 }
 
 /** Appends a sentinel record to each partition, and returns their values. */
-async function endOf(
-  { name, partitionCount }: WorkTopic,
+async function writeEndRecords(
+  { name, partitionCount }: WorkloadTopic,
   producer: Producer,
 ): Promise<readonly string[]> {
   const partitions = Array.from({ length: partitionCount }, (_, partition) => partition)
   return Promise.all(
     partitions.map(async (partition) => {
-      for (let tryCount = 0; ; tryCount++)
+      for (let attempt = 0; ; attempt++)
         try {
-          const value = `the end of ${name}-${partition}, ${tryCount}`
+          const value = `the end of ${name}-${partition}, ${attempt}`
           await producer.send(name, { value, partition })
           return value
         } catch (cause) {
-          expected(cause)
+          assertSdkError(cause)
         }
     }),
   )
 }
 
-function namesOf({ name, partitionCount }: WorkTopic): readonly string[] {
+function namesOf({ name, partitionCount }: WorkloadTopic): readonly string[] {
   return Array.from({ length: partitionCount }, (_, index) => `${name}-${index}`)
 }

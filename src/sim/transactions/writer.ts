@@ -12,18 +12,18 @@ import { type Transaction } from '../../engine/client/transaction.ts'
 import { isFencedPermanently } from '../../engine/client/transactional-identity.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
-import { type WorkTopic } from '../cluster/workload.ts'
+import { type WorkloadTopic } from '../cluster/workload.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type SimMachine } from '../sim-machine.ts'
-import { tapped, type TransactionTap } from './transaction-tap.ts'
+import { withTransactionRecorder, type TransactionRecorder } from './transaction-tap.ts'
 
 /** Shared by all writers and copiers. */
-export interface WriterContext extends TransactionTap {
+export interface WriterContext extends TransactionRecorder {
   readonly cluster: SimCluster
   /** The topic that writers write to. */
-  readonly ledger: WorkTopic
+  readonly ledger: WorkloadTopic
   /** The topic that copiers copy the ledger to. */
-  readonly copies: WorkTopic
+  readonly copies: WorkloadTopic
   readonly transactionTimeoutMs: number
 }
 
@@ -55,12 +55,12 @@ export class TransactionalClient {
   readonly #isNewest: () => boolean
   #fencedCount = 0
 
-  constructor(context: WriterContext, who: Incarnation) {
-    const { name, transactionalId, random } = who
+  constructor(context: WriterContext, identity: Incarnation) {
+    const { name, transactionalId, random } = identity
     const { machine, ports } = context.cluster.clientMachine()
     this.machine = machine
     this.clock = ports.clock
-    const transport = tapped(ports.transport, ports.clock, context)
+    const transport = withTransactionRecorder(ports.transport, ports.clock, context)
     const bootstrap = context.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const options = { bootstrap, clientId: name, requestTimeoutMs: 3000 }
     this.client = new ClusterClient({ ...ports, transport }, options)
@@ -72,7 +72,7 @@ export class TransactionalClient {
       lingerMs: random.below(3) * 5,
     }
     this.#newProducer = () => this.client.producer(producerOptions)
-    this.#isNewest = who.isNewest
+    this.#isNewest = identity.isNewest
     this.producer = this.#newProducer()
   }
 
@@ -80,8 +80,8 @@ export class TransactionalClient {
    * Handles a transaction's error, and returns whether this incarnation continues. An older incarnation whose first
    * request arrives late can fence the newest one, which then creates a new producer, as a restarted program would.
    */
-  survives(cause: unknown): boolean {
-    expected(cause)
+  shouldContinue(cause: unknown): boolean {
+    assertSdkError(cause)
     if (!isFencedPermanently(cause)) return true
     if (!this.#isNewest()) return ++this.#fencedCount < fencedCountMax
     this.producer = this.#newProducer()
@@ -90,7 +90,7 @@ export class TransactionalClient {
 
   /** Closes the client, and kills its process. */
   async close(): Promise<void> {
-    await this.client.close({ timeoutMs: 1000 }).catch(expected)
+    await this.client.close({ timeoutMs: 1000 }).catch(assertSdkError)
     this.machine.kill()
   }
 }
@@ -103,11 +103,11 @@ export class Writer {
   #count = 0
   #isStopped = false
 
-  constructor(context: WriterContext, who: Incarnation) {
+  constructor(context: WriterContext, identity: Incarnation) {
     this.#context = context
-    this.#name = who.name
-    this.#random = who.random
-    this.#client = new TransactionalClient(context, who)
+    this.#name = identity.name
+    this.#random = identity.random
+    this.#client = new TransactionalClient(context, identity)
   }
 
   get machine(): SimMachine {
@@ -140,7 +140,7 @@ export class Writer {
       })
       record({ type: 'ended', transaction, outcome: 'committed' })
     } catch (cause) {
-      if (!(cause instanceof PlannedAbort) && !this.#client.survives(cause)) this.stop()
+      if (!(cause instanceof PlannedAbort) && !this.#client.shouldContinue(cause)) this.stop()
       if (!isCommitRequested) record({ type: 'ended', transaction, outcome: 'aborted' })
     }
   }
@@ -165,7 +165,7 @@ export class Writer {
 }
 
 /** SDK errors are expected while faults are injected. Any other error is a defect. */
-export function expected(cause: unknown): void {
+export function assertSdkError(cause: unknown): void {
   if (!(cause instanceof SluiceError))
     throw new Defect(`a producer failed: ${String(cause)}`, { cause })
 }

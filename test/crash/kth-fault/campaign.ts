@@ -8,7 +8,7 @@ import { offset } from '../../../src/base/id.ts'
 import { StorageFault } from '../../../src/engine/ports/fault.ts'
 import { type LogDirectory } from '../../../src/engine/storage/log-directory.ts'
 import { type PartitionLog } from '../../../src/engine/storage/partition-log.ts'
-import { makeBatch, makeLog, readAll, topicOf } from '../../../src/sim/storage/storage-world.ts'
+import { createBatch, createLog, readAll, topicOf } from '../../../src/sim/storage/storage-world.ts'
 
 /** The environment of a run: the simulator or real files. */
 export interface FaultEnvironment {
@@ -70,7 +70,7 @@ async function work(
   environment: FaultEnvironment,
 ): Promise<void> {
   const open = await Promise.all(
-    logs.map(async ({ index, mode }) => makeLog(directory, index, mode, segmentBytes)),
+    logs.map(async ({ index, mode }) => createLog(directory, index, mode, segmentBytes)),
   )
   for (let round = 0; round < rounds; round++) {
     const results = await Promise.allSettled(
@@ -93,7 +93,7 @@ async function append(
     const bytes = (round + count + tracked.index) % 4 === 0 ? 7000 : 300
     const base = log.endOffset()
     const tag = `${tracked.index}.${round}.${count} `
-    const batch = makeBatch({ base, tag, bytes, epoch: round })
+    const batch = createBatch({ base, tag, bytes, epoch: round })
     const durable = log.append(batch)
     tracked.batches.push({ next: log.endOffset(), bytes: batch })
     await durable

@@ -23,7 +23,7 @@ import { verifyLogDirectory, type Verified } from '../../../src/app/inspect/veri
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
 import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
 import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
-import { makeBatch, smallStorage } from '../../../src/sim/storage/storage-world.ts'
+import { createBatch, smallStorage } from '../../../src/sim/storage/storage-world.ts'
 
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 const ports = storagePorts()
@@ -44,7 +44,7 @@ beforeEach(async () => {
     const name = { topicId: topicId(topic.repeat(22)), partition: partitionIndex(0) }
     const log = await directory.createLog({ ...name, policy: sizeOnlyPolicy('ack', 2 ** 20) })
     for (let base = 0; base < batchCount; base++)
-      await log.append(makeBatch({ base, tag: topic, bytes: batchBytes }))
+      await log.append(createBatch({ base, tag: topic, bytes: batchBytes }))
   }
   await directory.close()
 })

@@ -20,7 +20,7 @@ import { storagePorts } from '../../../src/app/server/storage-ports.ts'
 import { readMark } from '../../../src/engine/storage/directory/commit-mark.ts'
 import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
 import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
-import { makeBatch, smallStorage } from '../../../src/sim/storage/storage-world.ts'
+import { createBatch, smallStorage } from '../../../src/sim/storage/storage-world.ts'
 
 const ports = storagePorts()
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
@@ -61,7 +61,7 @@ async function killed(name: string, nonce = ''): Promise<{ path: string; stale: 
   )
   for (let base = 0; base < batchCount; base++) {
     for (const [index, log] of logs.entries())
-      await log.append(makeBatch({ base, tag: `${topics[index] ?? ''}${nonce}`, bytes: 300 }))
+      await log.append(createBatch({ base, tag: `${topics[index] ?? ''}${nonce}`, bytes: 300 }))
     if (base === batchCount / 2) cpSync(join(path, 'journal'), stale, { recursive: true })
   }
   await vi.waitFor(async () => {
@@ -100,11 +100,11 @@ async function openAndRead(path: string): Promise<Opened> {
     while (log !== undefined && at < end) {
       const { slices, nextOffset } = await log.read({ from: at, bytesMax: 1 })
       expect(Buffer.concat(slices)).toEqual(
-        Buffer.from(makeBatch({ base: at, tag: topic, bytes: 300 })),
+        Buffer.from(createBatch({ base: at, tag: topic, bytes: 300 })),
       )
       at = nextOffset
     }
-    await log?.append(makeBatch({ base: end, tag: topic, bytes: 300 }))
+    await log?.append(createBatch({ base: end, tag: topic, bytes: 300 }))
   }
   await directory.close()
   const unclean = directory.report.uncleanLogs.map(

@@ -10,7 +10,7 @@ import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
 import { LogTable, put } from '../../../src/engine/storage/table/log-table.ts'
 import { SharedTally } from '../../../src/engine/storage/files/shared-tally.ts'
 import {
-  makeLog,
+  createLog,
   partition,
   smallStorage,
   topicOf,
@@ -48,7 +48,7 @@ test('a log with more extents than fit in one argument list is dropped, and its 
   try {
     await LogDirectory.format({ ...ports, ...owner })
     const first = await open()
-    await makeLog(first, 0)
+    await createLog(first, 0)
     await first.close()
 
     const store = await ports.stores.open(`${owner.path}/table`, { create: false })

@@ -1,7 +1,7 @@
 /** Tests that the simulator's reassignment job leaves a cluster that can converge after the faults. */
 import { expect, test } from 'vitest'
 import { Reassignments } from '../../../src/sim/cluster/reassignments.ts'
-import { SideWork } from '../../../src/sim/cluster/side-work.ts'
+import { JobRunner } from '../../../src/sim/cluster/side-work.ts'
 import { onCluster } from '../engine/client/cluster.ts'
 
 /** Static node settings, as a seed sets them. */
@@ -37,7 +37,7 @@ test('stopping the job lets a throttled reassignment finish, even if the first a
         image: () => undefined,
         count: () => undefined,
       })
-      const work = new SideWork(job, { random, pauseMsMax: 0 })
+      const work = new JobRunner(job, { random, pauseMsMax: 0 })
       work.stop()
       const stopped = work.run(cluster.clock)
       await sleep(5000)

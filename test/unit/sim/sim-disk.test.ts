@@ -52,8 +52,9 @@ test('a power loss keeps synced bytes, and may lose, tear or keep unsynced ones'
     })
     expect(Array.from(after.subarray(0, 2000))).toEqual(Array.from(numbered(0, 2000)))
     const rest = after.subarray(2000)
-    const isWhole = rest.length === 4000 && rest.every((byte, at) => byte === ((2000 + at) & 255))
-    outcomes.add(rest.length === 0 ? 'lost' : isWhole ? 'kept' : 'torn')
+    const isComplete =
+      rest.length === 4000 && rest.every((byte, at) => byte === ((2000 + at) & 255))
+    outcomes.add(rest.length === 0 ? 'lost' : isComplete ? 'kept' : 'torn')
   }
   expect([...outcomes].sort()).toEqual(['kept', 'lost', 'torn'])
 })
@@ -163,7 +164,7 @@ test('the k-th write of a path fails, once or from then on', async () => {
     await file.write(0, [numbered(0, 1)])
     await expect(file.write(0, [numbered(0, 1)])).rejects.toMatchObject({ code: 'io' })
     await file.write(0, [numbered(0, 1)])
-    faults.inject({ on: 'write', code: 'no-space', afterCount: 0, isLasting: true })
+    faults.inject({ on: 'write', code: 'no-space', afterCount: 0, isPersistent: true })
     for (const each of [file, other])
       await expect(each.write(0, [numbered(0, 1)])).rejects.toMatchObject({ code: 'no-space' })
     faults.clear()

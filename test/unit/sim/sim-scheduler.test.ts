@@ -68,11 +68,11 @@ test('a killed process gets no more events, and a paused one gets them late and 
   const sim = new SimScheduler({ seed: 3, host: openSimHost() })
   const paused = new SimMachine(sim, 'paused').start().process
   const killed = new SimMachine(sim, 'killed').start().process
-  const heard: string[] = []
+  const events: string[] = []
   await sim.run(async () => {
     for (const delayMs of [1, 2, 3]) {
-      paused.after(delayMs, () => heard.push(`paused ${delayMs} at ${Math.floor(sim.nowMs())}`))
-      killed.after(delayMs, () => heard.push(`killed ${delayMs}`))
+      paused.after(delayMs, () => events.push(`paused ${delayMs} at ${Math.floor(sim.nowMs())}`))
+      killed.after(delayMs, () => events.push(`killed ${delayMs}`))
     }
     sim.after(0.5, () => {
       paused.pause()
@@ -87,5 +87,5 @@ test('a killed process gets no more events, and a paused one gets them late and 
       sim.after(10, resolve)
     })
   })
-  expect(heard).toEqual(['killed 1', 'paused 1 at 9', 'paused 2 at 9', 'paused 3 at 9'])
+  expect(events).toEqual(['killed 1', 'paused 1 at 9', 'paused 2 at 9', 'paused 3 at 9'])
 })

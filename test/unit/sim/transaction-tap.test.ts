@@ -2,35 +2,35 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../src/base/assert.ts'
 import {
-  TransactionRules,
+  TransactionChecker,
   type TransactionEvent,
 } from '../../../src/sim/checker/transaction-rules.ts'
-import { ClusterWatch } from '../../../src/sim/cluster/cluster-watch.ts'
-import { tapped } from '../../../src/sim/transactions/transaction-tap.ts'
+import { ClusterMonitor } from '../../../src/sim/cluster/cluster-watch.ts'
+import { withTransactionRecorder } from '../../../src/sim/transactions/transaction-tap.ts'
 import { wrapRequests } from '../../../src/sim/wrap-requests.ts'
 import { onCluster } from '../engine/client/cluster.ts'
 
 // Seed 179828510852236 of the scenario `transactions`.
 test("a deposed leader may answer a fenced producer's retry with the original offset", async () => {
-  const rules = new TransactionRules()
-  const watch = new ClusterWatch(({ message }) => expect.fail(message))
+  const checker = new TransactionChecker()
+  const monitor = new ClusterMonitor(({ message }) => expect.fail(message))
   const record = (event: TransactionEvent): void => {
-    rules.observe(event)
+    checker.observe(event)
   }
   await onCluster(
     3,
     async ({ cluster, newClient, leaderOf, sleep }) => {
       let retry: (() => Promise<unknown>) | undefined
       const ports = cluster.clientPorts()
-      const line = tapped(ports.transport, ports.clock, { record, watch })
-      const transport = wrapRequests(line, (channel) => async (api, request, how) => {
+      const recorded = withTransactionRecorder(ports.transport, ports.clock, { record, monitor })
+      const transport = wrapRequests(recorded, (channel) => async (api, request, how) => {
         const copy = structuredClone(request)
         if (api === 'produce') retry ??= async () => channel.request(api, copy, how)
         return channel.request(api, request, how)
       })
       const [zombie, successor] = [
         newClient({}, { ...ports, transport }),
-        newClient({}, { ...ports, transport: line }),
+        newClient({}, { ...ports, transport: recorded }),
       ]
       await zombie.admin.createTopic('ledger', { partitions: 1 })
       const stale = present((await leaderOf(zombie, 'ledger', 0)).machine.process(), 'a process')
@@ -51,7 +51,7 @@ test("a deposed leader may answer a fenced producer's retry with the original of
       await expect(fenced).rejects.toMatchObject({ code: 'PRODUCER_FENCED' })
       await Promise.all([zombie.close(), successor.close()])
     },
-    { watch },
+    { watch: monitor },
   )
-  expect(rules.finish()).toEqual([])
+  expect(checker.finish()).toEqual([])
 })

@@ -15,7 +15,7 @@ function statesOf(stage: BrokerStage, id: number): readonly (DirectoryState | un
 }
 
 function fail(stage: BrokerStage, id: number, path: string): void {
-  const fault = { code: 'io', afterCount: 0, isLasting: true, pathPrefix: path } as const
+  const fault = { code: 'io', afterCount: 0, isPersistent: true, pathPrefix: path } as const
   stage.node(id).machine.disk.faults.inject({ ...fault, on: 'write' })
   stage.node(id).machine.disk.faults.inject({ ...fault, on: 'sync' })
 }
@@ -65,7 +65,7 @@ test('after a restart with a failed directory, the other directory is served imm
         on: 'read',
         code: 'io',
         afterCount: 0,
-        isLasting: true,
+        isPersistent: true,
         pathPrefix: '/data/',
       })
       stage.cluster.start(stage.node(1))

@@ -22,7 +22,7 @@ test('a node survives a change of flush mode for a log in a failed directory', a
     2,
     async (stage) => {
       const one = await stage.topic('one', [1])
-      const fault = { code: 'io', afterCount: 0, isLasting: true, pathPrefix: '/data/' } as const
+      const fault = { code: 'io', afterCount: 0, isPersistent: true, pathPrefix: '/data/' } as const
       stage.node(1).machine.disk.faults.inject({ ...fault, on: 'write' })
       await stage.produce(1, one, { timeoutMs: 2000 })
       await stage.sleep(1000)
@@ -49,7 +49,7 @@ test('a node survives a full disk while it has unclean logs', async () => {
       on: 'write',
       code: 'no-space',
       afterCount: 0,
-      isLasting: true,
+      isPersistent: true,
       pathPrefix: '/data',
     })
     await stage.produce(1, u, { timeoutMs: 2000 })
@@ -122,7 +122,12 @@ test('a topic that is deleted on a full disk frees its space once the disk accep
     for (let n = 0; n < 10; n++) await stage.produce(1, old, { values: ['x'.repeat(500_000)] })
     await stage.sleep(70_000) // Wait out the only scan for stray logs, a minute after startup.
     const { disk } = stage.node(1).machine
-    const fault = { code: 'no-space', afterCount: 0, isLasting: true, pathPrefix: '/data' } as const
+    const fault = {
+      code: 'no-space',
+      afterCount: 0,
+      isPersistent: true,
+      pathPrefix: '/data',
+    } as const
     disk.faults.inject({ ...fault, on: 'write' })
     await stage.produce(1, other, { timeoutMs: 2000 })
     await stage.until(() => stateOf(stage, 1) === 'full')
@@ -143,7 +148,7 @@ test('a replica that is reassigned back to a broker gets a new log in a healthy 
       const t = await stage.topic('t', [1, 2, 3])
       await stage.produce(1, t)
       const home = stage.replica(3, 't')?.log.directory()
-      const fault = { code: 'io', afterCount: 0, isLasting: true } as const
+      const fault = { code: 'io', afterCount: 0, isPersistent: true } as const
       const pathPrefix = `${home?.path}/`
       stage.node(3).machine.disk.faults.inject({ ...fault, on: 'write', pathPrefix })
       await stage.produce(1, t)
@@ -182,7 +187,12 @@ test('a leader that resigns because of a full disk stays in the ELR', async () =
   await onBrokers(3, async (stage) => {
     const t = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
     await stage.produce(1, t)
-    const fault = { code: 'no-space', afterCount: 0, isLasting: true, pathPrefix: '/data' } as const
+    const fault = {
+      code: 'no-space',
+      afterCount: 0,
+      isPersistent: true,
+      pathPrefix: '/data',
+    } as const
     stage.node(1).machine.disk.faults.inject({ ...fault, on: 'write' })
     await stage.produce(1, t, { timeoutMs: 2000 })
     await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)

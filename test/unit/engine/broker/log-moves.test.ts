@@ -214,7 +214,7 @@ test.each([
           on: 'read',
           code: 'io',
           afterCount: 0,
-          isLasting: true,
+          isPersistent: true,
           pathPrefix: `${to}/journal`,
         })
         cluster.start(node)
@@ -308,7 +308,7 @@ test.each([
           on: 'read',
           code: 'io',
           afterCount: 0,
-          isLasting: true,
+          isPersistent: true,
           pathPrefix,
         })
         await restart()
@@ -468,7 +468,7 @@ test.each([
         }
         if (isAway) {
           const pathPrefix = `${path}/journal`
-          faults.inject({ on: 'read', code: 'io', afterCount: 0, isLasting: true, pathPrefix })
+          faults.inject({ on: 'read', code: 'io', afterCount: 0, isPersistent: true, pathPrefix })
           await restart()
         }
         await put('secret')

@@ -133,7 +133,7 @@ test('a full disk rejects produces, serves reads, and recovers when space is fre
       on: 'write',
       code: 'no-space',
       afterCount: 0,
-      isLasting: true,
+      isPersistent: true,
       pathPrefix: '/data',
     })
     await stage.produce(1, id, { timeoutMs: 2000 })

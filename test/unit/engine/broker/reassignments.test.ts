@@ -182,7 +182,7 @@ test('a leader never relies on a compacted log that is left over from an earlier
       const counts = stage.replica(1, 't')?.state.leader()?.countsOn(nodeId(3)) === true
       if (counts) ends.push(stage.replica(3, 't')?.log.durableOffset() ?? 0)
     })
-    stage.node(3).machine.disk.slowness = 100
+    stage.node(3).machine.disk.latencyFactor = 100
     stage.cluster.start(stage.node(3))
     await stage.until(() => stage.replica(1, 't')?.state.registration()?.isr.length === 3)
     expect(new Set(ends)).toEqual(new Set([1]))
@@ -200,7 +200,7 @@ test('a broker keeps running when a compacted replica returns and its old log is
       await produce('one')
       await stage.until(() => stage.replica(3, 't')?.log.endOffset() === 1)
       const home = stage.replica(3, 't')?.log.directory()
-      const fault = { code: 'io', afterCount: 0, isLasting: true } as const
+      const fault = { code: 'io', afterCount: 0, isPersistent: true } as const
       const pathPrefix = `${home?.path}/`
       stage.node(3).machine.disk.faults.inject({ ...fault, on: 'write', pathPrefix })
       await produce('two')

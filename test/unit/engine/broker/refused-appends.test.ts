@@ -29,7 +29,7 @@ async function onFailedLeader(
         stage.cluster.network.links.cut('node-1', other)
         stage.cluster.network.links.cut(other, 'node-1')
       }
-      const fault = { on: 'write', code: 'io', afterCount: 0, isLasting: true } as const
+      const fault = { on: 'write', code: 'io', afterCount: 0, isPersistent: true } as const
       stage.node(1).machine.disk.faults.inject({ ...fault, pathPrefix: `${home.path}/` })
       await stage.produce(1, neighbour)
       expect(home.state()).toBe('offline')

@@ -96,10 +96,10 @@ test('a broker that becomes leader with writes in flight commits them without a 
       stage.cluster.start(stage.node(1))
       await inSync(stage, 't', 3)
       const { disk } = stage.node(1).machine
-      disk.slowness = 20_000 // The next write takes about 400 ms.
+      disk.latencyFactor = 20_000 // The next write takes about 400 ms.
       const sending = stage.produce(await stage.leaderOf('t'), id)
       await stage.until(() => stage.replica(1, 't')?.log.endOffset() === 2)
-      disk.slowness = 1
+      disk.latencyFactor = 1
       await stage.request(2, 'elect-leaders', {})
       await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
       expect(stage.replica(1, 't')?.log.durableOffset()).toBe(1)

@@ -23,7 +23,7 @@ import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { type Channel } from '../../../../src/engine/ports/transport.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type Violation } from '../../../../src/sim/checker/history.ts'
-import { SimCluster, type ClusterNode, type PortsOfNode } from '../../../../src/sim/sim-cluster.ts'
+import { SimCluster, type ClusterNode, type PortsHook } from '../../../../src/sim/sim-cluster.ts'
 import { type ServedRequest } from '../../../../src/sim/sim-connection.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 
@@ -35,7 +35,7 @@ export async function onBrokers(
   brokerCount: number,
   work: (stage: BrokerStage) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
-  portsOf: PortsOfNode = (_, __, ports) => ports,
+  portsOf: PortsHook = (_, __, ports) => ports,
 ): Promise<void> {
   const scheduler = new SimScheduler({ seed: `broker/${brokerCount}`, host })
   const violations: Violation[] = []

@@ -42,7 +42,7 @@ test('a directory that rejects new logs is logged once, not for each partition a
       on: 'write',
       code: 'no-space',
       afterCount: 0,
-      isLasting: true,
+      isPersistent: true,
       pathPrefix: '/data',
     })
     const topics = [{ name: 't', partitionCount: 20, replicationFactor: 1, configs: {} }]

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { type BrokerHeartbeatRequest } from '../../../../src/core/api/broker-heartbeat.ts'
-import { type PortsOfNode } from '../../../../src/sim/sim-cluster.ts'
+import { type PortsHook } from '../../../../src/sim/sim-cluster.ts'
 import { wrapRequests } from '../../../../src/sim/wrap-requests.ts'
 import { type BrokerStage, offsetsOf, onBrokers } from './stage.ts'
 
@@ -16,7 +16,7 @@ const settings = { 'log.dirs': '/data,/more' }
 const topicPartition = { topic: 't', partition: partitionIndex(0) }
 
 /** Lets `change` replace the directory reports in the heartbeats of broker 3. */
-function withHeartbeats(change: (moves: Moves) => Moves): PortsOfNode {
+function withHeartbeats(change: (moves: Moves) => Moves): PortsHook {
   return (node, _, ports) => ({
     ...ports,
     transport: wrapRequests(ports.transport, (channel) => async (api, request, options) => {

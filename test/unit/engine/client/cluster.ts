@@ -8,7 +8,7 @@ import { ClusterClient, type ClientOptions } from '../../../../src/engine/client
 import { type ClientPorts } from '../../../../src/engine/client/cluster-view.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type Violation } from '../../../../src/sim/checker/history.ts'
-import { type ClusterWatch } from '../../../../src/sim/cluster/cluster-watch.ts'
+import { type ClusterMonitor } from '../../../../src/sim/cluster/cluster-watch.ts'
 import { SimCluster, type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 
@@ -40,7 +40,7 @@ interface StageOptions {
   /** Maximum wall clock skew between two nodes, in ms. Default: two minutes. */
   readonly wallSkewMsMax?: number
   /** Inspects the nodes after each event, from their startup on. */
-  readonly watch?: ClusterWatch
+  readonly watch?: ClusterMonitor
 }
 
 const host = openSimHost()
@@ -69,7 +69,7 @@ export async function onCluster(
   )
   if (watch !== undefined)
     scheduler.afterEachEvent(() => {
-      watch.look(cluster)
+      watch.inspect(cluster)
     })
   await scheduler.run(
     async () => {

@@ -21,7 +21,7 @@ test('Kafka clients see an aborted transaction only while its marker exists, so 
         stage
           .log()
           .write({ values: [String(isCommit)], timestampMs, producer, isTransactional: true })
-        stage.log().mark(producer, isCommit, timestampMs)
+        stage.log().writeMarker(producer, isCommit, timestampMs)
       }
       await stage.start()
       await stage.reaches('caught-up')
@@ -114,12 +114,12 @@ test.each([
       leaveGap(stage, 'orders')
       await stage.start({ syncMs: 60_000 })
       await stage.reaches('caught-up')
-      kafka.away.set(1, 'down')
+      kafka.outages.set(1, 'down')
       await brokers.sleep(1000)
       brokers.node(1).machine.wallSkewMs += jumpMs
       leaveGap(stage, 'orders')
       await brokers.sleep(awayMs)
-      kafka.away.clear()
+      kafka.outages.clear()
       expect(await stage.reaches(state)).toMatchObject({ endOffset: state === 'stopped' ? 2 : 4 })
     })
   },

@@ -17,12 +17,12 @@ test.each([
       const log = stage.log()
       stage.fill(log, 5)
       log.write({ values: ['5', '6'], timestampMs: 1234 })
-      log.dropTo(6)
+      log.deleteBefore(6)
       log.write({ values: ['gone'], timestampMs: 1 }).isCompacted = true
       const producer = { id: 7, epoch: 0 }
       for (const isCommit of [false, true]) {
         log.write({ values: [String(isCommit)], timestampMs: 1, producer, isTransactional: true })
-        log.mark(producer, isCommit, 2)
+        log.writeMarker(producer, isCommit, 2)
       }
       expect(await stage.start()).toEqual({
         sourceId: 'the-source',
@@ -35,7 +35,7 @@ test.each([
       )
       expect(await stage.read()).toEqual(['6:6', '10:true'])
       log.elect(2)
-      log.write({ values: ['packed'], timestampMs: 3, pack: (plain) => plain.toReversed() })
+      log.write({ values: ['packed'], timestampMs: 3, compress: (plain) => plain.toReversed() })
       await stage.reaches('caught-up')
       expect(replicasOf(stage.brokers.cluster, 'orders', 0)).toHaveLength(3)
       expect(await stage.differences()).toEqual([])
@@ -57,7 +57,7 @@ test('a prefetched response is dropped when the previous one is corrupt, so that
 test('a partition whose records were all deleted resumes at the source’s end offset, and so does its group', async () => {
   await besideKafka(1, async (stage) => {
     stage.fill(stage.log(), 9)
-    stage.log().dropTo(9)
+    stage.log().deleteBefore(9)
     stage.kafka.commit('billing', 'orders-0', 9)
     await stage.start()
     await stage.mirrors.promote()
@@ -116,7 +116,7 @@ const sourceFaults: readonly (readonly [string, (stage: MirrorStage) => void, Re
     'deleted records before they were mirrored',
     (stage) => {
       stage.fill(stage.log(), 5)
-      stage.log().dropTo(13)
+      stage.log().deleteBefore(13)
     },
     /deleted offsets 10 to 12 before/,
   ],
@@ -167,8 +167,8 @@ test('an unreachable, missing, corrupt or wrong source is reported, and mirrorin
     const topic = kafka.create('orders', 1)
     await stage.start()
     const spells: readonly (readonly [RegExp, () => unknown, () => unknown])[] = [
-      [/refuses connections/, () => kafka.away.set(1, 'down'), () => kafka.away.delete(1)],
-      [/did not respond/, () => kafka.away.set(1, 'silent'), () => kafka.away.delete(1)],
+      [/refuses connections/, () => kafka.outages.set(1, 'down'), () => kafka.outages.delete(1)],
+      [/did not respond/, () => kafka.outages.set(1, 'silent'), () => kafka.outages.delete(1)],
       [
         /topic no longer exists/,
         () => kafka.topics.delete('orders'),
@@ -225,7 +225,7 @@ test('new topics, partitions and configs are mirrored, and a local config change
       })
       await client.admin.alterConfig({ type: 'topic', name: 'orders' }, { 'retention.ms': '-1' })
       topic.configs = { 'max.message.bytes': '5000000' }
-      kafka.grow(topic)
+      kafka.addPartition(topic)
       stage.fill(stage.log('orders', 1), 2)
       stage.fill(stage.log('orders.eu'), 2)
       await stage.reaches('caught-up', 'orders.eu')
@@ -412,14 +412,14 @@ test('hundreds of groups are mirrored, and an unavailable source broker delays o
       stage.kafka.commit(group, 'orders-0', 2)
       stage.kafka.commit(group, 'orders-7', 2)
     }
-    stage.kafka.away.set(2, 'down')
+    stage.kafka.outages.set(2, 'down')
     await stage.start()
     const count = async (): Promise<number> => (await stage.client.admin.groups.list()).length
     await stage.eventually(async () => (await count()) === 225)
     await expect(stage.mirrors.promote({ timeoutMs: 4000 })).rejects.toThrow(
       /some groups are not copied: kafka-2:9092 refuses/,
     )
-    stage.kafka.away.clear()
+    stage.kafka.outages.clear()
     await stage.mirrors.promote()
     expect(await count()).toBe(450)
   })

@@ -70,7 +70,7 @@ const sourceChanges: Readonly<Record<string, Change>> = {
   },
   'records are deleted': {
     make: (stage) => {
-      stage.log('trimmed').dropTo(2)
+      stage.log('trimmed').deleteBefore(2)
     },
     isEqual: async (stage) => (await stage.read('trimmed')).length === 1,
     named: /trimmed-0 starts at offset 0 here and at 2 at the source/,
@@ -84,7 +84,7 @@ const sourceChanges: Readonly<Record<string, Change>> = {
   },
   'a partition is added': {
     make: (stage) => {
-      stage.kafka.grow(sourceTopic(stage, 'grown'))
+      stage.kafka.addPartition(sourceTopic(stage, 'grown'))
     },
     isEqual: async ({ client }) =>
       (await client.admin.describeTopic('grown')).partitions.length === 2,
@@ -254,7 +254,7 @@ test.each(cases)(
         for (const { make } of Object.values(localChanges)) await make(stage)
         if (moment === 'after') {
           // The promotion cannot finish without the source.
-          kafka.away.set(1, 'down').set(2, 'down')
+          kafka.outages.set(1, 'down').set(2, 'down')
           await brokers.request(1, 'alter-mirror', {
             sourceId: kafka.clusterId,
             action: 'promote',
@@ -265,7 +265,7 @@ test.each(cases)(
         await interrupt(stage, () => {
           for (const { make } of Object.values(sourceChanges)) make(stage)
         })
-        kafka.away.clear()
+        kafka.outages.clear()
         const promoted = await mirrors.promote({ timeoutMs: 60_000 })
         const printed = promotionLines(promoted).lines.join('\n')
         const wrong: string[] = []

@@ -20,7 +20,7 @@ test('metrics show a mirror partition’s lag and whether it is waiting or stopp
     await shows('behind_offsets=49 waiting=0 stopped=0')
     await stage.start()
     await shows('behind_offsets=0 waiting=0 stopped=0')
-    stage.kafka.away.set(1, 'down')
+    stage.kafka.outages.set(1, 'down')
     await shows('behind_offsets=0 waiting=1 stopped=0')
     stage.log().elect(2, 3)
     await shows('behind_offsets=0 waiting=0 stopped=1')

@@ -8,12 +8,12 @@ test('a promotion without differences reports that nothing was left behind, and 
     const { kafka } = stage
     stage.fill(stage.log(), 3)
     for (const group of ['a', 'b']) kafka.commit(group, 'orders-0', 2)
-    kafka.away.set(2, 'down')
+    kafka.outages.set(2, 'down')
     await stage.start({ syncMs: 60_000 })
     await stage.eventually(async () =>
       /not copied/.test((await stage.mirrors.describe()).problems.join()),
     )
-    kafka.away.clear()
+    kafka.outages.clear()
     const promoted = await stage.mirrors.promote()
     expect(promoted).toMatchObject({ differences: [], problems: [] })
     expect(promotionLines(promoted)).toEqual({
@@ -59,7 +59,7 @@ test.each(['gone', 'reachable', 'stopped'] as const)(
       await stage.eventually(async () =>
         /taken already exists/.test((await mirrors.describe()).problems.join()),
       )
-      if (state === 'gone') kafka.away.set(1, 'down').set(2, 'down')
+      if (state === 'gone') kafka.outages.set(1, 'down').set(2, 'down')
       if (state === 'stopped') await mirrors.stop()
       brokers.cluster.stop(brokers.node(1), 'power-loss')
       brokers.cluster.start(brokers.node(1))

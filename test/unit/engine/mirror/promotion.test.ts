@@ -62,7 +62,7 @@ test('a promotion waits for open transactions, active producers and pending tran
     await expect(stage.mirrors.promote({ timeoutMs: 3000 })).rejects.toThrow(
       /transactions are open in orders-0/,
     )
-    log.mark(producer, true, 2)
+    log.writeMarker(producer, true, 2)
     let waitCount = 0
     const promoted = await stage.mirrors.promote({
       onWaiting: (reason) => {
@@ -93,16 +93,16 @@ test('a forced promotion aborts open transactions, lists torn ones, and reports 
       { id: 8, epoch: 1 },
       { id: 9, epoch: 0 },
     ]
-    audit.mark(open, true, 50)
+    audit.writeMarker(open, true, 50)
     for (const producer of [torn, open, old])
       for (const log of [orders, audit])
         log.write({ ...write, values: [`of ${producer.id}`], producer })
-    audit.mark({ ...torn, epoch: 5 }, true, 200)
-    audit.mark(old, true, 200)
+    audit.writeMarker({ ...torn, epoch: 5 }, true, 200)
+    audit.writeMarker(old, true, 200)
     await stage.start()
     await stage.reaches('caught-up', 'audit')
     await stage.reaches('caught-up')
-    kafka.away.set(1, 'down').set(2, 'down')
+    kafka.outages.set(1, 'down').set(2, 'down')
     const { lines, isWhole } = promotionLines(await stage.mirrors.promote({ now: true }))
     expect(isWhole).toBe(false)
     expect(lines).toEqual([
@@ -132,7 +132,7 @@ test('a torn transaction is listed even if its commit marker is only in tiered s
       const producer = { id: 7, epoch: 4 }
       const write = { timestampMs: stage.wallMs(), isTransactional: true, values: ['x'], producer }
       for (const log of [orders, audit]) log.write(write)
-      audit.mark({ ...producer, epoch: 5 }, true, stage.wallMs())
+      audit.writeMarker({ ...producer, epoch: 5 }, true, stage.wallMs())
       await stage.start()
       await stage.reaches('caught-up')
       await stage.client.admin.alterConfig({ type: 'topic', name: 'audit' }, tiered)
@@ -255,7 +255,7 @@ test('a follower keeps no state for the committed transactions that it has repla
     const transact = async (count: number): Promise<void> => {
       for (let left = count; left > 0; left--) {
         stage.log().write({ values: ['v'], timestampMs: 1, producer, isTransactional: true })
-        stage.log().mark(producer, true, 1)
+        stage.log().writeMarker(producer, true, 1)
       }
       await stage.brokers.sleep(3000)
     }

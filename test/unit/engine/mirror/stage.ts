@@ -29,7 +29,7 @@ export async function besideKafka(
     { ...small, ...settings },
     (_, process, ports) => {
       kafka ??= new SimKafka(process.scheduler)
-      return { ...portsOf(ports), kafka: kafka.linesOf(process) }
+      return { ...portsOf(ports), kafka: kafka.connectionsOf(process) }
     },
   )
 }

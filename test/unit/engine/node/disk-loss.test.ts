@@ -259,7 +259,7 @@ test('after a recovery the election waits for a log directory that its broker ca
     const { path } = present(hosted, 'the replica').log.directory()
     await outage.recover([3])
     const { faults } = outage.node(1).machine.disk
-    faults.inject({ on: 'write', code: 'io', afterCount: 0, isLasting: true, pathPrefix: path })
+    faults.inject({ on: 'write', code: 'io', afterCount: 0, isPersistent: true, pathPrefix: path })
     await outage.start(1, 2)
     await outage.expectNoLeader()
     outage.stage.cluster.stop(outage.node(1), 'kill')

@@ -360,7 +360,7 @@ test.each([
       const settings = settingsOf('one', 1, { 'log.dirs': dirs })
       await format(yard, 'one', settings)
       const { faults } = yard.machine('one').disk
-      const onIt = { on: 'write', code: 'no-space', isLasting: true, pathPrefix: full } as const
+      const onIt = { on: 'write', code: 'no-space', isPersistent: true, pathPrefix: full } as const
       faults.inject({ ...onIt, afterCount: 0 })
       const node = await start(yard, 'one', settings)
       const states = (): readonly string[] =>
@@ -387,7 +387,7 @@ test('a log directory that was full at startup and then fails does not affect th
     faults.inject({
       on: 'write',
       code: 'no-space',
-      isLasting: true,
+      isPersistent: true,
       pathPrefix: '/more',
       afterCount: 0,
     })

@@ -12,11 +12,11 @@ import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import {
   appendTo,
-  makeBatch,
-  makeLog,
+  createBatch,
+  createLog,
   readAll,
   smallStorage,
-  StorageWorld,
+  StorageFixture,
 } from '../../../../src/sim/storage/storage-world.ts'
 import { settingsWith } from '../../../golden/controller/clerk.ts'
 
@@ -26,7 +26,7 @@ async function moveWith(
   meanwhile: (hosted: HostedPartition, directories: LogDirectories) => Promise<void>,
   check: (isMoved: boolean, log: PartitionLog) => Promise<void> | void,
 ): Promise<void> {
-  const world = new StorageWorld({ seed: 1, host: openSimHost() })
+  const world = new StorageFixture({ seed: 1, host: openSimHost() })
   await world.scheduler.run(async () => {
     const { ports } = world.machine.start()
     const options = { ports, clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
@@ -35,7 +35,7 @@ async function moveWith(
     const directories = await LogDirectories.open({ ...options, paths, settings: smallStorage })
     if (!(directories instanceof LogDirectories)) throw directories.fault
     const [from, to] = directories.all().map((each) => present(each, 'a directory'))
-    const log = await makeLog(present(from, '/a'), 0)
+    const log = await createLog(present(from, '/a'), 0)
     await appendTo(log, 'a record')
     const viewer = { nodeId: 1, settings: settingsWith() }
     const config = { ...topicConfig({ configs: new Map() }, viewer, 't'), 'cleanup.policy': policy }
@@ -74,7 +74,7 @@ test('a move does not switch directories if the partition is dropped during the 
 })
 
 test('when a compacted log is refetched, its future log keeps no record that the leader removed', async () => {
-  const left = makeBatch({ base: 2, tag: 'after the value and its tombstone' })
+  const left = createBatch({ base: 2, tag: 'after the value and its tombstone' })
   await moveWith(
     'compact',
     async (hosted) => {

@@ -10,14 +10,14 @@ import { PartitionProducers } from '../../../../src/engine/partitions/partition-
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { segmentHeaderBytes } from '../../../../src/engine/storage/files/segment-files.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
-import { appendTo, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+import { appendTo, createLog, StorageFixture } from '../../../../src/sim/storage/storage-world.ts'
 
-async function onLog(work: (log: PartitionLog, world: StorageWorld) => Promise<void>) {
+async function onLog(work: (log: PartitionLog, world: StorageFixture) => Promise<void>) {
   const settings = { tailCacheBytes: 0, checkpointBytes: 1024 }
-  const world = new StorageWorld({ seed: 1, host: openSimHost(), settings })
+  const world = new StorageFixture({ seed: 1, host: openSimHost(), settings })
   await world.scheduler.run(async () => {
     await world.format()
-    await work(await makeLog(await world.open(), 0), world)
+    await work(await createLog(await world.open(), 0), world)
   })
 }
 
@@ -33,7 +33,7 @@ async function write(log: PartitionLog, id: number, step: 'record' | 'abort'): P
   await log.append(bytes)
 }
 
-function segmentPath({ machine }: StorageWorld): string {
+function segmentPath({ machine }: StorageFixture): string {
   return present(
     machine.disk.filePaths().find((one) => one.endsWith('.segment')),
     'a segment',
@@ -41,18 +41,18 @@ function segmentPath({ machine }: StorageWorld): string {
 }
 
 /** Flips a bit in the header of the batch with this tag. */
-function rot(world: StorageWorld, tag: string): void {
-  const [bytes = new Uint8Array(0)] = world.asItLies().segments.values()
+function rot(world: StorageFixture, tag: string): void {
+  const [bytes = new Uint8Array(0)] = world.rawContents().segments.values()
   world.machine.disk.flipBit(segmentPath(world), Buffer.from(bytes).indexOf(tag) - 40)
 }
 
 /** Writes an aborted transaction at offsets 0 and 1, an intact batch at 2 and a corrupt batch at 3. */
-async function abortThenRot(log: PartitionLog, world: StorageWorld): Promise<void> {
+async function abortThenRot(log: PartitionLog, world: StorageFixture): Promise<void> {
   await write(log, 7, 'record')
   await write(log, 7, 'abort')
   for (const tag of ['sound', 'rotten']) {
     await appendTo(log, tag, { bytes: 2000 })
-    await world.pass(500)
+    await world.sleep(500)
   }
   rot(world, 'rotten')
 }
@@ -64,7 +64,7 @@ test('transactions before and after a corrupt range are replayed', async () => {
     await write(log, 7, 'record')
     for (const tag of ['sound', 'rotten', 'sound']) {
       await appendTo(log, tag, { bytes: 2000 })
-      await world.pass(500)
+      await world.sleep(500)
     }
     await write(log, 7, 'abort')
     await write(log, 8, 'record')
@@ -87,7 +87,7 @@ test('a truncated corrupt range does not affect earlier records, even while the 
     await producers.load()
     expect(log.corruptFrom()).toBeUndefined()
     expect(producers.abortedIn(offset(0), offset(3))).toEqual(aborted)
-    await world.pass(500)
+    await world.sleep(500)
     world.kill()
     expect((await world.open()).report.uncleanLogs, 'unclean logs at the next start').toEqual([])
   })
@@ -98,10 +98,10 @@ test('a failed read has registered its corrupt range, whenever a truncation race
     await onLog(async (log, world) => {
       await abortThenRot(log, world)
       await appendTo(log, 'last', { bytes: 2000 })
-      await world.pass(500)
-      const lasting = { afterCount: 0, isLasting: true, pathPrefix: `${world.path}/segments` }
+      await world.sleep(500)
+      const lasting = { afterCount: 0, isPersistent: true, pathPrefix: `${world.path}/segments` }
       world.machine.disk.faults.inject({ on: 'read', code: 'io', ...lasting })
-      const truncation = world.pass(afterMs).then(async () => log.truncateTo(offset(4)))
+      const truncation = world.sleep(afterMs).then(async () => log.truncateTo(offset(4)))
       const reading = (async () => log.read({ from: offset(3), bytesMax: 1 }))()
       await expect(reading).rejects.toMatchObject({ code: 'corrupt' })
       expect(log.corruptFrom(), `truncated after ${afterMs} ms`).toBe(3)
@@ -131,11 +131,11 @@ test.each([
     await onLog(async (log, world) => {
       await write(log, 7, 'record')
       log.checkpointSoon()
-      await world.pass(500)
+      await world.sleep(500)
       const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
       await write(log, 7, 'abort')
       log.checkpointSoon()
-      await world.pass(500)
+      await world.sleep(500)
       world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + at, bit)
       const producers = new PartitionProducers(log, world.clock)
       await producers.load()
@@ -149,7 +149,7 @@ test('a corrupt record does not hide an adjacent marker', async () => {
   await onLog(async (log, world) => {
     await Promise.all([write(log, 7, 'record'), write(log, 7, 'abort')])
     log.checkpointSoon()
-    await world.pass(500)
+    await world.sleep(500)
     world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + 63)
     const producers = new PartitionProducers(log, world.clock)
     await producers.load()
@@ -177,7 +177,7 @@ test('a state that skipped a range is discarded once the range is no longer corr
     for (const step of ['record', 'abort', 'record'] as const) {
       await write(log, 7, step)
       log.checkpointSoon()
-      await world.pass(500)
+      await world.sleep(500)
     }
     const { disk } = world.machine
     const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
@@ -191,7 +191,7 @@ test('a state that skipped a range is discarded once the range is no longer corr
     await producers.load()
     expect(log.corruptFrom()).toBe(1)
     flip()
-    await world.pass(10_000)
+    await world.sleep(10_000)
     expect(log.corruptFrom()).toBeUndefined()
     producers.save()
     for (const each of [new PartitionProducers(log, world.clock), producers]) {
@@ -202,7 +202,7 @@ test('a state that skipped a range is discarded once the range is no longer corr
 })
 
 /** Producer 7 has a record at offset 0 and a corrupt marker at 1. Producer 8 has an open transaction at 2. */
-async function withCorruptMarker(log: PartitionLog, world: StorageWorld) {
+async function withCorruptMarker(log: PartitionLog, world: StorageFixture) {
   for (const [id, step] of [
     [7, 'record'],
     [7, 'abort'],
@@ -210,7 +210,7 @@ async function withCorruptMarker(log: PartitionLog, world: StorageWorld) {
   ] as const) {
     await write(log, id, step)
     log.checkpointSoon()
-    await world.pass(500)
+    await world.sleep(500)
   }
   const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
   world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + 69, 0)

@@ -122,8 +122,13 @@ test('a node whose storage fails stops and reports it, and the others continue',
   await stage.play(async () => {
     const leader = await stage.elected()
     await stage.pass(1000)
-    leader.machine.disk.faults.inject({ on: 'write', code: 'io', afterCount: 0, isLasting: true })
-    leader.machine.disk.faults.inject({ on: 'sync', code: 'io', afterCount: 0, isLasting: true })
+    leader.machine.disk.faults.inject({
+      on: 'write',
+      code: 'io',
+      afterCount: 0,
+      isPersistent: true,
+    })
+    leader.machine.disk.faults.inject({ on: 'sync', code: 'io', afterCount: 0, isPersistent: true })
     expect(await stage.propose('unknown')?.committed).toBe(false)
     await stage.until(() => leader.failure !== undefined)
     expect(leader.quorum?.leadership().isLeader).toBe(false)

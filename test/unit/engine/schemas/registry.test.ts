@@ -312,7 +312,7 @@ test('while _schemas is a mirror topic the registry is read-only, and after prom
     source.configs = { 'cleanup.policy': 'compact,delete' }
     await stage.eventually(async () => (await problems()).includes('a cleanup.policy other than'))
     const { logs } = source
-    stage.kafka.grow(source)
+    stage.kafka.addPartition(source)
     await stage.eventually(async () => (await problems()).includes('more than one partition'))
     logs.pop()
     expect(await policy()).toBe('compact')

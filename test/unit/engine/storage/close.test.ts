@@ -4,7 +4,7 @@ import { clusterId, nodeId } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { awaitFreeSpace } from '../../../../src/engine/storage/log-directories.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
-import { appendTo, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+import { appendTo, createLog, StorageFixture } from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
@@ -14,13 +14,13 @@ const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
  * writes.
  */
 async function closesWithout(code: 'no-space' | 'io', afterCount: number): Promise<boolean> {
-  const world = new StorageWorld({ seed: afterCount, host })
+  const world = new StorageFixture({ seed: afterCount, host })
   return world.scheduler.run(async () => {
     await world.format()
     const { ports } = world.machine.start()
     const options = { ports, path: world.path, ...owner, settings: world.settings }
     const directory = await LogDirectory.open(options)
-    await appendTo(await makeLog(directory, 0), 'a')
+    await appendTo(await createLog(directory, 0), 'a')
     await new Promise<void>((resolve) => world.scheduler.after(200, resolve))
     world.machine.disk.faults.inject({ on: 'write', code, afterCount })
     const hasFailed = (await directory.close()) !== undefined
@@ -41,7 +41,7 @@ for (const code of ['no-space', 'io'] as const)
   })
 
 test('the wait for free space continues if a directory has space to open but not to close', async () => {
-  const world = new StorageWorld({ seed: 1, host })
+  const world = new StorageFixture({ seed: 1, host })
   await world.scheduler.run(async () => {
     await world.format()
     const { ports } = world.machine.start()

@@ -2,22 +2,22 @@
 import { expect, test } from 'vitest'
 import { Throttle } from '../../../../src/engine/runtime/throttle.ts'
 import { compactionTask, keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
-import { makeLog } from '../../../../src/sim/storage/storage-world.ts'
-import { inWorld } from '../../../sim/storage-matrix.ts'
+import { createLog } from '../../../../src/sim/storage/storage-world.ts'
+import { withFixture } from '../../../sim/storage-matrix.ts'
 
 const kib = 1024
 
 test('bit rot in a file that compaction replaces loses nothing', async () => {
-  await inWorld(
+  await withFixture(
     'rot',
     async (world) => {
-      const log = await makeLog(await world.open(), 0, 'ack', 4 * kib)
+      const log = await createLog(await world.open(), 0, 'ack', 4 * kib)
       for (let n = 0; n < 70; n++)
         await log.append(keyedBatch(log.endOffset(), [[`${n % 40}`, 'value '.repeat(50)]]))
-      await world.pass(500)
+      await world.sleep(500)
       const throttle = new Throttle(world.clock, () => 8 * kib)
       const compacting = log.compact(compactionTask(log, world.clock, { throttle }))
-      await world.pass(3500) // the first segments are copied, but not swapped in yet
+      await world.sleep(3500) // the first segments are copied, but not swapped in yet
       const { disk } = world.machine
       disk.flipBit(disk.filePaths().find((path) => path.endsWith('.segment')) ?? '', 64 + 300)
       const read = async () =>

@@ -8,10 +8,10 @@ import { type PartitionLog } from '../../../../src/engine/storage/partition-log.
 import { type StorageSettings } from '../../../../src/engine/storage/storage-settings.ts'
 import {
   appendTo,
-  makeBatch,
-  makeLog,
+  createBatch,
+  createLog,
   readAll,
-  StorageWorld,
+  StorageFixture,
 } from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
@@ -19,10 +19,10 @@ const host = openSimHost()
 /** Runs `work` in a new, formatted `StorageWorld`. */
 async function inWorld(
   seed: number,
-  work: (world: StorageWorld) => Promise<void>,
+  work: (world: StorageFixture) => Promise<void>,
   settings: Partial<StorageSettings> = {},
 ): Promise<void> {
-  const world = new StorageWorld({ seed, host, settings })
+  const world = new StorageFixture({ seed, host, settings })
   await world.scheduler.run(async () => {
     await world.format()
     await work(world)
@@ -31,7 +31,7 @@ async function inWorld(
 
 /** Returns the state of a promise after at most `ms` of virtual time. */
 async function within(
-  world: StorageWorld,
+  world: StorageFixture,
   work: Promise<unknown>,
   ms = 10_000,
 ): Promise<'resolved' | 'rejected' | 'pending'> {
@@ -40,24 +40,24 @@ async function within(
     () => states.push('resolved'),
     () => states.push('rejected'),
   )
-  for (let passed = 0; passed < ms && states.length === 0; passed += 10) await world.pass(10)
+  for (let passed = 0; passed < ms && states.length === 0; passed += 10) await world.sleep(10)
   return states[0] ?? 'pending'
 }
 
 /** Appends this many bytes, so that further appends are held back. */
 async function fill(log: PartitionLog, bytes: number): Promise<void> {
-  const { length } = makeBatch({ base: 0, tag: 'a', bytes: 300 })
+  const { length } = createBatch({ base: 0, tag: 'a', bytes: 300 })
   for (let written = 0; written < bytes; written += length) await appendTo(log, 'a', { bytes: 300 })
 }
 
 test('the log end offset advances immediately for appends during a flush mode change', async () => {
   await inWorld(1, async (world) => {
     const directory = await world.open()
-    const log = await makeLog(directory, 1)
+    const log = await createLog(directory, 1)
     const batches: Uint8Array[] = []
     const appends: Promise<unknown>[] = []
     const append = (): void => {
-      const batch = makeBatch({ base: log.endOffset(), tag: `v${batches.length}`, bytes: 300 })
+      const batch = createBatch({ base: log.endOffset(), tag: `v${batches.length}`, bytes: 300 })
       batches.push(batch)
       appends.push(log.append(batch))
     }
@@ -68,7 +68,7 @@ test('the log end offset advances immediately for appends during a flush mode ch
         const end = log.endOffset()
         append()
         expect(log.endOffset()).toBe(end + 1)
-        await world.pass(count % 3)
+        await world.sleep(count % 3)
       }
       expect(await changed).toBe('resolved')
     }
@@ -77,7 +77,7 @@ test('the log end offset advances immediately for appends during a flush mode ch
     expect(concatBytes(await readAll(log))).toEqual(concatBytes(batches))
     await directory.close()
     world.kill()
-    const again = await makeLog(await world.open(), 1)
+    const again = await createLog(await world.open(), 1)
     expect(concatBytes(await readAll(again))).toEqual(concatBytes(batches))
   })
 })
@@ -85,7 +85,7 @@ test('the log end offset advances immediately for appends during a flush mode ch
 test('appends during a flush mode change stay ordered before a later truncation', async () => {
   await inWorld(2, async (world) => {
     const directory = await world.open()
-    const log = await makeLog(directory, 1)
+    const log = await createLog(directory, 1)
     for (let count = 0; count < 5; count++) await appendTo(log, 'a')
     const changed = log.configure(sizeOnlyPolicy('interval', 65_536))
     const appended = [appendTo(log, 'b'), appendTo(log, 'c')]
@@ -95,7 +95,7 @@ test('appends during a flush mode change stay ordered before a later truncation'
     await appendTo(log, 'd', { epoch: 2 })
     await directory.close()
     world.kill()
-    const again = await makeLog(await world.open(), 1)
+    const again = await createLog(await world.open(), 1)
     expect(again.endOffset()).toBe(7)
     expect(await readAll(again)).not.toHaveLength(0)
   })
@@ -113,8 +113,8 @@ for (const [name, act] of [
       3,
       async (world) => {
         const directory = await world.open()
-        const log = await makeLog(directory, 1)
-        const other = await makeLog(directory, 2)
+        const log = await createLog(directory, 1)
+        const other = await createLog(directory, 2)
         await fill(log, 3000)
         const held = appendTo(log, 'x', { bytes: 300 })
         const acted = act(log)
@@ -132,7 +132,7 @@ test('an append too large for the journal does not block a second truncation', a
     async (world) => {
       const directory = await world.open()
       const logs = await Promise.all(
-        [1, 2, 3, 4, 5, 6, 7, 8].map(async (index) => makeLog(directory, index)),
+        [1, 2, 3, 4, 5, 6, 7, 8].map(async (index) => createLog(directory, index)),
       )
       for (const log of logs)
         for (let count = 0; count < 6; count++) await appendTo(log, 'a', { bytes: 200 })
@@ -151,7 +151,7 @@ test('an append too large for the journal does not block a second truncation', a
 
 test('advancing the log start to an offset that is truncated meanwhile is rejected, with no other effect', async () => {
   await inWorld(5, async (world) => {
-    const log = await makeLog(await world.open(), 1)
+    const log = await createLog(await world.open(), 1)
     for (let count = 0; count < 20; count++) await appendTo(log, 'a', { bytes: 200 })
     const cutting = log.truncateTo(offset(10))
     await expect(log.startAt(offset(15))).rejects.toMatchObject({ code: 'closed' })

@@ -17,8 +17,8 @@ import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
-import { makeBatch, makeLog, smallStorage } from '../../../../src/sim/storage/storage-world.ts'
-import { inWorld, passOutside, Writer } from '../../../sim/storage-matrix.ts'
+import { createBatch, createLog, smallStorage } from '../../../../src/sim/storage/storage-world.ts'
+import { withFixture, sleepOutside, Writer } from '../../../sim/storage-matrix.ts'
 
 const identity = { clusterId: clusterId('AAAAAAAAAAAAAAAAAAAAAQ'), nodeId: nodeId(1) }
 const name = { topicId: topicId('AAAAAAAAAAAAAAAAAAAAAw'), partition: partitionIndex(0) }
@@ -80,8 +80,8 @@ test('records appended after a corrupt journal was truncated survive the next op
 })
 
 test('externally truncated journal files are not reused, and appends continue', async () => {
-  await inWorld('cut', async (world) => {
-    const writer = new Writer(await makeLog(await world.open(), 0))
+  await withFixture('cut', async (world) => {
+    const writer = new Writer(await createLog(await world.open(), 0))
     await writer.append(30, 3000)
     world.kill()
     for (const path of world.machine.disk.filePaths()) {
@@ -90,14 +90,14 @@ test('externally truncated journal files are not reused, and appends continue', 
     }
     const directory = await world.open()
     await directory.acknowledgeReport()
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     let appendedCount = 0
     const appending = (async () => {
       for (; appendedCount < 200; appendedCount++)
-        await log.append(makeBatch({ base: log.endOffset(), tag: 'y', bytes: 3000, epoch: 2 }))
+        await log.append(createBatch({ base: log.endOffset(), tag: 'y', bytes: 3000, epoch: 2 }))
     })()
     for (let second = 0; second < 60 && appendedCount < 200; second++)
-      await passOutside(world, 1000)
+      await sleepOutside(world, 1000)
     expect(appendedCount).toBe(200)
     await appending
   })

@@ -1,8 +1,13 @@
 /** Tests which batches are written directly to a segment file, and which go through the journal. */
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
-import { makeBatch, makeLog } from '../../../../src/sim/storage/storage-world.ts'
-import { inWorld, noCheckpoint, passOutside, segmentBytes } from '../../../sim/storage-matrix.ts'
+import { createBatch, createLog } from '../../../../src/sim/storage/storage-world.ts'
+import {
+  withFixture,
+  noCheckpoint,
+  sleepOutside,
+  segmentBytes,
+} from '../../../sim/storage-matrix.ts'
 
 const kib = 1024
 const settings = {
@@ -16,22 +21,22 @@ const settings = {
 }
 
 test('batches bypass the journal only when they are large enough to justify a separate sync', async () => {
-  await inWorld(
+  await withFixture(
     'direct',
     async (world) => {
       const directory = await world.open()
-      const logs = await Promise.all([0, 1, 2].map(async (index) => makeLog(directory, index)))
+      const logs = await Promise.all([0, 1, 2].map(async (index) => createLog(directory, index)))
       const append = async (bytes: number): Promise<number> => {
         const before = segmentBytes(world)
         await Promise.all(
           logs.map(async (log) =>
-            log.append(makeBatch({ base: log.endOffset(), tag: 'x', bytes, epoch: 1 })),
+            log.append(createBatch({ base: log.endOffset(), tag: 'x', bytes, epoch: 1 })),
           ),
         )
         return segmentBytes(world) - before
       }
       // The shared file is created on first use.
-      while ((await append(8 * kib)) < 3 * 8 * kib) await passOutside(world, 1)
+      while ((await append(8 * kib)) < 3 * 8 * kib) await sleepOutside(world, 1)
       expect(await append(5 * kib)).toBe(0)
       expect(await append(8 * kib)).toBeGreaterThan(3 * 8 * kib)
       expect(await append(100)).toBe(0)
@@ -41,17 +46,19 @@ test('batches bypass the journal only when they are large enough to justify a se
 })
 
 test('appends to many logs during an in-flight write share one write', async () => {
-  await inWorld(
+  await withFixture(
     'group',
     async (world) => {
       const directory = await world.open()
       const logs = await Promise.all(
-        Array.from({ length: 200 }, async (_, index) => makeLog(directory, index)),
+        Array.from({ length: 200 }, async (_, index) => createLog(directory, index)),
       )
       const { faults } = world.machine.disk
       const before = faults.count('write')
       await Promise.all(
-        logs.map(async (log) => log.append(makeBatch({ base: 0, tag: 'x', bytes: 100, epoch: 1 }))),
+        logs.map(async (log) =>
+          log.append(createBatch({ base: 0, tag: 'x', bytes: 100, epoch: 1 })),
+        ),
       )
       // The first append is written at once. The others wait for it, and share the next write.
       expect(faults.count('write') - before).toBeLessThanOrEqual(2)
@@ -61,15 +68,15 @@ test('appends to many logs during an in-flight write share one write', async () 
 })
 
 test('with flush=interval, a busy log bypasses the journal', async () => {
-  await inWorld(
+  await withFixture(
     'interval',
     async (world) => {
       const directory = await world.open()
-      const log = await makeLog(directory, 0, 'interval')
+      const log = await createLog(directory, 0, 'interval')
       let appendedCount = 0
       for (; segmentBytes(world) < 5 * kib && appendedCount < 10; appendedCount++) {
-        await log.append(makeBatch({ base: log.endOffset(), tag: 'x', bytes: 5 * kib, epoch: 1 }))
-        await passOutside(world, 1)
+        await log.append(createBatch({ base: log.endOffset(), tag: 'x', bytes: 5 * kib, epoch: 1 }))
+        await sleepOutside(world, 1)
       }
       expect(appendedCount).toBeLessThan(10)
     },
@@ -93,13 +100,13 @@ const nodeSettings = {
 test.each([false, true])(
   'an append too large for the journal is committed (a log start change follows it: %s)',
   async (moves) => {
-    await inWorld(
+    await withFixture(
       'stuck',
       async (world) => {
         const directory = await world.open()
-        const log = await makeLog(directory, 0)
+        const log = await createLog(directory, 0)
         const append = async (bytes: number): Promise<unknown> =>
-          log.append(makeBatch({ base: log.endOffset(), tag: 'x', bytes, epoch: 1 }))
+          log.append(createBatch({ base: log.endOffset(), tag: 'x', bytes, epoch: 1 }))
         await append(100)
         await append(100)
         const small = append(100)
@@ -112,7 +119,7 @@ test.each([false, true])(
           doneCount += 1
         }
         for (const each of [small, large, move, later]) each.then(done, () => undefined)
-        for (let count = 0; count < 50; count++) await passOutside(world, 1000)
+        for (let count = 0; count < 50; count++) await sleepOutside(world, 1000)
         expect(doneCount).toBe(4)
       },
       { settings: nodeSettings },

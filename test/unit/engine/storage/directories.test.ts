@@ -8,11 +8,11 @@ import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import {
   appendTo,
-  makeBatch,
-  makeLog,
+  createBatch,
+  createLog,
   partition,
   smallStorage,
-  StorageWorld,
+  StorageFixture,
   topicOf,
 } from '../../../../src/sim/storage/storage-world.ts'
 
@@ -20,7 +20,7 @@ const host = openSimHost()
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 
 test('format rejects a directory that is already formatted or not empty', async () => {
-  const world = new StorageWorld({ seed: 1, host })
+  const world = new StorageFixture({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports } = world.machine.start()
     await LogDirectory.format({ ...ports, ...owner, path: '/a' })
@@ -41,7 +41,7 @@ test('format rejects a directory that is already formatted or not empty', async 
 })
 
 test('open rejects a directory that is unformatted, foreign or in another format, with the reason', async () => {
-  const world = new StorageWorld({ seed: 2, host })
+  const world = new StorageFixture({ seed: 2, host })
   await world.scheduler.run(async () => {
     const { ports } = world.machine.start()
     const open = async (path: string, who = owner): Promise<LogDirectory> =>
@@ -68,11 +68,11 @@ test('open rejects a directory that is unformatted, foreign or in another format
 })
 
 test('creating a log that already exists returns the existing one', async () => {
-  const world = new StorageWorld({ seed: 3, host })
+  const world = new StorageFixture({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const [one, two] = await Promise.all([makeLog(directory, 5), makeLog(directory, 5)])
+    const [one, two] = await Promise.all([createLog(directory, 5), createLog(directory, 5)])
     expect(one).toBe(two)
     expect(directory.find(topicOf(5), partition)).toBe(one)
     expect(directory.logs()).toEqual([one])
@@ -80,38 +80,38 @@ test('creating a log that already exists returns the existing one', async () => 
 })
 
 test('a dropped log is removed with its files, and its successor starts empty', async () => {
-  const world = new StorageWorld({ seed: 4, host })
+  const world = new StorageFixture({ seed: 4, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     for (let left = 20; left > 0; left--) await appendTo(log, 'old', { bytes: 2000 })
     await directory.dropLog(topicOf(0), partition)
     await directory.dropLog(topicOf(1), partition)
     expect(directory.find(topicOf(0), partition)).toBeUndefined()
-    expect((await makeLog(directory, 0)).endOffset()).toBe(0)
-    await world.pass(500)
+    expect((await createLog(directory, 0)).endOffset()).toBe(0)
+    await world.sleep(500)
     await directory.close()
     world.kill()
     const again = await world.open()
     expect(again.logs().map((each): number => each.endOffset())).toEqual([0])
-    await world.pass(500)
+    await world.sleep(500)
     expect(world.machine.disk.filePaths().filter((path) => path.endsWith('.segment'))).toEqual([])
   })
 })
 
 test('segments roll by size, and all are found after a restart', async () => {
-  const world = new StorageWorld({ seed: 5, host })
+  const world = new StorageFixture({ seed: 5, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 0, 'ack', 16 * 1024)
+    const log = await createLog(directory, 0, 'ack', 16 * 1024)
     for (let left = 60; left > 0; left--) await appendTo(log, 'roll', { bytes: 3000 })
     await directory.close()
     world.kill()
     const again = await world.open()
     expect(again.report.uncleanLogs).toEqual([])
-    const same = await makeLog(again, 0)
+    const same = await createLog(again, 0)
     expect(same.endOffset()).toBe(60)
     expect(same.segments().length).toBeGreaterThan(9)
   })
@@ -119,13 +119,13 @@ test('segments roll by size, and all are found after a restart', async () => {
 
 test('appends beyond the limit on uncheckpointed bytes wait for a checkpoint instead of growing memory', async () => {
   const settings = { uncheckpointedBytesMax: 16 * 1024, checkpointBytes: 1e9, directBytesMin: 1e9 }
-  const world = new StorageWorld({ seed: 6, host, settings })
+  const world = new StorageFixture({ seed: 6, host, settings })
   await world.scheduler.run(async () => {
     await world.format()
-    const log = await makeLog(await world.open(), 0)
+    const log = await createLog(await world.open(), 0)
     const appended: Promise<unknown>[] = []
     for (let base = 0; base < 100; base++)
-      appended.push(log.append(makeBatch({ base, tag: 'wait', bytes: 2000 })))
+      appended.push(log.append(createBatch({ base, tag: 'wait', bytes: 2000 })))
     await Promise.all(appended)
     expect(log.durableOffset()).toBe(100)
     const inFiles = world.machine.disk.filePaths().filter((path) => path.endsWith('.segment'))
@@ -135,13 +135,13 @@ test('appends beyond the limit on uncheckpointed bytes wait for a checkpoint ins
 
 test('a directory below its reserve reports low even when idle, and far below it rejects appends until space returns', async () => {
   const settings = { reserveBytes: 40 * 1024 * 1024 }
-  const world = new StorageWorld({ seed: 7, host, settings })
+  const world = new StorageFixture({ seed: 7, host, settings })
   await world.scheduler.run(async () => {
     const { disk } = world.machine
     disk.capacityBytes = 64 * 1024 * 1024
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     const fill = async (): Promise<void> => {
       for (;;) await appendTo(log, 'fill', { bytes: 400_000 })
     }
@@ -159,7 +159,7 @@ test('a directory below its reserve reports low even when idle, and far below it
 test('the default reserve is 1 GiB, or 5 % of a large disk', async () => {
   const gib = 1024 ** 3
   const reserveOf = async (diskBytes: number, reserveBytes: number): Promise<number> => {
-    const world = new StorageWorld({ seed: 14, host, settings: { reserveBytes } })
+    const world = new StorageFixture({ seed: 14, host, settings: { reserveBytes } })
     let reserve = 0
     await world.scheduler.run(async () => {
       world.machine.disk.capacityBytes = diskBytes
@@ -176,11 +176,11 @@ test('the default reserve is 1 GiB, or 5 % of a large disk', async () => {
 })
 
 test('an unreferenced segment file is kept, and removed only on demand', async () => {
-  const world = new StorageWorld({ seed: 9, host })
+  const world = new StorageFixture({ seed: 9, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    await appendTo(await makeLog(directory, 0), 'kept', { bytes: 9000 })
+    await appendTo(await createLog(directory, 0), 'kept', { bytes: 9000 })
     await directory.close()
     world.kill()
     const { ports, process } = world.machine.start()
@@ -193,15 +193,15 @@ test('an unreferenced segment file is kept, and removed only on demand', async (
     expect(await again.removeStrays()).toBe(1)
     expect(await again.removeStrays()).toBe(0)
     expect(world.machine.disk.filePaths()).not.toContain(path)
-    expect((await makeLog(again, 0)).endOffset()).toBe(1)
+    expect((await createLog(again, 0)).endOffset()).toBe(1)
   })
 })
 
 test('a log keeps its records when its flush mode changes back and forth', async () => {
-  const world = new StorageWorld({ seed: 8, host })
+  const world = new StorageFixture({ seed: 8, host })
   await world.scheduler.run(async () => {
     await world.format()
-    const log = await makeLog(await world.open(), 0)
+    const log = await createLog(await world.open(), 0)
     for (const mode of ['interval', 'ack', 'interval', 'ack'] as const) {
       await appendTo(log, mode, { bytes: 900 })
       await appendTo(log, mode, { bytes: 6000 })
@@ -210,19 +210,19 @@ test('a log keeps its records when its flush mode changes back and forth', async
     world.powerOff()
     const again = await world.open()
     expect(again.report.uncleanLogs).toEqual([])
-    expect((await makeLog(again, 0)).endOffset()).toBe(8)
+    expect((await createLog(again, 0)).endOffset()).toBe(8)
   })
 })
 
 test('on a full disk, a directory releases its ballast file so that logs can be dropped', async () => {
   const settings = { ballastBytes: 4 * 1024 * 1024 }
-  const world = new StorageWorld({ seed: 12, host, settings })
+  const world = new StorageFixture({ seed: 12, host, settings })
   await world.scheduler.run(async () => {
     const { disk } = world.machine
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 0)
-    await world.pass(2000)
+    const log = await createLog(directory, 0)
+    await world.sleep(2000)
     expect(disk.filePaths()).toContain('/sluice/data/ballast')
     await appendTo(log, 'kept', { bytes: 400_000 })
     disk.capacityBytes = disk.usedBytes()
@@ -230,11 +230,11 @@ test('on a full disk, a directory releases its ballast file so that logs can be 
       for (;;) await appendTo(log, 'fill', { bytes: 400_000 })
     }
     await expect(fill()).rejects.toMatchObject({ code: 'no-space' })
-    await world.pass(2000)
+    await world.sleep(2000)
     expect(disk.filePaths()).not.toContain('/sluice/data/ballast')
     await directory.dropLog(log.topicId, log.partition)
     disk.capacityBytes = Infinity
-    await world.pass(3000)
+    await world.sleep(3000)
     expect(directory.state()).toBe('online')
     expect(disk.filePaths()).toContain('/sluice/data/ballast')
     await directory.close()
@@ -243,7 +243,7 @@ test('on a full disk, a directory releases its ballast file so that logs can be 
 
 test('a free space query that fails temporarily is retried', async () => {
   const settings = { reserveBytes: 40 * 1024 * 1024 }
-  const world = new StorageWorld({ seed: 13, host, settings })
+  const world = new StorageFixture({ seed: 13, host, settings })
   await world.scheduler.run(async () => {
     const { disk } = world.machine
     await world.format()
@@ -255,18 +255,18 @@ test('a free space query that fails temporarily is retried', async () => {
       }
       return { stores, files: { ...files, space } }
     })
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     disk.capacityBytes = disk.usedBytes() + 39 * 1024 * 1024
-    await world.pass(2000)
+    await world.sleep(2000)
     expect(directory.state()).toBe('low')
     isSilent = true
-    await world.pass(2000)
+    await world.sleep(2000)
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
     await expect(appendTo(log, 'lost')).rejects.toMatchObject({ code: 'no-space' })
-    await world.pass(3000)
+    await world.sleep(3000)
     isSilent = false
     disk.capacityBytes = Infinity
-    await world.pass(3000)
+    await world.sleep(3000)
     expect(directory.state()).toBe('online')
     await appendTo(log, 'again')
     await directory.close()

@@ -9,12 +9,12 @@ import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { Throttle } from '../../../../src/engine/runtime/throttle.ts'
 import { compactionTask, keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
 import {
-  makeLog,
+  createLog,
   partition,
-  type StorageWorld,
+  type StorageFixture,
   topicOf,
 } from '../../../../src/sim/storage/storage-world.ts'
-import { expectWhole, inWorld, segmentBytes, Writer } from '../../../sim/storage-matrix.ts'
+import { expectIntact, withFixture, segmentBytes, Writer } from '../../../sim/storage-matrix.ts'
 
 const kib = 1024
 const mib = 1024 * kib
@@ -32,15 +32,15 @@ const settings = {
 const neighbour = partitionIndex(1)
 
 /** Returns the bytes in segment files once the directory is idle. Also verifies the records of `kept`. */
-async function bytesOnDisk(world: StorageWorld, kept: readonly Writer[]): Promise<number> {
-  await world.pass(60_000)
+async function bytesOnDisk(world: StorageFixture, kept: readonly Writer[]): Promise<number> {
+  await world.sleep(60_000)
   const bytes = segmentBytes(world)
   world.kill()
-  await expectWhole(world, kept)
+  await expectIntact(world, kept)
   return bytes
 }
 
-async function reopened(world: StorageWorld, directory: LogDirectory): Promise<LogDirectory> {
+async function reopened(world: StorageFixture, directory: LogDirectory): Promise<LogDirectory> {
   await directory.close()
   world.kill()
   return world.open()
@@ -51,17 +51,17 @@ function bytesOf(writers: readonly Writer[]): number {
 }
 
 test('a log larger than one write is evacuated completely', async () => {
-  await inWorld(
+  await withFixture(
     'large',
     async (world) => {
       const directory = await world.open()
-      const kept = new Writer(await makeLog(directory, 0, 'ack', 1e9))
-      const dropped = new Writer(await makeLog(directory, 1, 'ack', 1e9))
+      const kept = new Writer(await createLog(directory, 0, 'ack', 1e9))
+      const dropped = new Writer(await createLog(directory, 1, 'ack', 1e9))
       for (let left = 160; left > 0; left--) {
         await kept.append(1, 100 * kib)
         await dropped.append(2, 100 * kib)
       }
-      await world.pass(500)
+      await world.sleep(500)
       await directory.dropLog(topicOf(1), partition)
       const bytes = await bytesOnDisk(world, [kept])
       expect(bytes).toBeLessThan(bytesOf([kept]) + 3 * settings.sharedFileBytes)
@@ -72,13 +72,13 @@ test('a log larger than one write is evacuated completely', async () => {
 
 for (const isReopened of [false, true])
   test(`mostly dead files of idle topics are evacuated (reopened: ${isReopened})`, async () => {
-    await inWorld(
+    await withFixture(
       'idle',
       async (world) => {
         let directory = await world.open()
         const kept: Writer[] = []
         for (let topic = 0; topic < 12; topic++) {
-          const log = new Writer(await makeLog(directory, topic, 'ack', 1e9))
+          const log = new Writer(await createLog(directory, topic, 'ack', 1e9))
           const policy = sizeOnlyPolicy('ack', 1e9)
           const beside = { topicId: topicOf(topic), partition: neighbour, policy }
           const dropped = new Writer(await directory.createLog(beside))
@@ -87,7 +87,7 @@ for (const isReopened of [false, true])
           await log.append(1, 40 * kib)
           kept.push(log)
         }
-        await world.pass(500)
+        await world.sleep(500)
         for (let topic = 0; topic < 12; topic++) await directory.dropLog(topicOf(topic), neighbour)
         if (isReopened) directory = await reopened(world, directory)
         const bytes = await bytesOnDisk(world, kept)
@@ -100,25 +100,25 @@ for (const isReopened of [false, true])
 test.each([false, true])(
   'dead space next to a log is reclaimed (during its compaction: %s)',
   async (isCompacted) => {
-    await inWorld(
+    await withFixture(
       'beside',
       async (world) => {
         const directory = await world.open()
-        const kept = await makeLog(directory, 0, 'ack', mib)
-        const dropped = await makeLog(directory, 1, 'ack', 1e9)
+        const kept = await createLog(directory, 0, 'ack', mib)
+        const dropped = await createLog(directory, 1, 'ack', 1e9)
         for (let n = 0; n < 160; n++)
           for (const log of [kept, dropped, dropped])
             await log.append(
               keyedBatch(log.endOffset(), [[`${log.endOffset()}`, 'x'.repeat(100 * kib)]]),
             )
-        await world.pass(500)
+        await world.sleep(500)
         const throttle = new Throttle(world.clock, () => 4 * mib)
         const task = compactionTask(kept, world.clock, { throttle, segmentBytes: 1 })
         const compacting = isCompacted ? kept.compact(task) : undefined
-        await world.pass(100)
+        await world.sleep(100)
         await directory.dropLog(topicOf(1), partition)
         await compacting
-        await world.pass(600_000)
+        await world.sleep(600_000)
         expect(segmentBytes(world)).toBeLessThan(16 * mib + 3 * settings.sharedFileBytes)
       },
       { settings: { ...settings, topicWriterCount: 1 } },

@@ -7,11 +7,11 @@ import { offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import {
-  makeBatch,
-  makeLog,
+  createBatch,
+  createLog,
   partition,
   readAll,
-  StorageWorld,
+  StorageFixture,
   topicOf,
 } from '../../../../src/sim/storage/storage-world.ts'
 
@@ -20,7 +20,7 @@ const bases = [0, 7, 8, 30, 31, 90]
 
 async function appendGapped(log: PartitionLog, bytes: number): Promise<Uint8Array> {
   const batches = bases.map((base, index) =>
-    makeBatch({ base, tag: `${base} `, bytes, epoch: index < 3 ? 1 : 2 }),
+    createBatch({ base, tag: `${base} `, bytes, epoch: index < 3 ? 1 : 2 }),
   )
   for (const batch of batches) await log.appendFetched(batch)
   return concatBytes(batches)
@@ -31,17 +31,17 @@ for (const [how, bytes] of [
   ['large ones, straight to a segment file', 6000],
 ] as const)
   test(`a replica accepts ${how}, with offset gaps, and keeps them after a crash`, async () => {
-    const world = new StorageWorld({ seed: how, host, settings: { tailCacheBytes: 0 } })
+    const world = new StorageFixture({ seed: how, host, settings: { tailCacheBytes: 0 } })
     await world.scheduler.run(async () => {
       await world.format()
       const directory = await world.open()
-      const log = await makeLog(directory, 0)
+      const log = await createLog(directory, 0)
       const whole = await appendGapped(log, bytes)
       const check = async (reopened: PartitionLog): Promise<void> => {
         expect(concatBytes(await readAll(reopened))).toEqual(whole)
         expect(reopened.endOffset()).toBe(91)
         const { slices } = await reopened.read({ from: offset(40), bytesMax: 1 })
-        expect(slices).toEqual([makeBatch({ base: 90, tag: '90 ', bytes, epoch: 2 })])
+        expect(slices).toEqual([createBatch({ base: 90, tag: '90 ', bytes, epoch: 2 })])
         expect(reopened.epochs().entries()).toEqual([
           { epoch: 1, startOffset: 0 },
           { epoch: 2, startOffset: 9 },
@@ -49,7 +49,7 @@ for (const [how, bytes] of [
       }
       await check(log)
       for (const wait of [0, 500]) {
-        await world.pass(wait)
+        await world.sleep(wait)
         world.powerOff()
         const again = await world.open()
         expect(again.report.uncleanLogs).toEqual([])
@@ -61,14 +61,14 @@ for (const [how, bytes] of [
   })
 
 test('a truncation inside a gap ends the log at the end of the preceding batch', async () => {
-  const world = new StorageWorld({ seed: 'cut', host, settings: { tailCacheBytes: 0 } })
+  const world = new StorageFixture({ seed: 'cut', host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
-    const log = await makeLog(await world.open(), 0)
+    const log = await createLog(await world.open(), 0)
     await appendGapped(log, 100)
     await log.truncateTo(offset(40))
     expect(log.endOffset()).toBe(32)
-    await log.appendFetched(makeBatch({ base: 50, tag: 'x', epoch: 3 }))
+    await log.appendFetched(createBatch({ base: 50, tag: 'x', epoch: 3 }))
     expect(log.endOffset()).toBe(51)
     await log.truncateTo(offset(31))
     expect(log.endOffset()).toBe(31)
@@ -76,10 +76,10 @@ test('a truncation inside a gap ends the log at the end of the preceding batch',
 })
 
 test('a leader append must not leave an offset gap', async () => {
-  const world = new StorageWorld({ seed: 'leader', host })
+  const world = new StorageFixture({ seed: 'leader', host })
   await world.scheduler.run(async () => {
     await world.format()
-    const log = await makeLog(await world.open(), 0)
-    await expect(log.append(makeBatch({ base: 3, tag: 'x' }))).rejects.toThrow('appended at 3')
+    const log = await createLog(await world.open(), 0)
+    await expect(log.append(createBatch({ base: 3, tag: 'x' }))).rejects.toThrow('appended at 3')
   })
 })

@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
-import { appendTo, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+import { appendTo, createLog, StorageFixture } from '../../../../src/sim/storage/storage-world.ts'
 import { openCounting } from './open-counting.ts'
 
 const host = openSimHost()
@@ -16,11 +16,11 @@ test('rows of logs that checkpoint constantly are batched, even while a batch is
     journalBytes: 1e6,
     sharedFileBytes: 1e9,
   }
-  const world = new StorageWorld({ seed: 1, host, settings })
+  const world = new StorageFixture({ seed: 1, host, settings })
   await world.scheduler.run(async () => {
     await world.format()
     const { directory, calls } = await openCounting(world)
-    const logs = await Promise.all([1, 2, 3, 4].map(async (index) => makeLog(directory, index)))
+    const logs = await Promise.all([1, 2, 3, 4].map(async (index) => createLog(directory, index)))
     const { clock } = world
     calls.batchCount = 0
     const startedAtMs = clock.nowMs()
@@ -40,7 +40,7 @@ test('rows of logs that checkpoint constantly are batched, even while a batch is
 })
 
 test('when retention advances the start of many logs, they share table batches', async () => {
-  const world = new StorageWorld({
+  const world = new StorageFixture({
     seed: 2,
     host,
     settings: { checkpointBytes: 1, sharedFileBytes: 1e9 },
@@ -49,16 +49,16 @@ test('when retention advances the start of many logs, they share table batches',
     await world.format()
     const { directory, calls } = await openCounting(world)
     const logs = await Promise.all(
-      Array.from({ length: 100 }, async (_, index) => makeLog(directory, index, 'ack', 1024)),
+      Array.from({ length: 100 }, async (_, index) => createLog(directory, index, 'ack', 1024)),
     )
     for (const log of logs)
       for (let count = 0; count < 3; count++) await appendTo(log, 'a', { bytes: 1100 })
-    await world.pass(300)
+    await world.sleep(300)
     calls.batchCount = 0
     await Promise.all(
       logs.map(async (log) => log.startAt(log.segments().at(-1)?.base ?? log.endOffset())),
     )
-    await world.pass(300)
+    await world.sleep(300)
     expect(logs.map((log) => log.segments().length)).toEqual(logs.map(() => 1))
     expect(calls.batchCount).toBeLessThan(10) // 100 with one batch per log
     await directory.close()

@@ -12,11 +12,11 @@ import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import {
   appendTo,
-  makeBatch,
-  makeLog,
+  createBatch,
+  createLog,
   partition,
   smallStorage,
-  StorageWorld,
+  StorageFixture,
   topicOf,
 } from '../../../../src/sim/storage/storage-world.ts'
 
@@ -24,7 +24,7 @@ const host = openSimHost()
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 const paths = ['/a', '/b']
 
-async function openBoth(world: StorageWorld): Promise<LogDirectories> {
+async function openBoth(world: StorageFixture): Promise<LogDirectories> {
   const { ports } = world.machine.start()
   const opened = await LogDirectories.open({ ports, paths, ...owner, settings: smallStorage })
   if (!(opened instanceof LogDirectories)) throw opened.fault
@@ -33,17 +33,17 @@ async function openBoth(world: StorageWorld): Promise<LogDirectories> {
 
 test('a promotion of a future log succeeds after one failure, and later appends survive', async () => {
   for (const afterCount of [0, 1, 2, 3]) {
-    const world = new StorageWorld({ seed: afterCount, host })
+    const world = new StorageFixture({ seed: afterCount, host })
     await world.scheduler.run(async () => {
       const { ports, process } = world.machine.start()
       for (const path of paths) await LogDirectory.format({ ...ports, ...owner, path })
       process.kill()
       const directories = await openBoth(world)
       const [from, to] = directories.all()
-      const log = await makeLog(present(from, 'a'), 0)
+      const log = await createLog(present(from, 'a'), 0)
       await appendTo(log, 'before')
       const futureLog = await directories.createFutureLog(log, present(to, 'b'))
-      await futureLog.append(makeBatch({ base: 0, tag: 'before' }))
+      await futureLog.append(createBatch({ base: 0, tag: 'before' }))
       const fault = { on: 'write', code: 'no-space', afterCount, pathPrefix: '/b' } as const
       world.machine.disk.faults.inject(fault)
       const failed = await directories
@@ -54,7 +54,7 @@ test('a promotion of a future log succeeds after one failure, and later appends 
         expect(to?.state()).toBe('online')
         expect(directories.find(log.topicId, log.partition)).toBe(log)
         const again = await directories.createFutureLog(log, present(to, 'b'))
-        if (again.endOffset() === 0) await again.append(makeBatch({ base: 0, tag: 'before' }))
+        if (again.endOffset() === 0) await again.append(createBatch({ base: 0, tag: 'before' }))
         await directories.promoteFutureLog(log, present(to, 'b'))
       }
       world.machine.disk.faults.clear()
@@ -76,17 +76,17 @@ async function startsWithout(
   afterCount: number,
   isHandedOver: boolean,
 ): Promise<void> {
-  const world = new StorageWorld({ seed: afterCount, host })
+  const world = new StorageFixture({ seed: afterCount, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
     for (const each of paths) await LogDirectory.format({ ...ports, ...owner, path: each })
     process.kill()
     const directories = await openBoth(world)
     const [from, to] = directories.all()
-    const log = await makeLog(present(from, 'a'), 0)
+    const log = await createLog(present(from, 'a'), 0)
     await appendTo(log, 'moved')
     const futureLog = await directories.createFutureLog(log, present(to, 'b'))
-    await futureLog.append(makeBatch({ base: 0, tag: 'moved' }))
+    await futureLog.append(createBatch({ base: 0, tag: 'moved' }))
     if (isHandedOver) await directories.promoteFutureLog(log, present(to, 'b'))
     else await from?.setRole(present(from.copies()[0], 'the log'), 'leaving')
     world.kill()
@@ -118,14 +118,14 @@ for (const isHandedOver of [true, false])
     })
 
 test('an unclean log that one startup did not report is reported by the startup that serves it', async () => {
-  const world = new StorageWorld({ seed: 1, host })
+  const world = new StorageFixture({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
     for (const path of paths) await LogDirectory.format({ ...ports, ...owner, path })
     process.kill()
     const directories = await openBoth(world)
     const [from, to] = directories.all()
-    const log = await makeLog(present(from, 'a'), 0)
+    const log = await createLog(present(from, 'a'), 0)
     await directories.createFutureLog(log, present(to, 'b'))
     const opened = present(from?.copyOf(log), 'the log')
     await from?.markUnclean(opened, 'corrupt')
@@ -136,7 +136,7 @@ test('an unclean log that one startup did not report is reported by the startup 
       on: 'read',
       code: 'io',
       afterCount: 0,
-      isLasting: true,
+      isPersistent: true,
       pathPrefix: '/b/journal',
     })
     const without = await openBoth(world)
@@ -151,17 +151,17 @@ test('an unclean log that one startup did not report is reported by the startup 
 })
 
 test('appends survive after both disks were full during a promotion', async () => {
-  const world = new StorageWorld({ seed: 1, host })
+  const world = new StorageFixture({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
     for (const path of paths) await LogDirectory.format({ ...ports, ...owner, path })
     process.kill()
     const directories = await openBoth(world)
     const [from, to] = directories.all()
-    const log = await makeLog(present(from, 'a'), 0)
+    const log = await createLog(present(from, 'a'), 0)
     await appendTo(log, 'before')
     const futureLog = await directories.createFutureLog(log, present(to, 'b'))
-    await futureLog.append(makeBatch({ base: 0, tag: 'before' }))
+    await futureLog.append(createBatch({ base: 0, tag: 'before' }))
     const fault = { on: 'write', code: 'no-space' } as const
     // The future log becomes current on disk although the call fails. The write that would give the source log a higher
     // copy number then fails too.
@@ -177,18 +177,18 @@ test('appends survive after both disks were full during a promotion', async () =
 })
 
 test('a log created in a directory that held a future log of the same partition is served and kept', async () => {
-  const world = new StorageWorld({ seed: 1, host })
+  const world = new StorageFixture({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
     for (const path of paths) await LogDirectory.format({ ...ports, ...owner, path })
     process.kill()
     const directories = await openBoth(world)
     const [from, to] = directories.all().map((each) => present(each, 'a directory'))
-    const earlier = await makeLog(present(from, '/a'), 0)
+    const earlier = await createLog(present(from, '/a'), 0)
     await appendTo(earlier, 'earlier')
     await directories.createFutureLog(earlier, present(to, '/b'))
     await from?.dropLog(earlier.topicId, earlier.partition)
-    const log = await makeLog(present(to, '/b'), 0)
+    const log = await createLog(present(to, '/b'), 0)
     await appendTo(log, 'new')
     expect(directories.futureLogs()).toEqual([])
     await directories.dropMoveSources(log)
@@ -211,7 +211,7 @@ async function comesBack(of: {
   /** How often the log in `/a` had moved between directories. Default 0. */
   readonly moveCount?: number
 }): Promise<unknown> {
-  const world = new StorageWorld({ seed: 1, host })
+  const world = new StorageFixture({ seed: 1, host })
   return world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
     for (const path of paths) await LogDirectory.format({ ...ports, ...owner, path })
@@ -220,7 +220,7 @@ async function comesBack(of: {
     const [a, b] = directories.all().map((each) => present(each, 'a directory'))
     const fill = async (log: PartitionLog, count: number, epoch: number): Promise<void> => {
       for (let base = 0; base < count; base++)
-        await log.append(makeBatch({ base, tag: 'a record', epoch }))
+        await log.append(createBatch({ base, tag: 'a record', epoch }))
     }
     const what = { topicId: topicOf(0), partition, policy }
     const earlier = await present(a, '/a').createLog({ ...what, copy: of.moveCount ?? 0 })

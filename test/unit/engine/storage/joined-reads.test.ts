@@ -8,7 +8,11 @@ import { StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { type FileStore } from '../../../../src/engine/ports/file-store.ts'
 import { type LogRead } from '../../../../src/engine/storage/log-query.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
-import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+import {
+  createBatch,
+  createLog,
+  StorageFixture,
+} from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
 /** More than the number of concurrent reads, so that some have to wait. */
@@ -55,7 +59,7 @@ async function withNeighbours(
   work: (logs: readonly PartitionLog[], reads: WatchedReads) => Promise<void>,
 ): Promise<void> {
   const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
-  const world = new StorageWorld({ seed: 'neighbours', host, settings })
+  const world = new StorageFixture({ seed: 'neighbours', host, settings })
   await world.scheduler.run(async () => {
     await world.format()
     const reads = new WatchedReads()
@@ -64,9 +68,9 @@ async function withNeighbours(
       files: reads.over(disk.files),
     }))
     const logs: PartitionLog[] = []
-    for (let index = 0; index < logCount; index++) logs.push(await makeLog(directory, index))
+    for (let index = 0; index < logCount; index++) logs.push(await createLog(directory, index))
     await Promise.all(logs.map(async (log, index) => log.append(batchOf(index))))
-    await world.pass(300)
+    await world.sleep(300)
     reads.lengths.length = 0
     await work(logs, reads)
     await directory.close()
@@ -74,7 +78,7 @@ async function withNeighbours(
 }
 
 function batchOf(index: number): Uint8Array {
-  return makeBatch({ base: 0, tag: `log ${index}`, bytes: 4000 })
+  return createBatch({ base: 0, tag: `log ${index}`, bytes: 4000 })
 }
 
 async function readFrom(log: PartitionLog): Promise<Uint8Array> {

@@ -8,21 +8,21 @@ import { offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import {
   appendTo,
-  makeBatch,
-  makeLog,
+  createBatch,
+  createLog,
   readAll,
-  StorageWorld,
+  StorageFixture,
 } from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
 
 test('appended records are read back before and after a clean restart', async () => {
-  const world = new StorageWorld({ seed: 1, host })
+  const world = new StorageFixture({ seed: 1, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 1)
-    const batches = [0, 1, 2, 3].map((base) => makeBatch({ base, tag: `v${base}`, bytes: 300 }))
+    const log = await createLog(directory, 1)
+    const batches = [0, 1, 2, 3].map((base) => createBatch({ base, tag: `v${base}`, bytes: 300 }))
     for (const batch of batches) await log.append(batch)
     expect(log.endOffset()).toBe(4)
     expect(log.durableOffset()).toBe(4)
@@ -38,19 +38,19 @@ test('appended records are read back before and after a clean restart', async ()
 })
 
 test('small and large appends to many logs survive a kill, in order and without a gap', async () => {
-  const world = new StorageWorld({ seed: 2, host })
+  const world = new StorageFixture({ seed: 2, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
     const written = new Map<number, Uint8Array[]>()
     await Promise.all(
       [1, 2, 3, 4].map(async (index) => {
-        const log = await makeLog(directory, index)
+        const log = await createLog(directory, index)
         const batches: Uint8Array[] = []
         written.set(index, batches)
         for (let count = 0; count < 60; count++) {
           const bytes = count % 7 === 0 ? 6000 : 200 * index
-          const batch = makeBatch({
+          const batch = createBatch({
             base: log.endOffset(),
             tag: `${index}/${count}`,
             bytes,
@@ -67,7 +67,7 @@ test('small and large appends to many logs survive a kill, in order and without 
     expect(again.report).toMatchObject({ wasClean: false, uncleanLogs: [] })
     expect(again.logs()).toHaveLength(4)
     for (const index of [1, 2, 3, 4]) {
-      const log = await makeLog(again, index)
+      const log = await createLog(again, index)
       expect(concatBytes(await readAll(log))).toEqual(concatBytes(written.get(index) ?? []))
     }
     await again.close()
@@ -75,11 +75,11 @@ test('small and large appends to many logs survive a kill, in order and without 
 })
 
 test('a truncation drops the whole batch that contains the offset, and appends continue there', async () => {
-  const world = new StorageWorld({ seed: 3, host })
+  const world = new StorageFixture({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 1)
+    const log = await createLog(directory, 1)
     for (let count = 0; count < 20; count++) await appendTo(log, 'old', { bytes: 1500, count: 3 })
     await log.truncateTo(offset(31))
     expect(log.endOffset()).toBe(30)
@@ -87,11 +87,11 @@ test('a truncation drops the whole batch that contains the offset, and appends c
     await appendTo(log, 'new', { epoch: 2, count: 3 })
     expect(log.lastEpoch()).toBe(2)
     const before = concatBytes(await readAll(log))
-    await world.pass(200)
+    await world.sleep(200)
     expect(concatBytes(await readAll(log))).toEqual(before)
     world.kill()
     const again = await world.open()
-    const same = await makeLog(again, 1)
+    const same = await createLog(again, 1)
     expect(same.endOffset()).toBe(33)
     expect(same.epochs().entries()).toEqual(log.epochs().entries())
     expect(concatBytes(await readAll(same))).toEqual(before)
@@ -99,7 +99,7 @@ test('a truncation drops the whole batch that contains the offset, and appends c
 })
 
 test('a directory with a corrupt file names the file and how to recover', async () => {
-  const world = new StorageWorld({ seed: 4, host })
+  const world = new StorageFixture({ seed: 4, host })
   await world.scheduler.run(async () => {
     await world.format()
     await (await world.open()).close()

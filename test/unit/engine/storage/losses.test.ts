@@ -9,19 +9,19 @@ import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import { extentKey } from '../../../../src/engine/storage/table/keys.ts'
 import {
   appendTo,
-  makeBatch,
-  makeLog,
+  createBatch,
+  createLog,
   readAll,
-  type StorageWorld,
+  type StorageFixture,
 } from '../../../../src/sim/storage/storage-world.ts'
-import { inWorld } from '../../../sim/storage-matrix.ts'
+import { withFixture } from '../../../sim/storage-matrix.ts'
 
 const mib = 1024 * 1024
 const inJournal = { settings: { checkpointBytes: mib, uncheckpointedBytesMax: mib } }
 
 /** Flips a bit in the journal record that contains this text, or in the header of its group. */
-function flipInJournal(world: StorageWorld, text: string, where = 'record'): void {
-  for (const [name, bytes] of world.asItLies().journals) {
+function flipInJournal(world: StorageFixture, text: string, where = 'record'): void {
+  for (const [name, bytes] of world.rawContents().journals) {
     const at = Buffer.from(bytes).indexOf(text)
     if (at < 0) continue
     const position = where === 'record' ? at : at - (at % 4096) + 20
@@ -32,7 +32,7 @@ function flipInJournal(world: StorageWorld, text: string, where = 'record'): voi
 }
 
 /** Opens the directory, but crashes the process after at most `batchCount` table batches. */
-async function openUpTo(world: StorageWorld, batchCount: number): Promise<void> {
+async function openUpTo(world: StorageFixture, batchCount: number): Promise<void> {
   let left = batchCount
   const ending = (store: KeyValueStore): KeyValueStore => {
     const write = store.batch.bind(store)
@@ -52,12 +52,12 @@ async function openUpTo(world: StorageWorld, batchCount: number): Promise<void> 
 test.each([0, 1, 2, 3, 4, 5])(
   'logs with journal corruption are reported, even after a recovery that crashed at batch %i',
   async (batchCount) => {
-    const work = async (world: StorageWorld): Promise<void> => {
+    const work = async (world: StorageFixture): Promise<void> => {
       const directory = await world.open()
-      const logs = [await makeLog(directory, 0), await makeLog(directory, 1)]
+      const logs = [await createLog(directory, 0), await createLog(directory, 1)]
       for (let count = 0; count < 3; count++)
         for (const [index, log] of logs.entries()) await appendTo(log, `<${index}:${count}>`)
-      await world.pass(200)
+      await world.sleep(200)
       world.kill()
       flipInJournal(world, '<0:1>')
       flipInJournal(world, '<1:1>')
@@ -65,43 +65,43 @@ test.each([0, 1, 2, 3, 4, 5])(
       const { uncleanLogs } = (await world.open()).report
       expect(uncleanLogs).toMatchObject([{ endOffset: 1 }, { endOffset: 1 }])
     }
-    await inWorld('broken', work, inJournal)
+    await withFixture('broken', work, inJournal)
   },
 )
 
 test.each(['ack', 'interval'] as const)(
   'a loss found after a full disk keeps the directory offline, whether or not the log was clean before: %s',
   async (flush) => {
-    const work = async (world: StorageWorld): Promise<void> => {
-      await makeLog(await world.open(), 0, flush)
+    const work = async (world: StorageFixture): Promise<void> => {
+      await createLog(await world.open(), 0, flush)
       world.powerOff()
       const directory = await world.open()
-      const log = await makeLog(directory, 0, flush)
+      const log = await createLog(directory, 0, flush)
       expect(directory.report.uncleanLogs).toHaveLength(flush === 'ack' ? 0 : 1)
       for (let count = 0; count < 5; count++) await appendTo(log, `<${count}>`)
-      await world.pass(200)
+      await world.sleep(200)
       flipInJournal(world, '<2>')
       world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
       await appendTo(log, 'x').catch(() => undefined)
-      await world.pass(5000)
+      await world.sleep(5000)
       expect(directory.state()).toBe('offline')
       world.kill()
       expect((await world.open()).report.uncleanLogs).toHaveLength(1)
     }
-    await inWorld('lost in place', work, inJournal)
+    await withFixture('lost in place', work, inJournal)
   },
 )
 
 test('a full disk while old unclean markers are cleared is not a loss', async () => {
-  await inWorld('marks', async (world) => {
-    await makeLog(await world.open(), 0, 'interval')
+  await withFixture('marks', async (world) => {
+    await createLog(await world.open(), 0, 'interval')
     world.powerOff()
     const directory = await world.open()
-    await world.pass(200)
+    await world.sleep(200)
     const pathPrefix = `${world.path}/table`
     world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0, pathPrefix })
     await expect(directory.acknowledgeReport()).rejects.toMatchObject({ code: 'no-space' })
-    await world.pass(5000)
+    await world.sleep(5000)
     expect(directory.state()).toBe('online')
   })
 })
@@ -109,15 +109,15 @@ test('a full disk while old unclean markers are cleared is not a loss', async ()
 test.each([0, 2])(
   'a replayed truncation beyond a missing row does not extend the log, with %i appends after it',
   async (appendCount) => {
-    const work = async (world: StorageWorld): Promise<void> => {
+    const work = async (world: StorageFixture): Promise<void> => {
       const open = async () => {
         const directory = await world.open()
-        return { directory, log: await makeLog(directory, 0, 'ack', mib) }
+        return { directory, log: await createLog(directory, 0, 'ack', mib) }
       }
       const first = await open()
       for (let count = 0; count < 10; count++) {
         await appendTo(first.log, `${count} `, { bytes: 5000 })
-        await world.pass(100)
+        await world.sleep(100)
       }
       await first.directory.close()
       world.kill()
@@ -135,49 +135,49 @@ test.each([0, 2])(
       await readAll(last.log)
       expect(await last.directory.close()).toBeUndefined()
     }
-    await inWorld('cut beyond', work, { settings: { tailCacheBytes: 0, checkpointBytes: 1 } })
+    await withFixture('cut beyond', work, { settings: { tailCacheBytes: 0, checkpointBytes: 1 } })
   },
 )
 
 test('two truncations inside one append that is older than segment.ms are not a loss', async () => {
-  const work = async (world: StorageWorld): Promise<void> => {
+  const work = async (world: StorageFixture): Promise<void> => {
     const directory = await world.open()
-    const [log, other] = [await makeLog(directory, 0), await makeLog(directory, 1)]
+    const [log, other] = [await createLog(directory, 0), await createLog(directory, 1)]
     await log.configure({ ...sizeOnlyPolicy('ack', mib), segmentMs: 1000 })
-    await log.append(Buffer.concat([0, 1, 2, 3, 4].map((base) => makeBatch({ base, tag: 'a' }))))
+    await log.append(Buffer.concat([0, 1, 2, 3, 4].map((base) => createBatch({ base, tag: 'a' }))))
     for (const tag of ['x', 'y']) await appendTo(other, tag)
-    await world.pass(2000)
+    await world.sleep(2000)
     await other.truncateTo(offset(1)) // keeps the checkpointer busy
     await log.truncateTo(offset(4))
     await log.truncateTo(offset(2))
     await appendTo(log, 'b')
-    await world.pass(300)
+    await world.sleep(300)
     world.kill()
     const again = await world.open()
     expect(again.report.uncleanLogs).toEqual([])
-    expect((await makeLog(again, 0)).endOffset()).toBe(3)
+    expect((await createLog(again, 0)).endOffset()).toBe(3)
   }
-  await inWorld('two cuts', work, inJournal)
+  await withFixture('two cuts', work, inJournal)
 })
 
 test('a journal hole that recovery already reported is not a new loss after a full disk', async () => {
-  const work = async (world: StorageWorld): Promise<void> => {
+  const work = async (world: StorageFixture): Promise<void> => {
     const first = await world.open()
-    const log = await makeLog(first, 0)
-    await appendTo(await makeLog(first, 1), 'held')
+    const log = await createLog(first, 0)
+    await appendTo(await createLog(first, 1), 'held')
     for (let count = 0; count < 3; count++) await appendTo(log, `<${count}>`)
-    await world.pass(200)
+    await world.sleep(200)
     world.kill()
     flipInJournal(world, '<1>', 'header')
     const directory = await world.open()
     expect(directory.report.uncleanLogs).toHaveLength(2)
-    await world.pass(2000)
+    await world.sleep(2000)
     world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
-    await expect(appendTo(await makeLog(directory, 0), 'x')).rejects.toThrow(
+    await expect(appendTo(await createLog(directory, 0), 'x')).rejects.toThrow(
       'does not accept writes',
     )
-    await world.pass(5000)
+    await world.sleep(5000)
     expect(directory.state()).toBe('online')
   }
-  await inWorld('old hole', work, inJournal)
+  await withFixture('old hole', work, inJournal)
 })

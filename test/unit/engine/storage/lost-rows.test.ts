@@ -7,16 +7,16 @@ import { idKey, idOf } from '../../../../src/engine/storage/table/keys.ts'
 import { type SimDatabase } from '../../../../src/sim/sim-database.ts'
 import {
   appendTo,
-  makeLog,
+  createLog,
   partition,
-  StorageWorld,
+  StorageFixture,
   topicOf,
 } from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
 const logCount = 3
 
-function databaseOf(world: StorageWorld): SimDatabase {
+function databaseOf(world: StorageFixture): SimDatabase {
   const table = world.machine.disk.find(`${world.path}/table`)
   if (table?.type !== 'database') throw new Error('no table')
   return table.database
@@ -28,15 +28,15 @@ function databaseOf(world: StorageWorld): SimDatabase {
  */
 async function afterLoss(
   lose: (database: SimDatabase) => boolean,
-  check: (world: StorageWorld, directory: LogDirectory) => Promise<void>,
+  check: (world: StorageFixture, directory: LogDirectory) => Promise<void>,
 ): Promise<boolean> {
-  const world = new StorageWorld({ seed: 1, host, settings: { checkpointBytes: 2048 } })
+  const world = new StorageFixture({ seed: 1, host, settings: { checkpointBytes: 2048 } })
   let wasLost = false
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
     for (let index = 0; index < logCount; index++) {
-      const log = await makeLog(directory, index)
+      const log = await createLog(directory, index)
       for (let count = 0; count < 5; count++) await appendTo(log, `${count} `, { bytes: 1000 })
     }
     world.kill()
@@ -84,17 +84,17 @@ test('whichever batch LevelDB loses, every log is unclean until the report is ac
 async function stateAfterDrops(lostBatch: number): Promise<string | undefined> {
   const shared = { directBytesMin: 1024, ownFileBytesMin: 1e9, checkpointBytes: 1024 }
   const settings = { ...shared, sharedFileBytes: 16 * 1024, topicWriterCount: 2 }
-  const world = new StorageWorld({ seed: 1, host, settings })
+  const world = new StorageFixture({ seed: 1, host, settings })
   let state: string | undefined
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
     for (let topic = 0; topic < 6; topic++) {
-      const log = await makeLog(directory, topic)
+      const log = await createLog(directory, topic)
       for (let count = 0; count < 12; count++) await appendTo(log, `${count} `, { bytes: 1000 })
-      await world.pass(60)
+      await world.sleep(60)
       if (topic % 2 === 1) await log.truncateTo(offset(5))
-      await world.pass(60)
+      await world.sleep(60)
     }
     world.kill()
     if (!databaseOf(world).loseBatch(lostBatch)) return
@@ -105,7 +105,7 @@ async function stateAfterDrops(lostBatch: number): Promise<string | undefined> {
     const again = await world.open()
     await again.removeStrays()
     for (let topic = 0; topic < 6; topic++) await again.dropLog(topicOf(topic), partition)
-    await world.pass(2000)
+    await world.sleep(2000)
     state = again.state()
   })
   return state
@@ -138,7 +138,7 @@ test('the loss of a single log row is detected', async () => {
       expect(again.report).toMatchObject({ mayMissLogs: true })
       expect(again.report.uncleanLogs.length).toBe(logCount - 1)
       const logId = idOf(key)
-      const { topicId } = await makeLog(again, logCount)
+      const { topicId } = await createLog(again, logCount)
       expect(topicId).toBe(topicOf(logCount))
       const ids = again.copies().map(({ state }) => state.logId)
       expect(ids).not.toContain(logId)

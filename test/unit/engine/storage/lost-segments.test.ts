@@ -6,9 +6,9 @@ import { type LogDirectory } from '../../../../src/engine/storage/log-directory.
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import {
   appendTo,
-  makeLog,
+  createLog,
   partition,
-  StorageWorld,
+  StorageFixture,
   topicOf,
 } from '../../../../src/sim/storage/storage-world.ts'
 
@@ -16,16 +16,16 @@ const host = openSimHost()
 
 /** Runs `work` with a log whose records are only on disk. */
 async function withLog(
-  work: (world: StorageWorld, directory: LogDirectory, log: PartitionLog) => Promise<void>,
+  work: (world: StorageFixture, directory: LogDirectory, log: PartitionLog) => Promise<void>,
 ): Promise<void> {
   const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
-  const world = new StorageWorld({ seed: 1, host, settings })
+  const world = new StorageFixture({ seed: 1, host, settings })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     for (let count = 0; count < 10; count++) await appendTo(log, 'a', { bytes: 3000 })
-    await world.pass(300)
+    await world.sleep(300)
     await work(world, directory, log)
   })
 }
@@ -34,7 +34,7 @@ test('an unreadable segment is corruption, and the next open reports it', async 
   await withLog(async (world, directory, log) => {
     const { faults } = world.machine.disk
     const pathPrefix = `${world.path}/segments`
-    faults.inject({ on: 'read', code: 'io', afterCount: 0, isLasting: true, pathPrefix })
+    faults.inject({ on: 'read', code: 'io', afterCount: 0, isPersistent: true, pathPrefix })
     const read = async (): Promise<unknown> => log.read({ from: offset(0), bytesMax: 1e6 })
     await expect(read()).rejects.toMatchObject({ code: 'corrupt' })
     faults.clear()

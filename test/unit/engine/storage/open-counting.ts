@@ -1,9 +1,9 @@
 /** Opens a directory and counts the calls to its table. Each scan may read the disk, and each batch syncs it. */
 import { type LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
-import { type StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+import { type StorageFixture } from '../../../../src/sim/storage/storage-world.ts'
 
 /** Opens the directory of a `StorageWorld`. The caller may reset the counters. */
-export async function openCounting(world: StorageWorld): Promise<{
+export async function openCounting(world: StorageFixture): Promise<{
   readonly directory: LogDirectory
   readonly calls: { scanCount: number; batchCount: number }
 }> {

@@ -6,9 +6,9 @@ import { type FileStore } from '../../../../src/engine/ports/file-store.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import {
   appendTo,
-  makeLog,
+  createLog,
   smallStorage,
-  StorageWorld,
+  StorageFixture,
 } from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
@@ -54,7 +54,7 @@ function bound(files: FileStore): FileStore {
 for (const part of ['journal', 'segments'])
   test(`no file in ${part} stays open when creating one fails`, async () => {
     for (let afterCount = 0; afterCount < 12; afterCount++) {
-      const world = new StorageWorld({ seed: afterCount, host })
+      const world = new StorageFixture({ seed: afterCount, host })
       await world.scheduler.run(async () => {
         await world.format()
         const { ports } = world.machine.start()
@@ -66,7 +66,7 @@ for (const part of ['journal', 'segments'])
           nodeId: nodeId(1),
           settings: smallStorage,
         })
-        const log = await makeLog(directory, 1)
+        const log = await createLog(directory, 1)
         const pathPrefix = `${world.path}/${part}`
         world.machine.disk.faults.inject({ on: 'write', code: 'io', afterCount, pathPrefix })
         const append = async (): Promise<unknown> => appendTo(log, 'a', { bytes: 3000 })

@@ -10,7 +10,11 @@ import {
   type LogRange,
 } from '../../../../src/engine/storage/table/producers-snapshots.ts'
 import { lastOffsetOf } from '../../../../src/engine/storage/table/keys.ts'
-import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+import {
+  createBatch,
+  createLog,
+  StorageFixture,
+} from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
 const oneSegment = (): Offset => offset(0)
@@ -87,15 +91,15 @@ test('the newest two snapshots are kept, plus the last one of a few earlier segm
 })
 
 test('after a crash a log has the snapshot that matches its table, whatever the journal holds beyond it', async () => {
-  const world = new StorageWorld({ seed: 3, host })
+  const world = new StorageFixture({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 1)
-    await log.append(makeBatch({ base: 0, tag: 'large', bytes: 100_000 }))
+    const log = await createLog(directory, 1)
+    await log.append(createBatch({ base: 0, tag: 'large', bytes: 100_000 }))
     log.saveProducers({ ...snapshotAt(1), epoch: log.lastEpoch() ?? epoch(0) })
-    await world.pass(1000)
-    await log.append(makeBatch({ base: 1, tag: 'small', bytes: 300 }))
+    await world.sleep(1000)
+    await log.append(createBatch({ base: 1, tag: 'small', bytes: 300 }))
     log.saveProducers({ ...snapshotAt(2), epoch: log.lastEpoch() ?? epoch(0) })
     world.kill()
     const [same] = (await world.open()).logs()

@@ -9,25 +9,29 @@ import { letGo } from '../../../../src/base/lent-memory.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { type LogQuery } from '../../../../src/engine/storage/log-query.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
-import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+import {
+  createBatch,
+  createLog,
+  StorageFixture,
+} from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
 /** Two batches exceed one extent, so each disk read returns one batch. */
-const batches = [0, 1, 2].map((base) => makeBatch({ base, tag: `${base} `, bytes: 600_000 }))
+const batches = [0, 1, 2].map((base) => createBatch({ base, tag: `${base} `, bytes: 600_000 }))
 
 /** Runs `work` with a log on disk whose first batch was read, and whose second has since been prefetched. */
 async function afterFirstRead(
-  work: (log: PartitionLog, world: StorageWorld) => Promise<void>,
+  work: (log: PartitionLog, world: StorageFixture) => Promise<void>,
 ): Promise<void> {
-  const world = new StorageWorld({ seed: 'ahead', host, settings: { tailCacheBytes: 0 } })
+  const world = new StorageFixture({ seed: 'ahead', host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     for (const batch of batches) await log.append(batch.slice())
-    await world.pass(300)
+    await world.sleep(300)
     expect(await read(log, 0)).toEqual(textOf(batches[0]))
-    await world.pass(10)
+    await world.sleep(10)
     await work(log, world)
     await directory.close()
   })
@@ -52,7 +56,7 @@ test('a sequential reader does not wait for the disk', async () => {
       const requestedAtMs = world.clock.nowMs()
       expect(await read(log, at)).toBe(textOf(batches[at]))
       expect(world.clock.nowMs()).toBe(requestedAtMs)
-      await world.pass(10)
+      await world.sleep(10)
     }
   })
 })
@@ -60,18 +64,18 @@ test('a sequential reader does not wait for the disk', async () => {
 test('prefetched records that were since truncated are not returned', async () => {
   await afterFirstRead(async (log, world) => {
     await log.truncateTo(offset(1))
-    const other = makeBatch({ base: 1, tag: 'other', bytes: 600_000 })
+    const other = createBatch({ base: 1, tag: 'other', bytes: 600_000 })
     await log.append(other)
-    await log.append(makeBatch({ base: 2, tag: 'last', bytes: 600_000 }))
-    await world.pass(300)
+    await log.append(createBatch({ base: 2, tag: 'last', bytes: 600_000 }))
+    await world.sleep(300)
     expect(await read(log, 1)).toBe(textOf(other))
   })
 })
 
 test("prefetched records beyond a reader's upper limit are not returned", async () => {
   await afterFirstRead(async (log) => {
-    await log.append(makeBatch({ base: 3, count: 2, tag: 'two', bytes: 600_000 }))
-    await log.append(makeBatch({ base: 5, tag: 'last', bytes: 600_000 }))
+    await log.append(createBatch({ base: 3, count: 2, tag: 'two', bytes: 600_000 }))
+    await log.append(createBatch({ base: 5, tag: 'last', bytes: 600_000 }))
     await read(log, 2)
     expect(await read(log, 3, { upTo: offset(4) })).toBe('')
   })

@@ -5,7 +5,11 @@ import { offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { type FileStore } from '../../../../src/engine/ports/file-store.ts'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
-import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+import {
+  createBatch,
+  createLog,
+  StorageFixture,
+} from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
 
@@ -46,7 +50,7 @@ class HeldReads {
 
 test('an in-flight read returns its records even if retention deletes their file', async () => {
   const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
-  const world = new StorageWorld({ seed: 'retention', host, settings })
+  const world = new StorageFixture({ seed: 'retention', host, settings })
   const segmentPaths = (): readonly string[] =>
     world.machine.disk.filePaths().filter((path) => path.endsWith('.segment'))
   await world.scheduler.run(async () => {
@@ -56,18 +60,18 @@ test('an in-flight read returns its records even if retention deletes their file
       ...disk,
       files: held.over(disk.files),
     }))
-    const log = await makeLog(directory, 0, 'ack', 8192)
+    const log = await createLog(directory, 0, 'ack', 8192)
     const batches = Array.from({ length: 12 }, (_, base) =>
-      makeBatch({ base, tag: 'old', bytes: 4000 }),
+      createBatch({ base, tag: 'old', bytes: 4000 }),
     )
     for (const batch of batches) await log.append(batch)
-    await world.pass(300)
+    await world.sleep(300)
     const before = segmentPaths()
     held.isHolding = true
     const read = log.read({ from: offset(0), bytesMax: 1 })
-    while (held.count === 0) await world.pass(1)
+    while (held.count === 0) await world.sleep(1)
     await log.startAt(log.endOffset())
-    while (segmentPaths().some((path) => before.includes(path))) await world.pass(1)
+    while (segmentPaths().some((path) => before.includes(path))) await world.sleep(1)
     held.letGo()
     expect(concatBytes((await read).slices)).toEqual(batches[0])
     const after = async (): Promise<unknown> => log.read({ from: offset(0), bytesMax: 1 })

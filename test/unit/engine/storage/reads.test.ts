@@ -6,7 +6,11 @@ import { baseOffset } from '../../../../src/core/record/batch-header.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
 import { type StorageSettings } from '../../../../src/engine/storage/storage-settings.ts'
-import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
+import {
+  createBatch,
+  createLog,
+  StorageFixture,
+} from '../../../../src/sim/storage/storage-world.ts'
 import { openCounting } from './open-counting.ts'
 
 const host = openSimHost()
@@ -18,13 +22,13 @@ async function withLog(
 ): Promise<void> {
   const settings: Partial<StorageSettings> =
     where === 'disk' ? { tailCacheBytes: 0, checkpointBytes: 1 } : {}
-  const world = new StorageWorld({ seed: where, host, settings })
+  const world = new StorageFixture({ seed: where, host, settings })
   await world.scheduler.run(async () => {
     await world.format()
-    const log = await makeLog(await world.open(), 0)
+    const log = await createLog(await world.open(), 0)
     const batches: Uint8Array[] = []
     for (let index = 0; index < 10; index++) {
-      const batch = makeBatch({
+      const batch = createBatch({
         base: index * 3,
         count: 3,
         tag: `${index} `,
@@ -34,7 +38,7 @@ async function withLog(
       batches.push(batch)
       await log.append(batch)
     }
-    await world.pass(300)
+    await world.sleep(300)
     await work(log, batches)
   })
 }
@@ -98,17 +102,17 @@ for (const where of ['memory', 'disk'] as const) {
 
 test('a timestamp lookup in a log of many segments scans only one of them', async () => {
   const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
-  const world = new StorageWorld({ seed: 'many', host, settings })
+  const world = new StorageFixture({ seed: 'many', host, settings })
   await world.scheduler.run(async () => {
     await world.format()
     const { directory, calls } = await openCounting(world)
-    const log = await makeLog(directory, 0, 'ack', 4096)
+    const log = await createLog(directory, 0, 'ack', 4096)
     for (let base = 0; base < 300; base++) {
       // Every tenth batch has a much older timestamp.
       const timestampMs = base % 10 === 9 ? 1 : 1000 + base
-      await log.append(makeBatch({ base, tag: 'x', bytes: 2000, timestampMs }))
+      await log.append(createBatch({ base, tag: 'x', bytes: 2000, timestampMs }))
     }
-    await world.pass(300)
+    await world.sleep(300)
     expect(log.segments().length).toBeGreaterThan(80)
     for (const base of [5, 150, 298]) {
       calls.scanCount = 0
@@ -125,14 +129,16 @@ test('a timestamp lookup in a log of many segments scans only one of them', asyn
 
 test('sequential small reads scan the table only once', async () => {
   const settings = { tailCacheBytes: 0 }
-  const world = new StorageWorld({ seed: 'on', host, settings })
+  const world = new StorageFixture({ seed: 'on', host, settings })
   await world.scheduler.run(async () => {
     await world.format()
     const { directory, calls } = await openCounting(world)
-    const log = await makeLog(directory, 0)
-    const run = Array.from({ length: 40 }, (_, base) => makeBatch({ base, tag: 'on', bytes: 4000 }))
+    const log = await createLog(directory, 0)
+    const run = Array.from({ length: 40 }, (_, base) =>
+      createBatch({ base, tag: 'on', bytes: 4000 }),
+    )
     await log.append(concatBytes(run))
-    await world.pass(300)
+    await world.sleep(300)
     calls.scanCount = 0
     for (let at = 0; at < 40; at += 4) {
       const read = await log.read({ from: offset(at), bytesMax: 4 * (run[0]?.length ?? 0) })
@@ -141,9 +147,9 @@ test('sequential small reads scan the table only once', async () => {
     expect(calls.scanCount).toBe(1)
     // Records that were cached before a truncation must not be returned after it.
     await log.truncateTo(offset(30))
-    const other = makeBatch({ base: 30, count: 10, tag: 'other', bytes: 4000 })
+    const other = createBatch({ base: 30, count: 10, tag: 'other', bytes: 4000 })
     await log.append(other)
-    await world.pass(300)
+    await world.sleep(300)
     const read = await log.read({ from: offset(30), bytesMax: 1 })
     expect(concatBytes(read.slices)).toEqual(other)
   })
@@ -151,13 +157,13 @@ test('sequential small reads scan the table only once', async () => {
 
 test('of many small reads, only the most recent stay cached', async () => {
   const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
-  const world = new StorageWorld({ seed: 'small', host, settings })
+  const world = new StorageFixture({ seed: 'small', host, settings })
   await world.scheduler.run(async () => {
     await world.format()
     const { directory, calls } = await openCounting(world)
-    const log = await makeLog(directory, 0)
-    for (let base = 0; base < 400; base++) await log.append(makeBatch({ base, tag: 'small' }))
-    await world.pass(300)
+    const log = await createLog(directory, 0)
+    for (let base = 0; base < 400; base++) await log.append(createBatch({ base, tag: 'small' }))
+    await world.sleep(300)
     const scansOf = async (at: number): Promise<number> => {
       const before = calls.scanCount
       await log.read({ from: offset(at), bytesMax: 1 })
@@ -169,33 +175,33 @@ test('of many small reads, only the most recent stay cached', async () => {
 })
 
 test('a read before a truncation reaches the table caches none of the truncated records', async () => {
-  const world = new StorageWorld({ seed: 'cut', host, settings: { tailCacheBytes: 0 } })
+  const world = new StorageFixture({ seed: 'cut', host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
-    const log = await makeLog(await world.open(), 0)
+    const log = await createLog(await world.open(), 0)
     const run = Array.from({ length: 40 }, (_, base) =>
-      makeBatch({ base, tag: 'old', bytes: 4000 }),
+      createBatch({ base, tag: 'old', bytes: 4000 }),
     )
     await log.append(concatBytes(run))
-    await world.pass(300)
+    await world.sleep(300)
     await log.truncateTo(offset(30))
     const left = await log.read({ from: offset(20), bytesMax: 1e6 })
     expect(concatBytes(left.slices)).toEqual(concatBytes(run.slice(20, 30)))
-    const other = makeBatch({ base: 30, count: 10, tag: 'other', bytes: 4000 })
+    const other = createBatch({ base: 30, count: 10, tag: 'other', bytes: 4000 })
     await log.append(other)
-    await log.append(makeBatch({ base: 40, tag: 'last', bytes: 4000 }))
-    await world.pass(300)
+    await log.append(createBatch({ base: 40, tag: 'last', bytes: 4000 }))
+    await world.sleep(300)
     const read = await log.read({ from: offset(30), bytesMax: 1 })
     expect(concatBytes(read.slices)).toEqual(other)
   })
 })
 
 test('an append is readable from memory at once, even before it is durable', async () => {
-  const world = new StorageWorld({ seed: 'now', host })
+  const world = new StorageFixture({ seed: 'now', host })
   await world.scheduler.run(async () => {
     await world.format()
-    const log = await makeLog(await world.open(), 0)
-    const batch = makeBatch({ base: 0, tag: 'now', bytes: 6000 })
+    const log = await createLog(await world.open(), 0)
+    const batch = createBatch({ base: 0, tag: 'now', bytes: 6000 })
     const durable = log.append(batch)
     expect([log.endOffset(), log.durableOffset()]).toEqual([1, 0])
     const read = log.read({ from: offset(0), bytesMax: 1 })
@@ -207,11 +213,11 @@ test('an append is readable from memory at once, even before it is durable', asy
 })
 
 test('an append that does not start at the log end offset fails an assertion', async () => {
-  const world = new StorageWorld({ seed: 'gap', host })
+  const world = new StorageFixture({ seed: 'gap', host })
   await world.scheduler.run(async () => {
     await world.format()
-    const log = await makeLog(await world.open(), 0)
-    await expect(log.append(makeBatch({ base: 1, tag: 'gap' }))).rejects.toThrow(
+    const log = await createLog(await world.open(), 0)
+    await expect(log.append(createBatch({ base: 1, tag: 'gap' }))).rejects.toThrow(
       'the log ends at 0',
     )
   })

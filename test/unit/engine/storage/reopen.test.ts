@@ -11,11 +11,11 @@ import { type StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { sizeOnlyPolicy } from '../../../../src/engine/storage/log-policy.ts'
 import {
   appendTo,
-  makeBatch,
-  makeLog,
+  createBatch,
+  createLog,
   partition,
   readAll,
-  StorageWorld,
+  StorageFixture,
   topicOf,
 } from '../../../../src/sim/storage/storage-world.ts'
 
@@ -23,13 +23,13 @@ const host = openSimHost()
 
 for (const writeCount of [0, 1, 2, 3, 4])
   test(`reads wait while a reopen runs out of space again at write ${writeCount}`, async () => {
-    const world = new StorageWorld({ seed: writeCount, host, settings: { tailCacheBytes: 0 } })
+    const world = new StorageFixture({ seed: writeCount, host, settings: { tailCacheBytes: 0 } })
     await world.scheduler.run(async () => {
       await world.format()
       const directory = await world.open()
-      const log = await makeLog(directory, 0)
+      const log = await createLog(directory, 0)
       for (let count = 0; count < 20; count++) await appendTo(log, 'a', { bytes: 3000 })
-      await world.pass(300)
+      await world.sleep(300)
       const before = concatBytes(await readAll(log))
       const { faults } = world.machine.disk
       faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
@@ -37,7 +37,7 @@ for (const writeCount of [0, 1, 2, 3, 4])
       expect(directory.state()).toBe('full')
       faults.inject({ on: 'write', code: 'no-space', afterCount: writeCount })
       for (let passed = 0; passed < 4000; passed += 50) {
-        await world.pass(50)
+        await world.sleep(50)
         // The failed append may or may not be present.
         const bytes = concatBytes(await readAll(log)).subarray(0, before.length)
         expect(equalBytes(bytes, before)).toBe(true)
@@ -55,12 +55,12 @@ for (const writeCount of [0, 1, 2, 3, 4])
 test('an append that waits behind another change of its log fails with no-space when the disk is full', async () => {
   const codes = new Set<unknown>()
   for (const afterCount of [0, 1, 2, 3]) {
-    const world = new StorageWorld({ seed: afterCount, host })
+    const world = new StorageFixture({ seed: afterCount, host })
     await world.scheduler.run(async () => {
       await world.format()
-      const log = await makeLog(await world.open(), 0)
+      const log = await createLog(await world.open(), 0)
       await appendTo(log, 'a')
-      await world.pass(3000)
+      await world.sleep(3000)
       world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount })
       const calls = [log.startAt(log.endOffset()), appendTo(log, 'b')]
       for (const call of await Promise.allSettled(calls))
@@ -71,21 +71,21 @@ test('an append that waits behind another change of its log fails with no-space 
 })
 
 test('reads do not wait indefinitely for a directory that stays full', async () => {
-  const world = new StorageWorld({ seed: 9, host, settings: { tailCacheBytes: 0 } })
+  const world = new StorageFixture({ seed: 9, host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     for (let count = 0; count < 20; count++) await appendTo(log, 'a', { bytes: 3000 })
-    await world.pass(300)
+    await world.sleep(300)
     const { faults } = world.machine.disk
-    faults.inject({ on: 'write', code: 'no-space', afterCount: 0, isLasting: true })
+    faults.inject({ on: 'write', code: 'no-space', afterCount: 0, isPersistent: true })
     await expect(appendTo(log, 'b')).rejects.toMatchObject({ code: 'no-space' })
-    await world.pass(1500)
+    await world.sleep(1500)
     const read = async (): Promise<unknown> => log.read({ from: offset(0), bytesMax: 1 })
     await expect(read()).rejects.toMatchObject({ name: 'StorageFault' })
     faults.clear()
-    await world.pass(1500)
+    await world.sleep(1500)
     expect(await readAll(log)).not.toHaveLength(0)
     expect(directory.state()).toBe('online')
     await directory.close()
@@ -93,19 +93,19 @@ test('reads do not wait indefinitely for a directory that stays full', async () 
 })
 
 test('a directory without a reserve that reopens with little space does not stay full permanently', async () => {
-  const world = new StorageWorld({ seed: 11, host })
+  const world = new StorageFixture({ seed: 11, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     await appendTo(log, 'a')
     const { disk } = world.machine
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
     await expect(appendTo(log, 'b')).rejects.toMatchObject({ code: 'no-space' })
     disk.capacityBytes = disk.usedBytes() + 5 * world.settings.journalFirstBytes
-    await world.pass(5000)
+    await world.sleep(5000)
     disk.capacityBytes = Infinity
-    await world.pass(5000)
+    await world.sleep(5000)
     expect(directory.state()).toBe('online')
     await appendTo(log, 'c')
     await directory.close()
@@ -113,7 +113,7 @@ test('a directory without a reserve that reopens with little space does not stay
 })
 
 test('a log keeps its policy when its directory is reopened', async () => {
-  const world = new StorageWorld({ seed: 10, host })
+  const world = new StorageFixture({ seed: 10, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
@@ -122,34 +122,34 @@ test('a log keeps its policy when its directory is reopened', async () => {
     await appendTo(log, 'a', { bytes: 9000 })
     world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
     await expect(appendTo(log, 'b')).rejects.toMatchObject({ code: 'no-space' })
-    await world.pass(5000)
+    await world.sleep(5000)
     expect(directory.state()).toBe('online')
     for (const timestampMs of [10_000, 10_000, 20_000, 20_000, 30_000, 30_000]) {
       const base = log.endOffset()
-      await log.append(makeBatch({ base, tag: 'c', bytes: 9000, timestampMs }))
-      await world.pass(300)
+      await log.append(createBatch({ base, tag: 'c', bytes: 9000, timestampMs }))
+      await world.sleep(300)
     }
     expect(log.segments().length).toBeGreaterThan(2)
     await log.startAt(log.endOffset())
-    await world.pass(1000)
+    await world.sleep(1000)
     const files = (): number =>
       world.machine.disk.filePaths().filter((path) => path.endsWith('.segment')).length
     expect(files()).toBeGreaterThan(2)
-    await world.pass(10_000)
+    await world.sleep(10_000)
     expect(files()).toBeLessThan(3) // the log's dedicated file and the shared one
     await directory.close()
   })
 })
 
 test('an open reports a log as unclean if its sync failed during the previous open', async () => {
-  const world = new StorageWorld({ seed: 3, host })
+  const world = new StorageFixture({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
-    const log = await makeLog(await world.open(), 0)
+    const log = await createLog(await world.open(), 0)
     await appendTo(log, 'durable')
-    await world.pass(200)
+    await world.sleep(200)
     void appendTo(log, 'cached').catch(() => undefined) // the process dies before the append completes
-    await world.pass(0.01)
+    await world.sleep(0.01)
     world.kill()
     const pathPrefix = `${world.path}/journal`
     world.machine.disk.faults.inject({ on: 'sync', code: 'io', afterCount: 0, pathPrefix })
@@ -168,43 +168,43 @@ test('a full directory serves reads while it lacks space for the journal files o
   const journalFirstBytes = 128 * 1024
   const journal = { journalFirstBytes, journalBytes: 2 * journalFirstBytes }
   const settings = { ...journal, tailCacheBytes: 0, directBytesMin: 1e9 }
-  const world = new StorageWorld({ seed: 4, host, settings })
+  const world = new StorageFixture({ seed: 4, host, settings })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const logs = [await makeLog(directory, 0), await makeLog(directory, 1, 'interval')]
+    const logs = [await createLog(directory, 0), await createLog(directory, 1, 'interval')]
     for (const log of [...logs, ...logs, ...logs]) await appendTo(log, 'a', { bytes: 9000 })
-    await world.pass(300)
+    await world.sleep(300)
     const { disk } = world.machine
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
     for (const log of logs)
       await expect(appendTo(log, 'lost')).rejects.toThrow('does not accept writes')
     disk.capacityBytes = disk.usedBytes() + 1.5 * journalFirstBytes
-    await world.pass(20_000)
+    await world.sleep(20_000)
     expect(directory.state()).toBe('full')
     for (const log of logs) expect(await readAll(log)).not.toHaveLength(0)
     disk.capacityBytes = Infinity
-    await world.pass(3000)
+    await world.sleep(3000)
     expect(directory.state()).toBe('online')
     await directory.close()
   })
 })
 
 test('a directory that lost acknowledged records does not come back online after a full disk', async () => {
-  const world = new StorageWorld({ seed: 14, host })
+  const world = new StorageFixture({ seed: 14, host })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     for (const tag of ['first', 'precious', 'last']) await appendTo(log, tag)
-    await world.pass(200)
+    await world.sleep(200)
     const { disk } = world.machine
     const path = `${world.path}/journal/ack-000001.journal`
-    const journal = present(world.asItLies().journals.get('ack-000001.journal'), 'the journal')
+    const journal = present(world.rawContents().journals.get('ack-000001.journal'), 'the journal')
     disk.flipBit(path, Buffer.from(journal).indexOf('precious'))
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
     await expect(appendTo(log, 'lost')).rejects.toMatchObject({ code: 'no-space' })
-    await world.pass(5000)
+    await world.sleep(5000)
     expect(directory.state()).toBe('offline')
     await directory.close()
     world.kill()
@@ -216,18 +216,18 @@ test('a directory that lost acknowledged records does not come back online after
 // Found by seed 3305460177 of the `groups` scenario.
 test('a log whose creation failed on a full disk does not exist once space returns', async () => {
   for (let afterCount = 0; afterCount < 4; afterCount++) {
-    const world = new StorageWorld({ seed: afterCount, host })
+    const world = new StorageFixture({ seed: afterCount, host })
     await world.scheduler.run(async () => {
       await world.format()
       const directory = await world.open()
-      await appendTo(await makeLog(directory, 0), 'a record')
+      await appendTo(await createLog(directory, 0), 'a record')
       world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount })
-      const isMade = await makeLog(directory, 1).then(
+      const isMade = await createLog(directory, 1).then(
         () => true,
         () => false,
       )
       world.machine.disk.faults.clear()
-      await world.pass(5000)
+      await world.sleep(5000)
       expect(directory.state()).toBe('online')
       const known = directory.copies().map(({ state }) => state.topicId)
       expect(known).toEqual(isMade ? [topicOf(0), topicOf(1)] : [topicOf(0)])
@@ -239,17 +239,17 @@ test('a log whose creation failed on a full disk does not exist once space retur
 // Found by seed 179830719844999 of the `cluster` scenario: only the older records were checkpointed, and replay started
 // in the middle.
 test('truncated records are not corruption at the next startup, however far apart they were appended', async () => {
-  const world = new StorageWorld({ seed: 11, host })
+  const world = new StorageFixture({ seed: 11, host })
   await world.scheduler.run(async () => {
     await world.format()
     const policy = { ...sizeOnlyPolicy('ack', 1_000_000), segmentMs: 20 }
     const log = await (await world.open()).createLog({ topicId: topicOf(0), partition, policy })
     for (const tag of ['kept', 'old']) await appendTo(log, tag)
-    await world.pass(21)
+    await world.sleep(21)
     await appendTo(log, 'young')
     await log.truncateTo(offset(1))
     await appendTo(log, 'next')
-    await world.pass(2000)
+    await world.sleep(2000)
     const before = concatBytes(await readAll(log))
     world.kill()
     const again = present((await world.open()).logs()[0], 'the log')

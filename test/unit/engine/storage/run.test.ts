@@ -1,12 +1,12 @@
 /** Checks that `describeRun` and the body checksums together detect any single bit flip in a run of batches. */
 import { expect, test } from 'vitest'
 import { bodiesAreValid, describeRun } from '../../../../src/engine/storage/log/run.ts'
-import { makeBatch } from '../../../../src/sim/storage/storage-world.ts'
+import { createBatch } from '../../../../src/sim/storage/storage-world.ts'
 
 test('any flipped bit in a run fails the header or body check, and never throws', () => {
   const bytes = new Uint8Array([
-    ...makeBatch({ base: 7, tag: 'one ', bytes: 40, epoch: 3 }),
-    ...makeBatch({ base: 8, tag: 'two ', bytes: 40, epoch: 3 }),
+    ...createBatch({ base: 7, tag: 'one ', bytes: 40, epoch: 3 }),
+    ...createBatch({ base: 8, tag: 'two ', bytes: 40, epoch: 3 }),
   ])
   const original = describeRun([bytes])
   for (let bit = 0; bit < bytes.length * 8; bit++) {

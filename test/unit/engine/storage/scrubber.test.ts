@@ -12,8 +12,8 @@ import { type PartitionLog } from '../../../../src/engine/storage/partition-log.
 import { segmentFileName } from '../../../../src/engine/storage/files/segment-files.ts'
 import {
   appendTo,
-  makeLog,
-  StorageWorld,
+  createLog,
+  StorageFixture,
   topicOf,
 } from '../../../../src/sim/storage/storage-world.ts'
 
@@ -23,32 +23,32 @@ const batchCount = 40
 
 /** Runs `work` with two logs that are only on disk, with one extent per batch. */
 async function withLogs(
-  work: (world: StorageWorld, directory: LogDirectory, logs: PartitionLog[]) => Promise<void>,
+  work: (world: StorageFixture, directory: LogDirectory, logs: PartitionLog[]) => Promise<void>,
 ): Promise<void> {
   const settings = { tailCacheBytes: 0, checkpointBytes: 1, scrubIntervalMs: intervalMs }
-  const world = new StorageWorld({ seed: 1, host, settings })
+  const world = new StorageFixture({ seed: 1, host, settings })
   await world.scheduler.run(async () => {
     await world.format()
     const directory = await world.open()
-    const logs = [await makeLog(directory, 0), await makeLog(directory, 1, 'ack', 16 * 1024)]
+    const logs = [await createLog(directory, 0), await createLog(directory, 1, 'ack', 16 * 1024)]
     for (let count = 0; count < batchCount; count++)
       for (const log of logs) await appendTo(log, `${count} `, { bytes: 5000 })
-    await world.pass(intervalMs + 300) // the first pass found an empty directory
+    await world.sleep(intervalMs + 300) // the first pass found an empty directory
     await work(world, directory, logs)
   })
 }
 
 /** Flips a bit in the body of the first log's batch at offset `at`, in whichever file holds it. */
-function flipBody(world: StorageWorld, at: number): void {
+function flipBody(world: StorageFixture, at: number): void {
   const key = extentKey('extent', 1, at)
-  const row = world.asItLies().rows.find((each) => equalBytes(each.key, key))
+  const row = world.rawContents().rows.find((each) => equalBytes(each.key, key))
   const { fileId, position, length } = present(row && decodeExtent(row), 'the extent of a batch')
   const path = `${world.path}/segments/${segmentFileName(fileId)}`
   world.machine.disk.flipBit(path, position + length - 2000)
 }
 
 /** Corrupts the row of the first extent of the first log. */
-function loseFirstRow(world: StorageWorld): void {
+function loseFirstRow(world: StorageFixture): void {
   const table = world.machine.disk.find(`${world.path}/table`)
   if (table?.type !== 'database') throw new Error('no table')
   const key = table.database.rows
@@ -60,7 +60,7 @@ function loseFirstRow(world: StorageWorld): void {
 test('the scrubber finds a flipped bit in a body within its period, and the batch is no longer served', async () => {
   await withLogs(async (world, directory, [log]) => {
     flipBody(world, 7)
-    await world.pass(intervalMs)
+    await world.sleep(intervalMs)
     const from = log?.corruptFrom() ?? -1
     expect(from).toBe(7)
     await expect(
@@ -72,20 +72,20 @@ test('the scrubber finds a flipped bit in a body within its period, and the batc
     expect(again.report.uncleanLogs).toMatchObject([
       { topicId: topicOf(0), reason: 'damaged', endOffset: batchCount },
     ])
-    expect((await makeLog(again, 0)).corruptFrom()).toBe(from)
+    expect((await createLog(again, 0)).corruptFrom()).toBe(from)
   })
 })
 
 test('without corruption, a pass reads everything once, spread over the period', async () => {
   await withLogs(async (world, directory, logs) => {
     const before = world.machine.disk.faults.count('read')
-    await world.pass(intervalMs / 2)
+    await world.sleep(intervalMs / 2)
     const half = directory.scrubCursor()?.bytes ?? 0
-    await world.pass(intervalMs / 2)
+    await world.sleep(intervalMs / 2)
     const whole = 2 * batchCount * 5000
     expect(half).toBeGreaterThan(whole / 4)
     expect(half).toBeLessThan((whole * 3) / 4)
-    await world.pass(intervalMs)
+    await world.sleep(intervalMs)
     const reads = world.machine.disk.faults.count('read') - before
     expect(reads).toBeGreaterThan(3)
     expect(reads).toBeLessThan(6 * batchCount)
@@ -96,7 +96,7 @@ test('without corruption, a pass reads everything once, spread over the period',
 test('a pass takes one period even if the clock was an hour ahead at its start, with or without a restart', async () => {
   await withLogs(async (world, directory) => {
     world.machine.wallSkewMs = 3_600_000
-    await world.pass(intervalMs)
+    await world.sleep(intervalMs)
     for (const restarts of [false, true]) {
       if (restarts) {
         await directory.close()
@@ -105,22 +105,22 @@ test('a pass takes one period even if the clock was an hour ahead at its start, 
       const present = restarts ? await world.open() : directory
       const before = present.scrubCursor()?.lastEndedAtMs
       world.machine.wallSkewMs = 0
-      await world.pass(intervalMs * 1.1)
+      await world.sleep(intervalMs * 1.1)
       expect(present.scrubCursor()?.lastEndedAtMs).not.toBe(before)
       world.machine.wallSkewMs = 3_600_000
-      await world.pass(intervalMs)
+      await world.sleep(intervalMs)
     }
   })
 })
 
 test('the scrubber resumes from its cursor after a restart', async () => {
   await withLogs(async (world, directory) => {
-    await world.pass(intervalMs * 0.6)
+    await world.sleep(intervalMs * 0.6)
     const before = directory.scrubCursor()
     await directory.close()
     world.kill()
     const again = await world.open()
-    await world.pass(1)
+    await world.sleep(1)
     expect(again.scrubCursor()).toEqual(before)
     expect(before?.bytes).toBeGreaterThan(batchCount * 4000)
   })
@@ -129,7 +129,7 @@ test('the scrubber resumes from its cursor after a restart', async () => {
 test('a missing row is detected, and the log is reported unclean at the next startup', async () => {
   await withLogs(async (world, _, [log]) => {
     loseFirstRow(world)
-    await world.pass(intervalMs)
+    await world.sleep(intervalMs)
     expect(log?.corruptFrom()).toBe(0)
     world.powerOff()
     expect((await world.open()).report.uncleanLogs).toMatchObject([
@@ -140,9 +140,9 @@ test('a missing row is detected, and the log is reported unclean at the next sta
 
 test('a log is clean again once its missing row is truncated away', async () => {
   await withLogs(async (world, directory) => {
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     loseFirstRow(world)
-    await world.pass(intervalMs)
+    await world.sleep(intervalMs)
     expect(log.corruptFrom()).toBe(0)
     await log.truncateTo(offset(0))
     await directory.close()
@@ -154,10 +154,10 @@ test('a log is clean again once its missing row is truncated away', async () => 
 // Found by seed 179831077988877 of the `cluster` scenario: a replica stayed in the ELR without its last records.
 test('a log that recovery finds unclean stays unclean, even if replay truncates its corruption', async () => {
   await withLogs(async (world, directory) => {
-    const log = await makeLog(directory, 0)
+    const log = await createLog(directory, 0)
     await log.configure(sizeOnlyPolicy('interval', 1024 * 1024))
     flipBody(world, 7)
-    await world.pass(intervalMs)
+    await world.sleep(intervalMs)
     expect(log.corruptFrom()).toBe(7)
     await log.truncateTo(offset(7))
     world.powerOff()

@@ -3,8 +3,8 @@
  * disk.
  */
 import { expect, test } from 'vitest'
-import { makeLog, type StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
-import { inWorld, Writer } from '../../../sim/storage-matrix.ts'
+import { createLog, type StorageFixture } from '../../../../src/sim/storage/storage-world.ts'
+import { withFixture, Writer } from '../../../sim/storage-matrix.ts'
 
 const mib = 1024 * 1024
 
@@ -13,7 +13,7 @@ const mib = 1024 * 1024
  * millisecond.
  */
 async function dropped(
-  world: StorageWorld,
+  world: StorageFixture,
   isAwaited: boolean,
 ): Promise<{ readonly lastMs: number; readonly greatestBytes: number }> {
   const { disk } = world.machine
@@ -21,13 +21,13 @@ async function dropped(
     ...world.settings,
     reserveBytes: isAwaited ? 2 ** 40 : 0,
   })
-  const log = await makeLog(directory, 0, 'ack', 1024 * mib)
+  const log = await createLog(directory, 0, 'ack', 1024 * mib)
   await new Writer(log).append(48, mib)
   const startedAtMs = world.clock.nowMs()
   await log.startAt(log.endOffset())
   let greatestBytes = 0
   for (let used = disk.usedBytes(); used > mib; used = disk.usedBytes()) {
-    await world.pass(1)
+    await world.sleep(1)
     greatestBytes = Math.max(greatestBytes, used - disk.usedBytes())
   }
   const lastMs = world.clock.nowMs() - startedAtMs
@@ -36,7 +36,7 @@ async function dropped(
 }
 
 test('space is freed at 20 MB per second, in small steps', async () => {
-  await inWorld('paced', async (world) => {
+  await withFixture('paced', async (world) => {
     const { lastMs, greatestBytes } = await dropped(world, false)
     expect(greatestBytes).toBeLessThan(17 * mib)
     expect(lastMs).toBeGreaterThan(1500)
@@ -45,7 +45,7 @@ test('space is freed at 20 MB per second, in small steps', async () => {
 })
 
 test('space is freed at once while producers wait for it', async () => {
-  await inWorld('awaited', async (world) => {
+  await withFixture('awaited', async (world) => {
     expect((await dropped(world, true)).lastMs).toBeLessThan(100)
   })
 })

@@ -4,35 +4,35 @@
  */
 import { expect, test } from 'vitest'
 import {
-  makeLog,
-  type StorageWorld,
+  createLog,
+  type StorageFixture,
   topicOf,
   partition,
 } from '../../../../src/sim/storage/storage-world.ts'
 import { SharedSpace } from '../../../../src/engine/storage/files/shared-space.ts'
 import { SharedTally } from '../../../../src/engine/storage/files/shared-tally.ts'
-import { wrongSharedRows } from '../../../../src/sim/storage/shared-rows.ts'
-import { expectWhole, inWorld, segmentBytes, Writer } from '../../../sim/storage-matrix.ts'
+import { checkSharedRows } from '../../../../src/sim/storage/shared-rows.ts'
+import { expectIntact, withFixture, segmentBytes, Writer } from '../../../sim/storage-matrix.ts'
 
 const kib = 1024
 const settings = { directBytesMin: 1e9, checkpointBytes: kib, sharedFileBytes: 16 * kib }
 
-function segmentFileCount(world: StorageWorld): number {
+function segmentFileCount(world: StorageFixture): number {
   return world.machine.disk.filePaths().filter((path) => path.endsWith('.segment')).length
 }
 
 test('a hundred small logs share a few files', async () => {
-  await inWorld(
+  await withFixture(
     'shared',
     async (world) => {
       const directory = await world.open()
-      const logs = Array.from({ length: 100 }, async (_, index) => makeLog(directory, index))
+      const logs = Array.from({ length: 100 }, async (_, index) => createLog(directory, index))
       const writers = (await Promise.all(logs)).map((log) => new Writer(log))
       await Promise.all(writers.map(async (writer) => writer.append(3, 100)))
       await directory.close()
       expect(segmentFileCount(world)).toBeLessThan(6)
       world.kill()
-      await expectWhole(world, writers)
+      await expectIntact(world, writers)
     },
     { settings },
   )
@@ -72,25 +72,25 @@ test('a restarted process continues in the last shared file, unless that is most
 })
 
 test('live data in mostly dead files is moved, and their space is reclaimed', async () => {
-  await inWorld(
+  await withFixture(
     'evacuated',
     async (world) => {
       const directory = await world.open()
-      const kept = new Writer(await makeLog(directory, 0))
+      const kept = new Writer(await createLog(directory, 0))
       for (let round = 1; round <= 20; round++) {
-        const dropped = new Writer(await makeLog(directory, round))
+        const dropped = new Writer(await createLog(directory, round))
         await Promise.all([kept.append(4, 200), dropped.append(40, 200)])
       }
-      await world.pass(200)
+      await world.sleep(200)
       const before = segmentBytes(world)
       expect(before).toBeGreaterThan(20 * 40 * 200)
       for (let round = 1; round <= 20; round++) await directory.dropLog(topicOf(round), partition)
-      await world.pass(5000)
+      await world.sleep(5000)
       const liveBytes = kept.batches.reduce((sum, { length }) => sum + length, 0)
       expect(segmentBytes(world)).toBeLessThan(2 * liveBytes + 2 * settings.sharedFileBytes)
-      expect(wrongSharedRows(world.asItLies().rows)).toBeUndefined()
+      expect(checkSharedRows(world.rawContents().rows)).toBeUndefined()
       world.powerOff()
-      await expectWhole(world, [kept])
+      await expectIntact(world, [kept])
     },
     { settings },
   )
@@ -99,13 +99,13 @@ test('live data in mostly dead files is moved, and their space is reclaimed', as
 test('a segment does not roll before its configured size, even while files are being prepared', async () => {
   const large = { directBytesMin: 4 * kib, ownFileBytesMin: 256 * kib, checkpointBytes: 64 * kib }
   const journal = { journalBytes: 1024 * kib, journalFirstBytes: 1024 * kib }
-  await inWorld(
+  await withFixture(
     'roll',
     async (world) => {
       const directory = await world.open()
-      const writer = new Writer(await makeLog(directory, 0, 'ack', 1024 * kib))
+      const writer = new Writer(await createLog(directory, 0, 'ack', 1024 * kib))
       await writer.append(195, 5 * kib)
-      await world.pass(500)
+      await world.sleep(500)
       expect(writer.log.segments()).toHaveLength(1)
     },
     {

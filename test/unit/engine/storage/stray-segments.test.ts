@@ -5,8 +5,8 @@
 import { expect, test } from 'vitest'
 import { type File } from '../../../../src/engine/ports/file-store.ts'
 import { type Ports } from '../../../../src/engine/ports/ports.ts'
-import { makeLog, readAll } from '../../../../src/sim/storage/storage-world.ts'
-import { expectWhole, inWorld, passOutside, Writer } from '../../../sim/storage-matrix.ts'
+import { createLog, readAll } from '../../../../src/sim/storage/storage-world.ts'
+import { expectIntact, withFixture, sleepOutside, Writer } from '../../../sim/storage-matrix.ts'
 
 const kib = 1024
 const settings = {
@@ -61,7 +61,7 @@ class TornGroup {
 }
 
 test('a segment file that only the journal refers to is not a stray', async () => {
-  await inWorld(
+  await withFixture(
     'stray',
     async (world) => {
       const torn = new TornGroup()
@@ -69,25 +69,25 @@ test('a segment file that only the journal refers to is not a stray', async () =
         stores,
         files: torn.over(files),
       }))
-      await new Writer(await makeLog(directory, 1, 'ack', 1e9)).append(4, 3 * kib) // the shared file is ready
-      await world.pass(500)
-      const writer = new Writer(await makeLog(directory, 0, 'ack', 1e9))
+      await new Writer(await createLog(directory, 1, 'ack', 1e9)).append(4, 3 * kib) // the shared file is ready
+      await world.sleep(500)
+      const writer = new Writer(await createLog(directory, 0, 'ack', 1e9))
       const writing = writer.append(3, 3 * kib).then(async () => writer.append(100, 20 * kib))
       writing.catch(() => undefined)
-      while (!torn.isTorn) await passOutside(world, 1)
-      await passOutside(world, 10)
+      while (!torn.isTorn) await sleepOutside(world, 1)
+      await sleepOutside(world, 10)
       world.kill()
-      const again = await expectWhole(world, [writer])
-      const after = new Writer(await makeLog(again, 0, 'ack', 1e9))
+      const again = await expectIntact(world, [writer])
+      const after = new Writer(await createLog(again, 0, 'ack', 1e9))
       after.batches.push(...writer.batches)
       for (let left = 6; left > 0; left--) {
         await after.append(1, 20 * kib)
-        await world.pass(100)
+        await world.sleep(100)
       }
       await again.removeStrays()
-      await world.pass(1000)
+      await world.sleep(1000)
       world.kill()
-      const bytes = await readAll(await makeLog(await world.open(), 0))
+      const bytes = await readAll(await createLog(await world.open(), 0))
       expect(sumOf(bytes)).toBe(sumOf(after.batches))
     },
     { settings },

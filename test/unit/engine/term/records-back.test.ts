@@ -41,12 +41,12 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
     const { disk } = stage.node(id).machine
     const home = log.directory()
     assert(home instanceof LogDirectory, 'a log lives in a directory')
-    disk.slowness = 2000
+    disk.latencyFactor = 2000
     await stage.until(() => log.endOffset() > log.durableOffset())
     await stage.sleep(1)
     home.copyOf(log)?.deps.guard.fail(new StorageFault('no-space', 'the disk is full'))
     disk.capacityBytes = disk.usedBytes()
-    disk.slowness = 1
+    disk.latencyFactor = 1
   }
   const freeSpace = async (id: number): Promise<void> => {
     stage.node(id).machine.disk.capacityBytes = Infinity

@@ -109,7 +109,7 @@ test('a node does not start on a store that ignores write conditions, but starts
     const { cluster } = stage.on
     const node = stage.node(1)
     cluster.stop(node, 'kill')
-    stage.store.keepsConditions = false
+    stage.store.honorsConditions = false
     const { ports } = cluster.clientMachine(node.machine)
     await expect(
       Node.start({ ports, settings: node.settings, nodeId: nodeId(1) }),

@@ -29,7 +29,7 @@ function finalRead(...values: string[]): HistoryEvent {
 
 const fromTheStart: HistoryEvent = { type: 'assigned', consumer: 'c', partition, offset: 0 }
 
-function rulesBroken(...events: HistoryEvent[]): readonly string[] {
+function violationsOf(...events: HistoryEvent[]): readonly string[] {
   const checker = new HistoryChecker()
   for (const event of events) checker.observe(event)
   return [...new Set(checker.finish().map(({ rule }) => rule))]
@@ -38,7 +38,7 @@ function rulesBroken(...events: HistoryEvent[]): readonly string[] {
 describe('valid histories pass', () => {
   test('sends that are acknowledged and read back', () => {
     expect(
-      rulesBroken(
+      violationsOf(
         invoked('x'),
         invoked('y'),
         fromTheStart,
@@ -58,19 +58,19 @@ describe('valid histories pass', () => {
       invoked('y'),
       ok('y', 0),
     ]
-    expect(rulesBroken(...start, finalRead('y', 'x'))).toEqual([])
-    expect(rulesBroken(...start, finalRead('y', 'x', 'x'))).toEqual([])
-    expect(rulesBroken(...start, finalRead('y'))).toEqual([])
+    expect(violationsOf(...start, finalRead('y', 'x'))).toEqual([])
+    expect(violationsOf(...start, finalRead('y', 'x', 'x'))).toEqual([])
+    expect(violationsOf(...start, finalRead('y'))).toEqual([])
   })
 
   test('a retry may duplicate, and the acknowledgement names either copy', () => {
     const start = [invoked('x'), invoked('y'), ok('x', 2), ok('y', 3)]
-    expect(rulesBroken(...start, finalRead('x', 'y', 'x', 'y'))).toEqual([])
+    expect(violationsOf(...start, finalRead('x', 'y', 'x', 'y'))).toEqual([])
   })
 
   test('a consumer may seek anywhere', () => {
     expect(
-      rulesBroken(
+      violationsOf(
         invoked('x'),
         ok('x', 0),
         fromTheStart,
@@ -85,15 +85,17 @@ describe('valid histories pass', () => {
 
 describe('each invariant detects its own violation, and no other invariant does', () => {
   test('L1: an acknowledged value is missing or at another offset, or its partition was never read', () => {
-    expect(rulesBroken(invoked('x'), ok('x', 0), finalRead())).toEqual(['L1'])
-    expect(rulesBroken(invoked('x'), invoked('y'), ok('y', 1), finalRead('y', 'x'))).toContain('L1')
-    expect(rulesBroken(invoked('x'), ok('x', 0))).toEqual(['L1'])
+    expect(violationsOf(invoked('x'), ok('x', 0), finalRead())).toEqual(['L1'])
+    expect(violationsOf(invoked('x'), invoked('y'), ok('y', 1), finalRead('y', 'x'))).toContain(
+      'L1',
+    )
+    expect(violationsOf(invoked('x'), ok('x', 0))).toEqual(['L1'])
   })
 
   test('L2: one offset was seen with two values', () => {
-    expect(rulesBroken(invoked('x'), invoked('y'), polled(0, 'x'), finalRead('y'))).toEqual(['L2'])
+    expect(violationsOf(invoked('x'), invoked('y'), polled(0, 'x'), finalRead('y'))).toEqual(['L2'])
     expect(
-      rulesBroken(invoked('x'), invoked('y'), ok('x', 0), polled(0, 'y'), finalRead('x')),
+      violationsOf(invoked('x'), invoked('y'), ok('x', 0), polled(0, 'y'), finalRead('x')),
     ).toContain('L2')
   })
 
@@ -109,13 +111,13 @@ describe('each invariant detects its own violation, and no other invariant does'
         logStartOffset: 0,
         records: ['x', 'y'].map((value, index) => ({ value, offset: offsets[index] ?? 0 })),
       }
-      expect(rulesBroken(invoked('x'), invoked('y'), read)).toEqual(['L3'])
+      expect(violationsOf(invoked('x'), invoked('y'), read)).toEqual(['L3'])
     }
   })
 
   test('L4: a value was never sent, definitely failed, or was sent to another partition', () => {
-    expect(rulesBroken(finalRead('x'))).toEqual(['L4'])
-    expect(rulesBroken(invoked('x'), { type: 'send-fail', value: 'x' }, finalRead('x'))).toEqual([
+    expect(violationsOf(finalRead('x'))).toEqual(['L4'])
+    expect(violationsOf(invoked('x'), { type: 'send-fail', value: 'x' }, finalRead('x'))).toEqual([
       'L4',
     ])
     const elsewhere: HistoryEvent = {
@@ -126,17 +128,17 @@ describe('each invariant detects its own violation, and no other invariant does'
       order: 0,
       isIdempotent: false,
     }
-    expect(rulesBroken(elsewhere, finalRead('x'))).toEqual(['L4'])
+    expect(violationsOf(elsewhere, finalRead('x'))).toEqual(['L4'])
   })
 
   test('L6: a value of an idempotent producer occurs twice', () => {
-    expect(rulesBroken(invoked('x', 'i'), ok('x', 0), finalRead('x', 'x'))).toEqual(['L6'])
-    expect(rulesBroken(invoked('x', 'i'), finalRead('x', 'x'))).toEqual(['L6'])
+    expect(violationsOf(invoked('x', 'i'), ok('x', 0), finalRead('x', 'x'))).toEqual(['L6'])
+    expect(violationsOf(invoked('x', 'i'), finalRead('x', 'x'))).toEqual(['L6'])
   })
 
   test('L5: acknowledged values of one producer appear out of order', () => {
     expect(
-      rulesBroken(
+      violationsOf(
         invoked('x', 'a', 0),
         invoked('y', 'a', 1),
         ok('y', 0),
@@ -145,7 +147,7 @@ describe('each invariant detects its own violation, and no other invariant does'
       ),
     ).toEqual(['L5'])
     expect(
-      rulesBroken(
+      violationsOf(
         invoked('x', 'a', 0),
         invoked('y', 'b', 0),
         ok('y', 0),
@@ -157,16 +159,16 @@ describe('each invariant detects its own violation, and no other invariant does'
 
   test('L7: a send that started later has the lower offset', () => {
     expect(
-      rulesBroken(invoked('x'), ok('x', 1), invoked('y', 'b'), ok('y', 0), finalRead('y', 'x')),
+      violationsOf(invoked('x'), ok('x', 1), invoked('y', 'b'), ok('y', 0), finalRead('y', 'x')),
     ).toEqual(['L7'])
   })
 
   test('L8: a consumer skips, repeats or goes back', () => {
     const start = [invoked('x'), invoked('y'), invoked('z'), fromTheStart]
     const end = finalRead('x', 'y', 'z')
-    expect(rulesBroken(...start, polled(1, 'y'), end)).toEqual(['L8'])
-    expect(rulesBroken(...start, polled(0, 'x'), polled(2, 'z'), end)).toEqual(['L8'])
-    expect(rulesBroken(...start, polled(0, 'x'), polled(0, 'x'), end)).toEqual(['L8'])
+    expect(violationsOf(...start, polled(1, 'y'), end)).toEqual(['L8'])
+    expect(violationsOf(...start, polled(0, 'x'), polled(2, 'z'), end)).toEqual(['L8'])
+    expect(violationsOf(...start, polled(0, 'x'), polled(0, 'x'), end)).toEqual(['L8'])
   })
 
   test('L9: a consumer gets a record at the high watermark', () => {
@@ -177,18 +179,18 @@ describe('each invariant detects its own violation, and no other invariant does'
       records: records(0, 'x'),
       highWatermark: 0,
     }
-    expect(rulesBroken(invoked('x'), dirty, finalRead('x'))).toEqual(['L9'])
+    expect(violationsOf(invoked('x'), dirty, finalRead('x'))).toEqual(['L9'])
   })
 
   test('L10: a consumed record is missing from the final read', () => {
-    expect(rulesBroken(invoked('x'), polled(0, 'x'), finalRead())).toEqual(['L10'])
+    expect(violationsOf(invoked('x'), polled(0, 'x'), finalRead())).toEqual(['L10'])
   })
 })
 
 describe('deletions', () => {
   const due = (before: number): HistoryEvent => ({ type: 'deletion-due', partition, before })
   const sends = [invoked('x'), ok('x', 0), invoked('y'), ok('y', 1), invoked('z'), ok('z', 2)]
-  const left = (from: number, ...values: string[]): HistoryEvent => ({
+  const remaining = (from: number, ...values: string[]): HistoryEvent => ({
     type: 'final-read',
     partition,
     logStartOffset: from,
@@ -196,25 +198,29 @@ describe('deletions', () => {
   })
 
   test('records that are due for deletion may be missing or present', () => {
-    expect(rulesBroken(...sends, due(2), left(2, 'z'))).toEqual([])
-    expect(rulesBroken(...sends, due(2), left(0, 'x', 'y', 'z'))).toEqual([])
-    expect(rulesBroken(...sends, fromTheStart, polled(0, 'x'), due(2), left(2, 'z'))).toEqual([])
+    expect(violationsOf(...sends, due(2), remaining(2, 'z'))).toEqual([])
+    expect(violationsOf(...sends, due(2), remaining(0, 'x', 'y', 'z'))).toEqual([])
+    expect(violationsOf(...sends, fromTheStart, polled(0, 'x'), due(2), remaining(2, 'z'))).toEqual(
+      [],
+    )
   })
 
   test('L1: a log starts above the offset that was due for deletion', () => {
-    expect(rulesBroken(...sends, left(1, 'y', 'z'))).toEqual(['L1'])
-    expect(rulesBroken(...sends, due(1), left(2, 'z'))).toEqual(['L1'])
+    expect(violationsOf(...sends, remaining(1, 'y', 'z'))).toEqual(['L1'])
+    expect(violationsOf(...sends, due(1), remaining(2, 'z'))).toEqual(['L1'])
   })
 
   test('L10: a consumed record is missing, and was not due for deletion', () => {
     const start = [...sends, fromTheStart, polled(0, 'x', 'y')]
-    expect(rulesBroken(...start, due(1), left(2, 'z'))).toContain('L10')
+    expect(violationsOf(...start, due(1), remaining(2, 'z'))).toContain('L10')
   })
 
   test('L8: a consumer may skip deleted records, but no others', () => {
     const start = [...sends, fromTheStart, polled(0, 'x')]
-    expect(rulesBroken(...start, due(2), polled(2, 'z'), left(2, 'z'))).toEqual([])
-    expect(rulesBroken(...start, due(1), polled(2, 'z'), left(0, 'x', 'y', 'z'))).toEqual(['L8'])
+    expect(violationsOf(...start, due(2), polled(2, 'z'), remaining(2, 'z'))).toEqual([])
+    expect(violationsOf(...start, due(1), polled(2, 'z'), remaining(0, 'x', 'y', 'z'))).toEqual([
+      'L8',
+    ])
   })
 })
 
@@ -229,7 +235,7 @@ describe('compacted partitions', () => {
     isIdempotent: true,
     keyed: { key, isTombstone },
   })
-  const left = (...found: { offset: number; value: string }[]): HistoryEvent => ({
+  const remaining = (...found: { offset: number; value: string }[]): HistoryEvent => ({
     type: 'final-read',
     partition,
     logStartOffset: 0,
@@ -238,31 +244,31 @@ describe('compacted partitions', () => {
   const two = [keyed('x', 'k'), ok('x', 0), keyed('y', 'k'), ok('y', 1)]
   const deleted = [keyed('x', 'k'), ok('x', 0), keyed('t', 'k', true), ok('t', 1)]
 
-  const whereTombstonesGo = (...events: HistoryEvent[]): number => {
-    const checker = new HistoryChecker({ tombstonesStay: false })
+  const violationCountWithExpiry = (...events: HistoryEvent[]): number => {
+    const checker = new HistoryChecker({ keepsTombstones: false })
     for (const event of events) checker.observe(event)
     return checker.finish().length
   }
 
   test('a superseded record may be missing, and may be skipped', () => {
-    const newest = left({ offset: 1, value: 'y' })
-    expect(rulesBroken(...two, newest)).toEqual([])
-    expect(rulesBroken(...two, fromTheStart, polled(0, 'x'), newest)).toEqual([])
-    expect(rulesBroken(...two, fromTheStart, polled(1, 'y'), newest)).toEqual([])
+    const newest = remaining({ offset: 1, value: 'y' })
+    expect(violationsOf(...two, newest)).toEqual([])
+    expect(violationsOf(...two, fromTheStart, polled(0, 'x'), newest)).toEqual([])
+    expect(violationsOf(...two, fromTheStart, polled(1, 'y'), newest)).toEqual([])
   })
 
   test('L1: the newest or only record of a key is missing', () => {
-    expect(rulesBroken(...two, left({ offset: 0, value: 'x' }))).toEqual(['L1'])
+    expect(violationsOf(...two, remaining({ offset: 0, value: 'x' }))).toEqual(['L1'])
     const other = [...two, keyed('z', 'other'), ok('z', 2)]
-    expect(rulesBroken(...other, left({ offset: 1, value: 'y' }))).toEqual(['L1'])
+    expect(violationsOf(...other, remaining({ offset: 1, value: 'y' }))).toEqual(['L1'])
   })
 
   test('L8: a consumer skips a record that compaction could not remove', () => {
-    const both = left({ offset: 0, value: 'x' }, { offset: 1, value: 'y' })
+    const both = remaining({ offset: 0, value: 'x' }, { offset: 1, value: 'y' })
     // Another replica, which had already compacted its log, may have served the read.
-    expect(rulesBroken(...two, fromTheStart, polled(1, 'y'), both)).toEqual([])
+    expect(violationsOf(...two, fromTheStart, polled(1, 'y'), both)).toEqual([])
     const other = [keyed('x', 'other'), ok('x', 0), keyed('y', 'k'), ok('y', 1)]
-    expect(rulesBroken(...other, fromTheStart, polled(1, 'y'), both)).toEqual(['L8'])
+    expect(violationsOf(...other, fromTheStart, polled(1, 'y'), both)).toEqual(['L8'])
   })
 
   test('a long history is checked to its end', () => {
@@ -279,9 +285,9 @@ describe('compacted partitions', () => {
   })
 
   test('a tombstone and the records it superseded may be missing only if tombstones expire', () => {
-    expect(rulesBroken(...deleted, left())).toEqual(['L1'])
-    expect(whereTombstonesGo(...deleted, left())).toBe(0)
+    expect(violationsOf(...deleted, remaining())).toEqual(['L1'])
+    expect(violationCountWithExpiry(...deleted, remaining())).toBe(0)
     const later = [...deleted, keyed('z', 'k'), ok('z', 2)]
-    expect(whereTombstonesGo(...later, left())).toBe(1)
+    expect(violationCountWithExpiry(...later, remaining())).toBe(1)
   })
 })

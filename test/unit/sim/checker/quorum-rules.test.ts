@@ -4,11 +4,11 @@
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
-import { QuorumRules, type QuorumView } from '../../../../src/sim/checker/quorum-rules.ts'
+import { QuorumChecker, type QuorumView } from '../../../../src/sim/checker/quorum-rules.ts'
 
 type Entries = readonly (readonly [epoch: number, startOffset: number])[]
 
-function view(node: string, over: Partial<QuorumView> = {}, epochs: Entries = []): QuorumView {
+function view(node: string, overrides: Partial<QuorumView> = {}, epochs: Entries = []): QuorumView {
   return {
     node,
     incarnation: 1,
@@ -20,7 +20,7 @@ function view(node: string, over: Partial<QuorumView> = {}, epochs: Entries = []
     startOffset: 0,
     durableOffset: 0,
     epochs: epochs.map(([value, start]) => ({ epoch: epoch(value), startOffset: offset(start) })),
-    ...over,
+    ...overrides,
   }
 }
 
@@ -29,10 +29,10 @@ function log(end: number): Partial<QuorumView> {
   return { endOffset: end, durableOffset: end }
 }
 
-function rulesBroken(work: (rules: QuorumRules) => void): readonly string[] {
+function violationsOf(work: (checker: QuorumChecker) => void): readonly string[] {
   const broken = new Set<string>()
   work(
-    new QuorumRules(({ rule }) => {
+    new QuorumChecker(({ rule }) => {
       broken.add(rule)
     }),
   )
@@ -40,22 +40,22 @@ function rulesBroken(work: (rules: QuorumRules) => void): readonly string[] {
 }
 
 test('a quorum that elects, commits, and elects again passes', () => {
-  const broken = rulesBroken((rules) => {
-    rules.voteGranted('b', 1, 'a')
-    rules.observe([
+  const broken = violationsOf((checker) => {
+    checker.voteGranted('b', 1, 'a')
+    checker.observe([
       view('a', { isLeader: true, ...log(2) }, [[1, 0]]),
       view('b', log(2), [[1, 0]]),
       view('c'),
     ])
-    rules.observe([
+    checker.observe([
       view('a', { isLeader: true, highWatermark: 2, ...log(3) }, [[1, 0]]),
       view('b', log(2), [[1, 0]]),
       view('c'),
     ])
-    rules.epochSaid('b', 1, 2)
-    rules.epochSaid('b', 1, 1)
-    rules.voteGranted('c', 2, 'b')
-    rules.observe([
+    checker.epochReported('b', 1, 2)
+    checker.epochReported('b', 1, 1)
+    checker.voteGranted('c', 2, 'b')
+    checker.observe([
       view('a', { highWatermark: 2, ...log(3) }, [[1, 0]]),
       view('b', { epoch: 2, isLeader: true, highWatermark: 1, ...log(3) }, [
         [1, 0],
@@ -63,7 +63,7 @@ test('a quorum that elects, commits, and elects again passes', () => {
       ]),
       view('c', { epoch: 2, ...log(2) }, [[1, 0]]),
     ])
-    rules.observe([
+    checker.observe([
       view('a', { incarnation: 2, epoch: 2, ...log(2) }, [[1, 0]]),
       view('b', { epoch: 2, isLeader: true, highWatermark: 3, ...log(3) }, [
         [1, 0],
@@ -74,58 +74,58 @@ test('a quorum that elects, commits, and elects again passes', () => {
         [2, 2],
       ]),
     ])
-    expect(rules.committedOffset()).toBe(3)
+    expect(checker.committedOffset()).toBe(3)
   })
   expect(broken).toEqual([])
 })
 
 test('R1: two leaders of one epoch', () => {
   expect(
-    rulesBroken((rules) => {
-      rules.observe([view('a', { isLeader: true }), view('b', { isLeader: true })])
+    violationsOf((checker) => {
+      checker.observe([view('a', { isLeader: true }), view('b', { isLeader: true })])
     }),
   ).toEqual(['R1'])
 })
 
 test('R2: an epoch decreases, in a message or across a restart', () => {
   expect(
-    rulesBroken((rules) => {
-      rules.epochSaid('a', 1, 3)
-      rules.epochSaid('a', 2, 2)
+    violationsOf((checker) => {
+      checker.epochReported('a', 1, 3)
+      checker.epochReported('a', 2, 2)
     }),
   ).toEqual(['R2'])
   expect(
-    rulesBroken((rules) => {
-      rules.epochSaid('a', 1, 3)
-      rules.observe([view('a', { incarnation: 2, epoch: 2 })])
+    violationsOf((checker) => {
+      checker.epochReported('a', 1, 3)
+      checker.observe([view('a', { incarnation: 2, epoch: 2 })])
     }),
   ).toEqual(['R2'])
 })
 
 test('R3: two votes in one epoch', () => {
   expect(
-    rulesBroken((rules) => {
-      rules.voteGranted('a', 1, 'b')
-      rules.voteGranted('a', 2, 'c')
-      rules.voteGranted('a', 1, 'c')
+    violationsOf((checker) => {
+      checker.voteGranted('a', 1, 'b')
+      checker.voteGranted('a', 2, 'c')
+      checker.voteGranted('a', 1, 'c')
     }),
   ).toEqual(['R3'])
 })
 
 test('R4: a high watermark goes back', () => {
   expect(
-    rulesBroken((rules) => {
+    violationsOf((checker) => {
       const others = [view('b', log(2), [[1, 0]]), view('c', log(2), [[1, 0]])]
-      rules.observe([view('a', { highWatermark: 2, ...log(2) }, [[1, 0]]), ...others])
-      rules.observe([view('a', { highWatermark: 1, ...log(2) }, [[1, 0]]), ...others])
+      checker.observe([view('a', { highWatermark: 2, ...log(2) }, [[1, 0]]), ...others])
+      checker.observe([view('a', { highWatermark: 1, ...log(2) }, [[1, 0]]), ...others])
     }),
   ).toEqual(['R4'])
 })
 
 test('R5: committed records are not on the disks of a majority', () => {
   expect(
-    rulesBroken((rules) => {
-      rules.observe([
+    violationsOf((checker) => {
+      checker.observe([
         view('a', { isLeader: true, highWatermark: 2, ...log(2) }, [[1, 0]]),
         view('b', { endOffset: 2, durableOffset: 1 }, [[1, 0]]),
         view('c'),
@@ -139,8 +139,8 @@ test('R5: a starting node may have fetched committed records, and is checked onc
   const leader = view('a', { isLeader: true, highWatermark: 2, ...log(2) }, [[1, 0]])
   const starting = view('b', { ...log(1), isOutdated: true }, [[1, 0]])
   const broken = (...later: readonly QuorumView[]): readonly string[] =>
-    rulesBroken((rules) => {
-      for (const follower of [starting, ...later]) rules.observe([leader, follower, view('c')])
+    violationsOf((checker) => {
+      for (const follower of [starting, ...later]) checker.observe([leader, follower, view('c')])
     })
   expect(broken()).toEqual([])
   expect(broken(view('b', { ...log(1), incarnation: 2 }, [[1, 0]]))).toEqual(['R5'])
@@ -155,8 +155,8 @@ test('R6: one epoch starts at two offsets, or after two epochs', () => {
     [[2, 2]],
   ] satisfies Entries[])
     expect(
-      rulesBroken((rules) => {
-        rules.observe([
+      violationsOf((checker) => {
+        checker.observe([
           view('a', log(4), [
             [1, 0],
             [2, 2],
@@ -169,13 +169,13 @@ test('R6: one epoch starts at two offsets, or after two epochs', () => {
 
 test('R7: a leader lacks previously committed records', () => {
   expect(
-    rulesBroken((rules) => {
+    violationsOf((checker) => {
       const others = [view('b', log(2), [[1, 0]]), view('c', log(1), [[1, 0]])]
-      rules.observe([
+      checker.observe([
         view('a', { isLeader: true, highWatermark: 2, ...log(2) }, [[1, 0]]),
         ...others,
       ])
-      rules.observe([
+      checker.observe([
         view('a', { highWatermark: 2, ...log(2) }, [[1, 0]]),
         view('b', log(2), [[1, 0]]),
         view('c', { epoch: 2, isLeader: true, ...log(1) }, [[1, 0]]),
@@ -185,37 +185,40 @@ test('R7: a leader lacks previously committed records', () => {
 })
 
 test('R8: a log is truncated below its high watermark', () => {
-  const rules = (incarnation: number): readonly string[] =>
-    rulesBroken((watch) => {
+  const checker = (incarnation: number): readonly string[] =>
+    violationsOf((checker) => {
       const others = [view('b', log(2), [[1, 0]]), view('c', log(2), [[1, 0]])]
-      watch.observe([view('a', { highWatermark: 2, ...log(2) }, [[1, 0]]), ...others])
-      watch.observe([view('a', { incarnation, highWatermark: 2, ...log(1) }, [[1, 0]]), ...others])
+      checker.observe([view('a', { highWatermark: 2, ...log(2) }, [[1, 0]]), ...others])
+      checker.observe([
+        view('a', { incarnation, highWatermark: 2, ...log(1) }, [[1, 0]]),
+        ...others,
+      ])
     })
-  expect(rules(1)).toEqual(['R8'])
-  expect(rules(2)).toEqual([])
+  expect(checker(1)).toEqual(['R8'])
+  expect(checker(2)).toEqual([])
 })
 
 test('dropping in-flight records after a failed write is not a truncation, even if others committed them', () => {
-  const broken = rulesBroken((rules) => {
+  const broken = violationsOf((checker) => {
     const others = [view('b', log(4), [[1, 0]]), view('c', log(4), [[1, 0]])]
     const inFlight = { highWatermark: 3, endOffset: 4, durableOffset: 2 }
-    rules.observe([view('a', inFlight, [[1, 0]]), ...others])
-    rules.observe([view('a', { highWatermark: 3, ...log(2) }, [[1, 0]]), ...others])
+    checker.observe([view('a', inFlight, [[1, 0]]), ...others])
+    checker.observe([view('a', { highWatermark: 3, ...log(2) }, [[1, 0]]), ...others])
   })
   expect(broken).toEqual([])
 })
 
 test('R9: a leader advances its high watermark to a record of an older epoch', () => {
   expect(
-    rulesBroken((rules) => {
+    violationsOf((checker) => {
       const others = [view('b', log(2), [[1, 0]]), view('c', log(2), [[1, 0]])]
       const leader = { epoch: 2, isLeader: true, ...log(3) }
       const epochs: Entries = [
         [1, 0],
         [2, 2],
       ]
-      rules.observe([view('a', leader, epochs), ...others])
-      rules.observe([view('a', { ...leader, highWatermark: 2 }, epochs), ...others])
+      checker.observe([view('a', leader, epochs), ...others])
+      checker.observe([view('a', { ...leader, highWatermark: 2 }, epochs), ...others])
     }),
   ).toEqual(['R9'])
 })
@@ -224,13 +227,13 @@ test('R12: equal offsets with unequal images', () => {
   const image = { ...emptyImage, offset: offset(3) }
   const other = { ...image, features: image.features.set('metadata.version', 1) }
   expect(
-    rulesBroken((rules) => {
-      rules.observe([view('a', { image }), view('b', { image: { ...image } })])
+    violationsOf((checker) => {
+      checker.observe([view('a', { image }), view('b', { image: { ...image } })])
     }),
   ).toEqual([])
   expect(
-    rulesBroken((rules) => {
-      rules.observe([view('a', { image }), view('b', { image: other })])
+    violationsOf((checker) => {
+      checker.observe([view('a', { image }), view('b', { image: other })])
     }),
   ).toEqual(['R12'])
 })

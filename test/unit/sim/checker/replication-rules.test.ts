@@ -17,14 +17,14 @@ import {
   type PartitionRegistration,
 } from '../../../../src/core/metadata/image/image.ts'
 import {
-  ReplicationRules,
+  ReplicationChecker,
   type ReplicaView,
 } from '../../../../src/sim/checker/replication-rules.ts'
 
 const id = 'AAAAAAAAAAAAAAAAAAAAAg'
 const ids = (...values: number[]): readonly ReturnType<typeof nodeId>[] => values.map(nodeId)
 
-function broker(value: number, over: Partial<BrokerRegistration> = {}): BrokerRegistration {
+function broker(value: number, overrides: Partial<BrokerRegistration> = {}): BrokerRegistration {
   return {
     id: nodeId(value),
     epoch: brokerEpoch(10 + value),
@@ -36,7 +36,7 @@ function broker(value: number, over: Partial<BrokerRegistration> = {}): BrokerRe
     isFenced: false,
     inControlledShutdown: false,
     changeOffset: offset(0),
-    ...over,
+    ...overrides,
   }
 }
 
@@ -80,10 +80,10 @@ function leading(highWatermark: number, ...maximalIsr: number[]): ReplicaView['l
   return { epoch: 1, highWatermark, maximalIsr }
 }
 
-function rulesBroken(work: (rules: ReplicationRules) => void): readonly string[] {
+function violationsOf(work: (checker: ReplicationChecker) => void): readonly string[] {
   const broken = new Set<string>()
   work(
-    new ReplicationRules(
+    new ReplicationChecker(
       ({ rule }) => {
         broken.add(rule)
       },
@@ -94,14 +94,14 @@ function rulesBroken(work: (rules: ReplicationRules) => void): readonly string[]
 }
 
 test('a healthy partition, its shrunk ISR and its next leader pass', () => {
-  const broken = rulesBroken((rules) => {
-    rules.observe(imageOf({}), [replica(1, 5, leading(4, 1, 2, 3)), replica(2, 4), replica(3, 4)])
-    rules.observe(imageOf({ isr: ids(1, 2), partitionEpoch: partitionEpoch(2) }), [
+  const broken = violationsOf((checker) => {
+    checker.observe(imageOf({}), [replica(1, 5, leading(4, 1, 2, 3)), replica(2, 4), replica(3, 4)])
+    checker.observe(imageOf({ isr: ids(1, 2), partitionEpoch: partitionEpoch(2) }), [
       replica(1, 6, leading(5, 1, 2)),
       replica(2, 5),
       replica(3, 4),
     ])
-    rules.observe(
+    checker.observe(
       imageOf({
         isr: ids(2),
         elr: ids(1),
@@ -111,7 +111,7 @@ test('a healthy partition, its shrunk ISR and its next leader pass', () => {
       }),
       [replica(1, 6), replica(2, 5, leading(5, 2)), replica(3, 4)],
     )
-    expect(rules.highWatermarkOf(id, 0)).toBe(5)
+    expect(checker.highWatermarkOf(id, 0)).toBe(5)
   })
   expect(broken).toEqual([])
 })
@@ -124,9 +124,9 @@ test('P1: a leader outside the ISR, members that are not replicas, an overlap, a
     { isr: ids(1, 2), elr: ids(3) },
   ])
     expect(
-      rulesBroken((rules) => {
+      violationsOf((checker) => {
         const brokers = [broker(1), broker(2), broker(3), broker(9)]
-        rules.observe(imageOf(partition, brokers), [])
+        checker.observe(imageOf(partition, brokers), [])
       }),
     ).toEqual(['P1'])
 })
@@ -138,24 +138,24 @@ test('P2: a fenced, stopping or unknown broker in an ISR', () => {
     [broker(1), broker(2)],
   ])
     expect(
-      rulesBroken((rules) => {
-        rules.observe(imageOf({}, brokers), [])
+      violationsOf((checker) => {
+        checker.observe(imageOf({}, brokers), [])
       }),
     ).toEqual(['P2'])
 })
 
 test("P3: a leader's maximal ISR lacks a member of the committed ISR", () => {
   expect(
-    rulesBroken((rules) => {
-      rules.observe(imageOf({}), [replica(1, 5, leading(0, 1, 2)), replica(2, 5), replica(3, 5)])
+    violationsOf((checker) => {
+      checker.observe(imageOf({}), [replica(1, 5, leading(0, 1, 2)), replica(2, 5), replica(3, 5)])
     }),
   ).toEqual(['P3'])
 })
 
 test('P4: a member of the ISR or ELR lacks records below the high watermark', () => {
   const broken = (partition: Partial<PartitionRegistration>): readonly string[] =>
-    rulesBroken((rules) => {
-      rules.observe(imageOf({ ...partition, partitionEpoch: partitionEpoch(9) }), [
+    violationsOf((checker) => {
+      checker.observe(imageOf({ ...partition, partitionEpoch: partitionEpoch(9) }), [
         replica(1, 5, leading(5, 1, 2)),
         replica(2, 5),
         replica(3, 4),
@@ -174,9 +174,9 @@ test('P5: epochs go back, or a leader changes in the same epoch', () => {
     { isr: ids(1, 2) },
   ])
     expect(
-      rulesBroken((rules) => {
-        rules.observe(imageOf({}), [])
-        rules.observe(imageOf(next), [])
+      violationsOf((checker) => {
+        checker.observe(imageOf({}), [])
+        checker.observe(imageOf(next), [])
       }),
     ).toEqual(['P5'])
 })
@@ -189,24 +189,24 @@ test('P6: a replica that registered as unclean stays in the ISR', () => {
   }
   const later = { ...unclean, brokerEpoch: brokerEpoch(99) }
   expect(
-    rulesBroken((rules) => {
-      rules.registeredUnclean(later)
-      rules.observe(imageOf({}), [])
+    violationsOf((checker) => {
+      checker.registeredUnclean(later)
+      checker.observe(imageOf({}), [])
     }),
   ).toEqual([])
   expect(
-    rulesBroken((rules) => {
-      rules.registeredUnclean(unclean)
-      rules.observe(imageOf({}), [])
+    violationsOf((checker) => {
+      checker.registeredUnclean(unclean)
+      checker.observe(imageOf({}), [])
     }),
   ).toEqual(['P6'])
   // Seed 179826960650240 of `counters`: a retried registration succeeds when the replica is back in sync.
   expect(
-    rulesBroken((rules) => {
-      rules.registeredUnclean(unclean)
-      rules.observe(imageOf({ isr: ids(1, 2) }), [])
-      rules.registeredUnclean(unclean)
-      rules.observe(imageOf({ partitionEpoch: partitionEpoch(9) }), [])
+    violationsOf((checker) => {
+      checker.registeredUnclean(unclean)
+      checker.observe(imageOf({ isr: ids(1, 2) }), [])
+      checker.registeredUnclean(unclean)
+      checker.observe(imageOf({ partitionEpoch: partitionEpoch(9) }), [])
     }),
   ).toEqual([])
 })
@@ -215,17 +215,17 @@ test('P6: a replica that registered as unclean stays in the ISR', () => {
 test('P7: a replica of a deleted topic need not keep its records', () => {
   const leader = replica(1, 5, leading(5, 1, 2))
   expect(
-    rulesBroken((rules) => {
-      rules.observe(imageOf({ isr: ids(1, 2) }), [leader, replica(2, 5)])
-      rules.observe({ ...imageOf({}), topics: emptyImage.topics }, [leader, replica(2, 0)])
+    violationsOf((checker) => {
+      checker.observe(imageOf({ isr: ids(1, 2) }), [leader, replica(2, 5)])
+      checker.observe({ ...imageOf({}), topics: emptyImage.topics }, [leader, replica(2, 0)])
     }),
   ).toEqual([])
 })
 
 test('P7: a high watermark above the durable offset of a member of the maximal ISR', () => {
   expect(
-    rulesBroken((rules) => {
-      rules.observe(imageOf({ isr: ids(1, 2) }), [
+    violationsOf((checker) => {
+      checker.observe(imageOf({ isr: ids(1, 2) }), [
         replica(1, 5, leading(5, 1, 2, 3)),
         replica(2, 5),
         replica(3, 4),
@@ -235,34 +235,34 @@ test('P7: a high watermark above the durable offset of a member of the maximal I
 })
 
 test('P7: a member that the controller has removed may have less, unless the high watermark advances', () => {
-  const look = (highWatermark: number): readonly ReplicaView[] => [
+  const viewsAt = (highWatermark: number): readonly ReplicaView[] => [
     replica(1, highWatermark, leading(highWatermark, 1, 2, 3)),
     replica(2, highWatermark),
     replica(3, 0),
   ]
   const broken = (next: number): readonly string[] =>
-    rulesBroken((rules) => {
-      rules.observe(imageOf({ isr: ids(1, 2, 3) }), [
+    violationsOf((checker) => {
+      checker.observe(imageOf({ isr: ids(1, 2, 3) }), [
         replica(1, 5, leading(5, 1, 2, 3)),
         replica(2, 5),
         replica(3, 5),
       ])
-      rules.observe(imageOf({ isr: ids(1, 2), partitionEpoch: partitionEpoch(2) }), look(next))
+      checker.observe(imageOf({ isr: ids(1, 2), partitionEpoch: partitionEpoch(2) }), viewsAt(next))
     })
   expect(broken(5)).not.toContain('P7')
   expect(broken(6)).toContain('P7')
 })
 
 test('P7: an offset that a member reached before its data loss and removal still counts', () => {
-  const broken = (had: number): readonly string[] =>
-    rulesBroken((rules) => {
+  const broken = (acknowledged: number): readonly string[] =>
+    violationsOf((checker) => {
       // The leader's own disk is the slowest, so only its durable offset moves the high watermark.
-      rules.observe(imageOf({ isr: ids(1, 2, 3) }), [
+      checker.observe(imageOf({ isr: ids(1, 2, 3) }), [
         replica(1, 5, leading(5, 1, 2, 3)),
         replica(2, 6),
-        replica(3, had),
+        replica(3, acknowledged),
       ])
-      rules.observe(imageOf({ isr: ids(1, 2), partitionEpoch: partitionEpoch(2) }), [
+      checker.observe(imageOf({ isr: ids(1, 2), partitionEpoch: partitionEpoch(2) }), [
         replica(1, 6, leading(6, 1, 2, 3)),
         replica(2, 6),
         replica(3, 0),
@@ -274,8 +274,8 @@ test('P7: an offset that a member reached before its data loss and removal still
 
 test('P9: a log that starts beyond the high watermark', () => {
   const broken = (start: number): readonly string[] =>
-    rulesBroken((rules) => {
-      rules.observe(imageOf({}), [
+    violationsOf((checker) => {
+      checker.observe(imageOf({}), [
         replica(1, 5, leading(5, 1, 2, 3)),
         replica(2, 5),
         replica(3, 9, undefined, start),
@@ -287,9 +287,9 @@ test('P9: a log that starts beyond the high watermark', () => {
 
 test('P10: a leader has records that were deleted', () => {
   const broken = (start: number): readonly string[] =>
-    rulesBroken((rules) => {
-      rules.deleted(id, 0, 3)
-      rules.observe(imageOf({}), [
+    violationsOf((checker) => {
+      checker.deleted(id, 0, 3)
+      checker.observe(imageOf({}), [
         replica(1, 5, leading(5, 1, 2, 3), start),
         replica(2, 5),
         replica(3, 5),

@@ -14,7 +14,7 @@ import {
 
 const sliding: OperatorPlan = {
   window: 'sliding',
-  sends: 'changes',
+  emit: 'changes',
   sizeMs: 10,
   graceMs: 2,
   results: ['windows'],
@@ -49,8 +49,8 @@ function checkResults(
   const results = new Map<ResultTopic, Map<string, string[]>>()
   for (const [key, value] of written) addResult(results, 'windows', { key, value })
   const topics = { lefts: new Map([[0, input]]), rights: new Map() }
-  const how = { isExact: false, operators, lefts: topics.lefts }
-  return differenceOf(results, batchResults(operators, topics), how)
+  const options = { isExactlyOnce: false, operators, lefts: topics.lefts }
+  return differenceOf(results, batchResults(operators, topics), options)
 }
 
 test('a reprocessed late record may join a sliding window that was created after it', () => {
@@ -61,19 +61,19 @@ test('a reprocessed late record may join a sliding window that was created after
 test("a reprocessed late record may extend a session, which replaces the batch's session", () => {
   const input = [other, late, next]
   expect(difference(session, input, [...input, ...input])).toBeUndefined()
-  const [theOther, longer] = [['b 30 30', 'other '] as const, ['a 17 26', 'next late '] as const]
-  expect(checkResults(session, input, [theOther, ['a 26 26', 'next '], longer])).toBe(
+  const [otherResult, longer] = [['b 30 30', 'other '] as const, ['a 17 26', 'next late '] as const]
+  expect(checkResults(session, input, [otherResult, ['a 26 26', 'next '], longer])).toBe(
     "window 'a 26 26' still exists, but was merged into 'a 17 26'",
   )
 })
 
 test('an on-time record may neither create a window that the batch lacks nor be missing', () => {
   const input = [other, next]
-  const theOther = ['b 30 30', 'other '] as const
-  expect(checkResults(session, input, [theOther, ['a 20 26', 'next ']])).toBe(
+  const otherResult = ['b 30 30', 'other '] as const
+  expect(checkResults(session, input, [otherResult, ['a 20 26', 'next ']])).toBe(
     "window 'a 20 26' is next, expected nothing",
   )
-  expect(checkResults(session, input, [theOther])).toBe(
+  expect(checkResults(session, input, [otherResult])).toBe(
     "window 'a 26 26' is nothing, expected next",
   )
 })

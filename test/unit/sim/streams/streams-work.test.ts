@@ -3,57 +3,57 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { HistoryChecker } from '../../../../src/sim/checker/history-checker.ts'
-import { keepingShape } from '../../../../src/sim/cluster/cluster-shape.ts'
-import { ClusterWatch } from '../../../../src/sim/cluster/cluster-watch.ts'
+import { shapeWithoutDeletion } from '../../../../src/sim/cluster/cluster-shape.ts'
+import { ClusterMonitor } from '../../../../src/sim/cluster/cluster-watch.ts'
 import { type SimCluster } from '../../../../src/sim/sim-cluster.ts'
 import { lefts } from '../../../../src/sim/streams/planned-topology.ts'
-import { type StreamsPlan, StreamsWork } from '../../../../src/sim/streams/streams-work.ts'
+import { type StreamsPlan, StreamsWorkload } from '../../../../src/sim/streams/streams-work.ts'
 import { wrapRequests } from '../../../../src/sim/wrap-requests.ts'
 import { onCluster } from '../../engine/client/cluster.ts'
 
 const plan: StreamsPlan = {
   operators: {
     window: 'tumbling',
-    sends: 'changes',
+    emit: 'changes',
     sizeMs: 1000,
     graceMs: 0,
     results: ['windows'],
   },
-  isExact: true,
+  isExactlyOnce: true,
   hasDisk: false,
   standbyReplicas: 0,
   commitIntervalMs: 200,
   partitionCount: 1,
   processCount: 1,
-  stayMsMax: 1000,
+  lifetimeMsMax: 1000,
   sendPauseMs: 10,
-  isCramped: false,
+  hasTinyCache: false,
 }
 
 // Regression test for streams seeds 5257178315 and 5257178316. With delayed fetches, no task reports lag and the
 // results match the input read so far. Stopping the application at that point would leave the last records out of the
 // results.
 test('the application is stopped only after it has read all of its input, however late that arrives', async () => {
-  await onCluster(1, async (stage) => {
-    const { cluster } = stage
-    await using client = stage.newClient()
+  await onCluster(1, async (fixture) => {
+    const { cluster } = fixture
+    await using client = fixture.newClient()
     const { admin } = client
     const { id } = await admin.createTopic(lefts.name, { partitions: 1 })
-    holdFetches(cluster, { topicId: present(id, 'an id'), untilMs: stage.nowMs() + 10_000 })
-    const work = newWork(cluster)
-    for (const { name } of work.topics)
+    holdFetches(cluster, { topicId: present(id, 'an id'), untilMs: fixture.nowMs() + 10_000 })
+    const workload = newWorkload(cluster)
+    for (const { name } of workload.topics)
       if (name !== lefts.name) await admin.createTopic(name, { partitions: 1 })
 
-    work.start()
-    await stage.sleep(100)
-    work.finish()
-    await stage.until(() => work.missing() === undefined)
+    workload.start()
+    await fixture.sleep(100)
+    workload.finish()
+    await fixture.until(() => workload.pendingWork() === undefined)
 
     const [end] = await admin.listOffsets(lefts.name, { type: 'latest' })
     expect(end?.offset).toBeGreaterThan(0)
     const { partitions } = await admin.groups.describe('app')
     expect(partitions).toMatchObject([{ topic: lefts.name, committed: end?.offset }])
-    expect(await work.close()).toEqual([])
+    expect(await workload.close()).toEqual([])
   })
 })
 
@@ -63,8 +63,8 @@ function holdFetches(
   { topicId, untilMs }: { readonly topicId: string; readonly untilMs: number },
 ): void {
   const clientMachine = cluster.clientMachine.bind(cluster)
-  cluster.clientMachine = (known) => {
-    const { machine, ports } = clientMachine(known)
+  cluster.clientMachine = (existing) => {
+    const { machine, ports } = clientMachine(existing)
     const transport = wrapRequests(ports.transport, (channel) => async (api, request, options) => {
       const outcome = await channel.request(api, request, options)
       if (api === 'fetch' && JSON.stringify(request).includes(topicId))
@@ -76,14 +76,14 @@ function holdFetches(
 }
 
 /** The workload only uses the cluster from its context. */
-function newWork(cluster: SimCluster): StreamsWork {
+function newWorkload(cluster: SimCluster): StreamsWorkload {
   const context = {
     cluster,
-    shape: keepingShape(cluster.scheduler.random.fork('shape')),
-    watch: new ClusterWatch(() => undefined),
-    history: new HistoryChecker({ tombstonesStay: true }),
+    shape: shapeWithoutDeletion(cluster.scheduler.random.fork('shape')),
+    monitor: new ClusterMonitor(() => undefined),
+    history: new HistoryChecker({ keepsTombstones: true }),
     isStopping: () => false,
     count: () => undefined,
   }
-  return new StreamsWork(context, plan)
+  return new StreamsWorkload(context, plan)
 }
