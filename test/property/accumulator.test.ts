@@ -125,7 +125,7 @@ class Model {
         this.#take(run)
         this.accumulator.complete(run, 'taken')
       } else if (!how.isTooLarge || !this.#cut(run)) {
-        this.accumulator.restore(run, { atMs: this.#nowMs + 3, mayHaveHappened: how.isUnknown })
+        this.accumulator.reenqueue(run, { atMs: this.#nowMs + 3, mayHaveHappened: how.isUnknown })
       }
     }
   }
@@ -185,7 +185,7 @@ class Numbers {
 
   check(run: Run<number>): 'next' | 'known' | 'gap' {
     const { id, epoch, baseSequence } = present(
-      run.batches[0]?.numbered,
+      run.batches[0]?.sequenced,
       'a sequence number',
     ).producer
     expect(id).toBe(7)
@@ -246,7 +246,7 @@ class NumberedModel {
     this.accumulator.finishFrame(sent.frame)
     for (const [index, run] of sent.frame.runs.entries()) {
       const retry = { atMs: this.#nowMs, mayHaveHappened: true }
-      if (!isHeard) this.accumulator.restore(run, retry)
+      if (!isHeard) this.accumulator.reenqueue(run, retry)
       else if (sent.isTaken[index] === true) this.accumulator.complete(run, 'taken')
       else this.accumulator.outOfOrder(run, this.#nowMs)
     }

@@ -96,7 +96,7 @@ export class Client {
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     const telemetry = telemetryOf(logger)
-    const ofHost = {
+    const hostOptions = {
       ...clientOptions,
       forceGarbageCollection,
       ...(tls !== undefined && { tls }),
@@ -104,7 +104,7 @@ export class Client {
     }
     this.#client = new ClusterClient(
       {
-        ...(ports ?? hostPorts(telemetry, ofHost)),
+        ...(ports ?? hostPorts(telemetry, hostOptions)),
         telemetry,
         origins: asyncCallOrigins,
         diagnostics: nodeDiagnostics,

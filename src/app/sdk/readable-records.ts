@@ -5,7 +5,7 @@ import { schemaIdAt } from '../../core/schema/framing.ts'
 import { recordJson, type RecordJson } from '../../edge/schema/record-json.ts'
 import { type ClusterView } from '../../engine/client/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../../engine/client/errors.ts'
-import { knownSchemas } from '../../engine/client/schemas/known-schemas.ts'
+import { schemaCacheOf } from '../../engine/client/schemas/known-schemas.ts'
 
 /** A key or value as JSON. */
 export interface ReadableValue {
@@ -26,7 +26,7 @@ const missCountMax = 20
 export class ReadableRecords {
   readonly #cluster: ClusterView
   /** The converter for each schema ID, or the reason why there is none. */
-  readonly #known = new RecentMap<number, RecordJson | string>(1000)
+  readonly #converters = new RecentMap<number, RecordJson | string>(1000)
   #missCount = 0
   #failure: SluiceError | undefined
 
@@ -41,28 +41,28 @@ export class ReadableRecords {
 
   /** Returns undefined if no registered schema can decode the bytes, or if decoding exceeds `effort`. Never rejects. */
   async read(bytes: Uint8Array | undefined, effort?: Effort): Promise<ReadableValue | undefined> {
-    const id = this.#lacking(bytes)
+    const id = this.#uncachedId(bytes)
     try {
-      if (id !== undefined) await this.#translation(id)
+      if (id !== undefined) await this.#loadConverter(id)
     } catch (cause) {
       this.#failure = sluiceErrorOf(cause, 'querying the schema registry')
     }
-    return this.readKnown(bytes, effort)
+    return this.readCached(bytes, effort)
   }
 
   /** Whether `read` would query the registry. */
-  lacks(bytes: Uint8Array | undefined): boolean {
-    return this.#lacking(bytes) !== undefined
+  needsLookup(bytes: Uint8Array | undefined): boolean {
+    return this.#uncachedId(bytes) !== undefined
   }
 
   /** Like `read`, but uses only cached schemas. */
-  readKnown(bytes: Uint8Array | undefined, effort?: Effort): ReadableValue | undefined {
+  readCached(bytes: Uint8Array | undefined, effort?: Effort): ReadableValue | undefined {
     const schemaId = bytes && schemaIdAt(bytes)
     if (bytes === undefined || schemaId === undefined) return undefined
-    const translation = this.#known.get(schemaId)
+    const converter = this.#converters.get(schemaId)
     try {
-      return typeof translation === 'object'
-        ? { schemaId, ...translation.read(bytes, effort) }
+      return typeof converter === 'object'
+        ? { schemaId, ...converter.read(bytes, effort) }
         : undefined
     } catch {
       return undefined // the bytes only happen to start with a schema ID
@@ -71,10 +71,10 @@ export class ReadableRecords {
 
   /** Serializes a value. Rejects with `INVALID_RECORD`, which names the invalid field, or with the registry's error. */
   async write({ schemaId, json, message }: ReadableValue): Promise<Uint8Array> {
-    const translation = this.#known.get(schemaId) ?? (await this.#translation(schemaId))
-    if (typeof translation === 'string') throw new SluiceError('INVALID_RECORD', translation)
+    const converter = this.#converters.get(schemaId) ?? (await this.#loadConverter(schemaId))
+    if (typeof converter === 'string') throw new SluiceError('INVALID_RECORD', converter)
     try {
-      return translation.write(json, message)
+      return converter.write(json, message)
     } catch (cause) {
       throw new SluiceError(
         'INVALID_RECORD',
@@ -84,27 +84,27 @@ export class ReadableRecords {
     }
   }
 
-  #lacking(bytes: Uint8Array | undefined): number | undefined {
+  #uncachedId(bytes: Uint8Array | undefined): number | undefined {
     const id = bytes && schemaIdAt(bytes)
     const mayLookUp = this.#failure === undefined && this.#missCount < missCountMax
-    return mayLookUp && id !== undefined && id > 0 && this.#known.get(id) === undefined
+    return mayLookUp && id !== undefined && id > 0 && this.#converters.get(id) === undefined
       ? id
       : undefined
   }
 
-  async #translation(id: number): Promise<RecordJson | string> {
-    const known = knownSchemas(this.#cluster)
-    await known.learn(id, { atMs: this.#cluster.ports.clock.nowMs() + lookupTimeoutMs })
+  async #loadConverter(id: number): Promise<RecordJson | string> {
+    const known = schemaCacheOf(this.#cluster)
+    await known.load(id, { atMs: this.#cluster.ports.clock.nowMs() + lookupTimeoutMs })
     const writer = known.get(id) ?? ''
-    let translation: RecordJson | string
+    let converter: RecordJson | string
     try {
-      translation = typeof writer === 'string' ? writer : recordJson(id, writer)
+      converter = typeof writer === 'string' ? writer : recordJson(id, writer)
     } catch (cause) {
-      translation = `the schema ${id} cannot be used here: ${messageOf(cause)}`
+      converter = `the schema ${id} cannot be used here: ${messageOf(cause)}`
     }
     if (typeof writer === 'string') this.#missCount += 1
-    this.#known.set(id, translation)
-    return translation
+    this.#converters.set(id, converter)
+    return converter
   }
 }
 

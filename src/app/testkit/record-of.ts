@@ -53,14 +53,14 @@ export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
     nextOffset: offset(range.to),
   }
   const source = { topic: handle, partition: partitionIndex(partition), owner: nobody }
-  const records = new BatchIterator(source, [{ stored, plain: undefined }], range)
+  const records = new BatchIterator(source, [{ stored, decompressed: undefined }], range)
   return present(records.nextRecord(), 'the encoded record')
 }
 
 /** A no-op offset tracker, because no group commits these records. */
 const nobody = {
-  handedOver: (): void => undefined,
-  batchHandedOver: (): void => undefined,
+  delivered: (): void => undefined,
+  batchDelivered: (): void => undefined,
   split: (): void => undefined,
   done: (): void => undefined,
   commit: async (): Promise<boolean> => Promise.resolve(true),

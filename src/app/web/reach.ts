@@ -19,7 +19,7 @@ import { partitionLeaders } from '../../engine/client/door-client.ts'
 import { errorOfRejection, rejectionOf } from '../../engine/client/errors.ts'
 import { type PartitionLeaders } from '../../engine/ports/partition-leaders.ts'
 import { type RequestHandler } from '../../engine/ports/request-handler.ts'
-import { ownAddress, transportWithin } from '../../engine/client/own-node.ts'
+import { localAddress, localTransport } from '../../engine/client/own-node.ts'
 import { type Channel, type ListenOptions, type Transport } from '../../engine/ports/transport.ts'
 import { Client } from '../sdk/client.ts'
 import { type SystemNode } from '../server/system-node.ts'
@@ -72,7 +72,7 @@ export class NodeReach {
       probe: async (...call: Parameters<Transport['probe']>) => ports.transport.probe(...call),
       connect,
     }
-    this.transport = transportWithin(this.listen, { transport, clock: ports.clock })
+    this.transport = localTransport(this.listen, { transport, clock: ports.clock })
     this.leaders = partitionLeaders({ ...ports, transport })(this.listen)
   }
 
@@ -241,7 +241,7 @@ export class Reach {
     return {
       probe: transport.probe,
       connect: (options) => {
-        const own = transport.connect({ ...options, ...ownAddress })
+        const own = transport.connect({ ...options, ...localAddress })
         const channel = options.host === ownHost ? own : transport.connect(options)
         return {
           ...channel,

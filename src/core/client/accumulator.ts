@@ -53,11 +53,11 @@ const stickyShare = 1 / 8
  */
 const fullShare = 7 / 8
 /** Number of consecutive transactions that start in the same partition. */
-const stayCount = 16
+const stickyTransactionCount = 16
 /** A producer counts as busy while at least this fraction of its buffer is in use. */
 const busyShare = 1 / 8
 /** Number of partitions that the sticky partitioner compares to find the least loaded one. */
-const stickyLookCount = 8
+const stickyCandidateCount = 8
 
 /** The partition queues of one topic, and its sticky partitioner (KIP-480). */
 export class TopicQueues<T> {
@@ -71,9 +71,9 @@ export class TopicQueues<T> {
   #isRunLong = false
   #next = 0
   /** Bytes that the transaction may still write to `#sticky`. Undefined outside transactions. */
-  #stayBytes: number | undefined
+  #stickyBytesLeft: number | undefined
   /** Bytes that the previous transaction wrote consecutively to one partition: an estimate for the next transaction. */
-  #stayedBytes = 0
+  #lastStickyBytes = 0
   readonly #runBytesMax: number
   readonly #fullBytes: number
   readonly #isBusy: () => boolean
@@ -104,14 +104,16 @@ export class TopicQueues<T> {
    * starts faster in a partition that the previous one used.
    */
   beginTransaction({ producerId, producerEpoch }: ProducerIdentity): void {
-    this.#next = producerId + Math.floor(producerEpoch / stayCount)
-    if (this.#sticky !== undefined) this.#stayedBytes = this.#runBytesMax - (this.#stayBytes ?? 0)
-    this.#stayBytes = 0
+    this.#next = producerId + Math.floor(producerEpoch / stickyTransactionCount)
+    if (this.#sticky !== undefined)
+      this.#lastStickyBytes = this.#runBytesMax - (this.#stickyBytesLeft ?? 0)
+    this.#stickyBytesLeft = 0
   }
 
   /** Chooses the partition for a keyless record: the current sticky partition, or else a lightly loaded one. */
   choose(bytesMax: number): PartitionQueue<T> {
-    if (this.#stayBytes !== undefined) return this.#stay(this.#stayBytes - bytesMax, bytesMax)
+    if (this.#stickyBytesLeft !== undefined)
+      return this.#chooseInTransaction(this.#stickyBytesLeft - bytesMax, bytesMax)
     const sticky = this.#sticky
     const open = sticky?.open
     const isWaiting = open !== undefined && open === this.#stickyBatch // otherwise the sticky batch was already sent
@@ -122,7 +124,7 @@ export class TopicQueues<T> {
       this.#isRunLong = true
       if (runBytes <= this.#fullBytes && this.#isBusy()) return sticky
     }
-    const chosen = this.#leastWaiting()
+    const chosen = this.#leastLoaded()
     if (this.#isRunLong && this.#isBusy()) chosen.expect(this.#fullBytes)
     this.#isRunLong = false
     this.#sticky = chosen
@@ -130,33 +132,33 @@ export class TopicQueues<T> {
   }
 
   /** Records the batch to which the keyless record was appended. */
-  remember(queue: PartitionQueue<T>): void {
+  noteStickyBatch(queue: PartitionQueue<T>): void {
     this.#stickyBatch = queue.open
   }
 
   /** Each partition costs a transaction one marker, so it fills a run before it switches partitions. */
-  #stay(bytesLeft: number, bytesMax: number): PartitionQueue<T> {
+  #chooseInTransaction(bytesLeft: number, bytesMax: number): PartitionQueue<T> {
     const stays = bytesLeft >= 0 && this.#sticky?.leader !== undefined
-    this.#stayBytes = stays ? bytesLeft : Math.max(0, this.#runBytesMax - bytesMax)
+    this.#stickyBytesLeft = stays ? bytesLeft : Math.max(0, this.#runBytesMax - bytesMax)
     if (stays && this.#sticky !== undefined) return this.#sticky
-    this.#sticky = this.#leastWaiting()
-    this.#sticky.expect(this.#stayedBytes)
+    this.#sticky = this.#leastLoaded()
+    this.#sticky.expect(this.#lastStickyBytes)
     return this.#sticky
   }
 
-  #leastWaiting(): PartitionQueue<T> {
+  #leastLoaded(): PartitionQueue<T> {
     const count = this.partitionCount
     let best: PartitionQueue<T> | undefined
-    for (let look = 0; look < Math.min(count, stickyLookCount); look++) {
-      const queue = present(this.queues[(this.#next + look) % count], 'a partition of the topic')
-      if (best === undefined || waitsLess(queue, best)) best = queue
+    for (let step = 0; step < Math.min(count, stickyCandidateCount); step++) {
+      const queue = present(this.queues[(this.#next + step) % count], 'a partition of the topic')
+      if (best === undefined || isLessLoaded(queue, best)) best = queue
     }
     this.#next = (this.#next + 1) % count
     return present(best, 'a topic with partitions')
   }
 }
 
-function waitsLess<T>(left: PartitionQueue<T>, right: PartitionQueue<T>): boolean {
+function isLessLoaded<T>(left: PartitionQueue<T>, right: PartitionQueue<T>): boolean {
   const leftHasLeader = left.leader !== undefined
   if (leftHasLeader !== (right.leader !== undefined)) return leftHasLeader
   return left.sealedBytes < right.sealedBytes
@@ -286,10 +288,10 @@ export class Accumulator<T> {
     const open = queue.open
     if (isAppended) this.#incompleteCount += 1
     if (isAppended && open === openBefore) return 'joined'
-    if (queue.canSend) this.#await(queue)
+    if (queue.canSend) this.#markReady(queue)
     if (!isAppended) return 'full'
     if (open !== undefined) this.#count(open, 1)
-    if (isSticky) to.topic.remember(queue)
+    if (isSticky) to.topic.noteStickyBatch(queue)
     return 'opened'
   }
 
@@ -297,12 +299,12 @@ export class Accumulator<T> {
    * Builds the next request for a broker, or returns undefined if it should wait (until `wakeAtMs`). With
    * `isFlushing`, a caller is waiting for everything to be sent, so nothing lingers.
    */
-  drain(brokerId: NodeId, nowMs: number, isPressed: boolean): Frame<T> | undefined {
+  drain(brokerId: NodeId, nowMs: number, isFlushing: boolean): Frame<T> | undefined {
     const lane = this.#lanes.get(brokerId)
     if (lane === undefined || lane.frameCount >= this.#options.framesInFlightMax) return undefined
     if (this.wantsProducerId) return undefined
-    const sendsAll = isPressed || (this.#isIdle && lane.frameCount === 0)
-    const sendsSealed = sendsAll || this.#hasGoodFrame(lane)
+    const sendsAll = isFlushing || (this.#isIdle && lane.frameCount === 0)
+    const sendsSealed = sendsAll || this.#hasHalfFrame(lane)
     const runs: Run<T>[] = []
     let bytes = 0
     for (const queue of lane.waiting) {
@@ -335,7 +337,7 @@ export class Accumulator<T> {
   }
 
   /** Starts a round of `drain` calls, which recompute `wakeAtMs`. */
-  beginLook(): void {
+  beginDrain(): void {
     this.#wakeAtMs = Infinity
     this.#isIdle = [...this.#lanes.values()].every(({ frameCount }) => frameCount === 0)
   }
@@ -353,18 +355,21 @@ export class Accumulator<T> {
     run.queue.failureCount = 0
     if (how === 'taken') run.queue.acknowledged()
     run.queue.complete(run)
-    this.#cameHome(run.queue)
+    this.#afterRequest(run.queue)
   }
 
   /** Re-enqueues a run for a retry no earlier than `retry.atMs`. */
-  restore(run: Run<T>, retry: { readonly atMs: number; readonly mayHaveHappened: boolean }): void {
+  reenqueue(
+    run: Run<T>,
+    retry: { readonly atMs: number; readonly mayHaveHappened: boolean },
+  ): void {
     if (retry.mayHaveHappened) {
       for (const batch of run.batches) batch.mayHaveHappened = true
     }
-    if (run.queue.isNext(run)) run.queue.failureCount += 1
+    if (run.queue.isOldest(run)) run.queue.failureCount += 1
     run.queue.retryAtMs = Math.max(run.queue.retryAtMs, retry.atMs)
-    run.queue.restore(run)
-    this.#cameHome(run.queue)
+    run.queue.reenqueue(run)
+    this.#afterRequest(run.queue)
   }
 
   /**
@@ -376,15 +381,15 @@ export class Accumulator<T> {
    */
   outOfOrder(run: Run<T>, retryAtMs: number): void {
     const { queue, batches } = run
-    const isNext = queue.isNext(run)
+    const isNext = queue.isOldest(run)
     if (isNext && batches.length > 1 && batches.some((batch) => batch.mayHaveHappened)) {
       queue.retryAtMs = Math.max(queue.retryAtMs, retryAtMs)
       queue.split(run)
-      this.#cameHome(queue)
+      this.#afterRequest(queue)
       return
     }
-    if (isNext) queue.endEpoch()
-    this.restore(run, { atMs: retryAtMs, mayHaveHappened: false })
+    if (isNext) queue.requestEpochBump()
+    this.reenqueue(run, { atMs: retryAtMs, mayHaveHappened: false })
   }
 
   /** Takes the batches that epoch bumps have dropped: they may have been written, so cannot be renumbered. */
@@ -401,7 +406,7 @@ export class Accumulator<T> {
     const [first] = run.batches
     if (first !== undefined && halves.length > 0) this.#count(first, -1)
     for (const half of halves) this.#count(half, 1)
-    this.#cameHome(run.queue)
+    this.#afterRequest(run.queue)
     return true
   }
 
@@ -433,14 +438,14 @@ export class Accumulator<T> {
   }
 
   /** Updates the queue's place in its lane after a run's request has ended, and performs a pending epoch bump. */
-  #cameHome(queue: PartitionQueue<T>): void {
-    if (queue.isStartDue) {
-      for (const batch of queue.startAnew()) {
+  #afterRequest(queue: PartitionQueue<T>): void {
+    if (queue.isEpochBumpDue) {
+      for (const batch of queue.bumpEpoch()) {
         this.#forget(batch)
         this.#lost.push({ queue, batch })
       }
     }
-    if (queue.canSend) this.#await(queue)
+    if (queue.canSend) this.#markReady(queue)
     else this.#waitingOf(queue).delete(queue)
   }
 
@@ -456,7 +461,7 @@ export class Accumulator<T> {
   }
 
   /** Whether half a frame is sealed. This runs for every batch, so it must not scan thousands of partitions. */
-  #hasGoodFrame(lane: BrokerLane<T>): boolean {
+  #hasHalfFrame(lane: BrokerLane<T>): boolean {
     let bytes = 0
     for (const queue of lane.waiting) {
       bytes += queue.sealedBytes
@@ -470,10 +475,10 @@ export class Accumulator<T> {
     this.#waitingOf(queue).delete(queue)
     queue.leader = leader
     queue.retryAtMs = 0 // the backoff applied to the previous leader
-    if (queue.canSend) this.#await(queue)
+    if (queue.canSend) this.#markReady(queue)
   }
 
-  #await(queue: PartitionQueue<T>): void {
+  #markReady(queue: PartitionQueue<T>): void {
     this.#waitingOf(queue).add(queue)
   }
 

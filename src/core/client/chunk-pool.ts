@@ -32,7 +32,7 @@ export class ChunkPool {
   readonly #bytesMax: number
   readonly #free = new Map<number, Uint8Array[]>()
   #usedBytes = 0
-  #holderCount = 0
+  #writerCount = 0
   #pooledBytes = 0
 
   constructor(bytesMax: number) {
@@ -49,12 +49,12 @@ export class ChunkPool {
    * partitions.
    */
   get fairBytes(): number {
-    return this.#bytesMax / (2 * Math.max(1, this.#holderCount))
+    return this.#bytesMax / (2 * Math.max(1, this.#writerCount))
   }
 
   /** Counts a partition that starts or stops writing into a chunk. */
-  noteHolder(change: 1 | -1): void {
-    this.#holderCount += change
+  countWriter(change: 1 | -1): void {
+    this.#writerCount += change
   }
 
   /** Whether a chunk of this size can be allocated now. The first chunk always can, whatever its size. */
@@ -65,7 +65,7 @@ export class ChunkPool {
   /**
    * Returns a chunk of at least `bytes`, or undefined if the pool is exhausted. Prefers a pooled chunk to a new one.
    */
-  take(bytes: number): Chunk | undefined {
+  allocate(bytes: number): Chunk | undefined {
     if (!this.canAllocate(bytes)) return undefined
     const fitting = sizeClass(bytes)
     const pooled = this.#takePooled(fitting) ?? this.#takePooled(fitting * 2)
@@ -85,16 +85,16 @@ export class ChunkPool {
    * allocated as 32 minimum-size chunks, they would take 32 requests, and be released and allocated in the same pattern
    * again.
    */
-  takeUpTo({
+  allocateUpTo({
     needed,
-    wanted,
+    preferred,
   }: {
     readonly needed: number
-    readonly wanted: number
+    readonly preferred: number
   }): Chunk | undefined {
-    let bytes = wanted
+    let bytes = preferred
     while (bytes > needed && !this.canAllocate(bytes)) bytes /= 2
-    return this.take(Math.max(needed, bytes))
+    return this.allocate(Math.max(needed, bytes))
   }
 
   #takePooled(size: number): Uint8Array | undefined {
@@ -110,7 +110,7 @@ export class ChunkPool {
   }
 
   /** Releases a chunk whose batches are all complete. */
-  give(chunk: Chunk): void {
+  release(chunk: Chunk): void {
     assert(chunk.batchCount === 0, 'a chunk was released with incomplete batches')
     const size = chunk.bytes.length
     this.#usedBytes -= size

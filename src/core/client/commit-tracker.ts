@@ -14,13 +14,13 @@ export class CommitTracker {
   #starts: number[] = []
   #head = 0
   /** Items that finished before an earlier item. */
-  readonly #early = new Set<number>()
+  readonly #doneEarly = new Set<number>()
   /** First offsets of the batches that count as a single item. */
   readonly #batches = new Set<number>()
 
   /** Number of items that are not done. */
   get unfinishedCount(): number {
-    return this.#starts.length - this.#head - this.#early.size
+    return this.#starts.length - this.#head - this.#doneEarly.size
   }
 
   /** The first offset that is not done, or undefined if all are done. */
@@ -29,12 +29,12 @@ export class CommitTracker {
   }
 
   /** Tracks a delivered record. Offsets must be passed in increasing order. */
-  handedOver(start: number): void {
+  delivered(start: number): void {
     this.#starts.push(start)
   }
 
   /** Tracks a delivered batch by its first offset, which must follow all earlier deliveries. */
-  batchHandedOver(start: number): void {
+  batchDelivered(start: number): void {
     this.#starts.push(start)
     this.#batches.add(start)
   }
@@ -43,7 +43,7 @@ export class CommitTracker {
   split(batch: number, offsets: () => Iterable<number>): void {
     if (!this.#batches.delete(batch)) return
     const index = this.#indexOf(batch)
-    if (this.#starts[index] !== batch || this.#early.has(batch)) return
+    if (this.#starts[index] !== batch || this.#doneEarly.has(batch)) return
     const before = this.#starts.slice(this.#head, index)
     this.#starts = [...before, ...offsets(), ...this.#starts.slice(index + 1)]
     this.#head = 0
@@ -57,10 +57,10 @@ export class CommitTracker {
       for (let index = this.#indexOf(from); ; index++) {
         const start = this.#starts[index]
         if (start === undefined || start >= to) return
-        this.#early.add(start)
+        this.#doneEarly.add(start)
       }
     }
-    while (first !== undefined && (this.#early.delete(first) || first < to)) {
+    while (first !== undefined && (this.#doneEarly.delete(first) || first < to)) {
       if (this.#batches.size > 0) this.#batches.delete(first)
       first = this.#starts[++this.#head]
     }
@@ -70,10 +70,10 @@ export class CommitTracker {
   }
 
   /** Forgets all items that start at or after `from`, because they will be redelivered. */
-  takeBack(from: number): void {
+  forgetFrom(from: number): void {
     const index = this.#indexOf(from)
     for (const start of this.#starts.slice(index)) {
-      this.#early.delete(start)
+      this.#doneEarly.delete(start)
       this.#batches.delete(start)
     }
     this.#starts.length = index

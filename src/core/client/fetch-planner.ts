@@ -11,7 +11,7 @@ import { type NodeId } from '../../base/id.ts'
 import { type PartitionReader } from './partition-reader.ts'
 
 /** Limits of one consumer. */
-export interface FetchBounds {
+export interface FetchLimits {
   /** Maximum size of one fetch response. */
   readonly fetchBytesMax: number
   /** Buffer size for records that are fetched but not yet delivered. */
@@ -50,7 +50,7 @@ export interface FetchPlan {
  */
 const hotCountMax = 2
 /** The smallest request size, as a fraction of `fetchBytesMax`. */
-const leastPart = 1 / 8
+const fractionMin = 1 / 8
 /** Maximum number of pending long polls per broker. */
 const coldCountMax = 4
 
@@ -61,20 +61,20 @@ export function planFetches(input: {
   readonly readers: Iterable<PartitionReader>
   readonly leaderOf: (reader: PartitionReader) => NodeId | undefined
   readonly inFlight: Iterable<FetchInFlight>
-  readonly bounds: FetchBounds
+  readonly limits: FetchLimits
   readonly nowMs: number
 }): FetchPlan {
-  const { bounds, nowMs } = input
+  const { limits, nowMs } = input
   let bufferedBytes = 0
   let aheadBytes = 0
   let wakeAtMs = Infinity
   const paused: PartitionReader[] = []
-  const wanted = new Map<NodeId, { hot: PartitionReader[]; cold: PartitionReader[] }>()
+  const fetchable = new Map<NodeId, { hot: PartitionReader[]; cold: PartitionReader[] }>()
   for (const reader of input.readers) {
     bufferedBytes += reader.bufferedBytes
     if (!reader.isPaused) aheadBytes += reader.bufferedBytes
     else if (reader.bufferedBytes > 0) paused.push(reader)
-    if (!isWanted(reader, bounds)) continue
+    if (!isFetchable(reader, limits)) continue
     if (reader.retryAtMs > nowMs) {
       wakeAtMs = Math.min(wakeAtMs, reader.retryAtMs)
       continue
@@ -84,8 +84,8 @@ export function planFetches(input: {
       if (reader.retryAtMs > nowMs) wakeAtMs = Math.min(wakeAtMs, reader.retryAtMs)
       continue
     }
-    let lists = wanted.get(leader)
-    if (lists === undefined) wanted.set(leader, (lists = { hot: [], cold: [] }))
+    let lists = fetchable.get(leader)
+    if (lists === undefined) fetchable.set(leader, (lists = { hot: [], cold: [] }))
     lists[reader.isBehind ? 'hot' : 'cold'].push(reader)
   }
   const counts = new Map<NodeId, { hot: number; cold: number }>()
@@ -96,22 +96,22 @@ export function planFetches(input: {
     count[isHot ? 'hot' : 'cold'] += 1
     if (!isHot) continue
     hotBrokers.add(broker)
-    bufferedBytes += bounds.fetchBytesMax
+    bufferedBytes += limits.fetchBytesMax
   }
-  for (const [broker, { hot }] of wanted) if (hot.length > 0) hotBrokers.add(broker)
-  const { fetchBytesMax } = bounds
-  const each = portion(hotBrokers.size, fetchBytesMax)
-  const isShort = bufferedBytes + fetchBytesMax > bounds.bufferBytesMax
-  const releases = isShort && wanted.size > 0 ? paused : []
+  for (const [broker, { hot }] of fetchable) if (hot.length > 0) hotBrokers.add(broker)
+  const { fetchBytesMax } = limits
+  const each = hotBudget(hotBrokers.size, fetchBytesMax)
+  const isBufferFull = bufferedBytes + fetchBytesMax > limits.bufferBytesMax
+  const releases = isBufferFull && fetchable.size > 0 ? paused : []
   for (const reader of releases) bufferedBytes -= reader.bufferedBytes
   const groups: FetchGroup[] = []
   const cancels: NodeId[] = []
-  for (const [broker, { hot, cold }] of wanted) {
+  for (const [broker, { hot, cold }] of fetchable) {
     const count = counts.get(broker)
     hot.sort((left, right) => left.servedAtMs - right.servedAtMs)
     for (const readers of share(hot, each.count - (count?.hot ?? 0), each.bytesMax)) {
       if (aheadBytes >= fetchBytesMax) break
-      if (bufferedBytes > 0 && bufferedBytes + fetchBytesMax > bounds.bufferBytesMax) break
+      if (bufferedBytes > 0 && bufferedBytes + fetchBytesMax > limits.bufferBytesMax) break
       bufferedBytes += fetchBytesMax
       groups.push({ broker, isHot: true, readers, bytesMax: each.bytesMax })
     }
@@ -124,21 +124,21 @@ export function planFetches(input: {
 }
 
 /** The number and size of concurrent hot fetches for each of `brokerCount` brokers. */
-function portion(
+function hotBudget(
   brokerCount: number,
   fetchBytesMax: number,
 ): { readonly count: number; readonly bytesMax: number } {
   const share = hotCountMax / brokerCount
-  const part = Math.max(leastPart, Math.min(1, share))
+  const part = Math.max(fractionMin, Math.min(1, share))
   return { count: Math.max(1, Math.floor(share)), bytesMax: Math.ceil(part * fetchBytesMax) }
 }
 
-function isWanted(reader: PartitionReader, bounds: FetchBounds): boolean {
+function isFetchable(reader: PartitionReader, limits: FetchLimits): boolean {
   return (
     !reader.isInFlight &&
     !reader.isPaused &&
     reader.fetchOffset !== undefined &&
-    reader.bufferedBytes < bounds.fetchBytesMax
+    reader.bufferedBytes < limits.fetchBytesMax
   )
 }
 

@@ -16,7 +16,7 @@ export interface PartitionLeader {
   readonly leaderEpoch: Epoch
 }
 
-interface CachedFact<T> {
+interface CacheEntry<T> {
   readonly at: number
   readonly value: T
 }
@@ -25,8 +25,8 @@ interface CachedFact<T> {
 export class MetadataCache {
   #clusterId: ClusterId | undefined
   #controllerId: NodeId | undefined
-  #brokers: CachedFact<readonly BrokerDescription[]> = { at: -1, value: [] }
-  readonly #topics = new Map<string, CachedFact<TopicDescription>>()
+  #brokers: CacheEntry<readonly BrokerDescription[]> = { at: -1, value: [] }
+  readonly #topics = new Map<string, CacheEntry<TopicDescription>>()
 
   /** ID of the cluster that responded first. Undefined until then. */
   get clusterId(): ClusterId | undefined {
@@ -47,7 +47,7 @@ export class MetadataCache {
    * Applies the parts of a response that are not older than the cached data. Returns false, and changes nothing, if the
    * response is from another cluster.
    */
-  learn(response: MetadataResponse): boolean {
+  update(response: MetadataResponse): boolean {
     if (this.#clusterId !== undefined && this.#clusterId !== response.clusterId) return false
     this.#clusterId = response.clusterId
     const at = response.metadataOffset

@@ -17,7 +17,11 @@ import { BatchWriter, type RecordHeader } from '../record/batch-writer.ts'
 import { readRecords } from '../record/batch-reader.ts'
 import { batchHeaderBytes, type BatchHeader } from '../record/batch-header.ts'
 import { chunkBytesMax, chunkBytesMin, type Chunk, type ChunkPool } from './chunk-pool.ts'
-import { numberedAfter, type NumberedBatch, type ProducerSequences } from './producer-sequences.ts'
+import {
+  sequencedAfter,
+  type SequencedBatch,
+  type ProducerSequences,
+} from './producer-sequences.ts'
 
 /** A buffered batch. `T` is the caller's token for a record, which is returned when the record completes. */
 export interface PendingBatch<T> {
@@ -32,7 +36,7 @@ export interface PendingBatch<T> {
   /** True once the batch header is written. */
   isSealed: boolean
   /** The sequence number and producer identity, assigned when an idempotent producer first sends the batch. */
-  numbered: NumberedBatch | undefined
+  sequenced: SequencedBatch | undefined
 }
 
 /** A record to append. Its bytes are copied before the call returns. */
@@ -62,7 +66,7 @@ const growAfterMs = 1000
 /** Maximum runs in flight, which equals the number of batches that a broker remembers per producer (KIP-98). */
 const runsInFlightMax = 5
 /** After this much idle time the broker may have expired the producer's state, so the next run is sent alone. */
-const pauseMsMax = 60_000
+const idleMsMax = 60_000
 
 export class PartitionQueue<T> {
   readonly topic: string
@@ -74,7 +78,7 @@ export class PartitionQueue<T> {
   /** Number of consecutive failed attempts. */
   failureCount = 0
   readonly #pool: ChunkPool
-  readonly #usualBatchBytesMax: number
+  readonly #configuredBatchBytesMax: number
   /** Temporarily below the configured size after the broker rejected a batch as too large. */
   #batchBytesMax: number
   #shrunkAtMs = 0
@@ -90,7 +94,7 @@ export class PartitionQueue<T> {
   #inFlightTo: NodeId | undefined
   #sentCount = 0
   #openedAtMs = 0
-  #mustStartAnew = false
+  #needsEpochBump = false
 
   constructor(
     topicPartition: { readonly topic: string; readonly partition: PartitionIndex },
@@ -104,7 +108,7 @@ export class PartitionQueue<T> {
     this.topic = topicPartition.topic
     this.partition = topicPartition.partition
     this.#pool = pool
-    this.#usualBatchBytesMax = how.batchBytesMax
+    this.#configuredBatchBytesMax = how.batchBytesMax
     this.#batchBytesMax = how.batchBytesMax
     this.#sequences = how.sequences
   }
@@ -116,10 +120,10 @@ export class PartitionQueue<T> {
 
   /** Whether the queue has data that may be sent now. */
   get canSend(): boolean {
-    if (!this.hasWaiting || this.#mustStartAnew) return false
+    if (!this.hasWaiting || this.#needsEpochBump) return false
     if (this.#inFlight.length === 0) return true
     // Requests to a previous leader must end first, or later records could be written before theirs.
-    if (this.#sequences?.isKnown !== true || this.#inFlightTo !== this.leader) return false
+    if (this.#sequences?.isKnownToBroker !== true || this.#inFlightTo !== this.leader) return false
     if (this.#retries.length > 0) return this.#inFlight.length < runsInFlightMax
     // Acknowledged runs count toward the window too: the broker must still remember the oldest unacknowledged run.
     return this.#inFlight.every(({ number }) => this.#sentCount - number < runsInFlightMax)
@@ -213,20 +217,20 @@ export class PartitionQueue<T> {
   }
 
   /** Re-enqueues an in-flight run, ahead of everything that follows it. */
-  restore(run: Run<T>): void {
-    this.#comesHome(run)
-    this.#sendAgain(run)
+  reenqueue(run: Run<T>): void {
+    this.#removeInFlight(run)
+    this.#retry(run)
   }
 
   /** Re-enqueues an in-flight run as one run per batch. */
   split(run: Run<T>): void {
-    this.#comesHome(run)
-    this.#sendAgainSingly(run)
+    this.#removeInFlight(run)
+    this.#retryEachBatch(run)
   }
 
   /** Completes an in-flight run and releases its memory. */
   complete(run: Run<T>): void {
-    this.#comesHome(run)
+    this.#removeInFlight(run)
     for (const batch of run.batches) this.#release(batch)
     this.#releaseWhenEmpty()
   }
@@ -237,7 +241,7 @@ export class PartitionQueue<T> {
   }
 
   /** Whether no earlier run is in flight or awaiting a retry. */
-  isNext(run: Run<T>): boolean {
+  isOldest(run: Run<T>): boolean {
     const position = positionOf(run)
     return ![...this.#inFlight, ...this.#retries].some((other) => positionOf(other) < position)
   }
@@ -245,27 +249,27 @@ export class PartitionQueue<T> {
   /**
    * Called when records that precede the queued ones are permanently lost. `bumpEpoch` is due once no run is in flight.
    */
-  endEpoch(): void {
-    this.#mustStartAnew = true
+  requestEpochBump(): void {
+    this.#needsEpochBump = true
   }
 
   /** Whether the caller must call `bumpEpoch` now. */
-  get isStartDue(): boolean {
-    return this.#mustStartAnew && this.#inFlight.length === 0
+  get isEpochBumpDue(): boolean {
+    return this.#needsEpochBump && this.#inFlight.length === 0
   }
 
   /**
    * Starts the next epoch, in which pending retries are renumbered from 0. Batches that may have reached the broker, or
    * still may, cannot be resent with other sequence numbers. They are removed and returned.
    */
-  startAnew(): readonly PendingBatch<T>[] {
-    assert(this.isStartDue, 'an epoch ended with runs in flight')
-    this.#mustStartAnew = false
-    this.#sequences?.startAnew()
+  bumpEpoch(): readonly PendingBatch<T>[] {
+    assert(this.isEpochBumpDue, 'an epoch ended with runs in flight')
+    this.#needsEpochBump = false
+    this.#sequences?.bumpEpoch()
     const batches = this.#retries.splice(0).flatMap((run) => run.batches)
     const lost = batches.filter((batch) => batch.mayHaveHappened)
     const kept = batches.filter((batch) => !batch.mayHaveHappened)
-    for (const batch of kept) Object.assign(batch, { isSealed: false, numbered: undefined })
+    for (const batch of kept) Object.assign(batch, { isSealed: false, sequenced: undefined })
     this.#sealed.unshift(...kept)
     for (const batch of lost) {
       this.#sealedBytes -= batch.writer.length
@@ -287,9 +291,9 @@ export class PartitionQueue<T> {
     const [batch] = run.batches
     if (batch === undefined || (run.batches.length === 1 && batch.writer.recordCount < 2))
       return undefined
-    this.#comesHome(run)
+    this.#removeInFlight(run)
     if (run.batches.length > 1) {
-      this.#sendAgainSingly(run)
+      this.#retryEachBatch(run)
       return []
     }
     if (why.isTooLarge) {
@@ -297,7 +301,7 @@ export class PartitionQueue<T> {
       this.#shrunkAtMs = why.nowMs
     }
     const halves = halvesOf(batch, this.#pool)
-    for (const half of halves.toReversed()) this.#sendAgain(this.#runOf([half], run.number))
+    for (const half of halves.toReversed()) this.#retry(this.#runOf([half], run.number))
     this.#release(batch)
     return halves
   }
@@ -329,13 +333,13 @@ export class PartitionQueue<T> {
     return run
   }
 
-  #comesHome(run: Run<T>): void {
+  #removeInFlight(run: Run<T>): void {
     const index = this.#inFlight.indexOf(run)
     assert(index >= 0, 'the run is not in flight')
     this.#inFlight.splice(index, 1)
   }
 
-  #sendAgain(run: Run<T>): void {
+  #retry(run: Run<T>): void {
     this.#sealedBytes += run.bytes.length
     if (this.#sequences === undefined) {
       this.#sealed.unshift(...run.batches)
@@ -346,8 +350,8 @@ export class PartitionQueue<T> {
     this.#retries.splice(before + 1, 0, run)
   }
 
-  #sendAgainSingly(run: Run<T>): void {
-    for (const batch of run.batches.toReversed()) this.#sendAgain(this.#runOf([batch], run.number))
+  #retryEachBatch(run: Run<T>): void {
+    for (const batch of run.batches.toReversed()) this.#retry(this.#runOf([batch], run.number))
   }
 
   /** Builds a run from batches that are contiguous in memory. */
@@ -362,8 +366,8 @@ export class PartitionQueue<T> {
     if (batch.isSealed) return
     batch.isSealed = true
     if (this.#sequences !== undefined) {
-      const numbered = this.#sequences.number(batch.writer.recordCount)
-      batch.numbered = present(numbered, 'a producer ID')
+      const sequenced = this.#sequences.assign(batch.writer.recordCount)
+      batch.sequenced = present(sequenced, 'a producer ID')
     }
     batch.writer.seal(producerOf(batch))
   }
@@ -381,7 +385,7 @@ export class PartitionQueue<T> {
     const end = Math.min(chunk.position + Math.max(needed, this.#batchBytesMax), chunk.bytes.length)
     chunk.batchCount += 1
     const isIdle = !this.hasWaiting && this.#inFlight.length === 0
-    if (isIdle && createdAtMs - this.#openedAtMs > pauseMsMax) this.#sequences?.mayBeForgotten()
+    if (isIdle && createdAtMs - this.#openedAtMs > idleMsMax) this.#sequences?.mayHaveExpired()
     this.#openedAtMs = createdAtMs
     this.#open = {
       writer: new BatchWriter(chunk.bytes, chunk.position, end),
@@ -390,15 +394,15 @@ export class PartitionQueue<T> {
       tokens: undefined,
       mayHaveHappened: false,
       isSealed: false,
-      numbered: undefined,
+      sequenced: undefined,
     }
     return this.#open
   }
 
   #growBatches(nowMs: number): void {
-    if (this.#batchBytesMax === this.#usualBatchBytesMax) return
+    if (this.#batchBytesMax === this.#configuredBatchBytesMax) return
     if (nowMs - this.#shrunkAtMs < growAfterMs) return
-    this.#batchBytesMax = Math.min(this.#usualBatchBytesMax, this.#batchBytesMax * 2)
+    this.#batchBytesMax = Math.min(this.#configuredBatchBytesMax, this.#batchBytesMax * 2)
     this.#shrunkAtMs = nowMs
   }
 
@@ -406,14 +410,14 @@ export class PartitionQueue<T> {
   #chunkFor(needed: number): Chunk | undefined {
     const chunk = this.#chunk
     if (chunk !== undefined) {
-      const decent = Math.min(chunk.bytes.length / 8, this.#batchBytesMax / 4)
-      if (chunk.bytes.length - chunk.position >= Math.max(needed, decent)) return chunk
+      const usefulBytes = Math.min(chunk.bytes.length / 8, this.#batchBytesMax / 4)
+      if (chunk.bytes.length - chunk.position >= Math.max(needed, usefulBytes)) return chunk
       this.#nextChunkBytes = Math.min(chunkBytesMax, this.#nextChunkBytes * 2)
     }
-    const wanted = Math.min(this.#nextChunkBytes, this.#pool.fairBytes)
-    const next = this.#pool.takeUpTo({ needed, wanted })
+    const preferred = Math.min(this.#nextChunkBytes, this.#pool.fairBytes)
+    const next = this.#pool.allocateUpTo({ needed, preferred })
     if (next === undefined) return undefined
-    if (chunk === undefined) this.#pool.noteHolder(1)
+    if (chunk === undefined) this.#pool.countWriter(1)
     else this.#retire(chunk)
     this.#chunk = next
     return next
@@ -421,12 +425,12 @@ export class PartitionQueue<T> {
 
   #retire(chunk: Chunk): void {
     chunk.isRetired = true
-    if (chunk.batchCount === 0) this.#pool.give(chunk)
+    if (chunk.batchCount === 0) this.#pool.release(chunk)
   }
 
   #release(batch: PendingBatch<T>): void {
     batch.chunk.batchCount -= 1
-    if (batch.chunk.isRetired && batch.chunk.batchCount === 0) this.#pool.give(batch.chunk)
+    if (batch.chunk.isRetired && batch.chunk.batchCount === 0) this.#pool.release(batch.chunk)
   }
 
   #releaseWhenEmpty(): void {
@@ -436,21 +440,21 @@ export class PartitionQueue<T> {
       this.#nextChunkBytes = Math.max(chunkBytesMin, this.#nextChunkBytes / 2)
     }
     this.#chunk = undefined
-    this.#pool.noteHolder(-1)
+    this.#pool.countWriter(-1)
     this.#retire(chunk)
   }
 }
 
 function positionOf<T>({ batches }: Run<T>): number {
-  return batches[0]?.numbered?.position ?? 0
+  return batches[0]?.sequenced?.position ?? 0
 }
 
 /** The producer fields of a batch's header. */
 export function producerOf<T>({
-  numbered,
+  sequenced,
 }: PendingBatch<T>): Pick<BatchHeader, 'producer' | 'isTransactional'> {
-  if (numbered === undefined) return {}
-  const { producer, isTransactional } = numbered
+  if (sequenced === undefined) return {}
+  const { producer, isTransactional } = sequenced
   return { producer, isTransactional }
 }
 
@@ -472,8 +476,8 @@ function halvesOf<T>(batch: PendingBatch<T>, pool: ChunkPool): readonly PendingB
     for (const record of records.slice(from, to)) {
       writer.append(record.key(), record.value(), record.timestampMs, record.headers())
     }
-    const numbered = batch.numbered && numberedAfter(batch.numbered, from)
-    const half = { ...batch, writer, chunk, numbered, tokens: batch.tokens?.slice(from, to) }
+    const sequenced = batch.sequenced && sequencedAfter(batch.sequenced, from)
+    const half = { ...batch, writer, chunk, sequenced, tokens: batch.tokens?.slice(from, to) }
     writer.seal(producerOf(half))
     chunk.batchCount = 1
     return half

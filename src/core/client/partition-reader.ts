@@ -102,12 +102,12 @@ export class PartitionReader {
    * Verifies and buffers batches that were fetched at `fetchOffset`. Returns a description of the problem if they are
    * invalid.
    */
-  take(run: Uint8Array): string | undefined {
+  accept(run: Uint8Array): string | undefined {
     for (let at = 0; at < run.length;) {
       const length = wholeBatchBytes(run, at)
       if (length === undefined) return at === 0 ? 'not a whole batch' : undefined
-      const wrong = this.#takeOne(run, at, length)
-      if (wrong !== undefined) return wrong
+      const problem = this.#acceptBatch(run, at, length)
+      if (problem !== undefined) return problem
       at += length
     }
     return undefined
@@ -127,7 +127,7 @@ export class PartitionReader {
   /**
    * Returns the batches that cover the next `offsetCountMax` offsets: at least one batch, unless nothing is buffered.
    */
-  ahead(offsetCountMax: number): readonly StoredBatch[] {
+  peekBatches(offsetCountMax: number): readonly StoredBatch[] {
     const first = this.peek()
     if (first === undefined) return []
     const end = (this.#position ?? 0) + offsetCountMax
@@ -167,9 +167,9 @@ export class PartitionReader {
     }
   }
 
-  #takeOne(run: Uint8Array, at: number, length: number): string | undefined {
-    const wrong = verifyBatch(run, at)
-    if (wrong !== undefined) return wrong
+  #acceptBatch(run: Uint8Array, at: number, length: number): string | undefined {
+    const problem = verifyBatch(run, at)
+    if (problem !== undefined) return problem
     const expected = this.#fetchOffset ?? 0
     const next = nextOffset(run, at)
     if (next <= expected) return undefined // the batch lies entirely before the fetch offset

@@ -22,7 +22,7 @@ export interface SharedProducerId {
 export type SequencePosition = number
 
 /** A batch's position and producer fields. */
-export interface NumberedBatch {
+export interface SequencedBatch {
   readonly position: SequencePosition
   readonly producer: NonNullable<BatchHeader['producer']>
   readonly isTransactional: boolean
@@ -34,7 +34,7 @@ export class ProducerSequences {
   #producerId: number | undefined
   #epoch = 0
   #next: SequencePosition = 0
-  #isKnown = false
+  #isKnownToBroker = false
 
   constructor(shared: SharedProducerId) {
     this.#shared = shared
@@ -43,45 +43,45 @@ export class ProducerSequences {
   /**
    * Whether the broker has acknowledged a batch of this epoch. Until then, it could accept a later batch as the first.
    */
-  get isKnown(): boolean {
-    return this.#isKnown
+  get isKnownToBroker(): boolean {
+    return this.#isKnownToBroker
   }
 
   /** The broker has acknowledged a batch of this epoch. */
   acknowledged(): void {
-    this.#isKnown = true
+    this.#isKnownToBroker = true
   }
 
   /** The broker may have expired the producer's state, and would then accept any sequence number. */
-  mayBeForgotten(): void {
-    this.#isKnown = false
+  mayHaveExpired(): void {
+    this.#isKnownToBroker = false
   }
 
   /** Assigns sequence numbers to the next batch. Returns undefined while there is no producer ID. */
-  number(recordCount: number): NumberedBatch | undefined {
+  assign(recordCount: number): SequencedBatch | undefined {
     const { producerId, producerEpoch = this.#epoch } = this.#shared
     if (this.#producerId === undefined || producerEpoch !== this.#epoch) {
       this.#producerId = producerId
       this.#epoch = producerEpoch
       this.#next = 0
-      this.#isKnown = false
+      this.#isKnownToBroker = false
     }
     const id = this.#producerId
     if (id === undefined) return undefined
     const position = this.#next
     this.#next += recordCount
     const isTransactional = this.#shared.isTransactional === true
-    return numberedAt(position, { id, epoch: this.#epoch, isTransactional })
+    return sequencedAt(position, { id, epoch: this.#epoch, isTransactional })
   }
 
   /**
    * Starts the next epoch, with sequences from 0. In a transaction, or once epochs are exhausted, drops the producer ID
    * instead.
    */
-  startAnew(): void {
+  bumpEpoch(): void {
     this.#epoch += 1
     this.#next = 0
-    this.#isKnown = false
+    this.#isKnownToBroker = false
     if (this.#epoch <= producerEpochMax && this.#shared.isTransactional !== true) return
     this.#epoch = 0
     if (this.#shared.producerId === this.#producerId) this.#shared.producerId = undefined
@@ -90,15 +90,15 @@ export class ProducerSequences {
 }
 
 /** The sequencing of a batch that starts `recordCount` records after `before`, in the same epoch. */
-export function numberedAfter(before: NumberedBatch, recordCount: number): NumberedBatch {
+export function sequencedAfter(before: SequencedBatch, recordCount: number): SequencedBatch {
   const { position, producer, isTransactional } = before
-  return numberedAt(position + recordCount, { ...producer, isTransactional })
+  return sequencedAt(position + recordCount, { ...producer, isTransactional })
 }
 
-function numberedAt(
+function sequencedAt(
   position: SequencePosition,
   of: { readonly id: number; readonly epoch: number; readonly isTransactional: boolean },
-): NumberedBatch {
+): SequencedBatch {
   const { id, epoch, isTransactional } = of
   const baseSequence = sequencePlus(0, position)
   return { position, producer: { id, epoch, baseSequence }, isTransactional }

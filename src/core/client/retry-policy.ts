@@ -5,17 +5,17 @@
 import { type ErrorCode } from '../api/error-code.ts'
 
 /** Backoff between the SDK's attempts. */
-export const retryPauses = { initialMs: 50, maxMs: 1000 } as const
+export const retryBackoff = { initialMs: 50, maxMs: 1000 } as const
 
 /**
  * The delay before the next attempt, given `failureCount` earlier consecutive failures. `jitter` is random in [0, 1).
  */
-export function retryPauseMs(failureCount: number, chance: number): number {
+export function retryBackoffMs(failureCount: number, jitter: number): number {
   const stepMs = Math.min(
-    retryPauses.maxMs,
-    retryPauses.initialMs * 2 ** Math.min(failureCount, 10),
+    retryBackoff.maxMs,
+    retryBackoff.initialMs * 2 ** Math.min(failureCount, 10),
   )
-  return stepMs / 2 + (chance * stepMs) / 2
+  return stepMs / 2 + (jitter * stepMs) / 2
 }
 
 /** Error codes that indicate stale metadata. */
@@ -33,6 +33,6 @@ const staleCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 ])
 
 /** Whether metadata should be refreshed before a retry after this error. */
-export function wantsMetadata(code: ErrorCode): boolean {
+export function needsMetadataRefresh(code: ErrorCode): boolean {
   return staleCodes.has(code)
 }

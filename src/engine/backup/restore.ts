@@ -20,7 +20,7 @@ import { endOf } from '../../core/tiered/manifest.ts'
 import { type Admin } from '../client/admin.ts'
 import { requestLeaders, retryUntilDone } from '../client/ask-leaders.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
-import { CoordinatorCalls } from '../client/coordinator-calls.ts'
+import { CoordinatorClient } from '../client/coordinator-calls.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type Deadline } from '../client/waiting.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -287,7 +287,7 @@ class Restore {
         const at = offset(isFromStart === true ? range.start : Math.min(committed, range.end))
         return [{ topicId, partition: partitionIndex(partition), offset: at, metadata }]
       })
-      const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
+      const calls = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
       const outcome = await calls.request(
         'commit-offsets',
         { groupId: group, partitions },

@@ -119,7 +119,7 @@ export interface ElectLeadersOptions {
 }
 
 /** Validates the options of `electLeaders` and builds its request. */
-export function electionOf(
+export function electionRequest(
   partitions: ElectLeadersRequest['partitions'],
   options: ElectLeadersOptions,
 ): ElectLeadersRequest {
@@ -149,7 +149,7 @@ export function configChanges(
   changes: Readonly<Record<string, unknown>>,
 ): readonly { readonly key: string; readonly value?: string }[] {
   return Object.entries(changes).map(([key, given]) => {
-    const value = configTexts({ [key]: given ?? undefined })[key]
+    const value = configStrings({ [key]: given ?? undefined })[key]
     return value === undefined ? { key } : { key, value }
   })
 }
@@ -157,7 +157,7 @@ export function configChanges(
 /**
  * Converts config values to strings and omits undefined ones. Untyped callers also pass numbers, booleans and arrays.
  */
-export function configTexts(
+export function configStrings(
   config: Readonly<Record<string, unknown>>,
 ): Readonly<Record<string, string>> {
   const given = Object.entries(config).filter(([, value]) => value !== undefined)

@@ -20,11 +20,11 @@ import {
 } from '../../core/api/quorum.ts'
 import {
   configChanges,
-  configTexts,
+  configStrings,
   type CreatedTopic,
   type DeletedPartition,
   type ElectedPartition,
-  electionOf,
+  electionRequest,
   type ElectLeadersOptions,
   type ListOffsetsOptions,
   type NewTopicOptions,
@@ -37,24 +37,24 @@ import {
 import { requestAnyBroker } from './ask-any-broker.ts'
 import { retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
-import { CoordinatorCalls } from './coordinator-calls.ts'
+import { CoordinatorClient } from './coordinator-calls.ts'
 import { errorOfRejection, SluiceError } from './errors.ts'
 import { DeadLetterAdmin } from './dead-letter-admin.ts'
 import { checkDeletions, deleteRecords } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminDeps } from './group/group-admin.ts'
 import { requestOffsets } from './list-offsets.ts'
-import { throwItem, unlessDoneBefore } from './lost-answer.ts'
+import { throwItemError, ignoreIfAlreadyApplied } from './lost-answer.ts'
 import { MirrorAdmin } from './mirror-admin.ts'
 import { checkSelector, rejectForeignOptions } from './option-names.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { type CallOptions } from './records.ts'
 import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
-import { ScheduledAdmin, ScheduledCalls } from './scheduled-admin.ts'
+import { ScheduledAdmin, ScheduledClient } from './scheduled-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
 import { type NamedPlace, type NamedTopic, nameOf, topicPartitionFrom } from './topic-handle.ts'
 import { awaitTopic, retryUnknownTopic } from './topic-lookup.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
-import { deadlineOf, leftMs, type Deadline } from './waiting.ts'
+import { deadlineOf, remainingMs, type Deadline } from './waiting.ts'
 import { SchemaAdmin } from './schemas/schema-admin.ts'
 
 const attemptMs = 10_000
@@ -99,7 +99,7 @@ export class Admin {
     this.users = new UserAdmin(cluster, timeoutMs)
     this.schemas = new SchemaAdmin(cluster, timeoutMs)
     this.quotas = new QuotaAdmin(cluster, timeoutMs)
-    const scheduled = new ScheduledCalls(cluster, timeoutMs)
+    const scheduled = new ScheduledClient(cluster, timeoutMs)
     this.scheduled = new ScheduledAdmin(scheduled)
     this.deadLetters = new DeadLetterAdmin(cluster, scheduled, timeoutMs)
     this.transactions = new TransactionAdmin(cluster, timeoutMs)
@@ -119,14 +119,14 @@ export class Admin {
       ...(assignments !== undefined && {
         assignments: assignments.map((ids) => ids.map(checkedNodeId)),
       }),
-      configs: configTexts(config ?? {}),
+      configs: configStrings(config ?? {}),
     }
     const request = { topics: [topic], validateOnly: options.validateOnly ?? false }
     const [response] = (await this.#request('create-topics', request, options)).topics
     if (response?.error?.code === 'TOPIC_ALREADY_EXISTS' && options.ifNotExists === true) {
       return { name, id: undefined, isNew: false }
     }
-    throwItem(response?.error)
+    throwItemError(response?.error)
     return { name, id: response?.topicId, isNew: true }
   }
 
@@ -157,12 +157,12 @@ export class Admin {
         ).catch(emptyIfDenied),
         this.#tryOffsets(name, { type: 'latest' }, deadline),
       ])
-      const own = entries.filter((entry) => entry.source === 'topic')
+      const overrides = entries.filter((entry) => entry.source === 'topic')
       if (topic.id === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', name)
       return {
         name,
         id: topic.id,
-        config: Object.fromEntries(own.map(({ key, value }) => [key, value])),
+        config: Object.fromEntries(overrides.map(({ key, value }) => [key, value])),
         partitions: topic.partitions.map((partition, index) => ({
           ...partition,
           highWatermark: ends[index],
@@ -175,7 +175,7 @@ export class Admin {
   async deleteTopic(topic: NamedTopic, options: CallOptions = {}): Promise<void> {
     checkSelector('deleteTopic', options)
     const value = await this.#request('delete-topics', { names: [nameOf(topic)] }, options)
-    throwItem(value.topics[0]?.error)
+    throwItemError(value.topics[0]?.error)
   }
 
   /** Increases a topic's partition count. Keys may then map to other partitions. `INVALID_PARTITIONS`. */
@@ -186,7 +186,7 @@ export class Admin {
   ): Promise<void> {
     const request = { topics: [{ name: nameOf(topic), partitionCount }], validateOnly: false }
     const value = await this.#request('create-partitions', request, options)
-    throwItem(value.topics[0]?.error)
+    throwItemError(value.topics[0]?.error)
   }
 
   /** Returns the effective configuration of a topic, a broker or the cluster, with the source of each value. */
@@ -196,7 +196,7 @@ export class Admin {
   ): Promise<readonly ConfigEntry[]> {
     const to = resource.type === 'broker' ? Number(resource.name) : undefined
     const value = await this.#request('describe-configs', { resources: [resource] }, options, to)
-    throwItem(value.resources[0]?.error)
+    throwItemError(value.resources[0]?.error)
     return value.resources[0]?.entries ?? []
   }
 
@@ -234,7 +234,7 @@ export class Admin {
     const list = configChanges(changes)
     const request = { resources: [{ resource, changes: list }], validateOnly: false }
     const value = await this.#request('alter-configs', request, options)
-    throwItem(value.resources[0]?.error)
+    throwItemError(value.resources[0]?.error)
   }
 
   /** Returns one broker's view of the brokers, the controller and, optionally, all topics. */
@@ -244,7 +244,7 @@ export class Admin {
     const response = await this.#request('metadata', { topics: options.topics ?? 'none' }, options)
     // Caches the brokers so that the next call can reach new ones. Even a broker that is partitioned from the cluster
     // responds.
-    this.#cluster.cache.learn({ ...response, topics: [] })
+    this.#cluster.cache.update({ ...response, topics: [] })
     return response
   }
 
@@ -259,7 +259,7 @@ export class Admin {
       { brokerId: checkedNodeId(broker) },
       options,
     )
-    await requested.catch(unlessDoneBefore('BROKER_ID_NOT_REGISTERED'))
+    await requested.catch(ignoreIfAlreadyApplied('BROKER_ID_NOT_REGISTERED'))
   }
 
   /** Describes a broker's log directories and their logs, of all topics or only of `topics`. */
@@ -282,7 +282,7 @@ export class Admin {
   ): Promise<void> {
     const moves = [{ ...topicPartitionFrom(move), path: move.path }]
     const value = await this.#request('alter-replica-log-dirs', { moves }, options, move.broker)
-    throwItem(value.moves[0]?.error)
+    throwItemError(value.moves[0]?.error)
   }
 
   /**
@@ -301,7 +301,7 @@ export class Admin {
       const message = `${type} ${name} does not exist, and the metadata log has no record of it`
       throw new SluiceError(code, message, { isRetriable: false })
     }
-    const calls = new CoordinatorCalls(this.#cluster, { type, key: name })
+    const calls = new CoordinatorClient(this.#cluster, { type, key: name })
     const outcome = await calls.request('explain', subject, this.#deadline(options))
     if (outcome.ok) return outcome.value.events
     throw errorOfRejection(outcome)
@@ -345,8 +345,8 @@ export class Admin {
       const partitions = topic.partitions.filter(
         ({ partition }) => options.partitions?.includes(partition) ?? true,
       )
-      const found = await retryUntilDone(this.#cluster, partitions, deadline, async (open) =>
-        this.#requestOffsets(name, open, question, {
+      const found = await retryUntilDone(this.#cluster, partitions, deadline, async (pending) =>
+        this.#requestOffsets(name, pending, question, {
           ...deadline,
           ...(isolation !== undefined && { isolation }),
         }),
@@ -419,7 +419,7 @@ export class Admin {
     partitions?: readonly NamedPlace[],
     options: CallOptions & ElectLeadersOptions = {},
   ): Promise<readonly ElectedPartition[]> {
-    const request = electionOf(partitions?.map(topicPartitionFrom), options)
+    const request = electionRequest(partitions?.map(topicPartitionFrom), options)
     return (await this.#request('elect-leaders', request, options)).partitions
   }
 
@@ -442,8 +442,8 @@ export class Admin {
     deadline: Deadline,
   ): Promise<readonly (Offset | undefined)[]> {
     const partitions = this.#cluster.cache.topic(name)?.partitions ?? []
-    const findings = await this.#requestOffsets(name, partitions, question, deadline)
-    return findings.map((finding) => (finding.ok ? finding.value.offset : undefined))
+    const results = await this.#requestOffsets(name, partitions, question, deadline)
+    return results.map((result) => (result.ok ? result.value.offset : undefined))
   }
 
   async #requestOffsets(
@@ -452,10 +452,10 @@ export class Admin {
     question: OffsetQuestion,
     { isolation, ...deadline }: Deadline & Pick<ListOffsetsOptions, 'isolation'>,
   ): ReturnType<typeof requestOffsets> {
-    const inquiries = partitions.map(({ partition }) => ({ topic, partition, question }))
-    const timeoutMs = Math.min(attemptMs, leftMs(this.#cluster.ports.clock, deadline, 1))
+    const queries = partitions.map(({ partition }) => ({ topic, partition, question }))
+    const timeoutMs = Math.min(attemptMs, remainingMs(this.#cluster.ports.clock, deadline, 1))
     const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
-    return requestOffsets(this.#cluster, inquiries, {
+    return requestOffsets(this.#cluster, queries, {
       timeoutMs,
       ...signal,
       ...(isolation !== undefined && { isolation }),

@@ -8,14 +8,14 @@ import { type Apis } from '../../core/api/apis.ts'
 import { outcomeOf, type Outcome } from '../../core/api/error-code.ts'
 import { operationOf, type AnyBrokerApi } from '../../core/api/operations.ts'
 import { type Address } from '../../core/client/address.ts'
-import { retryPauses } from '../../core/client/retry-policy.ts'
+import { retryBackoff } from '../../core/client/retry-policy.ts'
 import { faultOutcome, TransportFault } from '../ports/fault.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from './errors.ts'
-import { uncertainResponse, unsureError } from './lost-answer.ts'
-import { checkDeadline, leftMs, timedOut, type Deadline } from './waiting.ts'
+import { uncertainResponse, uncertainError } from './lost-answer.ts'
+import { checkDeadline, remainingMs, timedOut, type Deadline } from './waiting.ts'
 
 /** Timeout of one attempt of a read, after which another broker is tried. */
 const readAttemptMs = 10_000
@@ -39,12 +39,12 @@ export async function requestAnyBroker<A extends AnyBrokerApi>(
   request: Apis[A]['request'],
   options: AnyBrokerOptions,
 ): Promise<Apis[A]['response']> {
-  const tries = { wasResponseLost: false }
+  const attempts = { wasResponseLost: false }
   try {
-    const response = await requestWithRetries(cluster, { api, request, tries }, options)
-    return tries.wasResponseLost ? uncertainResponse(response) : response
+    const response = await requestWithRetries(cluster, { api, request, attempts }, options)
+    return attempts.wasResponseLost ? uncertainResponse(response) : response
   } catch (cause) {
-    throw tries.wasResponseLost && cause instanceof SluiceError ? unsureError(cause) : cause
+    throw attempts.wasResponseLost && cause instanceof SluiceError ? uncertainError(cause) : cause
   }
 }
 
@@ -53,40 +53,41 @@ async function requestWithRetries<A extends AnyBrokerApi>(
   call: {
     readonly api: A
     readonly request: Apis[A]['request']
-    readonly tries: { wasResponseLost: boolean }
+    readonly attempts: { wasResponseLost: boolean }
   },
   { deadline, to, isRepeatable = operationOf(call.api).isRepeatable === true }: AnyBrokerOptions,
 ): Promise<Apis[A]['response']> {
-  const { api, request, tries } = call
+  const { api, request, attempts } = call
   const { clock, entropy } = cluster.ports
-  const backoff = new Backoff(retryPauses, entropy)
+  const backoff = new Backoff(retryBackoff, entropy)
   const what = `the request ${api}`
-  const tooLateMs = Math.min(150, leftMs(clock, deadline) / 5)
+  const tooLateMs = Math.min(150, remainingMs(clock, deadline) / 5)
   const sinceMs = clock.nowMs()
   let last: SluiceError | undefined
   for (;;) {
     checkDeadline(clock, deadline, { what, why: () => last ?? cluster.waits.reason() })
     if (cluster.cache.clusterId === undefined) await cluster.refreshUntilReached(deadline)
-    const only = typeof to === 'function' ? await to() : to
-    const isKnown = only === undefined || cluster.cache.brokers.some(({ id }) => id === only)
+    const target = typeof to === 'function' ? await to() : to
+    const isKnown = target === undefined || cluster.cache.brokers.some(({ id }) => id === target)
     if (!isKnown) await cluster.refreshUntilReached(deadline)
-    const candidates = only === undefined ? cluster.candidates() : [cluster.addressOfBroker(only)]
+    const candidates =
+      target === undefined ? cluster.candidates() : [cluster.addressOfBroker(target)]
     for (const address of candidates) {
       const outcome = await sendOne(cluster, address, { api, request, deadline })
       if (outcome.ok) return outcome.value
       const { error } = outcome
       const isLost = error.code === 'UNKNOWN_OUTCOME' || error.code === 'BROKER_UNREACHABLE'
-      if (isLost && error.outcome === 'unknown' && isRepeatable) tries.wasResponseLost = true
+      if (isLost && error.outcome === 'unknown' && isRepeatable) attempts.wasResponseLost = true
       else if (error.outcome === 'unknown' || !error.isRetriable) throw error
       // Keeps the most informative error: a broker's error response says more than an unreachable broker or a timeout.
-      const isSilence = error.code === 'BROKER_UNREACHABLE' || error.code === 'TIMED_OUT'
-      if (last === undefined || !isSilence) last = error
+      const isNoResponse = error.code === 'BROKER_UNREACHABLE' || error.code === 'TIMED_OUT'
+      if (last === undefined || !isNoResponse) last = error
       cluster.waits.failed({ what, why: error, sinceMs })
       // With this little time left, another attempt would most likely just time out.
-      if (deadline.signal?.aborted === true || leftMs(clock, deadline) <= tooLateMs) break
+      if (deadline.signal?.aborted === true || remainingMs(clock, deadline) <= tooLateMs) break
     }
     const pauseMs = backoff.nextMs()
-    if (leftMs(clock, deadline) <= Math.max(pauseMs, tooLateMs)) {
+    if (remainingMs(clock, deadline) <= Math.max(pauseMs, tooLateMs)) {
       throw last ?? timedOut(what, 'refused')
     }
     await sleep(clock, pauseMs, deadline.signal)
@@ -118,7 +119,7 @@ async function sendOne<A extends AnyBrokerApi>(
 ): Promise<BrokerResult<Apis[A]['response']>> {
   const { api, request, deadline } = call
   const isRead = operationOf(api).isRead === true
-  const leftOfCallMs = leftMs(cluster.ports.clock, deadline, 1)
+  const leftOfCallMs = remainingMs(cluster.ports.clock, deadline, 1)
   const timeoutMs = isRead ? Math.min(leftOfCallMs, readAttemptMs) : leftOfCallMs
   const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
   let outcome: Outcome<Apis[A]['response']>
@@ -134,8 +135,8 @@ async function sendOne<A extends AnyBrokerApi>(
     return { ok: false, error: new SluiceError(code, message, { outcome: 'refused', cause }) }
   }
   if (outcome.ok) return outcome
-  const facts = { outcome: isRead ? 'refused' : outcomeOf(outcome.code) } as const
-  return { ok: false, error: new SluiceError(outcome.code, outcome.message, facts) }
+  const details = { outcome: isRead ? 'refused' : outcomeOf(outcome.code) } as const
+  return { ok: false, error: new SluiceError(outcome.code, outcome.message, details) }
 }
 
 /**

@@ -12,7 +12,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { errorOfRejection, type SluiceError, sluiceErrorOf } from './errors.ts'
 import { type CallOptions } from './records.ts'
-import { type Deadline, leftMs } from './waiting.ts'
+import { type Deadline, remainingMs } from './waiting.ts'
 
 /** After this time, the listing stops waiting for unresponsive brokers. */
 const retryWindowMs = 5000
@@ -50,7 +50,7 @@ export async function requestAllBrokers<A extends ListApi>(
 ): Promise<readonly Apis[A]['response'][]> {
   const { clock } = cluster.ports
   const { deadline, options } = call
-  const untilMs = clock.nowMs() + Math.min(retryWindowMs, leftMs(clock, deadline) / 2)
+  const untilMs = clock.nowMs() + Math.min(retryWindowMs, remainingMs(clock, deadline) / 2)
   for (;;) {
     await cluster.refreshUntilReached(deadline)
     const brokers = cluster.cache.brokers.filter(({ isFenced }) => !isFenced)
@@ -66,7 +66,7 @@ export async function requestAllBrokers<A extends ListApi>(
       }
     })
     silent.push(
-      ...awaitedIn(api, responses).filter(({ id }) => !silent.some((one) => one.id === id)),
+      ...awaitedBrokersIn(api, responses).filter(({ id }) => !silent.some((one) => one.id === id)),
     )
     const [first] = silent
     if (first === undefined) return responses
@@ -83,7 +83,7 @@ export async function requestAllBrokers<A extends ListApi>(
  * The brokers that the responses report as awaited. A coordinator partition on such a broker has no leader, so no
  * response includes its entries.
  */
-function awaitedIn(
+function awaitedBrokersIn(
   api: ListApi,
   responses: readonly Apis[ListApi]['response'][],
 ): readonly SilentBroker[] {
@@ -102,7 +102,7 @@ async function sendOne<A extends ListApi>(
   call: { readonly api: A; readonly request: Apis[A]['request']; readonly deadline: Deadline },
 ): Promise<Apis[A]['response']> {
   const { api, request, deadline } = call
-  const timeoutMs = Math.min(attemptMs, leftMs(cluster.ports.clock, deadline, 2) / 2)
+  const timeoutMs = Math.min(attemptMs, remainingMs(cluster.ports.clock, deadline, 2) / 2)
   const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
   const outcome = await cluster.request(id, api, request, { timeoutMs, ...signal })
   if (outcome.ok) return outcome.value

@@ -10,7 +10,7 @@ import {
   type Outcome,
   type Rejection,
 } from '../../core/api/error-code.ts'
-import { retryPauses } from '../../core/client/retry-policy.ts'
+import { retryBackoff } from '../../core/client/retry-policy.ts'
 import { faultOutcome, TransportFault } from '../ports/fault.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { sleep } from '../runtime/sleep.ts'
@@ -19,7 +19,7 @@ import { SluiceError } from './errors.ts'
 import { type Deadline } from './waiting.ts'
 
 /** A query about one partition. */
-export interface Inquiry {
+export interface PartitionQuery {
   readonly topic: string
   readonly partition: number
 }
@@ -36,36 +36,36 @@ export type Located<I> = I & { readonly place: TopicIdPartition }
 /** Sends the queries for one leader in one request. */
 export type SendToLeader<I, T> = (
   leader: NodeId,
-  inquiries: readonly Located<I>[],
+  queries: readonly Located<I>[],
 ) => Promise<Outcome<readonly Outcome<T>[]>>
 
 /**
  * Returns one result per query, in order. A transport fault with an unknown outcome becomes the error `onFault`.
  * Rejects if the request is cancelled.
  */
-export async function requestLeaders<I extends Inquiry, T>(
+export async function requestLeaders<I extends PartitionQuery, T>(
   cluster: ClusterView,
-  inquiries: readonly I[],
+  queries: readonly I[],
   { send, onFault }: { readonly send: SendToLeader<I, T>; readonly onFault: ErrorCode },
 ): Promise<readonly Outcome<T>[]> {
-  const results = inquiries.map((inquiry): Outcome<T> => noLeader(inquiry))
+  const results = queries.map((query): Outcome<T> => noLeader(query))
   const byLeader = new Map<NodeId, { readonly index: number; readonly inquiry: Located<I> }[]>()
-  for (const [index, inquiry] of inquiries.entries()) {
-    const known = cluster.cache.leaderOf(inquiry.topic, inquiry.partition)
-    const described = cluster.cache.topic(inquiry.topic)?.partitions[inquiry.partition]
+  for (const [index, query] of queries.entries()) {
+    const known = cluster.cache.leaderOf(query.topic, query.partition)
+    const described = cluster.cache.topic(query.topic)?.partitions[query.partition]
     if (known?.leader === undefined || described === undefined) continue
     const place = { topicId: known.topicId, partition: described.partition }
     const of = byLeader.get(known.leader) ?? []
-    of.push({ index, inquiry: { ...inquiry, place } })
+    of.push({ index, inquiry: { ...query, place } })
     byLeader.set(known.leader, of)
   }
-  const requests = Array.from(byLeader, async ([leader, those]) => {
+  const requests = Array.from(byLeader, async ([leader, leaderQueries]) => {
     const outcome = await sendOne(leader, {
-      those: those.map(({ inquiry }) => inquiry),
+      queries: leaderQueries.map(({ inquiry: query }) => query),
       send,
       onFault,
     })
-    for (const [at, { index }] of those.entries()) {
+    for (const [at, { index }] of leaderQueries.entries()) {
       const result = outcome.ok ? outcome.value[at] : outcome
       if (result !== undefined) results[index] = result
     }
@@ -80,19 +80,19 @@ export async function requestLeaders<I extends Inquiry, T>(
  */
 export async function retryUntilDone<I, T>(
   cluster: ClusterView,
-  inquiries: readonly I[],
+  queries: readonly I[],
   deadline: Deadline,
-  send: (inquiries: readonly I[]) => Promise<readonly Outcome<T>[]>,
+  send: (queries: readonly I[]) => Promise<readonly Outcome<T>[]>,
 ): Promise<ReadonlyMap<I, T>> {
   const { clock, entropy } = cluster.ports
-  const backoff = new Backoff(retryPauses, entropy)
+  const backoff = new Backoff(retryBackoff, entropy)
   const results = new Map<I, T>()
   const sinceMs = clock.nowMs()
-  for (let open = inquiries; ; open = open.filter((inquiry) => !results.has(inquiry))) {
-    const outcomes = await send(open)
-    for (const [index, inquiry] of open.entries()) {
+  for (let pending = queries; ; pending = pending.filter((query) => !results.has(query))) {
+    const outcomes = await send(pending)
+    for (const [index, query] of pending.entries()) {
       const outcome = outcomes[index]
-      if (outcome?.ok === true) results.set(inquiry, outcome.value)
+      if (outcome?.ok === true) results.set(query, outcome.value)
     }
     const failures = outcomes.filter((outcome) => !outcome.ok)
     const failed = failures.find(({ code }) => !isRetriable(code)) ?? failures[0]
@@ -109,13 +109,13 @@ export async function retryUntilDone<I, T>(
 async function sendOne<I, T>(
   leader: NodeId,
   call: {
-    readonly those: readonly Located<I>[]
+    readonly queries: readonly Located<I>[]
     readonly send: SendToLeader<I, T>
     readonly onFault: ErrorCode
   },
 ): Promise<Outcome<readonly Outcome<T>[]>> {
   try {
-    return await call.send(leader, call.those)
+    return await call.send(leader, call.queries)
   } catch (cause) {
     if (!(cause instanceof TransportFault) || cause.code === 'cancelled') throw cause
     const isCertain = faultOutcome(cause) === 'refused'
@@ -123,7 +123,7 @@ async function sendOne<I, T>(
   }
 }
 
-function noLeader({ topic, partition }: Inquiry): Rejection {
+function noLeader({ topic, partition }: PartitionQuery): Rejection {
   const message = `${topic}-${partition} has no leader: sluice topic describe ${topic}`
   return reject('LEADER_NOT_AVAILABLE', message)
 }

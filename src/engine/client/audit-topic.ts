@@ -8,7 +8,7 @@ import { type Audit, type AuditLine, type OpenAudit } from '../ports/audit.ts'
 import { Admin } from './admin.ts'
 import { type ClientPorts, ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
-import { ownAddress, transportWithin } from './own-node.ts'
+import { localAddress, localTransport } from './own-node.ts'
 import { Producer } from './producer.ts'
 
 const bufferBytesMax = 4 * 1024 * 1024
@@ -21,8 +21,8 @@ const reportMs = 60_000
 export function auditTopic(topic: string, ports: ClientPorts): OpenAudit {
   return (listen) => {
     const cluster = new ClusterView(
-      { ...ports, transport: transportWithin(listen, ports) },
-      { clientId: `audit of node ${listen.nodeId}`, bootstrap: [ownAddress], connectTimeoutMs },
+      { ...ports, transport: localTransport(listen, ports) },
+      { clientId: `audit of node ${listen.nodeId}`, bootstrap: [localAddress], connectTimeoutMs },
     )
     return new AuditTopic(topic, cluster)
   }
@@ -33,7 +33,7 @@ class AuditTopic implements Audit {
   readonly #cluster: ClusterView
   readonly #admin: Admin
   readonly #producer: Producer
-  #isThere: Promise<void> | undefined
+  #topicCreated: Promise<void> | undefined
   #lostCount = 0
   #reportedAtMs = -Infinity
 
@@ -44,9 +44,9 @@ class AuditTopic implements Audit {
     this.#producer = new Producer(cluster, { ...producerDefaults, bufferBytesMax })
   }
 
-  record(line: AuditLine): void {
-    this.#write(line).catch((cause: unknown) => {
-      this.#lost(cause)
+  record(entry: AuditLine): void {
+    this.#write(entry).catch((cause: unknown) => {
+      this.#reportLoss(cause)
     })
   }
 
@@ -55,12 +55,12 @@ class AuditTopic implements Audit {
     await this.#cluster.close()
   }
 
-  async #write(line: AuditLine): Promise<void> {
-    this.#isThere ??= this.#create()
-    await this.#isThere
+  async #write(entry: AuditLine): Promise<void> {
+    this.#topicCreated ??= this.#create()
+    await this.#topicCreated
     await this.#producer.send(this.#topic, {
-      key: line.principal,
-      value: utf8(JSON.stringify(line)),
+      key: entry.principal,
+      value: utf8(JSON.stringify(entry)),
     })
   }
 
@@ -70,12 +70,12 @@ class AuditTopic implements Audit {
     } catch (cause) {
       if (cause instanceof SluiceError && cause.code === 'TOPIC_ALREADY_EXISTS') return
       // The next audit record retries the creation.
-      this.#isThere = undefined
+      this.#topicCreated = undefined
       throw cause
     }
   }
 
-  #lost(cause: unknown): void {
+  #reportLoss(cause: unknown): void {
     this.#lostCount += 1
     const nowMs = this.#cluster.ports.clock.nowMs()
     if (nowMs - this.#reportedAtMs < reportMs) return

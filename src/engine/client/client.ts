@@ -43,7 +43,7 @@ export interface ClientOptions {
 }
 
 /** A producer, consumer or queue that the client created, and closes when it is closed itself. */
-interface Part {
+interface Closeable {
   readonly isClosed: boolean
   readonly close: (options: CallOptions) => Promise<void>
   readonly isCalledByHandler?: () => boolean
@@ -53,7 +53,7 @@ interface Part {
 export class ClusterClient {
   readonly admin: Admin
   readonly #cluster: ClusterView
-  readonly #open = new Set<Part>()
+  readonly #open = new Set<Closeable>()
   #isClosing = false
 
   /** Throws `INVALID_ARGUMENT` if the bootstrap list is invalid. Connects on the first call. */
@@ -93,7 +93,7 @@ export class ClusterClient {
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     const more = transactionalId === undefined ? {} : { transactionalId }
-    return this.#keep(new Producer(this.#cluster, { ...full, idempotent, ...more }))
+    return this.#track(new Producer(this.#cluster, { ...full, idempotent, ...more }))
   }
 
   /** Creates a consumer, which fetches nothing until it subscribes. With `group`, it joins that consumer group. */
@@ -110,10 +110,10 @@ export class ClusterClient {
         throw new SluiceError('INVALID_ARGUMENT', message)
       }
       const full = withDefaults<GroupConsumerOptions>(groupConsumerDefaults, options)
-      return this.#keep(new GroupConsumer(this.#cluster, full, () => this.producer()))
+      return this.#track(new GroupConsumer(this.#cluster, full, () => this.producer()))
     }
     const full = withDefaults<ConsumerOptions>(consumerDefaults, options)
-    return this.#keep(new Consumer(this.#cluster, full))
+    return this.#track(new Consumer(this.#cluster, full))
   }
 
   /** Opens a topic as a queue, processed by any number of workers in a share group. */
@@ -126,7 +126,7 @@ export class ClusterClient {
     const full = { ...withDefaults<QueueOptions>(queueDefaults, options), topic: handleOf(jobs) }
     // The queue closes this producer itself, because handlers that finish while the client closes may still need it.
     const newProducer = (): Producer => new Producer(this.#cluster, producerDefaults)
-    return this.#keep(new Queue(this.#cluster, full, newProducer))
+    return this.#track(new Queue(this.#cluster, full, newProducer))
   }
 
   /** The shared cluster view, on which Streams applications also run. */
@@ -144,8 +144,8 @@ export class ClusterClient {
   async close(options: CallOptions = {}): Promise<void> {
     this.#isClosing = true
     const { origins, telemetry } = this.#cluster.ports
-    const isHandlers = [...this.#open].some((part) => part.isCalledByHandler?.() === true)
-    if (!isHandlers || origins === undefined) {
+    const isFromHandler = [...this.#open].some((child) => child.isCalledByHandler?.() === true)
+    if (!isFromHandler || origins === undefined) {
       await this.#closeAll(options)
       return
     }
@@ -159,10 +159,10 @@ export class ClusterClient {
 
   async #closeAll(options: CallOptions): Promise<void> {
     const results = await Promise.allSettled(
-      Array.from(this.#open, async (part) => part.close(options)),
+      Array.from(this.#open, async (child) => child.close(options)),
     )
     await this.#cluster.close()
-    const failed = results.find((part) => part.status === 'rejected')
+    const failed = results.find((child) => child.status === 'rejected')
     if (failed !== undefined) throw sluiceErrorOf(failed.reason, 'closing the client')
   }
 
@@ -170,10 +170,10 @@ export class ClusterClient {
     await this.close()
   }
 
-  #keep<T extends Part>(part: T): T {
+  #track<T extends Closeable>(child: T): T {
     for (const old of this.#open) if (old.isClosed) this.#open.delete(old)
-    this.#open.add(part)
-    return part
+    this.#open.add(child)
+    return child
   }
 
   #checkOpen(): void {
@@ -190,27 +190,27 @@ export function withDefaults<T extends object>(defaults: Required<T>, options: T
       const message = `there is no option ${name}${hint === undefined ? '' : `, ${hint}`}`
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
-    checkBounds(name, value)
+    checkRange(name, value)
     checkChoice(name, value)
   }
   return { ...defaults, ...Object.fromEntries(given) }
 }
 
-function checkBounds(name: string, value: unknown): void {
-  const bounds = Object.entries(clientBounds).find(([key]) => key === name)?.[1]
-  if (bounds === undefined) return
-  if (typeof value === 'number' && value >= bounds.min && value <= bounds.max) return
-  const message = `${name} is ${String(value)}, it must be between ${bounds.min} and ${bounds.max}`
+function checkRange(name: string, value: unknown): void {
+  const range = Object.entries(clientBounds).find(([key]) => key === name)?.[1]
+  if (range === undefined) return
+  if (typeof value === 'number' && value >= range.min && value <= range.max) return
+  const message = `${name} is ${String(value)}, it must be between ${range.min} and ${range.max}`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
 function checkChoice(name: string, value: unknown): void {
-  const words: readonly unknown[] | undefined = Object.entries(clientChoices).find(
+  const choices: readonly unknown[] | undefined = Object.entries(clientChoices).find(
     ([key]) => key === name,
   )?.[1]
-  if (words === undefined || words.includes(value)) return
+  if (choices === undefined || choices.includes(value)) return
   const hint =
-    hintFor(`${name}: ${String(value)}`) ?? `it must be one of ${words.map(shown).join(', ')}`
+    hintFor(`${name}: ${String(value)}`) ?? `it must be one of ${choices.map(shown).join(', ')}`
   const message = `${name} is ${shown(value)}, ${hint}`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }

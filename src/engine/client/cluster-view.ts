@@ -12,7 +12,7 @@ import { protocolVersions } from '../../core/api/hello.ts'
 import { type BrokerDescription } from '../../core/api/metadata.ts'
 import { type Address } from '../../core/client/address.ts'
 import { MetadataCache } from '../../core/client/metadata-cache.ts'
-import { retryPauses } from '../../core/client/retry-policy.ts'
+import { retryBackoff } from '../../core/client/retry-policy.ts'
 import { type CallOrigins } from '../ports/call-origins.ts'
 import { type Diagnostics } from '../ports/diagnostics.ts'
 import { TransportFault } from '../ports/fault.ts'
@@ -25,8 +25,8 @@ import { Lifecycle } from '../runtime/lifecycle.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { errorOfRejection, SluiceError, sluiceErrorOf } from './errors.ts'
 import { LongWaits } from './long-waits.ts'
-import { PassedOver } from './passed-over.ts'
-import { before, checkDeadline, type Deadline } from './waiting.ts'
+import { IgnoredArguments } from './passed-over.ts'
+import { withDeadline, checkDeadline, type Deadline } from './waiting.ts'
 
 /** The ports that the SDK uses. */
 export type ClientPorts = Pick<
@@ -72,7 +72,7 @@ export class ClusterView {
   readonly learned = new Notifier()
   /** Reports why this client's operations are waiting. */
   readonly waits: LongWaits
-  readonly passedOver: PassedOver
+  readonly passedOver: IgnoredArguments
   readonly #lifecycle: Lifecycle
   readonly #clientId: string
   readonly #bootstrap: readonly Address[]
@@ -80,14 +80,14 @@ export class ClusterView {
   readonly #rejectedTimeoutMs: number
   readonly #channels = new Map<string, Channel>()
   /** Reference counts of the topics in use. */
-  readonly #interest = new Map<string, number>()
+  readonly #topicUseCounts = new Map<string, number>()
   #refreshing: { readonly topics: ReadonlySet<string>; readonly done: Promise<void> } | undefined
-  #isRefreshWanted = false
-  #isKeptFresh = false
+  #isRefreshScheduled = false
+  #isRefreshLoopStarted = false
   /** Since when no broker has responded. */
   #unreachableSinceMs: number | undefined
   #foreignSinceMs: number | undefined
-  #isLookDue = false
+  #isRecheckScheduled = false
   #lost: SluiceError | undefined
 
   constructor(
@@ -106,7 +106,7 @@ export class ClusterView {
     this.#rejectedTimeoutMs = options.rejectedTimeoutMs ?? Infinity
     this.#lifecycle = new Lifecycle(ports.telemetry)
     this.waits = new LongWaits(ports)
-    this.passedOver = new PassedOver(ports.telemetry)
+    this.passedOver = new IgnoredArguments(ports.telemetry)
   }
 
   /**
@@ -124,21 +124,21 @@ export class ClusterView {
 
   /** Includes the topic in metadata refreshes until `release` is called. */
   use(topic: string): void {
-    if (!this.#isKeptFresh) {
-      this.#isKeptFresh = true
-      this.#lifecycle.spawn('keep-fresh', async (signal) => this.#keepFresh(signal))
+    if (!this.#isRefreshLoopStarted) {
+      this.#isRefreshLoopStarted = true
+      this.#lifecycle.spawn('keep-fresh', async (signal) => this.#refreshPeriodically(signal))
     }
-    this.#interest.set(topic, (this.#interest.get(topic) ?? 0) + 1)
+    this.#topicUseCounts.set(topic, (this.#topicUseCounts.get(topic) ?? 0) + 1)
   }
 
   /** Undoes one `use`. */
   release(topic: string): void {
-    const count = (this.#interest.get(topic) ?? 0) - 1
+    const count = (this.#topicUseCounts.get(topic) ?? 0) - 1
     if (count > 0) {
-      this.#interest.set(topic, count)
+      this.#topicUseCounts.set(topic, count)
       return
     }
-    this.#interest.delete(topic)
+    this.#topicUseCounts.delete(topic)
     this.cache.forget(topic)
   }
 
@@ -153,12 +153,12 @@ export class ClusterView {
     const running = this.#refreshing
     const ending = { clock: this.ports.clock, what, outcome: 'refused', why } as const
     if (running !== undefined) {
-      await before(running.done, deadline, ending).catch((cause: unknown) => {
+      await withDeadline(running.done, deadline, ending).catch((cause: unknown) => {
         checkDeadline(this.ports.clock, deadline, { what, why })
         return cause
       })
     }
-    await before(this.#startRefresh(), deadline, ending)
+    await withDeadline(this.#startRefresh(), deadline, ending)
   }
 
   /**
@@ -171,7 +171,7 @@ export class ClusterView {
     const startMs = clock.nowMs()
     const limitAtMs = isNew ? startMs + this.#connectTimeoutMs : Infinity
     const deadline = { ...until, atMs: Math.min(until.atMs, limitAtMs) }
-    const backoff = new Backoff(retryPauses, entropy)
+    const backoff = new Backoff(retryBackoff, entropy)
     for (;;) {
       try {
         await this.refresh(deadline)
@@ -193,11 +193,11 @@ export class ClusterView {
    * retries.
    */
   refreshSoon(): void {
-    if (this.#isRefreshWanted) return
-    this.#isRefreshWanted = true
+    if (this.#isRefreshScheduled) return
+    this.#isRefreshScheduled = true
     this.#lifecycle.spawn('refresh-metadata', async (signal) => {
       await Promise.resolve()
-      this.#isRefreshWanted = false
+      this.#isRefreshScheduled = false
       try {
         await this.refresh({ atMs: Infinity, signal })
       } catch (cause) {
@@ -275,7 +275,7 @@ export class ClusterView {
   }
 
   /** Refreshes periodically, because added partitions show up only in the metadata. */
-  async #keepFresh(signal: AbortSignal): Promise<void> {
+  async #refreshPeriodically(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(backgroundOf(this.ports.clock), metadataAgeMsMax, signal)
       this.refreshSoon()
@@ -289,7 +289,7 @@ export class ClusterView {
       await running.done.catch(() => undefined)
       return this.#startRefresh()
     }
-    const topics = new Set(this.#interest.keys())
+    const topics = new Set(this.#topicUseCounts.keys())
     const done = this.#refreshOnce(topics).finally(() => {
       this.#refreshing = undefined
     })
@@ -298,7 +298,7 @@ export class ClusterView {
   }
 
   #covers(topics: ReadonlySet<string>): boolean {
-    for (const topic of this.#interest.keys()) if (!topics.has(topic)) return false
+    for (const topic of this.#topicUseCounts.keys()) if (!topics.has(topic)) return false
     return true
   }
 
@@ -308,16 +308,16 @@ export class ClusterView {
     let lastFailure: string | undefined
     let cause: unknown
     let foreign: SluiceError | undefined
-    let final: SluiceError | undefined
+    let fatal: SluiceError | undefined
     const addresses = this.candidates()
     for (const address of addresses) {
       if (this.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
       try {
-        const outcome = await this.#describe(address, topics)
-        if (outcome.ok && this.#learn(outcome.value)) return
-        if (outcome.ok) foreign = this.#foreignAt(address, outcome.value.clusterId)
+        const outcome = await this.#requestMetadata(address, topics)
+        if (outcome.ok && this.#applyMetadata(outcome.value)) return
+        if (outcome.ok) foreign = this.#foreignClusterError(address, outcome.value.clusterId)
         else lastFailure = outcome.message
-        final ??= fatalErrorOf(outcome)
+        fatal ??= fatalErrorOf(outcome)
       } catch (failure) {
         if (!(failure instanceof TransportFault)) throw failure
         if (isTlsFailure(cause)) continue // more useful than an address that is down
@@ -325,8 +325,8 @@ export class ClusterView {
         lastFailure = failure.message
       }
     }
-    if (foreign !== undefined) throw this.#hearForeign(foreign)
-    if (final !== undefined) throw final
+    if (foreign !== undefined) throw this.#onForeignCluster(foreign)
+    if (fatal !== undefined) throw fatal
     if (this.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
     const addressList = addresses.map(keyOf).join(', ')
     const advice = isTlsFailure(cause)
@@ -356,7 +356,7 @@ export class ClusterView {
    * Requests metadata from one broker. If it rejects the Hello, retries without the cluster ID, to find out whether the
    * broker belongs to another cluster.
    */
-  async #describe(
+  async #requestMetadata(
     address: Address,
     topics: ReadonlySet<string>,
   ): Promise<Outcome<Apis['metadata']['response']>> {
@@ -376,15 +376,15 @@ export class ClusterView {
   }
 
   /** Applies a metadata response. Returns false if it is from another cluster. */
-  #learn(response: Apis['metadata']['response']): boolean {
-    if (!this.cache.learn(response)) return false
+  #applyMetadata(response: Apis['metadata']['response']): boolean {
+    if (!this.cache.update(response)) return false
     this.#unreachableSinceMs = undefined
     this.#foreignSinceMs = undefined
     this.learned.notify()
     return true
   }
 
-  #foreignAt(address: Address, clusterId: string): SluiceError {
+  #foreignClusterError(address: Address, clusterId: string): SluiceError {
     const message = `${keyOf(address)} belongs to cluster ${clusterId}, but this client first connected to ${this.cache.clusterId ?? 'none'}: the cluster was recreated or the address points to another cluster; create a new client`
     return new SluiceError('INCONSISTENT_CLUSTER_ID', message)
   }
@@ -393,7 +393,7 @@ export class ClusterView {
    * An address may briefly lead to another cluster while its broker is down, so the cluster counts as lost only after
    * `foreignMsMax`.
    */
-  #hearForeign(foreign: SluiceError): SluiceError {
+  #onForeignCluster(foreign: SluiceError): SluiceError {
     const nowMs = this.ports.clock.nowMs()
     this.#foreignSinceMs ??= nowMs
     if (nowMs - this.#foreignSinceMs >= foreignMsMax) {
@@ -404,11 +404,11 @@ export class ClusterView {
   }
 
   #scheduleRecheck(): void {
-    if (this.#isLookDue) return
-    this.#isLookDue = true
+    if (this.#isRecheckScheduled) return
+    this.#isRecheckScheduled = true
     this.#lifecycle.spawn('look-again', async (signal) => {
       await sleep(this.ports.clock, foreignPauseMs, signal)
-      this.#isLookDue = false
+      this.#isRecheckScheduled = false
       this.refreshSoon()
     })
   }

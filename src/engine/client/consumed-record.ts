@@ -10,7 +10,7 @@ import { type StoredBatch } from '../../core/client/partition-reader.ts'
 import { afterVarint, readHeaders, RecordCursor } from '../../core/record/batch-reader.ts'
 import { type RecordHeader } from '../../core/record/batch-writer.ts'
 import { SluiceError } from './errors.ts'
-import { type Inspect, inspectSymbol, shownObject, shownText } from './shown-record.ts'
+import { type Inspect, inspectSymbol, formatObject, formatText } from './shown-record.ts'
 import { type TopicHandle } from './topic-handle.ts'
 
 /** The origin of a record, shared by all records of a batch. */
@@ -18,14 +18,14 @@ export interface RecordSource<K, V> {
   readonly topic: TopicHandle<K, V>
   readonly partition: PartitionIndex
   /** Set for group consumers, which commit the records that are marked as done. */
-  readonly owner?: RecordOwner | undefined
+  readonly owner?: RecordTracker | undefined
 }
 
 /** Tracks the delivery and completion of a partition's records. */
-export interface RecordOwner {
-  readonly handedOver: (record: Offset) => void
+export interface RecordTracker {
+  readonly delivered: (record: Offset) => void
   /** Called when the batch that starts at this offset is delivered. */
-  readonly batchHandedOver: (start: Offset) => void
+  readonly batchDelivered: (start: Offset) => void
   /** Switches that batch to per-record tracking. `offsets` yields its records. */
   readonly split: (batch: Offset, offsets: () => Iterable<Offset>) => void
   /** Marks the records in [`from`, `to`) as done. */
@@ -34,7 +34,7 @@ export interface RecordOwner {
   readonly commit: (to: Offset) => Promise<boolean>
 }
 
-async function commitWork(owner: RecordOwner | undefined, to: number): Promise<boolean> {
+async function commitThrough(owner: RecordTracker | undefined, to: number): Promise<boolean> {
   if (owner !== undefined) return owner.commit(offset(to))
   const message = 'committing requires a consumer group: client.consumer({ group })'
   throw new SluiceError('INVALID_ARGUMENT', message)
@@ -160,7 +160,7 @@ export class ConsumedRecord<K, V> {
    * partition was reassigned to another member, which consumes them again.
    */
   async commit(): Promise<boolean> {
-    return commitWork(this.#source.owner, this.offset + 1)
+    return commitThrough(this.#source.owner, this.offset + 1)
   }
 
   /** Returns a plain object with the deserialized key and value, for `JSON.stringify` and logging. */
@@ -185,9 +185,9 @@ export class ConsumedRecord<K, V> {
       timestampMs: () => this.timestampMs,
       key: () => this.key,
       value: () => this.value,
-      headers: () => this.headers.map(({ name, value }) => shownHeader(name, value)),
+      headers: () => this.headers.map(({ name, value }) => formatHeader(name, value)),
     }
-    return shownObject('ConsumedRecord', fields, { options, inspect })
+    return formatObject('ConsumedRecord', fields, { options, inspect })
   }
 
   /** The value follows the key and the value's length prefix. */
@@ -206,9 +206,9 @@ export class ConsumedRecord<K, V> {
   }
 }
 
-function shownHeader(name: string, value: Uint8Array | undefined): string {
+function formatHeader(name: string, value: Uint8Array | undefined): string {
   if (value === undefined) return name
-  return `${name}=${shownText(value) ?? `(${value.length} bytes)`}`
+  return `${name}=${formatText(value) ?? `(${value.length} bytes)`}`
 }
 
 /** The buffer that holds a batch's records. */
@@ -225,29 +225,32 @@ function fingerprintOf<K, V>(source: RecordSource<K, V>, { bytes, at }: StoredBa
 /** A fetched batch, with its decompressed records if it was compressed. */
 export interface OpenedBatch {
   readonly stored: StoredBatch
-  readonly plain: Uint8Array | undefined
+  readonly decompressed: Uint8Array | undefined
 }
 
 /** Returns a fresh copy of a record as it was fetched, even if a serde or handler has modified its bytes. */
-export type RecordAgain<K, V> = (record: ConsumedRecord<K, V>) => ConsumedRecord<K, V>
+export type RecordRestorer<K, V> = (record: ConsumedRecord<K, V>) => ConsumedRecord<K, V>
 
 /** Backs up batches before any serde sees them. One copy per batch is cheaper than one per record. */
-export function spareOf<K, V>(
+export function restorerOf<K, V>(
   source: RecordSource<K, V>,
   batches: readonly OpenedBatch[],
-): RecordAgain<K, V> {
-  const spares = batches.map(copyOfBatch)
+): RecordRestorer<K, V> {
+  const backups = batches.map(copyOfBatch)
   return (record) => {
-    const holding = spares.filter(({ stored }) => stored.nextOffset > record.offset)
+    const holding = backups.filter(({ stored }) => stored.nextOffset > record.offset)
     const only = { from: record.offset, to: record.offset + 1 }
     return ConsumedRecord.copyOf(new BatchIterator(source, holding, only).nextRecord() ?? record)
   }
 }
 
-function copyOfBatch({ stored, plain }: OpenedBatch): OpenedBatch {
+function copyOfBatch({ stored, decompressed }: OpenedBatch): OpenedBatch {
   // Avoids `slice`: the native codecs return a `Buffer`, whose `slice` does not copy.
   const bytes = new Uint8Array(stored.bytes.subarray(stored.at, stored.at + stored.length))
-  return { stored: { ...stored, bytes, at: 0 }, plain: plain && new Uint8Array(plain) }
+  return {
+    stored: { ...stored, bytes, at: 0 },
+    decompressed: decompressed && new Uint8Array(decompressed),
+  }
 }
 
 /**
@@ -279,8 +282,8 @@ export class RecordBatch<K, V> {
   }
 
   /** @internal Like `restorerOf`, for the records of `batch`. */
-  static spareOf<K, V>(batch: RecordBatch<K, V>): RecordAgain<K, V> {
-    return spareOf(batch.#source, batch.#batches)
+  static restorerOf<K, V>(batch: RecordBatch<K, V>): RecordRestorer<K, V> {
+    return restorerOf(batch.#source, batch.#batches)
   }
 
   /** Name of the topic. */
@@ -300,7 +303,7 @@ export class RecordBatch<K, V> {
 
   /** Like `ConsumedRecord.commit`, for all records of the batch. */
   async commit(): Promise<boolean> {
-    return commitWork(this.#source.owner, this.nextOffset)
+    return commitThrough(this.#source.owner, this.nextOffset)
   }
 
   [inspectSymbol](_depth: number, options: unknown, inspect: Inspect): string {
@@ -309,10 +312,10 @@ export class RecordBatch<K, V> {
   }
 
   [Symbol.iterator](): Iterator<ConsumedRecord<K, V>> {
-    return this.#records(this.#ownerOfEach())
+    return this.#records(this.#perRecordOwner())
   }
 
-  #records(owner: RecordOwner | undefined): BatchIterator<K, V> {
+  #records(owner: RecordTracker | undefined): BatchIterator<K, V> {
     const range = { from: this.baseOffset, to: this.nextOffset }
     return new BatchIterator({ ...this.#source, owner }, this.#batches, range)
   }
@@ -321,7 +324,7 @@ export class RecordBatch<K, V> {
    * Wraps the owner for per-record marks. Until the first such mark, the batch is tracked as one item, which is
    * cheaper.
    */
-  #ownerOfEach(): RecordOwner | undefined {
+  #perRecordOwner(): RecordTracker | undefined {
     const { owner } = this.#source
     if (owner === undefined) return undefined
     const split = (): void => {
@@ -355,7 +358,7 @@ export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
   readonly #to: number
   readonly #cursor = new RecordCursor()
   #bytes: BatchBytes = { shared: new SharedBytes(this.#cursor.bytes), fingerprint: 0 }
-  #part = 0
+  #batchIndex = 0
 
   constructor(
     source: RecordSource<K, V>,
@@ -397,11 +400,11 @@ export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
   }
 
   #openNext(): boolean {
-    const part = this.#batches[this.#part++]
+    const part = this.#batches[this.#batchIndex++]
     if (part === undefined) return false
     const { bytes, at } = part.stored
-    if (part.plain === undefined) this.#cursor.open(bytes, at)
-    else this.#cursor.openInflated(bytes, at, part.plain)
+    if (part.decompressed === undefined) this.#cursor.open(bytes, at)
+    else this.#cursor.openInflated(bytes, at, part.decompressed)
     this.#bytes = {
       shared: new SharedBytes(this.#cursor.bytes),
       fingerprint: fingerprintOf(this.#source, part.stored),

@@ -17,8 +17,8 @@ import { type StartSpec } from './fetcher.ts'
 import { requestOffsets } from './list-offsets.ts'
 import { withMissingPermissions } from './missing-rights.ts'
 import { rejectForeignOptions } from './option-names.ts'
-import { type Ends, Reading } from './reading.ts'
-import { RecordIteration } from './record-iteration.ts'
+import { type EndOffsets, FetchCollector } from './reading.ts'
+import { RecordIterator } from './record-iteration.ts'
 import {
   handlesOf,
   type Handles,
@@ -27,7 +27,7 @@ import {
   topicPartitionFrom,
 } from './topic-handle.ts'
 import { awaitTopic } from './topic-lookup.ts'
-import { eitherOf, type EitherSignal } from './waiting.ts'
+import { combineSignals, type CombinedSignal } from './waiting.ts'
 
 /**
  * A start position: `earliest` (alias `beginning`), `latest` (alias `end`), an offset, or the first record at or after
@@ -111,7 +111,7 @@ export class Consumer {
   readonly #cluster: ClusterView
   readonly #options: Required<ConsumerOptions>
   readonly #lifecycle: Lifecycle
-  readonly #reading: Reading
+  readonly #collector: FetchCollector
   readonly #subscriptions = new Map<string, Subscription>()
   #isIterating = false
   /** If true, newly assigned partitions start paused. */
@@ -122,7 +122,9 @@ export class Consumer {
     this.#cluster = cluster
     this.#options = options
     this.#lifecycle = new Lifecycle(cluster.ports.telemetry)
-    this.#reading = new Reading(cluster, options, { isOver: () => this.#lifecycle.isClosing })
+    this.#collector = new FetchCollector(cluster, options, {
+      isClosed: () => this.#lifecycle.isClosing,
+    })
     this.#lifecycle.spawn('follow-metadata', async (signal) => this.#followMetadata(signal))
   }
 
@@ -140,23 +142,23 @@ export class Consumer {
     options: SubscribeOptions = {},
   ): AsyncIterableIterator<ConsumedRecord<K, V>> {
     const handles = handlesOf<K, V>(topics)
-    const left = new AbortController()
-    let ending: EitherSignal | undefined
-    let ends: Ends | undefined
-    return new RecordIteration(handles, {
+    const loopExit = new AbortController()
+    let ending: CombinedSignal | undefined
+    let ends: EndOffsets | undefined
+    return new RecordIterator(handles, {
       begin: async () => {
         ends = await this.#begin(handles, options)
-        ending = eitherOf(left.signal, options.signal) // `end` is called, and releases this, only if `begin` succeeded
+        ending = combineSignals(loopExit.signal, options.signal) // `end` is called, and releases this, only if `begin` succeeded
       },
-      reading: this.#reading,
+      reading: this.#collector,
       next: async () =>
-        this.#reading
+        this.#collector
           .nextReader(ending?.signal, ends)
           .catch(async (cause: unknown) => this.#fail(cause, handles)),
       isOver: () => this.#lifecycle.isClosing || ending?.signal.aborted === true,
       end: () => {
         this.#isIterating = false
-        left.abort()
+        loopExit.abort()
         ending?.release()
       },
     })
@@ -171,7 +173,7 @@ export class Consumer {
     const ends = await this.#begin(handles, options)
     try {
       for (;;) {
-        const batch = await this.#reading.nextBatch(handles, { ...options, ends })
+        const batch = await this.#collector.nextBatch(handles, { ...options, ends })
         if (batch === undefined) return
         yield batch
       }
@@ -184,7 +186,7 @@ export class Consumer {
 
   /** Returns the currently assigned partitions. */
   assignment(): readonly TopicPartition[] {
-    return this.#reading.readers.map(({ topic, partition }) => ({ topic, partition }))
+    return this.#collector.readers.map(({ topic, partition }) => ({ topic, partition }))
   }
 
   /**
@@ -198,20 +200,20 @@ export class Consumer {
   /** Resumes the given partitions, or all partitions. */
   resume(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, false)
-    this.#reading.fetcher.reconsider()
-    this.#reading.fetcher.arrived.notify()
+    this.#collector.fetcher.replan()
+    this.#collector.fetcher.arrived.notify()
   }
 
   #setPaused(partitions: readonly NamedPlace[] | undefined, isPaused: boolean): void {
     if (partitions === undefined) this.#isPaused = isPaused
     const readers =
-      partitions?.map((topicPartition) => this.#reader(topicPartition)) ?? this.#reading.readers
+      partitions?.map((topicPartition) => this.#reader(topicPartition)) ?? this.#collector.readers
     for (const reader of readers) reader.isPaused = isPaused
   }
 
   /** Sets the position in an assigned partition. */
   seek(topicPartition: NamedPlace, to: StartFrom): void {
-    this.#reading.fetcher.start(this.#reader(topicPartition), startSpecOf(to))
+    this.#collector.fetcher.start(this.#reader(topicPartition), startSpecOf(to))
   }
 
   /** Returns the offset after the last delivered record, or undefined while the start offset is being resolved. */
@@ -231,7 +233,7 @@ export class Consumer {
     const isFirst = !this.#lifecycle.isClosing
     const work = this.#lifecycle.close()
     if (isFirst) for (const topic of this.#subscriptions.keys()) this.#cluster.release(topic)
-    await this.#reading.fetcher.close()
+    await this.#collector.fetcher.close()
     await work
   }
 
@@ -240,7 +242,10 @@ export class Consumer {
   }
 
   /** Subscribes to the topics. Returns the end offsets at which the iteration stops, if `until` is set. */
-  async #begin<K, V>(handles: Handles<K, V>, options: SubscribeOptions): Promise<Ends | undefined> {
+  async #begin<K, V>(
+    handles: Handles<K, V>,
+    options: SubscribeOptions,
+  ): Promise<EndOffsets | undefined> {
     rejectForeignOptions(options)
     const until: unknown = options.until // untyped callers may pass anything
     if (until !== undefined && until !== 'end')
@@ -255,7 +260,7 @@ export class Consumer {
     try {
       for (const name of this.#subscriptions.keys()) if (!handles.has(name)) this.#unsubscribe(name)
       for (const name of handles.keys()) await this.#subscribe(name, options)
-      return until === undefined ? undefined : await this.#presentEnds(options.signal)
+      return until === undefined ? undefined : await this.#currentEndOffsets(options.signal)
     } catch (cause) {
       this.#isIterating = false
       const error = sluiceErrorOf(cause, 'subscribing')
@@ -270,7 +275,7 @@ export class Consumer {
   }
 
   async #subscribe(name: string, options: SubscribeOptions): Promise<void> {
-    const ending = eitherOf(this.#lifecycle.signal, options.signal)
+    const ending = combineSignals(this.#lifecycle.signal, options.signal)
     const isNew = !this.#subscriptions.has(name)
     if (isNew) this.#cluster.use(name)
     let starts: ReadonlyMap<number, StartSpec>
@@ -278,8 +283,8 @@ export class Consumer {
       const deadline = { atMs: Infinity, signal: ending.signal }
       const topic = await awaitTopic(this.#cluster, name, deadline)
       checkPartitions(name, options.partitions, topic.partitions.length)
-      const wanted = options.partitions ?? [...topic.partitions.keys()]
-      starts = startsOf(name, wanted, options.from ?? this.#options.from)
+      const selected = options.partitions ?? [...topic.partitions.keys()]
+      starts = startsOf(name, selected, options.from ?? this.#options.from)
     } catch (cause) {
       if (isNew) this.#cluster.release(name)
       throw cause
@@ -289,28 +294,28 @@ export class Consumer {
     const readers = this.#subscriptions.get(name)?.readers ?? new Map<number, PartitionReader>()
     for (const [partition, reader] of readers) {
       if (starts.has(partition)) continue
-      this.#reading.fetcher.remove(reader)
+      this.#collector.fetcher.remove(reader)
       readers.delete(partition)
     }
     for (const [partition, start] of starts) {
       const reader = readers.get(partition)
       if (reader === undefined) this.#addReader(readers, name, partition, start)
-      else if (options.from !== undefined) this.#reading.fetcher.start(reader, start)
+      else if (options.from !== undefined) this.#collector.fetcher.start(reader, start)
     }
     this.#subscriptions.set(name, { partitions: options.partitions, readers })
-    this.#arrangeTurns()
+    this.#updateReaders()
   }
 
-  async #presentEnds(signal: AbortSignal | undefined): Promise<Ends> {
-    const ending = eitherOf(this.#lifecycle.signal, signal)
+  async #currentEndOffsets(signal: AbortSignal | undefined): Promise<EndOffsets> {
+    const ending = combineSignals(this.#lifecycle.signal, signal)
     const { isolation, requestTimeoutMs: timeoutMs } = this.#options
     const how = { timeoutMs, isolation, signal: ending.signal }
     const deadline = { atMs: Infinity, signal: ending.signal }
     const question = { type: 'latest' } as const
-    const { readers } = this.#reading
+    const { readers } = this.#collector
     try {
-      const found = await retryUntilDone(this.#cluster, readers, deadline, async (open) => {
-        const queries = open.map(({ topic, partition }) => ({ topic, partition, question }))
+      const found = await retryUntilDone(this.#cluster, readers, deadline, async (pending) => {
+        const queries = pending.map(({ topic, partition }) => ({ topic, partition, question }))
         return requestOffsets(this.#cluster, queries, how)
       })
       return new Map(Array.from(found, ([reader, { offset: end }]) => [reader, end ?? offset(0)]))
@@ -321,11 +326,11 @@ export class Consumer {
 
   #unsubscribe(name: string): void {
     for (const reader of this.#subscriptions.get(name)?.readers.values() ?? []) {
-      this.#reading.fetcher.remove(reader)
+      this.#collector.fetcher.remove(reader)
     }
     this.#subscriptions.delete(name)
     this.#cluster.release(name)
-    this.#arrangeTurns()
+    this.#updateReaders()
   }
 
   #addReader(
@@ -337,12 +342,12 @@ export class Consumer {
     const reader = new PartitionReader(topic, partitionIndex(partition))
     reader.isPaused = this.#isPaused
     readers.set(partition, reader)
-    this.#reading.fetcher.add(reader, start)
+    this.#collector.fetcher.add(reader, start)
   }
 
-  #arrangeTurns(): void {
+  #updateReaders(): void {
     const subscriptions = [...this.#subscriptions.values()]
-    this.#reading.arrange(subscriptions.flatMap(({ readers }) => [...readers.values()]))
+    this.#collector.setReaders(subscriptions.flatMap(({ readers }) => [...readers.values()]))
   }
 
   /**
@@ -358,7 +363,7 @@ export class Consumer {
         for (let partition = readers.size; partition < count; partition++) {
           this.#addReader(readers, name, partition, { type: 'earliest' })
         }
-        this.#arrangeTurns()
+        this.#updateReaders()
       }
     }
   }

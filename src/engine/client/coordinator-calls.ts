@@ -12,20 +12,20 @@ import {
   type Rejection,
 } from '../../core/api/error-code.ts'
 import { type HandledBy } from '../../core/api/operations.ts'
-import { retryPauses } from '../../core/client/retry-policy.ts'
+import { retryBackoff } from '../../core/client/retry-policy.ts'
 import { faultOutcome, TransportFault } from '../ports/fault.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
-import { checkDeadline, leftMs, type Deadline } from './waiting.ts'
+import { checkDeadline, remainingMs, type Deadline } from './waiting.ts'
 
 /** Timeout of one attempt. A coordinator that takes longer may have failed silently, so it is looked up again. */
 const attemptMs = 5000
 
 /** A group or a transactional id. */
-export interface Coordinated {
+export interface CoordinatorKey {
   readonly type: 'group' | 'transaction'
   /** The group ID or transactional ID. */
   readonly key: string
@@ -43,14 +43,14 @@ export interface CoordinatorCallOptions extends Deadline {
    * If true, the call returns the retriable error of an attempt with an unknown outcome instead of retrying, so that
    * the caller can send a different request. Default false.
    */
-  readonly endsWhenUnsure?: boolean
+  readonly stopsOnUnknownOutcome?: boolean
   /** Called after each failed attempt, before the backoff. */
-  readonly tryFailed?: () => void
+  readonly onAttemptFailed?: () => void
 }
 
 /** A client for the coordinator of one group or transactional ID. */
-export class CoordinatorCalls {
-  readonly #of: Coordinated
+export class CoordinatorClient {
+  readonly #target: CoordinatorKey
   readonly #cluster: ClusterView
   #coordinator: NodeId | undefined
   #mayHaveHappened = false
@@ -60,14 +60,14 @@ export class CoordinatorCalls {
    */
   #failingSinceMs: number | undefined
 
-  constructor(cluster: ClusterView, of: Coordinated) {
+  constructor(cluster: ClusterView, target: CoordinatorKey) {
     this.#cluster = cluster
-    this.#of = of
+    this.#target = target
   }
 
   /** The group ID or transactional ID. */
   get key(): string {
-    return this.#of.key
+    return this.#target.key
   }
 
   /** Reports that the caller has been retrying after this error since `sinceMs`, so that a long wait is logged. */
@@ -93,43 +93,43 @@ export class CoordinatorCalls {
     deadline: CoordinatorCallOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
     const { clock, entropy } = this.#cluster.ports
-    const backoff = new Backoff(retryPauses, entropy)
-    const what = `contacting the coordinator of ${this.#of.type} ${this.key}`
+    const backoff = new Backoff(retryBackoff, entropy)
+    const what = `contacting the coordinator of ${this.#target.type} ${this.key}`
     let last: Rejection | undefined
     this.#mayHaveHappened = false
     for (;;) {
       if (last !== undefined && clock.nowMs() >= deadline.atMs) return last
       checkDeadline(clock, deadline, { what })
-      const coordinator = this.#coordinator ?? (await this.#find(deadline))
+      const coordinator = this.#coordinator ?? (await this.#findCoordinator(deadline))
       if (typeof coordinator === 'object') return coordinator
-      const { outcome, isUnsure } = await this.#try(coordinator, api, request, deadline)
-      if (isUnsure) this.#mayHaveHappened = true
+      const { outcome, isOutcomeUnknown } = await this.#attempt(coordinator, api, request, deadline)
+      if (isOutcomeUnknown) this.#mayHaveHappened = true
       if (outcome.ok || !isRetriable(outcome.code)) {
         this.#failingSinceMs = undefined
         return outcome
       }
-      const isGivenUp = deadline.signal?.aborted === true // a cancellation says nothing about the coordinator
-      if (outcome.code !== 'COORDINATOR_LOAD_IN_PROGRESS' && !isGivenUp)
+      const isCancelled = deadline.signal?.aborted === true // a cancellation says nothing about the coordinator
+      if (outcome.code !== 'COORDINATOR_LOAD_IN_PROGRESS' && !isCancelled)
         this.#coordinator = undefined
       last = outcome
       const why = new SluiceError(outcome.code, outcome.message)
       const sinceMs = (this.#failingSinceMs ??= clock.nowMs())
-      if (!isGivenUp) {
+      if (!isCancelled) {
         this.#cluster.waits.failed({ what, why, sinceMs })
-        deadline.tryFailed?.()
+        deadline.onAttemptFailed?.()
       }
-      await sleep(clock, Math.min(backoff.nextMs(), leftMs(clock, deadline)), deadline.signal)
-      if (isUnsure && deadline.endsWhenUnsure === true) return outcome
+      await sleep(clock, Math.min(backoff.nextMs(), remainingMs(clock, deadline)), deadline.signal)
+      if (isOutcomeUnknown && deadline.stopsOnUnknownOutcome === true) return outcome
     }
   }
 
   /** Returns the coordinator's node ID, or a non-retriable error such as an authorization failure. */
-  async #find(deadline: Deadline): Promise<NodeId | Rejection> {
+  async #findCoordinator(deadline: Deadline): Promise<NodeId | Rejection> {
     const { clock, entropy } = this.#cluster.ports
-    const backoff = new Backoff(retryPauses, entropy)
+    const backoff = new Backoff(retryBackoff, entropy)
     const sinceMs = clock.nowMs()
     for (;;) {
-      const request = { type: this.#of.type, keys: [this.key] }
+      const request = { type: this.#target.type, keys: [this.key] }
       const found = await requestAnyBroker(this.#cluster, 'find-coordinator', request, { deadline })
       const { nodeId, error } = found.coordinators[0] ?? {}
       const isKnown = this.#cluster.cache.brokers.some(({ id }) => id === nodeId)
@@ -138,25 +138,28 @@ export class CoordinatorCalls {
         return nodeId
       }
       if (error !== undefined && !isRetriable(error.code)) return reject(error.code, error.message)
-      const what = `looking for the coordinator of ${this.#of.type} ${this.key}`
+      const what = `looking for the coordinator of ${this.#target.type} ${this.key}`
       const message =
         error?.message ??
         `broker ${nodeId} is the coordinator but is not in the client's metadata yet`
       const why = new SluiceError('COORDINATOR_NOT_AVAILABLE', message)
       this.#cluster.waits.failed({ what, why, sinceMs })
-      await sleep(clock, Math.min(backoff.nextMs(), leftMs(clock, deadline)), deadline.signal)
+      await sleep(clock, Math.min(backoff.nextMs(), remainingMs(clock, deadline)), deadline.signal)
       await this.#cluster.refreshUntilReached(deadline)
     }
   }
 
   /** Makes one attempt, and reports whether its outcome is unknown. */
-  async #try<A extends CoordinatorApi>(
+  async #attempt<A extends CoordinatorApi>(
     coordinator: NodeId,
     api: A,
     request: Apis[A]['request'],
     deadline: Deadline,
-  ): Promise<{ readonly outcome: Outcome<Apis[A]['response']>; readonly isUnsure: boolean }> {
-    const timeoutMs = Math.min(attemptMs, leftMs(this.#cluster.ports.clock, deadline, 1))
+  ): Promise<{
+    readonly outcome: Outcome<Apis[A]['response']>
+    readonly isOutcomeUnknown: boolean
+  }> {
+    const timeoutMs = Math.min(attemptMs, remainingMs(this.#cluster.ports.clock, deadline, 1))
     const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
     try {
       const outcome = await this.#cluster.request(coordinator, api, request, {
@@ -164,12 +167,12 @@ export class CoordinatorCalls {
         ...signal,
       })
       const rejection = outcome.ok ? retriableErrorIn(outcome.value) : outcome
-      const isUnsure = rejection !== undefined && outcomeOf(rejection.code) === 'unknown'
-      return { outcome: rejection ?? outcome, isUnsure }
+      const isOutcomeUnknown = rejection !== undefined && outcomeOf(rejection.code) === 'unknown'
+      return { outcome: rejection ?? outcome, isOutcomeUnknown }
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       const outcome = reject('COORDINATOR_NOT_AVAILABLE', cause.message)
-      return { outcome, isUnsure: faultOutcome(cause) === 'unknown' }
+      return { outcome, isOutcomeUnknown: faultOutcome(cause) === 'unknown' }
     }
   }
 }

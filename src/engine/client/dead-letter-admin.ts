@@ -13,7 +13,7 @@ import { type DeadLetterAction, DeadLetterTopic, type StoredDeadLetter } from '.
 import { isAuthorizationError, withMissingPermissions } from './missing-rights.ts'
 import { Producer } from './producer.ts'
 import { type CallOptions } from './records.ts'
-import { type ScheduledCalls } from './scheduled-admin.ts'
+import { type ScheduledClient } from './scheduled-admin.ts'
 import { nameOf, type NamedTopic } from './topic-handle.ts'
 import { deadlineOf, type Deadline } from './waiting.ts'
 
@@ -65,23 +65,23 @@ export interface RetriedLetters {
   readonly incompleteCount: number
 }
 
-type Found =
+type FoundRecord =
   | { readonly type: 'scheduled'; readonly letter: DeadLetter }
   | {
       readonly type: 'topic'
       readonly letter: DeadLetter
-      readonly of: StoredDeadLetter
+      readonly stored: StoredDeadLetter
       readonly topic: DeadLetterTopic
     }
 
 type Selector = ReturnType<typeof selectorOf>
 
-const shownBytesMax = 1024
+const previewBytesMax = 1024
 const reasonCountMax = 1000
 const listedCountDefault = 100
 /** Dead-letter records are processed in pages of at most this many records or bytes. */
-const pieceCountMax = 1000
-const pieceBytesMax = 4 * 1024 * 1024
+const pageCountMax = 1000
+const pageBytesMax = 4 * 1024 * 1024
 
 /**
  * Manages dead-letter records. Available as `client.admin.deadLetters`. Every call accepts `signal` and a per-request
@@ -93,10 +93,10 @@ const pieceBytesMax = 4 * 1024 * 1024
  */
 export class DeadLetterAdmin {
   readonly #cluster: ClusterView
-  readonly #scheduled: ScheduledCalls
+  readonly #scheduled: ScheduledClient
   readonly #timeoutMs: number
 
-  constructor(cluster: ClusterView, scheduled: ScheduledCalls, timeoutMs: number) {
+  constructor(cluster: ClusterView, scheduled: ScheduledClient, timeoutMs: number) {
     this.#cluster = cluster
     this.#scheduled = scheduled
     this.#timeoutMs = timeoutMs
@@ -107,13 +107,13 @@ export class DeadLetterAdmin {
     topic: NamedTopic,
     options: DeadLetterChoice & CallOptions = {},
   ): Promise<DeadLetterList> {
-    const isChosen = selectorOf('list', options)
+    const isSelected = selectorOf('list', options)
     const snapshot = new ListSnapshot()
     const { countMax = listedCountDefault } = options
     const counts = new Map<string, number>()
     const letters: DeadLetter[] = []
     let count = 0
-    const note = (found: Found): void => {
+    const note = (found: FoundRecord): void => {
       const { letter } = found
       snapshot.add(letter, found.type === 'topic' ? found.topic.id : undefined)
       const isKnown = counts.has(letter.reason) || counts.size < reasonCountMax
@@ -122,12 +122,12 @@ export class DeadLetterAdmin {
       if (count++ < countMax) letters.push(letter)
     }
     try {
-      for await (const piece of this.#pieces(nameOf(topic), isChosen, options)) piece.forEach(note)
+      for await (const chunk of this.#pages(nameOf(topic), isSelected, options)) chunk.forEach(note)
     } catch (cause) {
       throw await this.#withMissingPermissions(
         cause,
         nameOf(topic),
-        { action: 'list', isChosen },
+        { action: 'list', isSelected },
         options,
       )
     }
@@ -162,7 +162,7 @@ export class DeadLetterAdmin {
     action: 'retry' | 'cancel',
     options: DeadLetterChoice & CallOptions,
   ): Promise<RetriedLetters> {
-    const isChosen = selectorOf(action === 'retry' ? 'retry' : 'delete', options)
+    const isSelected = selectorOf(action === 'retry' ? 'retry' : 'delete', options)
     const { countMax, signal, timeoutMs } = options
     const call = {
       topic: name,
@@ -174,26 +174,26 @@ export class DeadLetterAdmin {
     const producer = new Producer(this.#cluster, { ...producerDefaults, deliveryTimeoutMs })
     let [count, incompleteCount] = [0, 0]
     try {
-      for await (const matching of this.#pieces(name, isChosen, options)) {
+      for await (const matching of this.#pages(name, isSelected, options)) {
         if (leftCount === 0) break
-        const piece = matching.slice(0, leftCount)
-        leftCount -= piece.length
-        const ids = piece.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
+        const chunk = matching.slice(0, leftCount)
+        leftCount -= chunk.length
+        const ids = chunk.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
         count += (await this.#scheduled.change({ action }, ids, call)).doneCount
-        const all = piece.filter((found) => found.type === 'topic')
-        const chosen = all.filter(({ of }) => action === 'cancel' || of.hasContent)
-        incompleteCount += all.length - chosen.length
-        const topic = chosen[0]?.topic
+        const all = chunk.filter((found) => found.type === 'topic')
+        const selected = all.filter(({ stored }) => action === 'cancel' || stored.hasContent)
+        incompleteCount += all.length - selected.length
+        const topic = selected[0]?.topic
         if (topic === undefined) continue
-        const letters = chosen.map(({ of }) => of)
+        const letters = selected.map(({ stored }) => stored)
         await topic.prepare()
-        if (action === 'retry') await this.#putBack(producer, { topic, letters }, options)
+        if (action === 'retry') await this.#republish(producer, { topic, letters }, options)
         else await topic.markHandled(producer, 'delete', letters)
         count += letters.length
       }
       return { count, incompleteCount }
     } catch (cause) {
-      throw await this.#withMissingPermissions(cause, name, { action, isChosen }, options)
+      throw await this.#withMissingPermissions(cause, name, { action, isSelected }, options)
     } finally {
       await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
     }
@@ -203,19 +203,21 @@ export class DeadLetterAdmin {
   async #withMissingPermissions(
     cause: unknown,
     name: string,
-    { action, isChosen }: { readonly action: DeadLetterAction; readonly isChosen: Selector },
+    { action, isSelected }: { readonly action: DeadLetterAction; readonly isSelected: Selector },
     options: CallOptions,
   ): Promise<unknown> {
     if (!isAuthorizationError(cause)) return cause
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
     const used = await DeadLetterTopic.open(parts, name)
-      .then(async (topic) => topic?.usedBy(action, (of) => isChosen(fromTopic(of), topic.id)))
+      .then(async (topic) =>
+        topic?.resourcesFor(action, (stored) => isSelected(fromTopic(stored), topic.id)),
+      )
       .catch(() => undefined) // the records are unreadable, so only the dead-letter topic is known
     return withMissingPermissions(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
   }
 
   /** Writes records back to their source topics, and marks the written ones as handled even if others failed. */
-  async #putBack(
+  async #republish(
     producer: Producer,
     {
       topic,
@@ -231,9 +233,9 @@ export class DeadLetterAdmin {
       partitionCounts.set(name, origin.partitions.length)
     }
     const sent = letters.map(async ({ record, topic: to, partition, headers }) => {
-      const isThere = partition < (partitionCounts.get(to) ?? 0)
+      const partitionExists = partition < (partitionCounts.get(to) ?? 0)
       const { key, value } = record.raw()
-      return producer.send(to, { key, value, headers, ...(isThere && { partition }) })
+      return producer.send(to, { key, value, headers, ...(partitionExists && { partition }) })
     })
     const outcomes = await Promise.allSettled(sent)
     const written = letters.filter((_, index) => outcomes[index]?.status === 'fulfilled')
@@ -241,36 +243,36 @@ export class DeadLetterAdmin {
     await Promise.all(sent)
   }
 
-  async *#pieces(
+  async *#pages(
     name: string,
-    isChosen: Selector,
+    isSelected: Selector,
     options: CallOptions,
-  ): AsyncGenerator<readonly Found[]> {
+  ): AsyncGenerator<readonly FoundRecord[]> {
     const partitionCount = await this.#scheduled.partitionCount(options)
-    for (let keptIn = 0; keptIn < partitionCount; keptIn++) {
-      for await (const page of this.#scheduled.deadPages(name, keptIn, options)) {
-        const letters = page.map((entry) => fromScheduled(entry, name, keptIn))
+    for (let scheduledPartition = 0; scheduledPartition < partitionCount; scheduledPartition++) {
+      for await (const page of this.#scheduled.deadPages(name, scheduledPartition, options)) {
+        const letters = page.map((entry) => fromScheduled(entry, name, scheduledPartition))
         yield letters
-          .filter((letter) => isChosen(letter, undefined))
+          .filter((letter) => isSelected(letter, undefined))
           .map((letter) => ({ type: 'scheduled', letter }))
       }
     }
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
     const topic = await DeadLetterTopic.open(parts, name)
     if (topic === undefined) return
-    let piece: Found[] = []
+    let chunk: FoundRecord[] = []
     let bytes = 0
-    for await (const of of topic.unhandled()) {
-      const letter = fromTopic(of)
-      if (!isChosen(letter, topic.id)) continue
-      piece.push({ type: 'topic', letter, of, topic })
+    for await (const stored of topic.unhandled()) {
+      const letter = fromTopic(stored)
+      if (!isSelected(letter, topic.id)) continue
+      chunk.push({ type: 'topic', letter, stored, topic })
       bytes += letter.valueBytes
-      if (piece.length < pieceCountMax && bytes < pieceBytesMax) continue
-      yield piece
-      piece = []
+      if (chunk.length < pageCountMax && bytes < pageBytesMax) continue
+      yield chunk
+      chunk = []
       bytes = 0
     }
-    yield piece
+    yield chunk
   }
 
   #deadline(options: CallOptions): Deadline {
@@ -278,9 +280,13 @@ export class DeadLetterAdmin {
   }
 }
 
-function fromScheduled(entry: ScheduledEntry, topic: string, keptIn: number): DeadLetter {
+function fromScheduled(
+  entry: ScheduledEntry,
+  topic: string,
+  scheduledPartition: number,
+): DeadLetter {
   const { reason = '', atMs, key, value, valueBytes } = entry
-  const id = scheduleIdOf(keptIn, entry.id)
+  const id = scheduleIdOf(scheduledPartition, entry.id)
   return { id, reason, atMs, topic, group: undefined, key, value, valueBytes }
 }
 
@@ -292,8 +298,8 @@ function fromTopic({ record, reason, topic, group }: StoredDeadLetter): DeadLett
     atMs: record.timestampMs,
     topic,
     group,
-    key: key && new Uint8Array(key.subarray(0, shownBytesMax)),
-    value: value && new Uint8Array(value.subarray(0, shownBytesMax)),
+    key: key && new Uint8Array(key.subarray(0, previewBytesMax)),
+    value: value && new Uint8Array(value.subarray(0, previewBytesMax)),
     valueBytes: value?.length ?? 0,
   }
 }

@@ -3,17 +3,17 @@ import { offset, type Offset, partitionIndex } from '../../base/id.ts'
 import { type Outcome, outcomeOf } from '../../core/api/error-code.ts'
 import { type DeletedRecords } from '../../core/api/delete-records.ts'
 import { type DeletedPartition, type RecordDeletion } from './admin-shapes.ts'
-import { requestLeaders, type Inquiry, retryUntilDone } from './ask-leaders.ts'
+import { requestLeaders, type PartitionQuery, retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { checkSelector } from './option-names.ts'
-import { type Deadline, leftMs } from './waiting.ts'
+import { type Deadline, remainingMs } from './waiting.ts'
 
 /** The share of the timeout in which a leader may wait for its replicas. The rest is left for its response. */
 const replicaWaitShare = 0.8
 
 /** The records to delete from one partition: those below an offset, or all that are currently visible to consumers. */
-interface Deletion extends Inquiry {
+interface Deletion extends PartitionQuery {
   readonly before: number | 'end'
 }
 
@@ -42,11 +42,11 @@ export async function deleteRecords(
   deletions: readonly RecordDeletion[],
   deadline: Deadline,
 ): Promise<readonly DeletedPartition[]> {
-  const wanted = deletions.map((deletion) => ({ topic, ...deletion }))
-  const low = await retryUntilDone(cluster, wanted, deadline, async (open) =>
-    requestDeletions(cluster, open, deadline),
+  const queries = deletions.map((deletion) => ({ topic, ...deletion }))
+  const lowWatermarks = await retryUntilDone(cluster, queries, deadline, async (pending) =>
+    requestDeletions(cluster, pending, deadline),
   )
-  return Array.from(low, ([{ partition }, lowWatermark]) => ({
+  return Array.from(lowWatermarks, ([{ partition }, lowWatermark]) => ({
     partition: partitionIndex(partition),
     lowWatermark,
   }))
@@ -58,20 +58,20 @@ async function requestDeletions(
   deletions: readonly Deletion[],
   deadline: Deadline,
 ): Promise<readonly Outcome<Offset>[]> {
-  const timeoutMs = leftMs(cluster.ports.clock, deadline, 1)
+  const timeoutMs = remainingMs(cluster.ports.clock, deadline, 1)
   const options = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
   const waitMsMax = Math.max(1, Math.floor(timeoutMs * replicaWaitShare))
   const outcomes = await requestLeaders<Deletion, Offset>(cluster, deletions, {
     // The leader may or may not have applied the deletion.
     onFault: 'UNKNOWN_OUTCOME',
-    send: async (leader, those) => {
-      const partitions = those.map(({ place, before }) => ({
+    send: async (leader, leaderQueries) => {
+      const partitions = leaderQueries.map(({ place, before }) => ({
         ...place,
         before: before === 'end' ? ('high-watermark' as const) : offset(before),
       }))
       const request = { partitions, waitMsMax }
       const outcome = await cluster.request(leader, 'delete-records', request, options)
-      return outcome.ok ? { ok: true, value: outcome.value.partitions.map(findingOf) } : outcome
+      return outcome.ok ? { ok: true, value: outcome.value.partitions.map(resultOf) } : outcome
     },
   })
   const unknown = outcomes.find((outcome) => !outcome.ok && outcomeOf(outcome.code) === 'unknown')
@@ -79,6 +79,6 @@ async function requestDeletions(
   return outcomes
 }
 
-function findingOf({ error, lowWatermark }: DeletedRecords): Outcome<Offset> {
+function resultOf({ error, lowWatermark }: DeletedRecords): Outcome<Offset> {
   return error === undefined ? { ok: true, value: lowWatermark } : { ok: false, ...error }
 }

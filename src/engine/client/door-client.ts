@@ -13,11 +13,11 @@ import {
   type KnownPartition,
 } from '../ports/partition-leaders.ts'
 import { type ListenOptions } from '../ports/transport.ts'
-import { requestLeaders, retryUntilDone, type Inquiry, type Located } from './ask-leaders.ts'
+import { requestLeaders, retryUntilDone, type PartitionQuery, type Located } from './ask-leaders.ts'
 import { ClusterView, type ClientPorts } from './cluster-view.ts'
 import { rejectionOf, SluiceError } from './errors.ts'
-import { ownAddress, transportWithin } from './own-node.ts'
-import { leftMs, type Deadline } from './waiting.ts'
+import { localAddress, localTransport } from './own-node.ts'
+import { remainingMs, type Deadline } from './waiting.ts'
 
 const connectTimeoutMs = 10_000
 
@@ -27,8 +27,8 @@ export function partitionLeaders(ports: ClientPorts): OpenPartitionLeaders {
     new PartitionLeaderClient(
       listen,
       new ClusterView(
-        { ...ports, transport: transportWithin(listen, ports) },
-        { clientId: `door of node ${listen.nodeId}`, bootstrap: [ownAddress], connectTimeoutMs },
+        { ...ports, transport: localTransport(listen, ports) },
+        { clientId: `door of node ${listen.nodeId}`, bootstrap: [localAddress], connectTimeoutMs },
       ),
     )
 }
@@ -76,16 +76,16 @@ class PartitionLeaderClient implements PartitionLeaders {
     context: RequestContext,
   ): Promise<Outcome<Apis[A]['response']>> {
     const deadline = deadlineOf(context)
-    const inquiry = { topic: topic.name, partition }
+    const query = { topic: topic.name, partition }
     return this.#withTopic(topic.name, async () => {
       if (this.#cluster.cache.leaderOf(topic.name, partition) === undefined)
         await this.#cluster.refreshUntilReached(deadline)
-      const results = await retryUntilDone(this.#cluster, [inquiry], deadline, async (open) => {
-        const outcomes = await requestLeaders(this.#cluster, open, {
+      const results = await retryUntilDone(this.#cluster, [query], deadline, async (pending) => {
+        const outcomes = await requestLeaders(this.#cluster, pending, {
           onFault: 'REQUEST_TIMED_OUT',
-          send: async (leader, those) => {
-            checkSame(topic, those)
-            const timeoutMs = leftMs(this.#cluster.ports.clock, deadline, 1)
+          send: async (leader, leaderQueries) => {
+            checkTopicId(topic, leaderQueries)
+            const timeoutMs = remainingMs(this.#cluster.ports.clock, deadline, 1)
             const { signal } = deadline
             const options = { timeoutMs, ...(signal && { signal }), caller: callerOf(context) }
             const outcome = await this.#cluster.request(leader, call.api, call.request, options)
@@ -99,7 +99,7 @@ class PartitionLeaderClient implements PartitionLeaders {
         if (unknown?.ok === false) throw new SluiceError(unknown.code, unknown.message)
         return outcomes
       })
-      const result = results.get(inquiry)
+      const result = results.get(query)
       if (result === undefined) throw new SluiceError('LEADER_NOT_AVAILABLE', topic.name)
       return result
     })
@@ -122,8 +122,8 @@ class PartitionLeaderClient implements PartitionLeaders {
   }
 }
 
-function checkSame(topic: KnownTopic, those: readonly Located<Inquiry>[]): void {
-  if (those.every(({ place }) => place.topicId === topic.id)) return
+function checkTopicId(topic: KnownTopic, leaderQueries: readonly Located<PartitionQuery>[]): void {
+  if (leaderQueries.every(({ place }) => place.topicId === topic.id)) return
   throw new SluiceError('INCONSISTENT_TOPIC_ID', `The topic ${topic.name} was recreated.`)
 }
 

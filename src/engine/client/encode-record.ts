@@ -7,7 +7,7 @@ import { inflatedBytesMax } from '../../core/record/compression.ts'
 import { SluiceError } from './errors.ts'
 import { dueOf } from './later.ts'
 import { type HeadersInput, type ProducerRecord } from './records.ts'
-import { bytesOfText } from './serde.ts'
+import { checkedUtf8 } from './serde.ts'
 import { type TopicHandle } from './topic-handle.ts'
 
 type HeaderPair = readonly [string, string | Uint8Array | undefined]
@@ -44,8 +44,9 @@ export function encodeRecord<K, V>(
   const hasKey = key !== undefined && (key as unknown) !== null
   const keyBytes = hasKey ? serialized(topic.key.serialize, key, topic.name) : undefined
   const valueBytes = serialized(topic.value.serialize, value, topic.name)
-  const own = headers === undefined ? noHeaders : headerList(headers, topic.name)
-  const list = added === undefined ? own : withAdded(own, headerList(added, topic.name))
+  const recordHeaders = headers === undefined ? noHeaders : headerList(headers, topic.name)
+  const list =
+    added === undefined ? recordHeaders : mergeHeaders(recordHeaders, headerList(added, topic.name))
   const bytesMax = recordBytesMax(keyBytes, valueBytes, list)
   // The broker might accept the record in compressed form, but then no consumer could read it or get past it.
   if (bytesMax > inflatedBytesMax) {
@@ -150,17 +151,20 @@ function headerList(headers: HeadersInput, topic: string): readonly RecordHeader
   return list
 }
 
-function withAdded(
-  own: readonly RecordHeader[],
+function mergeHeaders(
+  recordHeaders: readonly RecordHeader[],
   added: readonly RecordHeader[],
 ): readonly RecordHeader[] {
-  return [...own, ...added.filter(({ name }) => own.every((header) => header.name !== name))]
+  return [
+    ...recordHeaders,
+    ...added.filter(({ name }) => recordHeaders.every((header) => header.name !== name)),
+  ]
 }
 
 function headerOf(item: HeaderPair | RecordHeader): RecordHeader {
   if (!isPair(item)) return item
   const [name, value] = item
-  return { name, value: typeof value === 'string' ? bytesOfText(value, 'a header') : value }
+  return { name, value: typeof value === 'string' ? checkedUtf8(value, 'a header') : value }
 }
 
 function isPair(item: unknown): item is HeaderPair {

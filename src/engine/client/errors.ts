@@ -39,11 +39,11 @@ export class SluiceError extends Error {
   /** `refused`: the operation had no effect. `unknown`: it may have taken effect, or still may. */
   readonly outcome: 'refused' | 'unknown'
 
-  constructor(code: SluiceErrorCode, message: string, facts: SluiceErrorFacts = {}) {
-    super(message, facts.cause === undefined ? {} : { cause: facts.cause })
+  constructor(code: SluiceErrorCode, message: string, details: SluiceErrorFacts = {}) {
+    super(message, details.cause === undefined ? {} : { cause: details.cause })
     this.code = code
-    this.isRetriable = facts.isRetriable ?? isRetriableCode(code)
-    this.outcome = facts.outcome ?? (isClientCode(code) ? 'refused' : outcomeOf(code))
+    this.isRetriable = details.isRetriable ?? isRetriableCode(code)
+    this.outcome = details.outcome ?? (isClientCode(code) ? 'refused' : outcomeOf(code))
   }
 }
 
@@ -116,10 +116,10 @@ const protocolCodes: Readonly<Partial<Record<ClientErrorCode, ErrorCode>>> = {
  * The error of a call that failed after it accepted some records. Those may still be written, so the outcome is
  * unknown.
  */
-export function partlyDone(cause: unknown, takenCount: number): SluiceError {
+export function partiallyAcceptedError(cause: unknown, acceptedCount: number): SluiceError {
   const error = sluiceErrorOf(cause, 'sending')
   if (error.outcome === 'unknown') return error
-  const message = `${error.message}; ${takenCount} earlier records of the call were accepted`
+  const message = `${error.message}; ${acceptedCount} earlier records of the call were accepted`
   const { code, isRetriable } = error
   return new SluiceError(code, message, { outcome: 'unknown', isRetriable, cause: error })
 }

@@ -16,7 +16,7 @@ import {
   type FetchInFlight,
 } from '../../core/client/fetch-planner.ts'
 import { type PartitionReader } from '../../core/client/partition-reader.ts'
-import { retryPauseMs, wantsMetadata } from '../../core/client/retry-policy.ts'
+import { retryBackoffMs, needsMetadataRefresh } from '../../core/client/retry-policy.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { backgroundOf } from '../runtime/background.ts'
 import { Notifier } from '../runtime/bell.ts'
@@ -55,9 +55,9 @@ interface LeaderRequest {
  */
 const suspectAfterMs = 1500
 /** A partition fails after this many consecutive corrupt responses. The first may have been corrupted in transit. */
-const corruptTriesMax = 3
+const corruptAttemptsMax = 3
 /** An offset is considered beyond the log end only after this many consecutive failed fetches. */
-const beyondEndTriesMax = 8
+const beyondEndAttemptsMax = 8
 /** How long an unknown topic is retried, since it may have just been created. */
 const missingTopicMs = 3000
 
@@ -119,7 +119,7 @@ export class Fetcher {
   }
 
   /** Replans the fetches. Call this after records are delivered or a partition is paused or resumed. */
-  reconsider(): void {
+  replan(): void {
     this.#changed.notify()
   }
 
@@ -131,7 +131,7 @@ export class Fetcher {
   }
 
   /** Whether enough data is buffered that prefetching has stopped until some of it is delivered. */
-  isAhead(): boolean {
+  isPrefetchFull(): boolean {
     let bytes = 0
     for (const { isPaused, bufferedBytes } of this.#readers) if (!isPaused) bytes += bufferedBytes
     return bytes >= this.#options.fetchBytesMax
@@ -150,7 +150,11 @@ export class Fetcher {
     while (!signal.aborted) {
       const nowMs = clock.nowMs()
       // The check for slow requests comes last, so that it covers the requests that were just sent.
-      const wakeAtMs = Math.min(this.#startReaders(nowMs), this.#fetch(nowMs), this.#suspect(nowMs))
+      const wakeAtMs = Math.min(
+        this.#startReaders(nowMs),
+        this.#fetch(nowMs),
+        this.#checkSlowRequests(nowMs),
+      )
       const timeout = { clock, ms: Math.max(1, wakeAtMs - nowMs) }
       await this.#changed.wait(Number.isFinite(wakeAtMs) ? { signal, timeout } : { signal })
     }
@@ -168,7 +172,7 @@ export class Fetcher {
       readers: this.#readers,
       leaderOf: (reader) => this.#leaderOf(reader),
       inFlight: this.#inFlight,
-      bounds: this.#options,
+      limits: this.#options,
       nowMs,
     })
     for (const reader of plan.releases) reader.seek(reader.position)
@@ -183,7 +187,7 @@ export class Fetcher {
   }
 
   /** Aborts overdue requests to brokers that are no longer the leader. Returns the time of the next check. */
-  #suspect(nowMs: number): number {
+  #checkSlowRequests(nowMs: number): number {
     let wakeAtMs = Infinity
     for (const request of [...this.#inFlight, ...this.#offsetLookups]) {
       if (request.suspectAtMs <= nowMs) {
@@ -193,7 +197,7 @@ export class Fetcher {
         const why = new SluiceError('BROKER_UNREACHABLE', `${broker} is not responding`)
         const { sinceMs } = request
         this.#cluster.waits.failed({ what: `reading from ${broker}`, why, sinceMs })
-        if (request.readers.some((reader) => this.#hasMoved(reader, request.broker))) {
+        if (request.readers.some((reader) => this.#hasLeaderChanged(reader, request.broker))) {
           request.abort.abort()
         }
       }
@@ -202,7 +206,7 @@ export class Fetcher {
     return wakeAtMs
   }
 
-  #hasMoved(reader: PartitionReader, from: NodeId): boolean {
+  #hasLeaderChanged(reader: PartitionReader, from: NodeId): boolean {
     const leader = this.#cluster.cache.leaderOf(reader.topic, reader.partition)?.leader
     return leader !== undefined && leader !== from
   }
@@ -244,7 +248,7 @@ export class Fetcher {
     try {
       const outcome = await this.#request(group, request.abort.signal)
       const current = readers.filter((reader, index) => reader.generation === generations[index])
-      this.#hear(current, outcome)
+      this.#onResponse(current, outcome)
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       if (cause.code !== 'cancelled' && !this.#lifecycle.isClosing) {
@@ -277,7 +281,7 @@ export class Fetcher {
     )
   }
 
-  #hear(readers: readonly PartitionReader[], outcome: Outcome<FetchResponse>): void {
+  #onResponse(readers: readonly PartitionReader[], outcome: Outcome<FetchResponse>): void {
     if (!outcome.ok) {
       for (const reader of readers) this.#onError(reader, outcome)
       return
@@ -288,24 +292,24 @@ export class Fetcher {
       )
       if (response === undefined) reader.isBehind = false
       else if (response.error !== undefined) this.#onError(reader, response.error)
-      else this.#take(reader, response)
+      else this.#onRecords(reader, response)
     }
     this.arrived.notify()
   }
 
-  #take(reader: PartitionReader, response: PartitionFetched): void {
+  #onRecords(reader: PartitionReader, response: PartitionFetched): void {
     const { records, highWatermark, lastStableOffset } = response
     const [first] = records
     const run = records.length === 1 && first !== undefined ? first : concatBytes(records)
-    const wrong = reader.take(run)
+    const problem = reader.accept(run)
     reader.highWatermark = highWatermark
     reader.lastStableOffset = lastStableOffset
     reader.failure = undefined
-    reader.isSuspect = wrong !== undefined
-    if (wrong !== undefined) {
+    reader.isSuspect = problem !== undefined
+    if (problem !== undefined) {
       this.#onError(reader, {
         code: 'CORRUPT_MESSAGE',
-        message: `a fetched batch is invalid: ${wrong}`,
+        message: `a fetched batch is invalid: ${problem}`,
       })
       return
     }
@@ -328,29 +332,33 @@ export class Fetcher {
     const { clock, entropy } = this.#cluster.ports
     const nowMs = clock.nowMs()
     if (reader.failureCount === 0) reader.failingSinceMs = nowMs
-    reader.retryAtMs = nowMs + retryPauseMs(reader.failureCount, entropy.random())
+    reader.retryAtMs = nowMs + retryBackoffMs(reader.failureCount, entropy.random())
     reader.failureCount += 1
     reader.failure = why.message
-    if (wantsMetadata(why.code)) this.#cluster.refreshSoon()
+    if (needsMetadataRefresh(why.code)) this.#cluster.refreshSoon()
     if (why.code === 'OFFSET_OUT_OF_RANGE') {
       // Buffered records are delivered first, because an offset reset would drop them.
       if (reader.bufferedBytes > 0) return
-      this.#stillWaits(reader, why)
+      this.#reportWait(reader, why)
       this.#lifecycle.spawn('out-of-range', async (signal) => this.#outOfRange(reader, signal))
       return
     }
     const isMissing = why.code === 'UNKNOWN_TOPIC_OR_PARTITION'
     const isCorrupt = why.code === 'CORRUPT_MESSAGE'
-    const isWorthTrying = isCorrupt ? reader.failureCount < corruptTriesMax : isRetriable(why.code)
-    const passes = isMissing ? nowMs - reader.failingSinceMs < missingTopicMs : isWorthTrying
-    if (!passes) {
+    const isRetriableError = isCorrupt
+      ? reader.failureCount < corruptAttemptsMax
+      : isRetriable(why.code)
+    const shouldRetry = isMissing
+      ? nowMs - reader.failingSinceMs < missingTopicMs
+      : isRetriableError
+    if (!shouldRetry) {
       this.#fail(reader, why.code, why.message)
       return
     }
-    this.#stillWaits(reader, why)
+    this.#reportWait(reader, why)
   }
 
-  #stillWaits(
+  #reportWait(
     { topic, partition, failingSinceMs: sinceMs }: PartitionReader,
     { code, message }: { readonly code: ErrorCode; readonly message: string },
   ): void {
@@ -383,7 +391,7 @@ export class Fetcher {
     const endOffset = end.value.offset ?? startOffset
     const isGone = fetchOffset < startOffset
     // A new leader may take a moment to learn the high watermark.
-    if (!isGone && (fetchOffset <= endOffset || reader.failureCount < beyondEndTriesMax)) return
+    if (!isGone && (fetchOffset <= endOffset || reader.failureCount < beyondEndAttemptsMax)) return
     const { outOfRange } = this.#options
     if (outOfRange === 'fail' || (!isGone && outOfRange === 'earliest')) {
       const message = `offset ${fetchOffset} is out of range: the log spans offsets ${startOffset} to ${endOffset}`
@@ -395,8 +403,8 @@ export class Fetcher {
     const reason = isGone
       ? `Offsets ${fetchOffset} to ${startOffset - 1} of ${partitionName} were deleted before they were consumed. Resuming at ${to}.`
       : `Offset ${fetchOffset} of ${partitionName} is beyond the end offset ${endOffset}. Resuming at ${to}.`
-    const facts = { topic, partition, from: fetchOffset, to, reason }
-    this.#cluster.ports.telemetry.log('warn', 'offset-out-of-range', facts)
+    const fields = { topic, partition, from: fetchOffset, to, reason }
+    this.#cluster.ports.telemetry.log('warn', 'offset-out-of-range', fields)
     this.start(reader, { type: 'offset', offset: to })
   }
 
@@ -410,19 +418,19 @@ export class Fetcher {
     for (const reader of this.#starting.keys()) {
       if (reader.isInFlight) continue
       const leader = reader.retryAtMs > nowMs ? undefined : this.#leaderOf(reader)
-      const company = leader === undefined ? undefined : due.get(leader)
+      const group = leader === undefined ? undefined : due.get(leader)
       if (leader === undefined) wakeAtMs = Math.min(wakeAtMs, reader.retryAtMs)
-      else if (company === undefined) due.set(leader, [reader])
-      else company.push(reader)
+      else if (group === undefined) due.set(leader, [reader])
+      else group.push(reader)
     }
     for (const [leader, readers] of due) {
       for (const reader of readers) reader.isInFlight = true
-      this.#lifecycle.spawn('find-start', async () => this.#findStarts(leader, readers))
+      this.#lifecycle.spawn('find-start', async () => this.#lookUpStarts(leader, readers))
     }
     return wakeAtMs
   }
 
-  async #findStarts(broker: NodeId, readers: readonly PartitionReader[]): Promise<void> {
+  async #lookUpStarts(broker: NodeId, readers: readonly PartitionReader[]): Promise<void> {
     const lookups = readers.map((reader) => ({
       reader,
       generation: reader.generation,
@@ -433,7 +441,7 @@ export class Fetcher {
     const request = { broker, readers, abort: new AbortController(), suspectAtMs, sinceMs }
     this.#offsetLookups.add(request)
     try {
-      const findings = await requestOffsets(
+      const results = await requestOffsets(
         this.#cluster,
         lookups.map(({ reader: { topic, partition }, question }) => ({
           topic,
@@ -443,7 +451,7 @@ export class Fetcher {
         { timeoutMs: this.#options.requestTimeoutMs, signal: request.abort.signal },
       )
       for (const [index, { reader, generation }] of lookups.entries()) {
-        if (reader.generation === generation) this.#found(reader, findings[index])
+        if (reader.generation === generation) this.#onStartOffset(reader, results[index])
       }
     } catch (cause) {
       // The request was cancelled, because the consumer is closing or the leader has changed.
@@ -455,16 +463,16 @@ export class Fetcher {
     }
   }
 
-  #found(reader: PartitionReader, finding: Outcome<FoundOffset> | undefined): void {
-    if (finding === undefined) return
-    if (!finding.ok) this.#onError(reader, finding)
-    else if (finding.value.offset !== undefined) {
+  #onStartOffset(reader: PartitionReader, result: Outcome<FoundOffset> | undefined): void {
+    if (result === undefined) return
+    if (!result.ok) this.#onError(reader, result)
+    else if (result.value.offset !== undefined) {
       reader.failureCount = 0
-      this.start(reader, { type: 'offset', offset: finding.value.offset })
+      this.start(reader, { type: 'offset', offset: result.value.offset })
     } else {
       // No record is at or after the timestamp yet, so the reader starts at the high watermark as of the lookup.
       reader.failureCount = 0
-      this.start(reader, { type: 'offset', offset: finding.value.highWatermark })
+      this.start(reader, { type: 'offset', offset: result.value.highWatermark })
     }
   }
 }

@@ -8,11 +8,11 @@ import { type CompressionName } from '../../core/record/compression.ts'
 import { type Compressor } from '../ports/compressor.ts'
 import { type Delivery } from './deliveries.ts'
 
-export class FramePacker {
+export class FrameCompressor {
   readonly #codec: CompressionName
   readonly #compressor: Compressor
   /** Resolves when the latest frame for a broker is compressed. */
-  readonly #packing = new Map<NodeId, Promise<void>>()
+  readonly #lastByBroker = new Map<NodeId, Promise<void>>()
 
   constructor(codec: CompressionName, compressor: Compressor) {
     this.#codec = codec
@@ -23,46 +23,46 @@ export class FramePacker {
    * Compresses each run of the frame and builds its request entry. Resolves only after earlier frames for the same
    * broker.
    */
-  async pack<Entry>(
+  async compress<Entry>(
     { brokerId, runs }: Frame<Delivery>,
     entryOf: (run: Run<Delivery>, records: Uint8Array) => Entry,
   ): Promise<readonly Entry[]> {
-    const packed = runs.map(async (run) =>
-      entryOf(run, await packRun(run, this.#codec, this.#compressor)),
+    const compressed = runs.map(async (run) =>
+      entryOf(run, await compressRun(run, this.#codec, this.#compressor)),
     )
-    const packing = Promise.all([Promise.all(packed), this.#packing.get(brokerId)])
-    const over = packing.then(
+    const pending = Promise.all([Promise.all(compressed), this.#lastByBroker.get(brokerId)])
+    const finished = pending.then(
       () => undefined,
       () => undefined,
     )
-    this.#packing.set(brokerId, over)
+    this.#lastByBroker.set(brokerId, finished)
     try {
-      const [entries] = await packing
+      const [entries] = await pending
       return entries
     } finally {
-      if (this.#packing.get(brokerId) === over) this.#packing.delete(brokerId)
+      if (this.#lastByBroker.get(brokerId) === finished) this.#lastByBroker.delete(brokerId)
     }
   }
 }
 
 /** Compresses the batches of a run. A batch that would not shrink is left uncompressed. */
-async function packRun(
+async function compressRun(
   run: Run<Delivery>,
   codec: CompressionName,
   compressor: Compressor,
 ): Promise<Uint8Array> {
-  const packed = run.batches.map(async (batch) => {
+  const compressed = run.batches.map(async (batch) => {
     const { writer } = batch
     const records = await compressor.compress(codec, writer.records())
-    const whole = writer.bytes.subarray(writer.start, writer.start + writer.length)
-    return records.length + batchHeaderBytes < whole.length
-      ? packBatch({ ...writer.header(), ...producerOf(batch) }, codec, records)
-      : whole
+    const uncompressed = writer.bytes.subarray(writer.start, writer.start + writer.length)
+    return records.length + batchHeaderBytes < uncompressed.length
+      ? compressedBatch({ ...writer.header(), ...producerOf(batch) }, codec, records)
+      : uncompressed
   })
-  return concatBytes(await Promise.all(packed))
+  return concatBytes(await Promise.all(compressed))
 }
 
-function packBatch(
+function compressedBatch(
   header: Parameters<typeof writeBatchHeader>[2],
   codec: CompressionName,
   records: Uint8Array,

@@ -65,23 +65,23 @@ function findInvalidValue(value: unknown, depth: number): InvalidValue | undefin
     return { path: '', what: 'an invalid Date' }
   if (depth > depthMax || ('toJSON' in value && typeof value.toJSON === 'function'))
     return undefined
-  if (Array.isArray(value)) return unfitItemOf(value, depth)
+  if (Array.isArray(value)) return findInvalidItem(value, depth)
   const kind = kindOf(value)
   if (kind !== undefined) return { path: '', what: kind }
   for (const name in value) {
     if (!Object.hasOwn(value, name)) continue
     const field = (value as Readonly<Record<string, unknown>>)[name]
     if (field === undefined) continue // omitted from the JSON, and read back as undefined
-    const unfit = findInvalidValue(field, depth + 1)
-    if (unfit !== undefined) return { ...unfit, path: `.${name}${unfit.path}` }
+    const invalid = findInvalidValue(field, depth + 1)
+    if (invalid !== undefined) return { ...invalid, path: `.${name}${invalid.path}` }
   }
   return undefined
 }
 
-function unfitItemOf(list: readonly unknown[], depth: number): InvalidValue | undefined {
+function findInvalidItem(list: readonly unknown[], depth: number): InvalidValue | undefined {
   for (let index = 0; index < list.length; index++) {
-    const unfit = findInvalidValue(list[index], depth + 1)
-    if (unfit !== undefined) return { ...unfit, path: `[${index}]${unfit.path}` }
+    const invalid = findInvalidValue(list[index], depth + 1)
+    if (invalid !== undefined) return { ...invalid, path: `[${index}]${invalid.path}` }
   }
   return undefined
 }

@@ -15,10 +15,10 @@ import { type ClusterView } from './cluster-view.ts'
 import { type Delivery } from './deliveries.ts'
 import { SluiceError } from './errors.ts'
 import { type FullProducerOptions, type ProducerRecord } from './records.ts'
-import { type TopicLine, type TopicLines } from './topic-lines.ts'
+import { type ProducerTopic, type ProducerTopics } from './topic-lines.ts'
 
 /** A record and the queue to which it is appended. */
-export interface Routed {
+export interface RoutedRecord {
   readonly topic: TopicQueues<Delivery>
   readonly partition: number | undefined
   readonly input: RecordInput
@@ -28,7 +28,7 @@ export interface Routed {
 /** After a failed lookup of `__scheduled`, scheduled records fail for this long without another lookup. */
 const failureMs = 1000
 /** A `deliverAtMs` below this (September 2001) was most likely given in seconds, or as a delay. */
-const timeOfDayMsMin = 1e12
+const epochMsMin = 1e12
 
 /** The due time of a record that has `deliverAtMs` or `delayMs`. Throws `INVALID_ARGUMENT`. */
 export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
@@ -47,22 +47,26 @@ export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
       `delayMs must be a number of milliseconds, not ${shown}`,
     )
   }
-  if (Number.isSafeInteger(ms) && ms >= timeOfDayMsMin) return { kind: 'at', ms, keepsTimestamp }
+  if (Number.isSafeInteger(ms) && ms >= epochMsMin) return { kind: 'at', ms, keepsTimestamp }
   const message = `deliverAtMs must be a time in milliseconds since 1970, such as date.getTime(), not ${shown}: for a relative delay, use delayMs`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
 export class ScheduledRouter {
   readonly #cluster: ClusterView
-  readonly #lines: TopicLines
+  readonly #topics: ProducerTopics
   readonly #options: Pick<FullProducerOptions, 'acks'>
-  #line: TopicLine | undefined
+  #scheduledTopic: ProducerTopic | undefined
   /** Round-robin counter that spreads keyless records over the partitions of their target topic. */
-  #turn: number | undefined
+  #roundRobin: number | undefined
 
-  constructor(cluster: ClusterView, lines: TopicLines, options: Pick<FullProducerOptions, 'acks'>) {
+  constructor(
+    cluster: ClusterView,
+    producerTopics: ProducerTopics,
+    options: Pick<FullProducerOptions, 'acks'>,
+  ) {
     this.#cluster = cluster
-    this.#lines = lines
+    this.#topics = producerTopics
     this.#options = options
   }
 
@@ -70,14 +74,17 @@ export class ScheduledRouter {
    * Returns the record to append to `__scheduled`, or undefined while that topic is being looked up. Throws
    * `SluiceError`.
    */
-  route(record: Routed, due: Due): Routed | undefined {
+  route(record: RoutedRecord, due: Due): RoutedRecord | undefined {
     const scheduled = this.#queues()
     if (scheduled === undefined) return undefined
     const { name: topic, partitionCount } = record.topic
-    const { key, value, headers: own, timestampMs } = record.input
-    const partition = record.partition ?? this.#nextTurn() % partitionCount
+    const { key, value, headers: recordHeaders, timestampMs } = record.input
+    const partition = record.partition ?? this.#nextRoundRobin() % partitionCount
     const metadataOffset = this.#cluster.cache.offsetOf(topic)
-    const headers = [encodeScheduleHeader({ ...due, topic, partition, metadataOffset }), ...own]
+    const headers = [
+      encodeScheduleHeader({ ...due, topic, partition, metadataOffset }),
+      ...recordHeaders,
+    ]
     // All records for one target partition go to the same partition of `__scheduled`, so they are delivered in order of
     // due time.
     const scheduledPartitionCount = scheduled.partitionCount
@@ -87,7 +94,7 @@ export class ScheduledRouter {
         (partitionOfKey(utf8(topic), scheduledPartitionCount) + partition) %
         scheduledPartitionCount,
       input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
-      delivery: record.delivery && this.#withId(record.delivery, partition),
+      delivery: record.delivery && this.#withScheduleId(record.delivery, partition),
     }
   }
 
@@ -97,20 +104,21 @@ export class ScheduledRouter {
       const message = `a scheduled record needs a producer with acks: 'all', not ${acks}`
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
-    if (this.#line?.queues !== undefined) return this.#line.queues
-    const failure = this.#line?.failure
+    if (this.#scheduledTopic?.queues !== undefined) return this.#scheduledTopic.queues
+    const failure = this.#scheduledTopic?.failure
     if (failure !== undefined && this.#cluster.ports.clock.nowMs() - failure.atMs < failureMs)
       throw failure.error
-    this.#line = this.#lines.of(scheduledTopic)
-    return this.#line.queues
+    this.#scheduledTopic = this.#topics.of(scheduledTopic)
+    return this.#scheduledTopic.queues
   }
 
-  #nextTurn(): number {
-    this.#turn = (this.#turn ?? Math.floor(this.#cluster.ports.entropy.random() * 1e6)) + 1
-    return this.#turn
+  #nextRoundRobin(): number {
+    this.#roundRobin =
+      (this.#roundRobin ?? Math.floor(this.#cluster.ports.entropy.random() * 1e6)) + 1
+    return this.#roundRobin
   }
 
-  #withId({ resolve, reject }: Delivery, target: number): Delivery {
+  #withScheduleId({ resolve, reject }: Delivery, target: number): Delivery {
     return {
       resolve: ({ partition, offset }) => {
         const scheduleId = scheduleIdOf(partition, offset)

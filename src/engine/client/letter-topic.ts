@@ -14,7 +14,7 @@ import { Consumer } from './consumer.ts'
 import { errorOfRejection, SluiceError } from './errors.ts'
 import { isAuthorizationError, type UsedResources } from './missing-rights.ts'
 import { type Producer } from './producer.ts'
-import { before, type Deadline } from './waiting.ts'
+import { withDeadline, type Deadline } from './waiting.ts'
 
 /** A record of a dead-letter topic, with its parsed headers. */
 export interface StoredDeadLetter extends ParsedDeadLetter {
@@ -74,9 +74,9 @@ export class DeadLetterTopic {
    * The topics that `action` would use for the selected records. If reading `TOPIC.settled` is denied, no record counts
    * as handled.
    */
-  async usedBy(
+  async resourcesFor(
     action: DeadLetterAction,
-    isChosen: (letter: StoredDeadLetter) => boolean,
+    isSelected: (letter: StoredDeadLetter) => boolean,
   ): Promise<UsedResources> {
     const topics = [this.#topic.name]
     const origins = new Set<string>()
@@ -89,7 +89,7 @@ export class DeadLetterTopic {
     })
     for await (const letter of letters) {
       if (action === 'list') break
-      if (isChosen(letter)) origins.add(letter.topic)
+      if (isSelected(letter)) origins.add(letter.topic)
     }
     if (origins.size === 0) return { topics }
     const settled = { name: this.#settledName, mayBeNew: !this.#settledTopicExists }
@@ -121,8 +121,10 @@ export class DeadLetterTopic {
     const topics = [{ name: this.#settledName, partitionCount: 1, configs }]
     const { cluster, deadline } = this.#deps
     const request = { topics, validateOnly: false }
-    const made = await requestAnyBroker(cluster, 'create-topics', request, { deadline: deadline() })
-    const error = made.topics[0]?.error
+    const created = await requestAnyBroker(cluster, 'create-topics', request, {
+      deadline: deadline(),
+    })
+    const error = created.topics[0]?.error
     if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS')
       throw errorOfRejection({ ok: false, ...error })
     this.#settledTopicExists = true
@@ -177,7 +179,7 @@ export class DeadLetterTopic {
     try {
       for (;;) {
         const ending = { clock, what: `reading ${name}`, outcome: 'refused', why } as const
-        const next = await before(batches.next(), deadline(), ending)
+        const next = await withDeadline(batches.next(), deadline(), ending)
         if (next.done === true) return
         yield* next.value
       }

@@ -4,11 +4,11 @@ import { type Outcome } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { type ListedOffset, type OffsetQuestion } from '../../core/api/list-offsets.ts'
 import { type RequestOptions } from '../ports/transport.ts'
-import { requestLeaders, type Inquiry } from './ask-leaders.ts'
+import { requestLeaders, type PartitionQuery } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 
 /** An offset lookup in one partition. */
-export interface OffsetInquiry extends Inquiry {
+export interface OffsetQuery extends PartitionQuery {
   readonly question: OffsetQuestion
 }
 
@@ -22,21 +22,21 @@ export interface FoundOffset {
 /** Looks up offsets. Returns one result per query, in order. Rejects only if it is cancelled. */
 export async function requestOffsets(
   cluster: ClusterView,
-  inquiries: readonly OffsetInquiry[],
+  queries: readonly OffsetQuery[],
   { isolation, ...options }: RequestOptions & { readonly isolation?: Isolation },
 ): Promise<readonly Outcome<FoundOffset>[]> {
-  return requestLeaders(cluster, inquiries, {
+  return requestLeaders(cluster, queries, {
     onFault: 'BROKER_NOT_AVAILABLE',
-    send: async (leader, those) => {
-      const partitions = those.map(({ place, question }) => ({ ...place, question }))
+    send: async (leader, leaderQueries) => {
+      const partitions = leaderQueries.map(({ place, question }) => ({ ...place, question }))
       const request = { partitions, ...(isolation !== undefined && { isolation }) }
       const outcome = await cluster.request(leader, 'list-offsets', request, options)
-      return outcome.ok ? { ok: true, value: outcome.value.partitions.map(findingOf) } : outcome
+      return outcome.ok ? { ok: true, value: outcome.value.partitions.map(resultOf) } : outcome
     },
   })
 }
 
-function findingOf(response: ListedOffset): Outcome<FoundOffset> {
+function resultOf(response: ListedOffset): Outcome<FoundOffset> {
   const { error, offset, timestampMs, highWatermark } = response
   if (error !== undefined) return { ok: false, ...error }
   return { ok: true, value: { offset, timestampMs, highWatermark } }

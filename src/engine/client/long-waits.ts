@@ -10,12 +10,12 @@ import { type SluiceError } from './errors.ts'
 /** How long an operation may keep failing before it is logged. */
 const warnAfterMs = 2000
 /** A reason is logged again if it recurs after being absent for this long. */
-const silenceMs = 60_000
+const repeatAfterMs = 60_000
 /** A failure older than this is not reported as the cause of a timeout. */
 const recentMs = 10_000
 
 /** A failed attempt that will be retried. */
-export interface FailedTry {
+export interface FailedAttempt {
   /** The operation, such as `sending to orders-0`. */
   readonly what: string
   readonly why: SluiceError
@@ -27,7 +27,7 @@ export class LongWaits {
   readonly #clock: Clock
   readonly #telemetry: Telemetry
   /** When each reason last occurred. */
-  readonly #heardAtMs = new Map<string, number>()
+  readonly #lastSeenAtMs = new Map<string, number>()
   #latest: { readonly why: SluiceError; readonly atMs: number } | undefined
 
   constructor(ports: { readonly clock: Clock; readonly telemetry: Telemetry }) {
@@ -36,7 +36,7 @@ export class LongWaits {
   }
 
   /** Records a failed attempt, and logs it if the operation has been failing for long enough. */
-  failed({ what, why, sinceMs }: FailedTry): void {
+  failed({ what, why, sinceMs }: FailedAttempt): void {
     const nowMs = this.#clock.nowMs()
     this.#latest = { why, atMs: nowMs }
     if (nowMs - sinceMs < warnAfterMs) return
@@ -45,9 +45,9 @@ export class LongWaits {
     const reason = why.message
       .replace(/^\S+-\d+:? /, '')
       .replace(/: (E[A-Z]+|no connection)\b.*$/, '')
-    const heardAtMs = this.#heardAtMs.get(reason)
-    this.#heardAtMs.set(reason, nowMs)
-    if (heardAtMs !== undefined && nowMs - heardAtMs < silenceMs) return
+    const lastSeenAtMs = this.#lastSeenAtMs.get(reason)
+    this.#lastSeenAtMs.set(reason, nowMs)
+    if (lastSeenAtMs !== undefined && nowMs - lastSeenAtMs < repeatAfterMs) return
     this.#forgetOld(nowMs)
     const { code, message } = why
     this.#telemetry.log('warn', 'still-waiting', { what, code, reason: message })
@@ -62,7 +62,7 @@ export class LongWaits {
   }
 
   #forgetOld(nowMs: number): void {
-    for (const [reason, atMs] of this.#heardAtMs)
-      if (nowMs - atMs >= silenceMs) this.#heardAtMs.delete(reason)
+    for (const [reason, atMs] of this.#lastSeenAtMs)
+      if (nowMs - atMs >= repeatAfterMs) this.#lastSeenAtMs.delete(reason)
   }
 }

@@ -7,7 +7,7 @@ import { type ClientPorts } from './cluster-view.ts'
 /**
  * Returns the wrapped handler. `close` looks for `owner` in the call origins to detect that the handler is calling it.
  */
-export function markedHandler<R extends object, C>(
+export function instrumentHandler<R extends object, C>(
   { diagnostics, origins }: ClientPorts,
   { group, owner }: { readonly group: string; readonly owner: object },
   handler: (record: R, context: C) => unknown,

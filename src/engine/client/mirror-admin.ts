@@ -13,10 +13,10 @@ import { sleep } from '../runtime/sleep.ts'
 import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
-import { unlessDoneBefore } from './lost-answer.ts'
+import { ignoreIfAlreadyApplied } from './lost-answer.ts'
 import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
-import { type Deadline, deadlineOf, leftMs } from './waiting.ts'
+import { type Deadline, deadlineOf, remainingMs } from './waiting.ts'
 
 /** Settings of a mirror. Patterns match whole names and may be comma-separated: `orders,audit\..*`. */
 export interface NewMirror {
@@ -62,8 +62,8 @@ export interface PromoteOptions extends MirrorChoice {
   readonly onWaiting?: (reason: string) => void
 }
 
-const lookAgainMs = 1000
-const promotedAgainMs = 200
+const readinessPollMs = 1000
+const promotionPollMs = 200
 
 /**
  * Manages mirrors. Available as `client.admin.mirrors`. Every call accepts `signal` and `timeoutMs`, and rejects with
@@ -101,7 +101,7 @@ export class MirrorAdmin {
 
   /** Describes one mirror. `RESOURCE_NOT_FOUND` if it does not exist. */
   async describe(choice: MirrorChoice = {}): Promise<MirrorStatus> {
-    return chosenMirror(await this.list(choice), choice.from)
+    return selectMirror(await this.list(choice), choice.from)
   }
 
   /**
@@ -118,7 +118,7 @@ export class MirrorAdmin {
     if (pattern !== undefined) checkType('mirrors.promote', { topics: pattern }, 'string')
     const callOptions = signal === undefined ? {} : { signal }
     const deadline = deadlineOf(this.#cluster.ports.clock, options, Infinity)
-    const until = async (
+    const pollUntil = async (
       waitsFor: (mirror: MirrorStatus) => string | undefined,
       how: {
         readonly from: string | undefined
@@ -128,14 +128,14 @@ export class MirrorAdmin {
     ): Promise<MirrorStatus> => {
       for (;;) {
         const all = await this.#describe(this.#deadline(callOptions), how.findsTorn)
-        const mirror = narrowed(chosenMirror(all, how.from), pattern)
+        const mirror = filterTopics(selectMirror(all, how.from), pattern)
         const reason = waitsFor(mirror)
         if (reason === undefined) return mirror
         await this.#pause(reason, how.pauseMs, { deadline, options })
       }
     }
-    const first = { from: options.from, pauseMs: lookAgainMs }
-    const ready = await until(now ? () => undefined : readiness(), first)
+    const first = { from: options.from, pauseMs: readinessPollMs }
+    const ready = await pollUntil(now ? () => undefined : readiness(), first)
     const topics = pattern === undefined ? [] : ready.topics.map(({ name }) => name)
     const { sourceId } = ready
     await this.#alter({ sourceId, action: now ? 'promote-now' : 'promote', topics }, callOptions)
@@ -145,12 +145,14 @@ export class MirrorAdmin {
         ...mirror,
         topics: mirror.topics.filter(({ name }) => pattern === undefined || topics.includes(name)),
       })
-    const afterPromotion = { from: sourceId, pauseMs: promotedAgainMs }
-    await until(unfinished, afterPromotion)
+    const afterPromotion = { from: sourceId, pauseMs: promotionPollMs }
+    await pollUntil(unfinished, afterPromotion)
     // Polls again, because the next response may come from a broker that has not seen the promotion yet.
-    const promoted = await until(unfinished, { ...afterPromotion, findsTorn: true })
-    const own = promoted.topics.filter(({ name }) => pattern === undefined || topics.includes(name))
-    return promotionResult({ ...promoted, topics: own }, ready.problems)
+    const promoted = await pollUntil(unfinished, { ...afterPromotion, findsTorn: true })
+    const selected = promoted.topics.filter(
+      ({ name }) => pattern === undefined || topics.includes(name),
+    )
+    return promotionResult({ ...promoted, topics: selected }, ready.problems)
   }
 
   /**
@@ -160,7 +162,7 @@ export class MirrorAdmin {
   async restart(topics: string, choice: MirrorChoice = {}): Promise<readonly string[]> {
     checkType('mirrors.restart', { topics }, 'string')
     checkSelector('mirrors.restart', choice, ['from'])
-    const mirror = narrowed(await this.describe(choice), topics)
+    const mirror = filterTopics(await this.describe(choice), topics)
     const names = mirror.topics.map(({ name }) => name)
     return this.#alter({ sourceId: mirror.sourceId, action: 'restart', topics: names }, choice)
   }
@@ -174,7 +176,7 @@ export class MirrorAdmin {
     const { sourceId } = await this.describe(choice)
     // A mirror without topics is removed when it stops.
     await this.#alter({ sourceId, action: 'stop', topics: [] }, choice).catch(
-      unlessDoneBefore('RESOURCE_NOT_FOUND'),
+      ignoreIfAlreadyApplied('RESOURCE_NOT_FOUND'),
     )
   }
 
@@ -198,7 +200,7 @@ export class MirrorAdmin {
     { deadline, options }: { readonly deadline: Deadline; readonly options: PromoteOptions },
   ): Promise<void> {
     const { clock } = this.#cluster.ports
-    if (leftMs(clock, deadline) < ms)
+    if (remainingMs(clock, deadline) < ms)
       throw new SluiceError('TIMED_OUT', `The promotion is still waiting: ${reason}`)
     options.onWaiting?.(reason)
     await sleep(clock, ms, deadline.signal)
@@ -216,7 +218,7 @@ function checkType(owner: string, values: object, type: 'string' | 'boolean'): v
     throw new SluiceError('INVALID_ARGUMENT', `${name} of ${owner} must be a ${type}`)
 }
 
-function chosenMirror(all: readonly MirrorStatus[], from: string | undefined): MirrorStatus {
+function selectMirror(all: readonly MirrorStatus[], from: string | undefined): MirrorStatus {
   const named = all.filter(
     (one) => from === undefined || [one.sourceId, one.from, ...one.from.split(',')].includes(from),
   )
@@ -234,7 +236,7 @@ function chosenMirror(all: readonly MirrorStatus[], from: string | undefined): M
 }
 
 /** Restricts a mirror's status to the topics that match a pattern. */
-function narrowed(mirror: MirrorStatus, pattern: string | undefined): MirrorStatus {
+function filterTopics(mirror: MirrorStatus, pattern: string | undefined): MirrorStatus {
   if (pattern === undefined) return mirror
   const parsed = parseNames(pattern)
   if (!parsed.ok) throw new SluiceError(parsed.code, parsed.message)
@@ -254,7 +256,7 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
   return ({ topics, missing, phase, from }) => {
     const mirrored = partitionsOf(topics.filter((topic) => topic.phase === 'copying'))
     const ends = mirrored.map(({ sourceEndOffset }) => sourceEndOffset).join()
-    const isStill = ends === endsBefore
+    const isStable = ends === endsBefore
     endsBefore = ends
     const stopped = mirrored.find(({ state }) => state === 'stopped')
     if (stopped !== undefined || (phase === 'stopped' && mirrored.length > 0)) {
@@ -279,7 +281,7 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
     if (behind.length > 0) return `not all records of ${someOf(behind)} are mirrored yet.`
     const open = mirrored.filter((one) => one.openTransactionCount > 0).map(({ name }) => name)
     if (open.length > 0) return `transactions are open in ${someOf(open)}.`
-    return isStill ? undefined : 'the source may still be receiving writes.'
+    return isStable ? undefined : 'the source may still be receiving writes.'
   }
 }
 

@@ -9,11 +9,11 @@ import { type ClusterView } from './cluster-view.ts'
 /**
  * Younger records are not checked. Slightly late records are common, and a shorter retention than this is deliberate.
  */
-const oldMs = 60_000
+const ageMsMin = 60_000
 const lookupTimeoutMs = 2000
 
 /** Checks the timestamps of one producer's records. */
-export class OldRecords {
+export class RetentionWarner {
   readonly #cluster: ClusterView
   /** `retention.ms` of each topic that received old records. Undefined while the lookup is in flight. */
   readonly #retentionMs = new Map<string, number | undefined>()
@@ -24,8 +24,8 @@ export class OldRecords {
   }
 
   /** Called for each record before it is sent. */
-  saw(topic: string, timestampMs: number, wallMs: number): void {
-    if (wallMs - timestampMs < oldMs) return
+  observe(topic: string, timestampMs: number, wallMs: number): void {
+    if (wallMs - timestampMs < ageMsMin) return
     if (!this.#retentionMs.has(topic)) this.#lookUp(topic, timestampMs)
     else this.#warnIfExpired(topic, timestampMs, wallMs)
   }
@@ -54,8 +54,7 @@ export class OldRecords {
       ({ resources }) => resources[0]?.entries ?? [],
       () => [],
     )
-    const valueOf = (wanted: string): string =>
-      entries.find(({ key }) => key === wanted)?.value ?? ''
+    const valueOf = (name: string): string => entries.find(({ key }) => key === name)?.value ?? ''
     const deletes = valueOf('cleanup.policy').includes('delete')
     const retentionMs = deletes ? Number(valueOf('retention.ms')) : -1
     return retentionMs < 0 ? Infinity : retentionMs

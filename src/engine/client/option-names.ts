@@ -5,7 +5,7 @@
 import { nearestWord } from '../../core/config/nearest.ts'
 import { SluiceError } from './errors.ts'
 
-const namesHere: Readonly<Record<string, string>> = {
+const equivalents: Readonly<Record<string, string>> = {
   // Client options.
   brokers: "new Client({ bootstrap: 'host:7092' })",
   bootstrapBrokers: "new Client({ bootstrap: 'host:7092' })",
@@ -53,7 +53,7 @@ const namesHere: Readonly<Record<string, string>> = {
 }
 
 /** Options of other clients that have no equivalent, because the client or the group coordinator manages them. */
-const needless = [
+const unnecessary = [
   'maxInFlightRequests',
   'metadataMaxAge',
   'enforceRequestTimeout',
@@ -66,8 +66,8 @@ const needless = [
  * may include a value, as in `acks: -1`.
  */
 export function hintFor(name: string, known: readonly string[] = []): string | undefined {
-  if (Object.hasOwn(namesHere, name)) return `use ${namesHere[name]}`
-  if (needless.includes(name)) return 'remove it'
+  if (Object.hasOwn(equivalents, name)) return `use ${equivalents[name]}`
+  if (unnecessary.includes(name)) return 'remove it'
   const near = nearestWord(name, known)
   return near === undefined ? undefined : `did you mean ${near}?`
 }
@@ -83,7 +83,7 @@ export function checkIsObject(options: unknown, example: string): void {
  * `fromBeginning` would make the topic look empty.
  */
 export function rejectForeignOptions(options: object): void {
-  const foreign = Object.keys(options).find((name) => Object.hasOwn(namesHere, name))
+  const foreign = Object.keys(options).find((name) => Object.hasOwn(equivalents, name))
   if (foreign === undefined) return
   const message = `there is no option ${foreign}, ${hintFor(foreign)}`
   throw new SluiceError('INVALID_ARGUMENT', message)
@@ -101,7 +101,7 @@ export function checkNames(
 ): void {
   const name = Object.keys(options).find((each) => !known.includes(each))
   if (name === undefined) return
-  throw new SluiceError('INVALID_ARGUMENT', unknownName(owner, name, known, hints))
+  throw new SluiceError('INVALID_ARGUMENT', unknownOptionMessage(owner, name, known, hints))
 }
 
 /**
@@ -131,13 +131,13 @@ export function checkFields(owner: string, fields: object, known: readonly strin
 }
 
 /** The message that `owner` has no such option, with a hint at what to use instead. */
-export function unknownName(
+export function unknownOptionMessage(
   owner: string,
   name: string,
   known: readonly string[],
   hints: Readonly<Record<string, string>>,
 ): string {
-  const own = Object.hasOwn(hints, name) ? hints[name] : undefined
-  const hint = own ?? hintFor(name, known) ?? `valid options: ${known.join(', ')}`
+  const specific = Object.hasOwn(hints, name) ? hints[name] : undefined
+  const hint = specific ?? hintFor(name, known) ?? `valid options: ${known.join(', ')}`
   return `${owner} has no option ${name}, ${hint}`
 }

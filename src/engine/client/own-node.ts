@@ -20,32 +20,32 @@ import {
 } from '../ports/transport.ts'
 
 /** The placeholder address of the local node. */
-export const ownAddress: Address = { host: 'this node', port: 0 }
+export const localAddress: Address = { host: 'this node', port: 0 }
 
 /** Reaches the node of `listen` in process, and other nodes through `transport`. */
-export function transportWithin(
+export function localTransport(
   listen: ListenOptions,
   { transport, clock }: { readonly transport: Transport; readonly clock: Clock },
 ): Transport {
-  const own = ownChannel(listen, clock)
+  const local = localChannel(listen, clock)
   return {
     probe: transport.probe,
     connect: (options) => {
-      if (options.host === ownAddress.host) return own
+      if (options.host === localAddress.host) return local
       const other = transport.connect({ ...options, listener: listen.endpoint.listener })
       return {
         ...other,
         request: async (api, request, how) => {
-          if (api === 'metadata') return own.request(api, request, how)
+          if (api === 'metadata') return local.request(api, request, how)
           if (writesToScheduled(listen, request)) {
             const message = `${scheduledTopic} accepts records only from the SDK, with deliverAtMs or delayMs`
             return reject('INVALID_TOPIC_EXCEPTION', message)
           }
           // The other broker sees this node as its caller, so the real caller's ACLs and quotas are applied here.
-          const passing: RequestHandler = {
+          const forwarder: RequestHandler = {
             handle: async (same, part) => other.request(same, part, how),
           }
-          const guarded = listen.guard?.(passing) ?? passing
+          const guarded = listen.guard?.(forwarder) ?? forwarder
           return guarded.handle(api, request, contextOf(listen, clock, how))
         },
         peer: () => other.peer(),
@@ -69,7 +69,7 @@ function isProduce(request: Apis[ApiName]['request']): request is Apis['produce'
   return 'acks' in request
 }
 
-function ownChannel(listen: ListenOptions, clock: Clock): Channel {
+function localChannel(listen: ListenOptions, clock: Clock): Channel {
   return {
     request: async <A extends ApiName>(
       api: A,
@@ -78,7 +78,7 @@ function ownChannel(listen: ListenOptions, clock: Clock): Channel {
     ): Promise<Outcome<Apis[A]['response']>> => {
       const outcome = await listen.handler.handle(api, request, contextOf(listen, clock, how))
       if (outcome.ok && isMetadata(outcome.value)) {
-        const brokers = outcome.value.brokers.map((broker) => seenFrom(listen, broker))
+        const brokers = outcome.value.brokers.map((broker) => withReachableEndpoint(listen, broker))
         return { ok: true, value: { ...outcome.value, brokers } }
       }
       return outcome
@@ -96,7 +96,7 @@ function contextOf(
   return {
     principal: ownNode,
     clientId: '',
-    peer: ownAddress.host,
+    peer: localAddress.host,
     ...caller,
     listener: endpoint.listener,
     deadlineAtMs: clock.nowMs() + timeoutMs,
@@ -109,12 +109,12 @@ function isMetadata(value: Apis[ApiName]['response']): value is MetadataResponse
 }
 
 /** Reduces a broker's endpoints to the one that this client should use. */
-function seenFrom(
+function withReachableEndpoint(
   { nodeId, endpoint }: ListenOptions,
   broker: BrokerDescription,
 ): BrokerDescription {
   const { listener } = endpoint
-  if (broker.id === nodeId) return { ...broker, endpoints: [{ listener, ...ownAddress }] }
+  if (broker.id === nodeId) return { ...broker, endpoints: [{ listener, ...localAddress }] }
   const same = findListener(broker.endpoints, listener)
   return same === undefined ? broker : { ...broker, endpoints: [same] }
 }

@@ -3,13 +3,13 @@
  * distinct message is logged once, at `warn`.
  */
 import { type Telemetry } from '../ports/telemetry.ts'
-import { unknownName } from './option-names.ts'
+import { unknownOptionMessage } from './option-names.ts'
 
 /** Option names may come from a program's input, so the number of remembered messages is limited. */
 const loggedCountMax = 100
 
 /** The warnings of one client. */
-export class PassedOver {
+export class IgnoredArguments {
   readonly #telemetry: Telemetry
   readonly #logged = new Set<string>()
 
@@ -33,6 +33,6 @@ export class PassedOver {
   ): void {
     for (const [name, value] of Object.entries(options))
       if (value !== undefined && !known.includes(name))
-        this.tell(`${name} is ignored: ${unknownName(owner, name, known, hints)}`)
+        this.tell(`${name} is ignored: ${unknownOptionMessage(owner, name, known, hints)}`)
   }
 }

@@ -5,12 +5,12 @@
 import { isRetriable, outcomeOf, type ErrorCode } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type PartitionQueue, type PendingBatch } from '../../core/client/partition-queue.ts'
-import { wantsMetadata } from '../../core/client/retry-policy.ts'
+import { needsMetadataRefresh } from '../../core/client/retry-policy.ts'
 import { readRecords } from '../../core/record/batch-reader.ts'
 import { faultOutcome, StorageFault, TransportFault } from '../ports/fault.ts'
 import { type Delivery } from './deliveries.ts'
 import { SluiceError } from './errors.ts'
-import { shownText } from './shown-record.ts'
+import { formatText } from './shown-record.ts'
 
 /** Why a produce attempt failed. */
 export interface SendFailure {
@@ -22,7 +22,7 @@ export interface SendFailure {
 }
 
 /** The failure of records that are still buffered when the producer closes. */
-export const closed: SendFailure = {
+export const closedFailure: SendFailure = {
   code: 'CLOSED',
   message: 'the producer was closed before the record was acknowledged',
   outcome: 'refused',
@@ -31,7 +31,7 @@ export const closed: SendFailure = {
 }
 
 /** The failure of records that follow a lost one. They may be in the log already, or arrive there later. */
-export const gap: SendFailure = {
+export const sequenceGapFailure: SendFailure = {
   code: 'OUT_OF_ORDER_SEQUENCE_NUMBER',
   message: 'an earlier record was lost',
   outcome: 'unknown',
@@ -60,7 +60,7 @@ const recordCodes: ReadonlySet<SendFailure['code']> = new Set<SendFailure['code'
  * Whether a single record may have caused the rejection. Scheduled records for different topics share batches, so for
  * them this includes an authorization failure.
  */
-export function mayBeOfRecord(queue: PartitionQueue<Delivery>, { code }: SendFailure): boolean {
+export function mayBeRecordError(queue: PartitionQueue<Delivery>, { code }: SendFailure): boolean {
   if (code === 'TOPIC_AUTHORIZATION_FAILED') return queue.topic === scheduledTopic
   return recordCodes.has(code)
 }
@@ -97,7 +97,7 @@ function recordName({ writer }: PendingBatch<Delivery>): string {
   const [record] = readRecords(writer.bytes, writer.start)
   const key = record?.key()
   if (key === undefined) return 'a record without a key'
-  return `the record with key ${shownText(key) ?? `of ${key.length} bytes`}`
+  return `the record with key ${formatText(key) ?? `of ${key.length} bytes`}`
 }
 
 /** Classifies an error response. */
@@ -107,7 +107,7 @@ export function failureOfCode(code: ErrorCode, message: string): SendFailure {
     message,
     outcome: outcomeOf(code),
     isRetriable: isRetriable(code),
-    isStale: wantsMetadata(code),
+    isStale: needsMetadataRefresh(code),
   }
 }
 

@@ -20,7 +20,7 @@ import {
   type PendingBatch,
   type Run,
 } from '../../core/client/partition-queue.ts'
-import { retryPauseMs } from '../../core/client/retry-policy.ts'
+import { retryBackoffMs } from '../../core/client/retry-policy.ts'
 import { type Timer } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/bell.ts'
@@ -28,25 +28,25 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { type Delivery, resolveRun } from './deliveries.ts'
-import { FramePacker } from './frame-packer.ts'
+import { FrameCompressor } from './frame-packer.ts'
 import { requestProducerId } from './producer-id.ts'
 import {
-  closed,
+  closedFailure,
   errorOf,
   type SendFailure,
   failureOf,
   failureOfCode,
-  gap,
-  mayBeOfRecord,
+  sequenceGapFailure,
+  mayBeRecordError,
   nameOf,
   sequenceCodes,
 } from './produce-failure.ts'
 import { type FullProducerOptions } from './records.ts'
-import { type WritingProducer } from './writing-producer.ts'
+import { type TransactionIdentity } from './writing-producer.ts'
 
 const frameBytesMax = 1_048_576
 /** Consecutive failures before a batch counts as corrupt. The first may have been corrupted in transit. */
-const corruptTriesMax = 3
+const corruptAttemptsMax = 3
 const framesInFlightMax = 5
 const sweepMs = 500
 const leaderlessPauseMs = 100
@@ -70,7 +70,7 @@ interface ProduceRequest {
  * `confirm` resolves.
  */
 export interface WriteGuard {
-  readonly isSure: () => boolean
+  readonly isConfirmed: () => boolean
   readonly confirm: (signal: AbortSignal) => Promise<void>
 }
 
@@ -84,7 +84,7 @@ export class ProduceSender {
   readonly #lifecycle: Lifecycle
   readonly #guard: WriteGuard | undefined
   #isConfirming = false
-  #writing: WritingProducer | undefined
+  #transaction: TransactionIdentity | undefined
   #hasSent = false
   /** The latest error message for a record of the current transaction. */
   #rejection: string | undefined
@@ -96,14 +96,14 @@ export class ProduceSender {
   /** Since when each topic has had records for a leaderless partition. */
   #leaderlessSinceMs = new Map<string, number>()
   #isStopped = false
-  #pressCount = 0
+  #flushCount = 0
   #isPumpDue = false
   #isRequestingId = false
-  readonly #packer: FramePacker
+  readonly #compressor: FrameCompressor
   #timer: { readonly atMs: number; readonly timer: Timer } | undefined
   #sweptAtMs = 0
-  #lostCount = 0
-  #lostFirst: SluiceError | undefined
+  #unawaitedFailureCount = 0
+  #firstUnawaitedFailure: SluiceError | undefined
 
   constructor(
     cluster: ClusterView,
@@ -114,7 +114,7 @@ export class ProduceSender {
     this.#options = options
     this.#lifecycle = lifecycle
     this.#guard = guard
-    this.#packer = new FramePacker(options.compression, cluster.ports.compressor)
+    this.#compressor = new FrameCompressor(options.compression, cluster.ports.compressor)
     this.accumulator = new Accumulator({
       batchBytesMax: options.batchBytesMax,
       bufferBytesMax: options.bufferBytesMax,
@@ -126,11 +126,11 @@ export class ProduceSender {
   }
 
   /** Assigns all further records to this transaction. All earlier records must be complete. */
-  beginTransaction(writing: WritingProducer): void {
-    this.#writing = writing
+  beginTransaction(transaction: TransactionIdentity): void {
+    this.#transaction = transaction
     this.#hasSent = false
     this.#rejection = undefined
-    this.accumulator.beginTransaction(writing)
+    this.accumulator.beginTransaction(transaction)
   }
 
   /** Whether records were sent since the transaction began. */
@@ -139,24 +139,24 @@ export class ProduceSender {
   }
 
   /** Disables lingering until the matching `endFlush`, because a caller is waiting for all records to be sent. */
-  press(): void {
-    this.#pressCount += 1
+  beginFlush(): void {
+    this.#flushCount += 1
     this.pump()
   }
 
   /** Undoes one `beginFlush`. */
-  unpress(): void {
-    this.#pressCount -= 1
+  endFlush(): void {
+    this.#flushCount -= 1
   }
 
   /** Sends everything that is ready. */
   pump(): void {
     const { accumulator } = this
     const nowMs = this.#cluster.ports.clock.nowMs()
-    accumulator.beginLook()
+    accumulator.beginDrain()
     if (accumulator.wantsProducerId && accumulator.unsettledCount > 0) this.#requestProducerId()
     for (const broker of accumulator.brokers()) this.#pumpBroker(broker, nowMs)
-    this.#arm(nowMs)
+    this.#armTimer(nowMs)
   }
 
   /** Like `pump`, but deferred to a microtask, so that records sent in the same turn share a batch. */
@@ -171,7 +171,7 @@ export class ProduceSender {
   }
 
   /** Applies a topic's leaders from the metadata cache. Returns true if the topic can be written to. */
-  takeMetadata(name: string): boolean {
+  applyMetadata(name: string): boolean {
     const topic = this.#cluster.cache.topic(name)
     if (topic?.id !== undefined && topic.partitions.length > 0) {
       this.#missingSinceMs.delete(name)
@@ -191,17 +191,17 @@ export class ProduceSender {
   }
 
   /** Returns and clears the failure of records that have no promise of their own, if there was one. */
-  takeLoss(): SluiceError | undefined {
-    const first = this.#lostFirst
+  takeUnawaitedFailure(): SluiceError | undefined {
+    const first = this.#firstUnawaitedFailure
     if (first === undefined) return undefined
-    const message = `${this.#lostCount} records were not acknowledged; the first: ${first.message}`
+    const message = `${this.#unawaitedFailureCount} records were not acknowledged; the first: ${first.message}`
     const error = new SluiceError(first.code, message, {
       outcome: first.outcome,
       isRetriable: first.isRetriable,
       cause: first,
     })
-    this.#lostFirst = undefined
-    this.#lostCount = 0
+    this.#firstUnawaitedFailure = undefined
+    this.#unawaitedFailureCount = 0
     return error
   }
 
@@ -210,13 +210,13 @@ export class ProduceSender {
     this.#isStopped = true
     this.#timer?.timer.cancel()
     for (const { queue, batch } of this.accumulator.removeOlder(Infinity)) {
-      this.#fail(queue, batch, errorOf(queue, batch, closed))
+      this.#fail(queue, batch, errorOf(queue, batch, closedFailure))
     }
     for (const { abort } of this.#requests) abort.abort()
   }
 
   #requestProducerId(): void {
-    if (this.#writing !== undefined) {
+    if (this.#transaction !== undefined) {
       this.#failTransaction()
       return
     }
@@ -246,10 +246,10 @@ export class ProduceSender {
   }
 
   #pumpBroker(broker: NodeId, nowMs: number): void {
-    if (this.#guard?.isSure() === false) this.#holdUntilConfirmed()
+    if (this.#guard?.isConfirmed() === false) this.#holdUntilConfirmed()
     if (this.#isConfirming) return
     for (;;) {
-      const frame = this.accumulator.drain(broker, nowMs, this.#pressCount > 0)
+      const frame = this.accumulator.drain(broker, nowMs, this.#flushCount > 0)
       if (frame === undefined) return
       this.#hasSent = true
       this.#lifecycle.spawn('deliver', async () => this.#deliver(frame))
@@ -271,12 +271,12 @@ export class ProduceSender {
     this.#requests.take(id)
     this.accumulator.finishFrame(frame)
     for (const [index, run] of frame.runs.entries()) {
-      if ('isStale' in outcome) this.#miss(run, outcome)
-      else if (!outcome.ok) this.#miss(run, failureOfCode(outcome.code, outcome.message))
-      else this.#hear(run, outcome.value.partitions[index])
+      if ('isStale' in outcome) this.#onFailure(run, outcome)
+      else if (!outcome.ok) this.#onFailure(run, failureOfCode(outcome.code, outcome.message))
+      else this.#onResponse(run, outcome.value.partitions[index])
     }
     for (const { queue, batch } of this.accumulator.takeLost())
-      this.#fail(queue, batch, errorOf(queue, batch, gap))
+      this.#fail(queue, batch, errorOf(queue, batch, sequenceGapFailure))
     this.pump()
     this.progressed.notify()
   }
@@ -296,9 +296,9 @@ export class ProduceSender {
     const partitions =
       this.#options.compression === 'none'
         ? frame.runs.map((run) => this.#entryOf(run, run.bytes))
-        : await this.#packer.pack(frame, (run, records) => this.#entryOf(run, records))
+        : await this.#compressor.compress(frame, (run, records) => this.#entryOf(run, records))
     const timeoutMs = Math.min(this.#options.requestTimeoutMs, this.#options.deliveryTimeoutMs)
-    const transactionalId = this.#writing?.transactionalId
+    const transactionalId = this.#transaction?.transactionalId
     const request = {
       acks: this.#options.acks,
       partitions,
@@ -315,53 +315,54 @@ export class ProduceSender {
     return { topicId: leader.topicId, partition, records }
   }
 
-  #hear(run: Run<Delivery>, response: PartitionProduced | undefined): void {
+  #onResponse(run: Run<Delivery>, response: PartitionProduced | undefined): void {
     if (response === undefined) {
-      this.#miss(
+      this.#onFailure(
         run,
         failureOfCode('UNKNOWN_SERVER_ERROR', 'the broker omitted a partition from its response'),
       )
     } else if (response.error !== undefined) {
-      this.#miss(run, failureOfCode(response.error.code, response.error.message))
+      this.#onFailure(run, failureOfCode(response.error.code, response.error.message))
     } else {
       this.accumulator.complete(run, 'taken')
       resolveRun(run, this.#options.acks === 0 ? undefined : response)
     }
   }
 
-  #miss(run: Run<Delivery>, failure: SendFailure): void {
+  #onFailure(run: Run<Delivery>, failure: SendFailure): void {
     const { clock, entropy } = this.#cluster.ports
     const nowMs = clock.nowMs()
     const first = present(run.batches[0], 'a run with a batch')
     this.#rejection = failure.message
-    const isProven = failure.code !== 'CORRUPT_MESSAGE' || run.queue.failureCount >= corruptTriesMax
-    const isOfRecord = mayBeOfRecord(run.queue, failure) && isProven
-    if (isOfRecord && !this.#isStopped) {
+    const isProven =
+      failure.code !== 'CORRUPT_MESSAGE' || run.queue.failureCount >= corruptAttemptsMax
+    const isRecordError = mayBeRecordError(run.queue, failure) && isProven
+    if (isRecordError && !this.#isStopped) {
       const isTooLarge = failure.code.endsWith('_TOO_LARGE')
       if (this.accumulator.splitRejected(run, { isTooLarge, nowMs })) return
     }
     if (failure.isStale) this.#cluster.refreshSoon()
-    const isLate = nowMs - first.createdAtMs >= this.#options.deliveryTimeoutMs
+    const isExpired = nowMs - first.createdAtMs >= this.#options.deliveryTimeoutMs
     const isOutOfOrder = this.#options.idempotent && sequenceCodes.has(failure.code)
-    const mayPass = (failure.isRetriable && !isOfRecord) || isOutOfOrder
-    if (mayPass && !isLate && !this.#isStopped) {
+    const canRetry = (failure.isRetriable && !isRecordError) || isOutOfOrder
+    if (canRetry && !isExpired && !this.#isStopped) {
       this.#noteFailure(run.queue, failure, nowMs)
       const pauseMs = Math.min(
-        retryPauseMs(run.queue.failureCount, entropy.random()),
+        retryBackoffMs(run.queue.failureCount, entropy.random()),
         failure.isStale ? stalePauseMsMax : Infinity,
       )
       const mayHaveHappened = failure.outcome === 'unknown'
       const atMs = nowMs + pauseMs
       if (isOutOfOrder) this.accumulator.outOfOrder(run, atMs)
-      else this.accumulator.restore(run, { atMs, mayHaveHappened })
+      else this.accumulator.reenqueue(run, { atMs, mayHaveHappened })
       return
     }
     this.accumulator.complete(run, 'given-up')
-    if (mayPass) this.#noteFailure(run.queue, failure, nowMs)
+    if (canRetry) this.#noteFailure(run.queue, failure, nowMs)
     for (const batch of run.batches) {
-      const isOutOfTime = mayPass && isLate
+      const isOutOfTime = canRetry && isExpired
       const error = isOutOfTime
-        ? this.#lateError(run.queue, batch, failure.outcome)
+        ? this.#timeoutError(run.queue, batch, failure.outcome)
         : errorOf(run.queue, batch, failure)
       this.#fail(run.queue, batch, error)
     }
@@ -385,8 +386,8 @@ export class ProduceSender {
     }
     const lostCount = batch.writer.recordCount - awaitedCount
     if (lostCount === 0) return
-    this.#lostCount += lostCount
-    this.#lostFirst ??= error
+    this.#unawaitedFailureCount += lostCount
+    this.#firstUnawaitedFailure ??= error
     this.#cluster.ports.telemetry.log('warn', 'records-not-acknowledged', {
       topic: queue.topic,
       partition: queue.partition,
@@ -408,7 +409,7 @@ export class ProduceSender {
   }
 
   /** Arms the only timer, which covers lingering, retry backoff, leaderless partitions and the timeout sweep. */
-  #arm(nowMs: number): void {
+  #armTimer(nowMs: number): void {
     const { accumulator } = this
     let atMs = accumulator.wakeAtMs
     if (accumulator.unsettledCount > 0) atMs = Math.min(atMs, this.#sweptAtMs + sweepMs)
@@ -431,10 +432,11 @@ export class ProduceSender {
     if (nowMs - this.#sweptAtMs < sweepMs) return
     this.#sweptAtMs = nowMs
     this.#noteLeaderless(nowMs)
-    this.#failLost()
-    const late = this.accumulator.removeOlder(nowMs - this.#options.deliveryTimeoutMs)
-    for (const { queue, batch } of late) this.#fail(queue, batch, this.#lateError(queue, batch))
-    if (late.length > 0) this.progressed.notify()
+    this.#failIfClusterLost()
+    const expired = this.accumulator.removeOlder(nowMs - this.#options.deliveryTimeoutMs)
+    for (const { queue, batch } of expired)
+      this.#fail(queue, batch, this.#timeoutError(queue, batch))
+    if (expired.length > 0) this.progressed.notify()
     for (const { frame, abort, sentAtMs } of this.#requests) {
       if (nowMs - sentAtMs < suspectAfterMs) continue
       this.#cluster.refreshSoon()
@@ -442,7 +444,7 @@ export class ProduceSender {
       const why = new SluiceError('BROKER_UNREACHABLE', `${broker} is not responding`)
       this.#cluster.waits.failed({ what: `sending to ${broker}`, why, sinceMs: sentAtMs })
       // The leader has changed and the old one is unresponsive, so its response would no longer count.
-      if (frame.runs.some((run) => this.#hasMoved(run.queue, frame.brokerId))) abort.abort()
+      if (frame.runs.some((run) => this.#hasLeaderChanged(run.queue, frame.brokerId))) abort.abort()
     }
   }
 
@@ -459,7 +461,7 @@ export class ProduceSender {
   }
 
   /** Fails all buffered records if the cluster is permanently gone. */
-  #failLost(): void {
+  #failIfClusterLost(): void {
     const { lost } = this.#cluster
     if (lost === undefined) return
     const failure = failureOfCode('INCONSISTENT_CLUSTER_ID', lost.message)
@@ -468,16 +470,16 @@ export class ProduceSender {
     this.progressed.notify()
   }
 
-  #hasMoved(queue: PartitionQueue<Delivery>, from: NodeId): boolean {
+  #hasLeaderChanged(queue: PartitionQueue<Delivery>, from: NodeId): boolean {
     const leader = this.#cluster.cache.leaderOf(queue.topic, queue.partition)?.leader
     return leader !== undefined && leader !== from
   }
 
   /** The error for an expired delivery timeout. `lastOutcome` is the outcome of an attempt that just ended. */
-  #lateError(
+  #timeoutError(
     queue: PartitionQueue<Delivery>,
     batch: PendingBatch<Delivery>,
-    lastTry: SendFailure['outcome'] = 'refused',
+    lastOutcome: SendFailure['outcome'] = 'refused',
   ): SluiceError {
     const last = this.#lastFailure.get(queue) ?? this.#cluster.waits.reason()
     const hint = `its partition has no leader: sluice topic describe ${queue.topic}`
@@ -486,7 +488,7 @@ export class ProduceSender {
     return new SluiceError(
       'TIMED_OUT',
       `a record for ${nameOf(queue)} was not acknowledged within ${limitMs} ms: ${because}`,
-      { outcome: batch.mayHaveHappened ? 'unknown' : lastTry, cause: last },
+      { outcome: batch.mayHaveHappened ? 'unknown' : lastOutcome, cause: last },
     )
   }
 }

@@ -1,6 +1,6 @@
 /** Obtains an idempotent producer's ID with InitProducerId. Tries every broker, and retries until one responds. */
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
-import { retryPauses } from '../../core/client/retry-policy.ts'
+import { retryBackoff } from '../../core/client/retry-policy.ts'
 import { type Address } from '../../core/client/address.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { sleep } from '../runtime/sleep.ts'
@@ -21,20 +21,20 @@ export async function requestProducerId(
   signal: AbortSignal,
 ): Promise<number | SluiceError | undefined> {
   const { clock, entropy } = cluster.ports
-  const backoff = new Backoff(retryPauses, entropy)
+  const backoff = new Backoff(retryBackoff, entropy)
   const sinceMs = clock.nowMs()
   while (!signal.aborted) {
-    let mayPass = false
+    let canRetry = false
     let last: SluiceError | undefined
     for (const address of cluster.candidates()) {
       const result = await sendOne(cluster, address, signal)
       if (typeof result === 'number') return result
       last = result
-      mayPass ||= result.isRetriable || result.outcome === 'unknown' || result.code === 'CANCELLED'
+      canRetry ||= result.isRetriable || result.outcome === 'unknown' || result.code === 'CANCELLED'
       if (result.code !== 'CANCELLED')
         cluster.waits.failed({ what: 'requesting a producer ID', why: result, sinceMs })
     }
-    if (last !== undefined && !mayPass) {
+    if (last !== undefined && !canRetry) {
       const sinks = [...topics].filter((name) => name !== scheduledTopic)
       return withMissingPermissions(cluster, last, { sinks }, signal)
     }

@@ -11,10 +11,15 @@ import { Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { type Delivery } from './deliveries.ts'
 import { copyOf, encodeRecord, iteratorOf, partitionFor } from './encode-record.ts'
-import { partlyDone, partiallyRejectedError, SluiceError, sluiceErrorOf } from './errors.ts'
+import {
+  partiallyAcceptedError,
+  partiallyRejectedError,
+  SluiceError,
+  sluiceErrorOf,
+} from './errors.ts'
 import { ScheduledRouter } from './later.ts'
-import { OldRecords } from './old-records.ts'
-import { RecordFields } from './record-fields.ts'
+import { RetentionWarner } from './old-records.ts'
+import { RecordFieldChecker } from './record-fields.ts'
 import { ProduceSender, type WriteGuard } from './produce-sender.ts'
 import {
   type CallOptions,
@@ -25,13 +30,13 @@ import {
   type ScheduledResult,
   type SendResult,
 } from './records.ts'
-import { type PutHost, RecordsOfCall } from './send-many.ts'
+import { type SendManyHost, SendManyCall } from './send-many.ts'
 import { handleOf, type TopicHandle } from './topic-handle.ts'
-import { TopicLines, type TopicLine } from './topic-lines.ts'
+import { ProducerTopics, type ProducerTopic } from './topic-lines.ts'
 import { Transactions, type Transaction } from './transaction.ts'
 import { WaitingCalls, type Progress, type WaitingCall } from './waiting-calls.ts'
-import { before, cancelled, deadlineOf } from './waiting.ts'
-import { afterIds, type AwaitedIds } from './schemas/writing.ts'
+import { withDeadline, cancelled, deadlineOf } from './waiting.ts'
+import { afterIds, type PendingIds } from './schemas/writing.ts'
 
 /** Maximum bytes that `sendMany` accepts in one event loop turn, so that the socket gets to run too. */
 const turnBytesMax = 1_048_576
@@ -40,15 +45,15 @@ const waitingSweepMs = 1000
 const closeStallMs = 10_000
 
 /** Options for producers that are created internally, rather than by `client.producer`. */
-export interface ProducerUse {
+export interface InternalProducerOptions {
   /** True for the inner producer that writes the successive transactions of a transactional producer. */
   readonly isForTransactions?: boolean
   readonly guard?: WriteGuard
 }
 
-let made: Delivery
-const keepDelivery = (resolve: Delivery['resolve'], reject: Delivery['reject']): void => {
-  made = { resolve, reject }
+let capturedDelivery: Delivery
+const captureDelivery = (resolve: Delivery['resolve'], reject: Delivery['reject']): void => {
+  capturedDelivery = { resolve, reject }
 }
 
 /**
@@ -70,29 +75,29 @@ export class Producer {
   readonly #transactions: Transactions | undefined
   readonly #lifecycle: Lifecycle
   readonly #sender: ProduceSender
-  readonly #lines: TopicLines
+  readonly #topics: ProducerTopics
   readonly #waiting: WaitingCalls
-  readonly #why = (): unknown => this.#cluster.waits.reason()
-  readonly #old: OldRecords
-  readonly #fields: RecordFields
+  readonly #waitReason = (): unknown => this.#cluster.waits.reason()
+  readonly #retentionWarner: RetentionWarner
+  readonly #fields: RecordFieldChecker
   readonly #scheduledRouter: ScheduledRouter
-  readonly #putHost: PutHost = {
+  readonly #sendManyHost: SendManyHost = {
     wallMs: () => this.#cluster.ports.clock.wallMs(),
     encode: (topic, record, wallMs) => this.#encode(topic, record, wallMs),
     append: (queues, input, partition) => this.#append(queues, input, partition, undefined),
-    spend: (bytes) => (this.#turnBytes += bytes),
+    countBytes: (bytes) => (this.#turnBytes += bytes),
     isTurnOver: () => this.#turnBytes >= turnBytesMax,
   }
   #turnBytes = 0
   #turnWallMs: number | undefined
   #isTurnDue = false
-  #firstLine = 0
+  #firstTopic = 0
   #closing: Promise<void> | undefined
 
   constructor(
     cluster: ClusterView,
     options: FullProducerOptions,
-    { isForTransactions = false, guard }: ProducerUse = {},
+    { isForTransactions = false, guard }: InternalProducerOptions = {},
   ) {
     this.#cluster = cluster
     this.#options = options
@@ -110,17 +115,17 @@ export class Producer {
     this.#waiting = new WaitingCalls(options)
     const lifecycle = new Lifecycle(cluster.ports.telemetry)
     this.#lifecycle = lifecycle
-    this.#old = new OldRecords(cluster)
-    this.#fields = new RecordFields(cluster.passedOver)
+    this.#retentionWarner = new RetentionWarner(cluster)
+    this.#fields = new RecordFieldChecker(cluster.passedOver)
     this.#sender = new ProduceSender(cluster, options, { lifecycle, ...(guard && { guard }) })
-    this.#lines = new TopicLines(cluster, {
+    this.#topics = new ProducerTopics(cluster, {
       sender: this.#sender,
       waiting: this.#waiting,
       lifecycle,
       timeoutMs: options.deliveryTimeoutMs,
       onKnown: this.#admit.bind(this),
     })
-    this.#scheduledRouter = new ScheduledRouter(cluster, this.#lines, options)
+    this.#scheduledRouter = new ScheduledRouter(cluster, this.#topics, options)
     this.#lifecycle.spawn('admit', async (signal) => this.#admitLoop(signal))
   }
 
@@ -170,17 +175,22 @@ export class Producer {
     options?: CallOptions,
   ): Promise<SendResult> {
     if (options?.signal?.aborted === true) return Promise.reject(cancelled('the send', 'refused'))
-    const sent = new Promise(keepDelivery)
-    const delivery = made
+    const sent = new Promise(captureDelivery)
+    const delivery = capturedDelivery
     try {
-      this.#enter(topic, record, delivery)
+      this.#accept(topic, record, delivery)
     } catch (cause) {
       delivery.reject(cause as SluiceError)
     }
     if (options?.signal === undefined && options?.timeoutMs === undefined) return sent
     const { clock } = this.#cluster.ports
     const deadline = deadlineOf(clock, options, this.#options.deliveryTimeoutMs)
-    return before(sent, deadline, { clock, what: 'the send', outcome: 'unknown', why: this.#why })
+    return withDeadline(sent, deadline, {
+      clock,
+      what: 'the send',
+      outcome: 'unknown',
+      why: this.#waitReason,
+    })
   }
 
   /**
@@ -198,44 +208,48 @@ export class Producer {
     options: CallOptions = {},
   ): Promise<void> {
     if (options.signal?.aborted === true) throw cancelled('sendMany', 'refused')
-    const loss = this.#sender.takeLoss()
-    if (loss !== undefined) throw loss
+    const failure = this.#sender.takeUnawaitedFailure()
+    if (failure !== undefined) throw failure
     this.#checkWritable()
-    const handle = this.#lines.schemas.bound(handleOf<K, V>(topic))
-    const line = this.#lines.of(handle.name)
-    const taken = new RecordsOfCall(this.#putHost, handle, iteratorOf(records))
-    const proceed = afterIds(handle.awaited, (queues) => taken.proceed(queues))
+    const handle = this.#topics.schemas.bind(handleOf<K, V>(topic))
+    const producerTopic = this.#topics.of(handle.name)
+    const manyCall = new SendManyCall(this.#sendManyHost, handle, iteratorOf(records))
+    const proceed = afterIds(handle.pendingIds, (queues) => manyCall.proceed(queues))
     try {
-      await this.#handOver(line, proceed, options)
+      await this.#submit(producerTopic, proceed, options)
     } catch (cause) {
-      if (taken.count === 0) throw cause
-      throw partlyDone(cause, taken.count)
+      if (manyCall.count === 0) throw cause
+      throw partiallyAcceptedError(cause, manyCall.count)
     }
-    if (taken.rejection === undefined) return
-    if (taken.count === 0) throw taken.rejection
-    throw partiallyRejectedError(taken.rejection, taken)
+    if (manyCall.rejection === undefined) return
+    if (manyCall.count === 0) throw manyCall.rejection
+    throw partiallyRejectedError(manyCall.rejection, manyCall)
   }
 
-  async #handOver(
-    line: TopicLine,
+  async #submit(
+    producerTopic: ProducerTopic,
     proceed: WaitingCall['proceed'],
     options: CallOptions,
   ): Promise<void> {
-    if (line.queues !== undefined && line.waiting.size === 0 && proceed(line.queues) === 'done') {
+    if (
+      producerTopic.queues !== undefined &&
+      producerTopic.waiting.size === 0 &&
+      proceed(producerTopic.queues) === 'done'
+    ) {
       return
     }
     const { clock } = this.#cluster.ports
     let call: WaitingCall | undefined
     const waiting = new Promise<void>((resolve, reject) => {
-      call = { proceed, done: resolve, fail: reject, bytes: 0, movedAtMs: clock.nowMs() }
-      this.#wait(line, call)
+      call = { proceed, done: resolve, fail: reject, bytes: 0, progressAtMs: clock.nowMs() }
+      this.#wait(producerTopic, call)
     })
     try {
       const deadline = deadlineOf(clock, options, Infinity)
-      const ending = { clock, what: 'sendMany', outcome: 'unknown', why: this.#why } as const
-      await before(waiting, deadline, ending)
+      const ending = { clock, what: 'sendMany', outcome: 'unknown', why: this.#waitReason } as const
+      await withDeadline(waiting, deadline, ending)
     } finally {
-      if (call !== undefined) this.#lines.leave(line, call)
+      if (call !== undefined) this.#topics.dequeue(producerTopic, call)
     }
   }
 
@@ -275,33 +289,36 @@ export class Producer {
     // Every record has succeeded or failed by then.
     const limitMs = this.#options.deliveryTimeoutMs + this.#options.requestTimeoutMs
     const deadline = deadlineOf(clock, options, limitMs)
-    const lines = [...this.#lines.all()].map((line) => ({ line, waiting: [...line.waiting] }))
-    let handedOverAtMs: number | undefined
-    const isOver = (): boolean => {
-      const isWaiting = lines.some(({ line, waiting }) =>
-        waiting.some((call) => line.waiting.has(call)),
+    const producerTopics = [...this.#topics.all()].map((producerTopic) => ({
+      line: producerTopic,
+      waiting: [...producerTopic.waiting],
+    }))
+    let acceptedAtMs: number | undefined
+    const isFlushed = (): boolean => {
+      const isWaiting = producerTopics.some(({ line: producerTopic, waiting }) =>
+        waiting.some((call) => producerTopic.waiting.has(call)),
       )
       if (isWaiting) return false
-      handedOverAtMs ??= clock.nowMs()
-      return !this.#sender.accumulator.hasIncompleteUntil(handedOverAtMs)
+      acceptedAtMs ??= clock.nowMs()
+      return !this.#sender.accumulator.hasIncompleteUntil(acceptedAtMs)
     }
-    const ending = { clock, what: 'the flush', outcome: 'unknown', why: this.#why } as const
+    const ending = { clock, what: 'the flush', outcome: 'unknown', why: this.#waitReason } as const
     const countLeft = (): number => this.#waiting.count + this.#sender.accumulator.unsettledCount
     let left = { count: countLeft(), atMs: clock.nowMs() }
     // With no time left, nothing more is sent, since no response could arrive.
     const hasTime = deadline.atMs > clock.nowMs()
-    if (hasTime) this.#sender.press()
+    if (hasTime) this.#sender.beginFlush()
     try {
-      while (!isOver()) {
+      while (!isFlushed()) {
         if (countLeft() !== left.count) left = { count: countLeft(), atMs: clock.nowMs() }
         const atMs = Math.min(deadline.atMs, left.atMs + stallMsMax)
-        await before(this.#sender.progressed.wait(), { ...deadline, atMs }, ending)
+        await withDeadline(this.#sender.progressed.wait(), { ...deadline, atMs }, ending)
       }
     } finally {
-      if (hasTime) this.#sender.unpress()
+      if (hasTime) this.#sender.endFlush()
     }
-    const loss = this.#sender.takeLoss()
-    if (loss !== undefined) throw loss
+    const failure = this.#sender.takeUnawaitedFailure()
+    if (failure !== undefined) throw failure
   }
 
   /**
@@ -331,34 +348,43 @@ export class Producer {
       failure = cause
     }
     const error = new SluiceError('CLOSED', 'the producer was closed before it accepted the record')
-    this.#lines.end(error)
+    this.#topics.end(error)
     this.#sender.stop()
-    await this.#old.idle()
+    await this.#retentionWarner.idle()
     await this.#lifecycle.close()
     if (failure !== undefined) throw sluiceErrorOf(failure, 'closing the producer')
   }
 
-  #enter<K, V>(
+  #accept<K, V>(
     topic: TopicHandle<K, V> | string,
     record: ProducerRecord<K, V>,
     delivery: Delivery,
   ): void {
     this.#checkWritable()
-    const handle = this.#lines.schemas.bound(handleOf<K, V>(topic))
+    const handle = this.#topics.schemas.bind(handleOf<K, V>(topic))
     const input = this.#encode(handle, record, this.#wallMs())
-    const line = this.#lines.of(handle.name)
-    const { awaited } = handle
-    if (line.queues !== undefined && line.waiting.size === 0 && awaited === undefined) {
-      if (this.#append(line.queues, input, record.partition, delivery)) return
+    const producerTopic = this.#topics.of(handle.name)
+    const { pendingIds } = handle
+    if (
+      producerTopic.queues !== undefined &&
+      producerTopic.waiting.size === 0 &&
+      pendingIds === undefined
+    ) {
+      if (this.#append(producerTopic.queues, input, record.partition, delivery)) return
     }
-    this.#acceptLater(line, input, { partition: record.partition, awaited }, delivery)
+    this.#acceptLater(
+      producerTopic,
+      input,
+      { partition: record.partition, awaited: pendingIds },
+      delivery,
+    )
   }
 
   #encode<K, V>(topic: TopicHandle<K, V>, record: ProducerRecord<K, V>, atMs: number): RecordInput {
     const added = this.#cluster.ports.diagnostics?.sending(topic.name, record)
     const input = encodeRecord(topic, record, atMs, added)
-    this.#fields.saw(record)
-    this.#old.saw(topic.name, input.timestampMs, atMs)
+    this.#fields.observe(record)
+    this.#retentionWarner.observe(topic.name, input.timestampMs, atMs)
     return input
   }
 
@@ -382,18 +408,24 @@ export class Producer {
    * allocates no closure per record.
    */
   #acceptLater(
-    line: TopicLine,
+    producerTopic: ProducerTopic,
     input: RecordInput,
-    how: { readonly partition: number | undefined; readonly awaited: AwaitedIds | undefined },
+    how: { readonly partition: number | undefined; readonly awaited: PendingIds | undefined },
     delivery: Delivery,
   ): void {
-    const own = copyOf(input)
+    const copy = copyOf(input)
     const append = (queues: TopicQueues<Delivery>): Progress =>
-      this.#append(queues, own, how.partition, delivery) ? 'done' : 'no-memory'
-    const proceed = afterIds(how.awaited, append, own)
-    const movedAtMs = this.#cluster.ports.clock.nowMs()
-    const { bytesMax: bytes } = own
-    this.#wait(line, { proceed, done: () => undefined, fail: delivery.reject, bytes, movedAtMs })
+      this.#append(queues, copy, how.partition, delivery) ? 'done' : 'no-memory'
+    const proceed = afterIds(how.awaited, append, copy)
+    const progressAtMs = this.#cluster.ports.clock.nowMs()
+    const { bytesMax: bytes } = copy
+    this.#wait(producerTopic, {
+      proceed,
+      done: () => undefined,
+      fail: delivery.reject,
+      bytes,
+      progressAtMs,
+    })
   }
 
   /**
@@ -429,8 +461,8 @@ export class Producer {
     return how !== 'full'
   }
 
-  #wait(line: TopicLine, call: WaitingCall): void {
-    this.#waiting.add(line.waiting, call, line.queues === undefined)
+  #wait(producerTopic: ProducerTopic, call: WaitingCall): void {
+    this.#waiting.add(producerTopic.waiting, call, producerTopic.queues === undefined)
     this.#admitSoon()
   }
 
@@ -449,21 +481,21 @@ export class Producer {
   #admit(): void {
     const nowMs = this.#cluster.ports.clock.nowMs()
     // Rotates the first topic, so that one topic does not take all the freed buffer space.
-    const lines = [...this.#lines.all()]
-    this.#firstLine += 1
-    for (let index = 0; index < lines.length; index++) {
-      const line = lines[(this.#firstLine + index) % lines.length]
-      if (line !== undefined) this.#admitLine(line, nowMs)
+    const producerTopics = [...this.#topics.all()]
+    this.#firstTopic += 1
+    for (let index = 0; index < producerTopics.length; index++) {
+      const producerTopic = producerTopics[(this.#firstTopic + index) % producerTopics.length]
+      if (producerTopic !== undefined) this.#admitTopic(producerTopic, nowMs)
     }
     this.#sender.pump()
   }
 
-  #admitLine(line: TopicLine, nowMs: number): void {
-    for (const call of line.waiting) {
-      if (line.queues === undefined) return
+  #admitTopic(producerTopic: ProducerTopic, nowMs: number): void {
+    for (const call of producerTopic.waiting) {
+      if (producerTopic.queues === undefined) return
       const bytesBefore = this.#turnBytes
-      const progress = this.#lines.proceed(line, call, line.queues)
-      if (this.#turnBytes !== bytesBefore) call.movedAtMs = nowMs
+      const progress = this.#topics.proceed(producerTopic, call, producerTopic.queues)
+      if (this.#turnBytes !== bytesBefore) call.progressAtMs = nowMs
       if (progress === 'turn-over') this.#admitSoon()
       if (progress !== 'done') return
     }
@@ -474,7 +506,7 @@ export class Producer {
     while (!signal.aborted) {
       await this.#sender.progressed.wait(this.#waiting.count > 0 ? { signal, timeout } : { signal })
       if (this.#waiting.count === 0) continue
-      this.#lines.failLate()
+      this.#topics.failExpired()
       this.#admit()
     }
   }

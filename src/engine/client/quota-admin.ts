@@ -4,7 +4,7 @@ import { type QuotaEntity, type QuotaKey } from '../../core/config/client-quotas
 import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
-import { throwItem } from './lost-answer.ts'
+import { throwItemError } from './lost-answer.ts'
 import { checkFields, checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf } from './waiting.ts'
@@ -46,8 +46,8 @@ export class QuotaAdmin {
   async list(options: CallOptions = {}): Promise<readonly OwnedQuotas[]> {
     const described = await this.#describe(options)
     return described.map(({ resource, entries }) => {
-      const own = entries.filter(({ source }) => source === resource.type)
-      const quotas = Object.fromEntries(own.map(({ key, value }) => [key, Number(value)]))
+      const configured = entries.filter(({ source }) => source === resource.type)
+      const quotas = Object.fromEntries(configured.map(({ key, value }) => [key, Number(value)]))
       return { ...ownerOf(resource), quotas }
     })
   }
@@ -74,7 +74,7 @@ export class QuotaAdmin {
     }))
     const request = { resources: [{ resource: entityOf(owner), changes }], validateOnly: false }
     const response = await requestAnyBroker(this.#cluster, 'alter-configs', request, { deadline })
-    throwItem(response.resources[0]?.error)
+    throwItemError(response.resources[0]?.error)
   }
 
   /** Implements `Admin.describeClientQuotas`. */

@@ -16,13 +16,13 @@ import {
   BatchIterator,
   type OpenedBatch,
   RecordBatch,
-  type RecordOwner,
+  type RecordTracker,
 } from './consumed-record.ts'
 import { SluiceError } from './errors.ts'
 import { Fetcher, type FetcherOptions } from './fetcher.ts'
 import { type Handles } from './topic-handle.ts'
 import { cancelled, handlerSliceMs } from './waiting.ts'
-import { ReadingSchemas } from './schemas/reading.ts'
+import { ConsumerSchemas } from './schemas/reading.ts'
 import { hasSchemas } from './schemas/schema-serde.ts'
 
 /** Limits on the size of a delivered batch, and on the wait for it. */
@@ -31,37 +31,37 @@ export interface BatchLimits {
   readonly waitMsMax?: number
   readonly signal?: AbortSignal
   /** The end offset of each partition. If absent, reading continues indefinitely. */
-  readonly ends?: Ends | undefined
+  readonly ends?: EndOffsets | undefined
 }
 
 /** The exclusive end offset for each reader. */
-export type Ends = ReadonlyMap<PartitionReader, Offset>
+export type EndOffsets = ReadonlyMap<PartitionReader, Offset>
 
 /** Collects records for one consumer. */
-export class Reading {
+export class FetchCollector {
   readonly fetcher: Fetcher
-  readonly schemas: ReadingSchemas
+  readonly schemas: ConsumerSchemas
   /** Yields to the event loop while the application works through records that are already fetched. */
   readonly turns: Turns
   readonly #cluster: ClusterView
   readonly #bufferBytesMax: number
-  readonly #isOver: () => boolean
+  readonly #isClosed: () => boolean
   readonly #confirmed: ((signal: AbortSignal | undefined) => Promise<unknown>) | undefined
   /** Returns the tracker of a partition's records. Undefined for a consumer without a group. */
-  readonly ownerOf: (reader: PartitionReader) => RecordOwner | undefined
+  readonly ownerOf: (reader: PartitionReader) => RecordTracker | undefined
   /** All readers, in round-robin order. */
-  #turns: readonly PartitionReader[] = []
-  #turn = 0
+  #readers: readonly PartitionReader[] = []
+  #nextReaderIndex = 0
   #failure: SluiceError | undefined
-  #resting: Promise<void> | undefined
+  #yielding: Promise<void> | undefined
 
   constructor(
     cluster: ClusterView,
     options: FetcherOptions,
     host: {
       /** True once the consumer is closed. */
-      readonly isOver: () => boolean
-      readonly ownerOf?: (reader: PartitionReader) => RecordOwner | undefined
+      readonly isClosed: () => boolean
+      readonly ownerOf?: (reader: PartitionReader) => RecordTracker | undefined
       /**
        * Resolves once the consumer has confirmed that it still owns its partitions, or has learned that it does not.
        */
@@ -70,23 +70,23 @@ export class Reading {
   ) {
     this.#cluster = cluster
     this.#bufferBytesMax = options.bufferBytesMax
-    this.#isOver = host.isOver
+    this.#isClosed = host.isClosed
     this.#confirmed = host.confirmed
     this.ownerOf = host.ownerOf ?? (() => undefined)
-    this.schemas = new ReadingSchemas(cluster)
+    this.schemas = new ConsumerSchemas(cluster)
     this.fetcher = new Fetcher(cluster, options)
     this.turns = new Turns(cluster.ports.clock, handlerSliceMs)
   }
 
   /** The readers of all current partitions. */
   get readers(): readonly PartitionReader[] {
-    return this.#turns
+    return this.#readers
   }
 
   /** Sets the readers to serve. The caller must also add them to, or remove them from, the fetcher. */
-  arrange(readers: readonly PartitionReader[]): void {
-    this.#turns = readers
-    this.#turn = 0
+  setReaders(readers: readonly PartitionReader[]): void {
+    this.#readers = readers
+    this.#nextReaderIndex = 0
   }
 
   /** Makes the pending read, or else the next one, reject with `error`. */
@@ -108,23 +108,23 @@ export class Reading {
    */
   async nextReader(
     signal: AbortSignal | undefined,
-    ends?: Ends,
+    ends?: EndOffsets,
   ): Promise<PartitionReader | undefined> {
     for (;;) {
       if (signal?.aborted === true) throw cancelled('reading', 'refused')
-      if (this.#isOver()) return undefined
+      if (this.#isClosed()) return undefined
       const failure = this.takeFailure()
       if (failure !== undefined) throw failure
-      for (let look = 0; look < this.#turns.length; look++) {
-        const reader = this.#turns[(this.#turn + look) % this.#turns.length]
+      for (let step = 0; step < this.#readers.length; step++) {
+        const reader = this.#readers[(this.#nextReaderIndex + step) % this.#readers.length]
         if (reader === undefined || reader.isPaused || reader.isHeld) continue
         if (reader.peek() === undefined || isAtEnd(reader, ends)) continue
-        this.#turn = (this.#turn + look + 1) % this.#turns.length
+        this.#nextReaderIndex = (this.#nextReaderIndex + step + 1) % this.#readers.length
         return reader
       }
-      if (ends !== undefined && this.#turns.every((reader) => isAtEnd(reader, ends)))
+      if (ends !== undefined && this.#readers.every((reader) => isAtEnd(reader, ends)))
         return undefined
-      await this.news(signal)
+      await this.waitForRecords(signal)
     }
   }
 
@@ -132,10 +132,13 @@ export class Reading {
    * Waits until records may be available or one of `others` is notified. Unlike background fetching, this keeps the
    * process alive.
    */
-  async news(signal: AbortSignal | undefined, others: readonly Notifier[] = []): Promise<void> {
-    const staying = keepAlive(this.#cluster.ports.clock)
+  async waitForRecords(
+    signal: AbortSignal | undefined,
+    others: readonly Notifier[] = [],
+  ): Promise<void> {
+    const keepAliveTimer = keepAlive(this.#cluster.ports.clock)
     await Notifier.any([this.fetcher.arrived, ...others], signal === undefined ? {} : { signal })
-    staying?.cancel()
+    keepAliveTimer?.cancel()
     this.turns.restart()
   }
 
@@ -143,23 +146,23 @@ export class Reading {
    * Yields to the event loop after the application has run for a while. An application that blocked or slept beyond its
    * session timeout may have lost its partitions, and finds that out here, before it gets another record.
    */
-  async rest(signal?: AbortSignal): Promise<void> {
+  async yieldToEventLoop(signal?: AbortSignal): Promise<void> {
     // Concurrent callers share one yield, and resume in arrival order.
-    this.#resting ??= this.#rest(signal)
-    await this.#resting
+    this.#yielding ??= this.#yieldAndConfirm(signal)
+    await this.#yielding
   }
 
   /** Whether `yieldToEventLoop` must be awaited before the next record is delivered. */
-  isRestDue(): boolean {
-    return this.#resting !== undefined || this.turns.isPauseDue()
+  isYieldDue(): boolean {
+    return this.#yielding !== undefined || this.turns.isPauseDue()
   }
 
-  async #rest(signal: AbortSignal | undefined): Promise<void> {
+  async #yieldAndConfirm(signal: AbortSignal | undefined): Promise<void> {
     try {
       await this.turns.pause()
       await this.#confirmed?.(signal)
     } finally {
-      this.#resting = undefined
+      this.#yielding = undefined
     }
   }
 
@@ -179,31 +182,31 @@ export class Reading {
   ): Promise<RecordBatch<K, V> | undefined> {
     const countMax = limits.recordCountMax ?? Infinity
     for (;;) {
-      if (this.isRestDue()) await this.rest(limits.signal)
+      if (this.isYieldDue()) await this.yieldToEventLoop(limits.signal)
       const reader = await this.nextReader(limits.signal, limits.ends)
       if (reader === undefined) return undefined
       await this.#fill(reader, limits)
       const { generation, position } = reader
-      const given = handles.get(reader.topic)
-      if (position === undefined || given === undefined) continue
-      const opened = await this.#openSome(reader.ahead(countMax))
+      const handle = handles.get(reader.topic)
+      if (position === undefined || handle === undefined) continue
+      const opened = await this.#openWithinLimit(reader.peekBatches(countMax))
       const last = opened.at(-1)?.stored
       if (last === undefined) continue
-      const topic = hasSchemas(given) ? await this.schemas.topicFor(given, opened) : given
+      const topic = hasSchemas(handle) ? await this.schemas.topicFor(handle, opened) : handle
       if (topic === undefined || reader.generation !== generation || reader.isPaused) continue
       // The consumer may have been stopped during one of the waits above.
-      if (limits.signal?.aborted === true || this.#isOver()) continue
+      if (limits.signal?.aborted === true || this.#isClosed()) continue
       const owner = this.ownerOf(reader)
       const source = { topic, partition: reader.partition, owner }
-      const whole = { from: position, to: last.nextOffset }
+      const fullRange = { from: position, to: last.nextOffset }
       // After compaction, the next record may be far beyond the position, so the limit is counted from that record.
       const first = Number.isFinite(countMax)
-        ? new BatchIterator(source, opened, whole).nextRecord()?.offset
+        ? new BatchIterator(source, opened, fullRange).nextRecord()?.offset
         : position
       const to = offset(Math.min((first ?? last.nextOffset) + countMax, last.nextOffset))
       reader.advance(to)
-      if (first !== undefined) owner?.batchHandedOver(position)
-      this.fetcher.reconsider()
+      if (first !== undefined) owner?.batchDelivered(position)
+      this.fetcher.replan()
       if (first !== undefined) return new RecordBatch(source, opened, { from: position, to })
     }
   }
@@ -220,22 +223,23 @@ export class Reading {
     const { clock } = this.#cluster.ports
     const { fetcher } = this
     await fetcher.arrived.until(
-      () => this.#isOver() || reader.bufferedOffsets() >= recordCountMax || fetcher.isAhead(),
+      () =>
+        this.#isClosed() || reader.bufferedOffsets() >= recordCountMax || fetcher.isPrefetchFull(),
       { ...(signal && { signal }), timeout: { clock, ms: waitMsMax } },
     )
   }
 
   /** Decompresses batches up to the consumer's buffer size, since 1 MiB of compressed data can expand to gigabytes. */
-  async #openSome(batches: readonly StoredBatch[]): Promise<readonly OpenedBatch[]> {
+  async #openWithinLimit(batches: readonly StoredBatch[]): Promise<readonly OpenedBatch[]> {
     if (batches.every((batch) => batch.compression === 'none')) {
-      return batches.map((stored) => ({ stored, plain: undefined }))
+      return batches.map((stored) => ({ stored, decompressed: undefined }))
     }
     const opened: OpenedBatch[] = []
     let inflatedBytes = 0
     for (const batch of batches) {
-      const part = await this.open(batch)
-      opened.push(part)
-      inflatedBytes += part.plain?.length ?? 0
+      const openedBatch = await this.open(batch)
+      opened.push(openedBatch)
+      inflatedBytes += openedBatch.decompressed?.length ?? 0
       if (inflatedBytes >= this.#bufferBytesMax) break
     }
     return opened
@@ -248,10 +252,13 @@ export async function openBatch(
   stored: StoredBatch,
 ): Promise<OpenedBatch> {
   const { bytes, at, length, compression } = stored
-  if (compression === 'none') return { stored, plain: undefined }
-  const packed = bytes.subarray(at + batchHeaderBytes, at + length)
+  if (compression === 'none') return { stored, decompressed: undefined }
+  const compressed = bytes.subarray(at + batchHeaderBytes, at + length)
   try {
-    return { stored, plain: await compressor.decompress(compression, packed, inflatedBytesMax) }
+    return {
+      stored,
+      decompressed: await compressor.decompress(compression, compressed, inflatedBytesMax),
+    }
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
     if (cause.code === 'no-codec')
@@ -263,6 +270,6 @@ export async function openBatch(
 }
 
 /** A partition that was added after the end offsets were looked up counts as finished. */
-function isAtEnd(reader: PartitionReader, ends: Ends | undefined): boolean {
+function isAtEnd(reader: PartitionReader, ends: EndOffsets | undefined): boolean {
   return ends !== undefined && (reader.position ?? -1) >= (ends.get(reader) ?? -1)
 }

@@ -3,7 +3,7 @@
  * producer's first record is checked in full. For later records, only `timestamp` and `headers` are checked.
  */
 import { hintFor } from './option-names.ts'
-import { type PassedOver } from './passed-over.ts'
+import { type IgnoredArguments } from './passed-over.ts'
 
 const known = ['key', 'value', 'headers', 'timestampMs', 'partition', 'deliverAtMs', 'delayMs']
 
@@ -15,31 +15,31 @@ const hints: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Checks the records of one producer. */
-export class RecordFields {
-  readonly #passedOver: PassedOver
+export class RecordFieldChecker {
+  readonly #ignored: IgnoredArguments
   #isFirst = true
   #sawTimestamp = false
 
-  constructor(passedOver: PassedOver) {
-    this.#passedOver = passedOver
+  constructor(ignored: IgnoredArguments) {
+    this.#ignored = ignored
   }
 
   /** Called for each record before it is sent. */
-  saw(record: { readonly headers?: unknown; readonly timestamp?: unknown }): void {
+  observe(record: { readonly headers?: unknown; readonly timestamp?: unknown }): void {
     const { headers, timestamp } = record
     // `false` is accepted as "no headers", because `isTraced && { trace }` evaluates to it.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
-      this.#passedOver.tell('headers of a record are ignored: they must be { name: value }')
+      this.#ignored.tell('headers of a record are ignored: they must be { name: value }')
     if (!this.#isFirst && (timestamp === undefined || this.#sawTimestamp)) return
     this.#isFirst = false
     this.#sawTimestamp = timestamp !== undefined
     // A consumed record that is forwarded has extra fields, which the application does not expect to have an effect.
-    const isSentOn = 'offset' in record && 'timestampMs' in record
-    if (isSentOn) return
+    const isForwarded = 'offset' in record && 'timestampMs' in record
+    if (isForwarded) return
     for (const [name, value] of Object.entries(record)) {
       if (value === undefined || known.includes(name)) continue
       const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
-      this.#passedOver.tell(`The field ${name} of a record is ignored, ${hint}`)
+      this.#ignored.tell(`The field ${name} of a record is ignored, ${hint}`)
     }
   }
 }

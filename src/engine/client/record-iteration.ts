@@ -5,29 +5,29 @@
  */
 import { offset } from '../../base/id.ts'
 import { type PartitionReader, type StoredBatch } from '../../core/client/partition-reader.ts'
-import { BatchIterator, type ConsumedRecord, type RecordOwner } from './consumed-record.ts'
+import { BatchIterator, type ConsumedRecord, type RecordTracker } from './consumed-record.ts'
 import { sluiceErrorOf } from './errors.ts'
-import { type Reading } from './reading.ts'
+import { type FetchCollector } from './reading.ts'
 import { type Handles } from './topic-handle.ts'
 import { hasSchemas } from './schemas/schema-serde.ts'
 
 /** The consumer functions that the iterator needs. */
-export interface IterationHost {
+export interface IteratorHost {
   readonly begin: () => Promise<void>
   /** Returns the next partition with records, or undefined if the consumer is closed. */
   readonly next: () => Promise<PartitionReader | undefined>
   readonly isOver: () => boolean
-  readonly reading: Reading
+  readonly reading: FetchCollector
   /**
    * Called once. `hasExited` is true if the application exited the loop, most likely while it was processing a record.
    */
-  readonly end: (how: { readonly isLeft: boolean }) => void
+  readonly end: (how: { readonly hasExited: boolean }) => void
 }
 
 /** Yields records one at a time. Within a batch, `next` only advances the cursor and wraps the record. */
-export class RecordIteration<K, V> implements AsyncIterableIterator<ConsumedRecord<K, V>> {
+export class RecordIterator<K, V> implements AsyncIterableIterator<ConsumedRecord<K, V>> {
   readonly #handles: Handles<K, V>
-  readonly #host: IterationHost
+  readonly #host: IteratorHost
   #hasBegun = false
   #hasEnded = false
   /** Set while a call of `next` is waiting. Later calls queue behind it. */
@@ -38,11 +38,11 @@ export class RecordIteration<K, V> implements AsyncIterableIterator<ConsumedReco
         readonly generation: number
         readonly records: BatchIterator<K, V>
         readonly stored: StoredBatch
-        readonly owner: RecordOwner | undefined
+        readonly owner: RecordTracker | undefined
       }
     | undefined
 
-  constructor(handles: Handles<K, V>, host: IterationHost) {
+  constructor(handles: Handles<K, V>, host: IteratorHost) {
     this.#handles = handles
     this.#host = host
   }
@@ -63,16 +63,16 @@ export class RecordIteration<K, V> implements AsyncIterableIterator<ConsumedReco
       this.#end()
       return Promise.reject(sluiceErrorOf(cause, 'reading'))
     }
-    const next = this.#nextElsewhere()
-    const over = (): void => {
+    const next = this.#nextFromNewBatch()
+    const clearWaiting = (): void => {
       this.#waiting = undefined
     }
-    this.#waiting = next.then(over, over)
+    this.#waiting = next.then(clearWaiting, clearWaiting)
     return next
   }
 
   async return(): Promise<IteratorResult<ConsumedRecord<K, V>, undefined>> {
-    this.#end({ isLeft: true })
+    this.#end({ hasExited: true })
     return Promise.resolve({ done: true, value: undefined })
   }
 
@@ -87,33 +87,33 @@ export class RecordIteration<K, V> implements AsyncIterableIterator<ConsumedReco
     const record = records.nextRecord()
     if (record !== undefined) {
       reader.advance(offset(record.offset + 1))
-      owner?.handedOver(record.offset)
+      owner?.delivered(record.offset)
       return record
     }
     this.#current = undefined
     reader.advance(stored.nextOffset)
-    this.#host.reading.fetcher.reconsider()
+    this.#host.reading.fetcher.replan()
     return undefined
   }
 
-  async #nextElsewhere(): Promise<IteratorResult<ConsumedRecord<K, V>, undefined>> {
+  async #nextFromNewBatch(): Promise<IteratorResult<ConsumedRecord<K, V>, undefined>> {
     try {
-      const { reading } = this.#host
-      if (reading.isRestDue()) await reading.rest()
+      const { reading: collector } = this.#host
+      if (collector.isYieldDue()) await collector.yieldToEventLoop()
       const next = this.#nextInBatch()
       if (next !== undefined) return { done: false, value: next }
       while (!this.#hasEnded) {
         if (!this.#hasBegun) await this.#begin()
-        if (this.#isLeft()) break
+        if (this.#hasExited()) break
         const reader = await this.#host.next()
-        if (reader === undefined || this.#isLeft()) break
+        if (reader === undefined || this.#hasExited()) break
         await this.#openNext(reader)
-        if (this.#isLeft()) break
+        if (this.#hasExited()) break
         const record = this.#nextInBatch()
         if (record !== undefined) return { done: false, value: record }
       }
     } catch (cause) {
-      if (!this.#isLeft()) {
+      if (!this.#hasExited()) {
         this.#end()
         throw sluiceErrorOf(cause, 'reading')
       }
@@ -125,32 +125,32 @@ export class RecordIteration<K, V> implements AsyncIterableIterator<ConsumedReco
   async #begin(): Promise<void> {
     await this.#host.begin()
     this.#hasBegun = true
-    if (this.#isLeft()) this.#host.end({ isLeft: true })
+    if (this.#hasExited()) this.#host.end({ hasExited: true })
   }
 
   /** True if the application exited the loop during an `await`, so that no more records may be taken. */
-  #isLeft(): boolean {
+  #hasExited(): boolean {
     return this.#hasEnded
   }
 
   async #openNext(reader: PartitionReader): Promise<void> {
     const { generation } = reader
     const stored = reader.peek()
-    const given = this.#handles.get(reader.topic)
-    if (stored === undefined || given === undefined) return
-    const part = await this.#host.reading.open(stored)
-    const topic = hasSchemas(given)
-      ? await this.#host.reading.schemas.topicFor(given, [part])
-      : given
+    const handle = this.#handles.get(reader.topic)
+    if (stored === undefined || handle === undefined) return
+    const opened = await this.#host.reading.open(stored)
+    const topic = hasSchemas(handle)
+      ? await this.#host.reading.schemas.topicFor(handle, [opened])
+      : handle
     const { position, partition } = reader
     if (topic === undefined || reader.generation !== generation || position === undefined) return
     const range = { from: position, to: stored.nextOffset }
     const owner = this.#host.reading.ownerOf(reader)
-    const records = new BatchIterator({ topic, partition, owner }, [part], range)
+    const records = new BatchIterator({ topic, partition, owner }, [opened], range)
     this.#current = { reader, generation, records, stored, owner }
   }
 
-  #end(how = { isLeft: false }): void {
+  #end(how = { hasExited: false }): void {
     if (this.#hasBegun && !this.#hasEnded) this.#host.end(how)
     this.#hasEnded = true
     this.#current = undefined

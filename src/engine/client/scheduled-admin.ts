@@ -23,7 +23,7 @@ import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { nameOf, type NamedTopic } from './topic-handle.ts'
 import { awaitTopic } from './topic-lookup.ts'
-import { deadlineOf, leftMs, type Deadline } from './waiting.ts'
+import { deadlineOf, remainingMs, type Deadline } from './waiting.ts'
 
 /** Counts of the scheduled records for one topic. */
 export interface ScheduledCounts {
@@ -75,15 +75,15 @@ const listedCountDefault = 100
  * await client.admin.scheduled.cancel(scheduleId)
  */
 export class ScheduledAdmin {
-  readonly #calls: ScheduledCalls
+  readonly #client: ScheduledClient
 
-  constructor(calls: ScheduledCalls) {
-    this.#calls = calls
+  constructor(client: ScheduledClient) {
+    this.#client = client
   }
 
   /** Returns the counts of pending and dead-lettered scheduled records per topic, sorted by name. */
   async counts(options: CallOptions = {}): Promise<readonly ScheduledCounts[]> {
-    const lists = await this.#calls.listAll({ isDead: false, countMax: 0 }, options)
+    const lists = await this.#client.listAll({ isDead: false, countMax: 0 }, options)
     const sums = new Map<string, ScheduledTopicCounts>()
     for (const { topic, waitingCount, deadCount } of lists.flatMap(({ topics }) => topics)) {
       const sum = sums.get(topic) ?? { waitingCount: 0, deadCount: 0 }
@@ -98,20 +98,20 @@ export class ScheduledAdmin {
 
   /** Lists the next `countMax` records due for a topic (default 100, maximum 1000). Requires read permission on it. */
   async list(
-    of: NamedTopic,
+    namedTopic: NamedTopic,
     options: CallOptions & { readonly countMax?: number } = {},
   ): Promise<readonly ScheduledRecord[]> {
     checkSelector('scheduled.list', options, ['countMax'])
-    const topic = nameOf(of)
+    const topic = nameOf(namedTopic)
     const { countMax = listedCountDefault } = options
     if (!Number.isInteger(countMax) || countMax < 0 || countMax > scheduledCountMax) {
       const message = `countMax must be an integer from 0 to ${scheduledCountMax}, not ${countMax}`
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
-    const lists = await this.#calls.listAll({ topic, isDead: false, countMax }, options)
-    const records = lists.flatMap(({ entries }, keptIn) =>
+    const lists = await this.#client.listAll({ topic, isDead: false, countMax }, options)
+    const records = lists.flatMap(({ entries }, scheduledPartition) =>
       entries.map(({ id, atMs, partition, principal, key, value, valueBytes }) => {
-        const scheduleId = scheduleIdOf(keptIn, id)
+        const scheduleId = scheduleIdOf(scheduledPartition, id)
         return {
           scheduleId,
           topic,
@@ -136,12 +136,12 @@ export class ScheduledAdmin {
    */
   async cancel(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
     checkSelector('scheduled.cancel', options, ['topic'])
-    const { doneCount, isSure } = await this.#calls.change(
+    const { doneCount, isCertain } = await this.#client.change(
       { action: 'cancel', sparesDoubtful: true },
       [scheduleId],
       options,
     )
-    if (doneCount > 0 || isSure) return doneCount > 0
+    if (doneCount > 0 || isCertain) return doneCount > 0
     const message = `the record ${scheduleId} is no longer scheduled, and a response was lost: either this call cancelled it, or it was delivered`
     throw new SluiceError('UNKNOWN_OUTCOME', message, { isRetriable: false })
   }
@@ -152,7 +152,7 @@ export class ScheduledAdmin {
    */
   async deliverNow(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
     checkSelector('scheduled.deliverNow', options, ['topic'])
-    const { doneCount } = await this.#calls.change(
+    const { doneCount } = await this.#client.change(
       { action: 'retry', sparesDoubtful: true },
       [scheduleId],
       options,
@@ -162,7 +162,7 @@ export class ScheduledAdmin {
 }
 
 /** The requests behind `admin.scheduled` and `admin.deadLetters`. */
-export class ScheduledCalls {
+export class ScheduledClient {
   readonly #cluster: ClusterView
   readonly #timeoutMs: number
 
@@ -177,8 +177,10 @@ export class ScheduledCalls {
     options: CallOptions,
   ): Promise<readonly Apis['list-scheduled']['response'][]> {
     const deadline = this.#deadline(options)
-    const lists = Array.from({ length: await this.partitionCount(options) }, async (_, keptIn) =>
-      this.#request('list-scheduled', { keptIn, request, deadline }),
+    const lists = Array.from(
+      { length: await this.partitionCount(options) },
+      async (_, scheduledPartition) =>
+        this.#request('list-scheduled', { scheduledPartition, request, deadline }),
     )
     return (await Promise.all(lists)).map(({ response }) => response)
   }
@@ -199,14 +201,15 @@ export class ScheduledCalls {
   /** Pages through a topic's dead-lettered records in one partition of `__scheduled`, oldest first. */
   async *deadPages(
     topic: string,
-    keptIn: number,
+    scheduledPartition: number,
     options: CallOptions,
   ): AsyncGenerator<readonly ScheduledEntry[]> {
     for (let after: ListScheduledRequest['after']; ;) {
       const request = { topic, isDead: true, countMax: scheduledCountMax, ...(after && { after }) }
       const deadline = this.#deadline(options)
-      const { entries } = (await this.#request('list-scheduled', { keptIn, request, deadline }))
-        .response
+      const { entries } = (
+        await this.#request('list-scheduled', { scheduledPartition, request, deadline })
+      ).response
       const last = entries.at(-1)
       if (last === undefined) return
       yield entries
@@ -219,53 +222,57 @@ export class ScheduledCalls {
     what: Pick<ChangeScheduledRequest, 'action' | 'sparesDoubtful'>,
     scheduleIds: readonly string[],
     options: ChangeOptions,
-  ): Promise<{ readonly doneCount: number; readonly isSure: boolean }> {
+  ): Promise<{ readonly doneCount: number; readonly isCertain: boolean }> {
     const byPartition = new Map<number, Offset[]>()
-    for (const { keptIn, id } of scheduleIds.map(parseScheduleId))
-      byPartition.set(keptIn, [...(byPartition.get(keptIn) ?? []), id])
+    for (const { scheduledPartition, id } of scheduleIds.map(parseScheduleId))
+      byPartition.set(scheduledPartition, [...(byPartition.get(scheduledPartition) ?? []), id])
     const only = options.topic === undefined ? {} : { topic: nameOf(options.topic) }
-    let [doneCount, isSure] = [0, true]
-    for (const [keptIn, ids] of byPartition) {
+    let [doneCount, isCertain] = [0, true]
+    for (const [scheduledPartition, ids] of byPartition) {
       while (ids.length > 0) {
         const request = { ...what, ids: ids.slice(0, scheduledCountMax), ...only }
         const deadline = this.#deadline(options)
-        const result = await this.#request('change-scheduled', { keptIn, request, deadline })
+        const result = await this.#request('change-scheduled', {
+          scheduledPartition,
+          request,
+          deadline,
+        })
         const { changes } = result.response
         const error = changes.find((change) => change.error !== undefined)?.error
         if (error?.code === 'UNKNOWN_OUTCOME')
           throw new SluiceError(error.code, error.message, { isRetriable: false })
         if (error !== undefined) throw errorOfRejection({ ok: false, ...error })
         doneCount += changes.filter(({ isDone }) => isDone).length
-        isSure &&= result.isSure
+        isCertain &&= result.isCertain
         ids.splice(0, Math.max(1, changes.length))
       }
     }
-    return { doneCount, isSure }
+    return { doneCount, isCertain }
   }
 
   async #request<A extends ScheduledApi>(
     api: A,
     call: {
-      readonly keptIn: number
+      readonly scheduledPartition: number
       readonly request: Omit<Apis[A]['request'], 'partition'>
       readonly deadline: Deadline
     },
-  ): Promise<{ readonly response: Apis[A]['response']; readonly isSure: boolean }> {
+  ): Promise<{ readonly response: Apis[A]['response']; readonly isCertain: boolean }> {
     const cluster = this.#cluster
-    const { keptIn, deadline } = call
-    const inquiry = { topic: scheduledTopic, partition: keptIn }
-    const tries = { isSure: true }
+    const { scheduledPartition, deadline } = call
+    const query = { topic: scheduledTopic, partition: scheduledPartition }
+    const attempts = { isSure: true }
     const attempt = async (): Promise<readonly Outcome<Apis[A]['response']>[]> => {
-      const outcomes = await requestLeaders(cluster, [inquiry], {
+      const outcomes = await requestLeaders(cluster, [query], {
         onFault: 'UNKNOWN_OUTCOME',
         send: async (leader) => {
-          const request = { ...call.request, partition: keptIn } as Apis[A]['request'] // restores the one omitted field
-          const timeoutMs = Math.min(attemptMs, leftMs(cluster.ports.clock, deadline))
+          const request = { ...call.request, partition: scheduledPartition } as Apis[A]['request'] // restores the one omitted field
+          const timeoutMs = Math.min(attemptMs, remainingMs(cluster.ports.clock, deadline))
           const how = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
           return { ok: true, value: [await cluster.request(leader, api, request, how)] }
         },
       })
-      tries.isSure &&= outcomes.every((each) => each.ok || outcomeOf(each.code) === 'refused')
+      attempts.isSure &&= outcomes.every((each) => each.ok || outcomeOf(each.code) === 'refused')
       return outcomes
     }
     cluster.use(scheduledTopic)
@@ -273,12 +280,16 @@ export class ScheduledCalls {
       const known = cluster.cache.topic(scheduledTopic)
       const { partitions } =
         known?.id === undefined ? await awaitTopic(cluster, scheduledTopic, deadline) : known
-      if (keptIn >= partitions.length) throw notAnId(`${keptIn}-…`)
-      const [response] = (await retryUntilDone(cluster, [inquiry], deadline, attempt)).values()
-      return { response: present(response, 'a response from the leader'), isSure: tries.isSure }
+      if (scheduledPartition >= partitions.length)
+        throw invalidScheduleId(`${scheduledPartition}-…`)
+      const [response] = (await retryUntilDone(cluster, [query], deadline, attempt)).values()
+      return {
+        response: present(response, 'a response from the leader'),
+        isCertain: attempts.isSure,
+      }
     } catch (cause) {
       const error = sluiceErrorOf(cause, 'querying scheduled records')
-      if (api === 'list-scheduled' || (tries.isSure && error.code !== 'CANCELLED')) throw error
+      if (api === 'list-scheduled' || (attempts.isSure && error.code !== 'CANCELLED')) throw error
       throw new SluiceError(error.code, error.message, { outcome: 'unknown', cause })
     } finally {
       cluster.release(scheduledTopic)
@@ -291,13 +302,16 @@ export class ScheduledCalls {
   }
 }
 
-function parseScheduleId(scheduleId: unknown): { readonly keptIn: number; readonly id: Offset } {
+function parseScheduleId(scheduleId: unknown): {
+  readonly scheduledPartition: number
+  readonly id: Offset
+} {
   const match = typeof scheduleId === 'string' ? /^(\d{1,4})-(\d{1,15})$/.exec(scheduleId) : null
-  if (match === null) throw notAnId(String(scheduleId))
-  return { keptIn: Number(match[1]), id: offset(Number(match[2])) }
+  if (match === null) throw invalidScheduleId(String(scheduleId))
+  return { scheduledPartition: Number(match[1]), id: offset(Number(match[2])) }
 }
 
-function notAnId(given: string): SluiceError {
+function invalidScheduleId(given: string): SluiceError {
   const message = `${given} is not a scheduleId of this cluster: send returns one, such as 2-1517, for a record with deliverAtMs or delayMs`
   return new SluiceError('INVALID_ARGUMENT', message)
 }

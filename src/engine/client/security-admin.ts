@@ -12,7 +12,7 @@ import { type Passwords } from '../ports/passwords.ts'
 import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
-import { throwItem, unlessDoneBefore } from './lost-answer.ts'
+import { throwItemError, ignoreIfAlreadyApplied } from './lost-answer.ts'
 import { checkFields, checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf } from './waiting.ts'
@@ -166,7 +166,7 @@ export class UserAdmin {
       .then((response) => {
         throwFirst(response.users)
       })
-      .catch(unlessDoneBefore('RESOURCE_NOT_FOUND'))
+      .catch(ignoreIfAlreadyApplied('RESOURCE_NOT_FOUND'))
   }
 }
 
@@ -182,5 +182,5 @@ export async function newCredential(
 }
 
 function throwFirst(results: readonly { readonly error?: ItemError }[]): void {
-  for (const { error } of results) throwItem(error)
+  for (const { error } of results) throwItemError(error)
 }

@@ -11,7 +11,7 @@ import { type TopicHandle } from './topic-handle.ts'
 import { type Progress } from './waiting-calls.ts'
 
 /** The producer functions that a call needs. They are created once per producer, so that V8 can inline them. */
-export interface PutHost {
+export interface SendManyHost {
   readonly wallMs: () => number
   readonly encode: <K, V>(
     topic: TopicHandle<K, V>,
@@ -25,7 +25,7 @@ export interface PutHost {
     partition: number | undefined,
   ) => boolean
   /** Counts bytes toward the limit of the current event loop turn. */
-  readonly spend: (bytes: number) => void
+  readonly countBytes: (bytes: number) => void
   readonly isTurnOver: () => boolean
 }
 
@@ -33,19 +33,23 @@ export interface PutHost {
 const rejectedBytes = 1024
 
 /** The records and progress of one `sendMany` call. */
-export class RecordsOfCall<K, V> {
+export class SendManyCall<K, V> {
   /** Number of accepted records. */
   count = 0
   rejectedCount = 0
   /** The error of the first rejected record. */
   rejection: SluiceError | undefined
-  readonly #host: PutHost
+  readonly #host: SendManyHost
   readonly #topic: TopicHandle<K, V>
   readonly #records: Iterator<ProducerRecord<K, V>>
   /** An encoded record that did not fit in the buffer. */
   #held: { readonly input: RecordInput; readonly partition: number | undefined } | undefined
 
-  constructor(host: PutHost, topic: TopicHandle<K, V>, records: Iterator<ProducerRecord<K, V>>) {
+  constructor(
+    host: SendManyHost,
+    topic: TopicHandle<K, V>,
+    records: Iterator<ProducerRecord<K, V>>,
+  ) {
     this.#host = host
     this.#topic = topic
     this.#records = records
@@ -66,7 +70,7 @@ export class RecordsOfCall<K, V> {
       try {
         const input = host.encode(this.#topic, next.value, wallMs)
         const { partition } = next.value
-        host.spend(input.bytesMax)
+        host.countBytes(input.bytesMax)
         if (!host.append(queues, input, partition)) {
           this.#held = { input, partition }
           return 'no-memory'
@@ -75,7 +79,7 @@ export class RecordsOfCall<K, V> {
       } catch (cause) {
         this.rejection ??= sluiceErrorOf(cause, 'sending')
         this.rejectedCount += 1
-        host.spend(rejectedBytes)
+        host.countBytes(rejectedBytes)
       }
     }
     return 'turn-over'

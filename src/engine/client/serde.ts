@@ -38,7 +38,7 @@ function present(bytes: Uint8Array | undefined): Uint8Array {
 }
 
 /** Encodes a string as UTF-8. Throws `SERIALIZATION_FAILED`, naming `what`, if it contains a lone surrogate. */
-export function bytesOfText(text: string, what: string): Uint8Array {
+export function checkedUtf8(text: string, what: string): Uint8Array {
   const bytes = utf8(text)
   // A lone surrogate encodes to three bytes, so a string with one byte per character needs no further check.
   if (bytes.length === text.length || isWholeText(text)) return bytes
@@ -47,10 +47,10 @@ export function bytesOfText(text: string, what: string): Uint8Array {
 
 const bytesSerde: Serde<Uint8Array> = { serialize: (value) => value, deserialize: present }
 
-const textOnly: Serde<string> = {
+const utf8Serde: Serde<string> = {
   serialize: (value) => {
     const given: unknown = value // untyped callers may pass anything
-    if (typeof given === 'string') return bytesOfText(given, 'the text')
+    if (typeof given === 'string') return checkedUtf8(given, 'the text')
     throw new SluiceError(
       'SERIALIZATION_FAILED',
       `serde.string requires a string, not a value of type ${typeof given}`,
@@ -58,10 +58,10 @@ const textOnly: Serde<string> = {
   },
   deserialize: (bytes) => decoding(() => textOf(present(bytes)), 'not UTF-8 text'),
 }
-const stringSerde = named('text', readsOnly(textOnly))
+const stringSerde = named('text', readsOnly(utf8Serde))
 
 function jsonSerde<T>(schema?: StandardSchema<T>): Serde<T> {
-  const made = named<T>('JSON', {
+  const created = named<T>('JSON', {
     serialize: (value) => utf8(checkedJsonText(value, schema)),
     deserialize: (bytes) => {
       const value = decoding(() => parseJson(present(bytes)), 'not JSON')
@@ -69,7 +69,7 @@ function jsonSerde<T>(schema?: StandardSchema<T>): Serde<T> {
       return schema === undefined ? (value as T) : checked(schema, value, 'DESERIALIZATION_FAILED')
     },
   })
-  return schema === undefined ? readsOnly(made) : made // a validator may modify its input
+  return schema === undefined ? readsOnly(created) : created // a validator may modify its input
 }
 
 /**
@@ -82,15 +82,15 @@ export function checkedJsonText<T>(value: T, schema: StandardSchema<T> | undefin
 }
 
 function nullableSerde<T>(inner: Serde<T>): Serde<T | undefined> {
-  const made: Serde<T | undefined> = {
+  const created: Serde<T | undefined> = {
     serialize: (value) => {
       const given: unknown = value // untyped callers and JSON types may pass null
       return given === undefined || given === null ? undefined : inner.serialize(value as T)
     },
     deserialize: (bytes) => (bytes === undefined ? undefined : inner.deserialize(bytes)),
   }
-  around(made, inner, nullableSerde)
-  return isReader(inner) ? readsOnly(made) : made
+  around(created, inner, nullableSerde)
+  return isReader(inner) ? readsOnly(created) : created
 }
 
 /** The basic serdes. `app/sdk/serde.ts` adds the schema registry serdes, and has the public documentation of each. */

@@ -13,7 +13,7 @@ export type Inspect = (value: unknown, options: unknown) => string
 const textLengthMax = 200
 
 /** Returns the bytes as a quoted string, truncated if long, or undefined if they are not valid UTF-8. */
-export function shownText(bytes: Uint8Array): string | undefined {
+export function formatText(bytes: Uint8Array): string | undefined {
   try {
     const text = textOf(bytes)
     return text.length <= textLengthMax
@@ -26,26 +26,26 @@ export function shownText(bytes: Uint8Array): string | undefined {
 }
 
 /** Formats fields as Node.js prints an instance of the class `name`. Each field has its own getter, which may throw. */
-export function shownObject(
+export function formatObject(
   name: string,
   fields: Readonly<Record<string, () => unknown>>,
   how: { readonly options: unknown; readonly inspect: Inspect },
 ): string {
-  const shown = Object.entries(fields).map(([key, read]) => [key, readable(read)])
-  return `${name} ${how.inspect(Object.fromEntries(shown), how.options)}`
+  const formatted = Object.entries(fields).map(([key, read]) => [key, readable(read)])
+  return `${name} ${how.inspect(Object.fromEntries(formatted), how.options)}`
 }
 
 function readable(read: () => unknown): unknown {
   try {
     const value = read()
-    const text = value instanceof Uint8Array ? shownText(value) : undefined
-    return text === undefined ? value : asIs(`bytes ${text}`)
+    const text = value instanceof Uint8Array ? formatText(value) : undefined
+    return text === undefined ? value : unquoted(`bytes ${text}`)
   } catch (cause) {
-    return asIs(`<${cause instanceof Error ? cause.message : String(cause)}>`)
+    return unquoted(`<${cause instanceof Error ? cause.message : String(cause)}>`)
   }
 }
 
 /** Wraps a string so that it is printed without quotes. */
-function asIs(text: string): unknown {
+function unquoted(text: string): unknown {
   return { [inspectSymbol]: () => text }
 }

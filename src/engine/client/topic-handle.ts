@@ -5,7 +5,7 @@
 import { type PartitionIndex, partitionIndex } from '../../base/id.ts'
 import { type Serde } from '../../base/serde.ts'
 import { SluiceError } from './errors.ts'
-import { bytesOfText, serde } from './serde.ts'
+import { checkedUtf8, serde } from './serde.ts'
 
 /** A topic name with serdes, created by `topic` or `client.topic`. It is stateless, and the topic need not exist yet. */
 export interface TopicHandle<K, V> {
@@ -46,7 +46,7 @@ export function topic<K = Uint8Array, V = Uint8Array | undefined>(
 const plainBytes: Serde<Uint8Array> = {
   serialize: (value) => {
     const given: unknown = value // the signature of `send` allows strings for a topic given by name
-    return typeof given === 'string' ? bytesOfText(given, 'the text') : value
+    return typeof given === 'string' ? checkedUtf8(given, 'the text') : value
   },
   deserialize: serde.bytes.deserialize,
 }

@@ -12,10 +12,10 @@ import { missingPermissions, withMissingPermissions } from './missing-rights.ts'
 import { type ProduceSender } from './produce-sender.ts'
 import { awaitTopic } from './topic-lookup.ts'
 import { type Progress, type WaitingCall, type WaitingCalls } from './waiting-calls.ts'
-import { WritingSchemas } from './schemas/writing.ts'
+import { ProducerSchemas } from './schemas/writing.ts'
 
 /** A topic that a producer writes to. */
-export interface TopicLine {
+export interface ProducerTopic {
   readonly name: string
   queues: TopicQueues<Delivery> | undefined
   isResolving: boolean
@@ -36,64 +36,69 @@ interface ProducerTopicsDeps {
 }
 
 /** The topics of one producer. */
-export class TopicLines {
+export class ProducerTopics {
   /** Calls also wait in their topic's queue for schema IDs. */
-  readonly schemas: WritingSchemas
+  readonly schemas: ProducerSchemas
   readonly #cluster: ClusterView
   readonly #deps: ProducerTopicsDeps
-  readonly #lines = new Map<string, TopicLine>()
+  readonly #topics = new Map<string, ProducerTopic>()
 
   constructor(cluster: ClusterView, deps: ProducerTopicsDeps) {
     this.#cluster = cluster
     this.#deps = deps
-    this.schemas = new WritingSchemas(cluster, deps)
+    this.schemas = new ProducerSchemas(cluster, deps)
     deps.lifecycle.spawn('follow-metadata', async (signal) => this.#followMetadata(signal))
   }
 
-  all(): Iterable<TopicLine> {
-    return this.#lines.values()
+  all(): Iterable<ProducerTopic> {
+    return this.#topics.values()
   }
 
   /** Returns a topic's state, and starts its lookup if necessary. */
-  of(name: string): TopicLine {
-    let line = this.#lines.get(name)
-    if (line === undefined) {
-      line = { name, queues: undefined, isResolving: false, waiting: new Set() }
-      this.#lines.set(name, line)
+  of(name: string): ProducerTopic {
+    let producerTopic = this.#topics.get(name)
+    if (producerTopic === undefined) {
+      producerTopic = { name, queues: undefined, isResolving: false, waiting: new Set() }
+      this.#topics.set(name, producerTopic)
       this.#cluster.use(name)
     }
-    if (line.queues === undefined && !line.isResolving) this.#startResolving(line)
-    return line
+    if (producerTopic.queues === undefined && !producerTopic.isResolving)
+      this.#startResolving(producerTopic)
+    return producerTopic
   }
 
   /** Removes a call from its wait queue. */
-  leave(line: TopicLine, call: WaitingCall): void {
+  dequeue(producerTopic: ProducerTopic, call: WaitingCall): void {
     const { waiting, sender } = this.#deps
     // A flush may be waiting for this call.
-    if (waiting.remove(line.waiting, call)) sender.progressed.notify()
+    if (waiting.remove(producerTopic.waiting, call)) sender.progressed.notify()
   }
 
   /** Lets a waiting call append as much as it can. A call that finishes or fails is removed from the queue. */
-  proceed(line: TopicLine, call: WaitingCall, queues: TopicQueues<Delivery>): Progress {
+  proceed(
+    producerTopic: ProducerTopic,
+    call: WaitingCall,
+    queues: TopicQueues<Delivery>,
+  ): Progress {
     try {
       const progress = call.proceed(queues)
       if (progress !== 'done') return progress
       call.done()
     } catch (cause) {
-      call.fail(sluiceErrorOf(cause, `sending to ${line.name}`))
+      call.fail(sluiceErrorOf(cause, `sending to ${producerTopic.name}`))
     }
-    this.leave(line, call)
+    this.dequeue(producerTopic, call)
     return 'done'
   }
 
   /** Fails calls that have made no progress for the whole delivery timeout. */
-  failLate(): void {
+  failExpired(): void {
     const limitMs = this.#deps.timeoutMs
-    const lateMs = this.#cluster.ports.clock.nowMs() - limitMs
-    for (const line of this.#lines.values()) {
-      for (const call of line.waiting) {
-        if (call.movedAtMs > lateMs) break
-        this.leave(line, call)
+    const expiredAtMs = this.#cluster.ports.clock.nowMs() - limitMs
+    for (const producerTopic of this.#topics.values()) {
+      for (const call of producerTopic.waiting) {
+        if (call.progressAtMs > expiredAtMs) break
+        this.dequeue(producerTopic, call)
         const cause = this.#cluster.waits.reason()
         const because = cause === undefined ? '' : `: ${cause.message}`
         const message = `no buffer space for records within ${limitMs} ms${because}`
@@ -104,47 +109,51 @@ export class TopicLines {
 
   /** Fails all waiting calls and releases all topics. */
   end(error: SluiceError): void {
-    for (const line of this.#lines.values()) {
-      this.#fail(line, error)
-      this.#forget(line)
+    for (const producerTopic of this.#topics.values()) {
+      this.#fail(producerTopic, error)
+      this.#forget(producerTopic)
     }
   }
 
-  #startResolving(line: TopicLine): void {
-    line.isResolving = true
+  #startResolving(producerTopic: ProducerTopic): void {
+    producerTopic.isResolving = true
     this.#deps.lifecycle.spawn('resolve-topic', async (signal) => {
       try {
-        await this.#resolve(line, signal)
+        await this.#resolve(producerTopic, signal)
       } catch (cause) {
-        const error = sluiceErrorOf(cause, `looking for topic ${line.name}`)
-        line.failure = { error, atMs: this.#cluster.ports.clock.nowMs() }
-        this.#fail(line, error)
-        this.#forget(line)
+        const error = sluiceErrorOf(cause, `looking for topic ${producerTopic.name}`)
+        producerTopic.failure = { error, atMs: this.#cluster.ports.clock.nowMs() }
+        this.#fail(producerTopic, error)
+        this.#forget(producerTopic)
       } finally {
-        line.isResolving = false
+        producerTopic.isResolving = false
       }
       this.#deps.onKnown()
     })
   }
 
-  async #resolve(line: TopicLine, signal: AbortSignal): Promise<void> {
+  async #resolve(producerTopic: ProducerTopic, signal: AbortSignal): Promise<void> {
     const { sender, timeoutMs } = this.#deps
     const deadline = { atMs: this.#cluster.ports.clock.nowMs() + timeoutMs, signal }
     try {
-      await awaitTopic(this.#cluster, line.name, deadline)
+      await awaitTopic(this.#cluster, producerTopic.name, deadline)
     } catch (cause) {
-      throw await this.#whyNotFound(line, cause, signal)
+      throw await this.#lookupError(producerTopic, cause, signal)
     }
-    sender.takeMetadata(line.name)
-    line.queues = sender.accumulator.topic(line.name)
+    sender.applyMetadata(producerTopic.name)
+    producerTopic.queues = sender.accumulator.topic(producerTopic.name)
   }
 
-  async #whyNotFound({ name }: TopicLine, cause: unknown, signal: AbortSignal): Promise<unknown> {
+  async #lookupError(
+    { name }: ProducerTopic,
+    cause: unknown,
+    signal: AbortSignal,
+  ): Promise<unknown> {
     if (name !== scheduledTopic)
       return withMissingPermissions(this.#cluster, cause, { sinks: [name] }, signal)
     // `__scheduled` is auto-created only for a caller that has write permission on some topic.
     if (!(cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION')) return cause
-    const sinks = [...this.#lines.keys()].filter((each) => each !== scheduledTopic)
+    const sinks = [...this.#topics.keys()].filter((each) => each !== scheduledTopic)
     return (await missingPermissions(this.#cluster, { sinks }, signal)) ?? cause
   }
 
@@ -152,23 +161,23 @@ export class TopicLines {
     const { sender } = this.#deps
     while (!signal.aborted) {
       await this.#cluster.learned.wait({ signal })
-      for (const line of this.#lines.values()) {
-        if (line.queues !== undefined) sender.takeMetadata(line.name)
+      for (const producerTopic of this.#topics.values()) {
+        if (producerTopic.queues !== undefined) sender.applyMetadata(producerTopic.name)
       }
       sender.pump()
     }
   }
 
   /** Releases the topic at most once, because other users of this client may hold references to it. */
-  #forget(line: TopicLine): void {
-    if (this.#lines.get(line.name) !== line) return
-    this.#lines.delete(line.name)
-    this.#cluster.release(line.name)
+  #forget(producerTopic: ProducerTopic): void {
+    if (this.#topics.get(producerTopic.name) !== producerTopic) return
+    this.#topics.delete(producerTopic.name)
+    this.#cluster.release(producerTopic.name)
   }
 
-  #fail(line: TopicLine, error: SluiceError): void {
-    for (const call of line.waiting) {
-      this.leave(line, call)
+  #fail(producerTopic: ProducerTopic, error: SluiceError): void {
+    for (const call of producerTopic.waiting) {
+      this.dequeue(producerTopic, call)
       call.fail(error)
     }
   }

@@ -61,20 +61,20 @@ export async function retryUnknownTopic<T>(
 }
 
 /** Error codes of calls that reached no broker. */
-const awayCodes: readonly string[] = ['BROKER_UNREACHABLE', 'TIMED_OUT']
+const unreachableCodes: readonly string[] = ['BROKER_UNREACHABLE', 'TIMED_OUT']
 
 /** Waits indefinitely for the first connection to the cluster, as during an outage. The client logs the wait. */
-export async function meetCluster(
+export async function awaitCluster(
   cluster: ClusterView,
   signal: AbortSignal | undefined,
-  isOver: () => boolean = () => false,
+  isStopped: () => boolean = () => false,
 ): Promise<void> {
-  while (cluster.cache.clusterId === undefined && !isOver()) {
+  while (cluster.cache.clusterId === undefined && !isStopped()) {
     try {
       await cluster.refreshUntilReached({ atMs: Infinity, ...(signal && { signal }) })
     } catch (cause) {
-      const isAway = cause instanceof SluiceError && awayCodes.includes(cause.code)
-      if (!isAway || cluster.isClosed) throw cause
+      const isUnreachable = cause instanceof SluiceError && unreachableCodes.includes(cause.code)
+      if (!isUnreachable || cluster.isClosed) throw cause
     }
   }
 }

@@ -8,7 +8,7 @@ import {
   type ListTransactionsRequest,
 } from '../../core/api/transactions.ts'
 import { requestAllBrokers, type ListOptions } from './ask-every-broker.ts'
-import { CoordinatorCalls } from './coordinator-calls.ts'
+import { CoordinatorClient } from './coordinator-calls.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { errorOfRejection } from './errors.ts'
 import { checkSelector } from './option-names.ts'
@@ -81,7 +81,7 @@ export class TransactionAdmin {
     request: Apis[A]['request'],
     options: CallOptions,
   ): Promise<Apis[A]['response']> {
-    const calls = new CoordinatorCalls(this.#cluster, { type: 'transaction', key })
+    const calls = new CoordinatorClient(this.#cluster, { type: 'transaction', key })
     const outcome = await calls.request(api, request, this.#deadline(options))
     if (!outcome.ok) throw errorOfRejection(outcome)
     return outcome.value

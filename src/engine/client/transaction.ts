@@ -24,7 +24,7 @@ import {
   TransactionalIdentity,
 } from './transactional-identity.ts'
 import { checkDeadline, deadlineOf, type Deadline } from './waiting.ts'
-import { type WritingProducer } from './writing-producer.ts'
+import { type TransactionIdentity } from './writing-producer.ts'
 
 /** A group consumer whose offsets a transaction can commit. */
 export interface OffsetSource {
@@ -63,7 +63,7 @@ export class Transaction {
   readonly #consumers = new Set<OffsetSource>()
   readonly #releases: (() => void)[] = []
   #isUsed = false
-  #over: SluiceError | undefined
+  #endError: SluiceError | undefined
 
   constructor(producer: TransactionWriter) {
     this.#producer = producer
@@ -161,26 +161,26 @@ export class Transaction {
   end(
     why = new SluiceError('CLOSED', 'the transaction has ended: await every call inside it'),
   ): void {
-    this.#over ??= why
+    this.#endError ??= why
   }
 
   #use(): void {
-    if (this.#over !== undefined) throw this.#over
+    if (this.#endError !== undefined) throw this.#endError
     this.#isUsed = true
   }
 }
 
 /** The inner producer, which writes one transaction after another. */
-interface Writing {
+interface InnerProducer {
   readonly writer: TransactionWriter
   /** Records written from now on belong to this transaction. */
-  readonly begin: (of: WritingProducer) => void
+  readonly begin: (of: TransactionIdentity) => void
   /** Whether records were sent since `begin`. */
   readonly hasSent: () => boolean
 }
 
 export interface TransactionsOptions extends IdentityOptions {
-  readonly newWriter: () => Writing
+  readonly newWriter: () => InnerProducer
 }
 
 /** The transactions of one producer. */
@@ -189,7 +189,7 @@ export class Transactions {
   readonly #options: TransactionsOptions
   readonly #identity: TransactionalIdentity
   /** Reused while transactions commit, which preserves its topic metadata and its buffers. */
-  #writing: Writing | undefined
+  #inner: InnerProducer | undefined
   #isRunning = false
   #isClosed = false
 
@@ -216,7 +216,10 @@ export class Transactions {
       const writing = await this.#identity
         .acquire(deadline)
         .catch(async (cause: unknown) =>
-          neverBegan(work, sluiceErrorOf(cause, `initializing the producer “${transactionalId}”`)),
+          failBeforeBegin(
+            work,
+            sluiceErrorOf(cause, `initializing the producer “${transactionalId}”`),
+          ),
         )
       return await this.#runOnce(writing, work, { call, deadline })
     } finally {
@@ -229,18 +232,18 @@ export class Transactions {
   async close(): Promise<void> {
     this.#isClosed = true
     if (this.#isRunning) return
-    const writing = this.#writing
-    this.#writing = undefined
+    const writing = this.#inner
+    this.#inner = undefined
     await writing?.writer.close({ timeoutMs: 0 }).catch(() => undefined)
   }
 
   async #runOnce<T>(
-    writing: WritingProducer,
+    writing: TransactionIdentity,
     work: (transaction: Transaction) => Promise<T>,
     { call, deadline }: { readonly call: CallOptions; readonly deadline: Deadline },
   ): Promise<T> {
-    this.#writing ??= this.#options.newWriter()
-    const { writer, begin, hasSent } = this.#writing
+    this.#inner ??= this.#options.newWriter()
+    const { writer, begin, hasSent } = this.#inner
     begin(writing)
     const transaction = new Transaction(writer)
     let offsets: readonly TransactionalOffsets[] | undefined
@@ -260,16 +263,19 @@ export class Transactions {
       return result
     } catch (cause) {
       const mayBeCommitted = isCommitRequested && this.#identity.mayHaveHappened()
-      this.#writing = undefined
+      this.#inner = undefined
       await writer.close({ timeoutMs: 0 }).catch(() => undefined) // nothing more may be written
-      const notAborted = transaction.isUsed ? await this.#abort(writing) : undefined
-      if (isEpochRejected(notAborted))
-        transaction.interruption = await this.#identity.recoverFrom(notAborted, this.#soon())
+      const abortError = transaction.isUsed ? await this.#abort(writing) : undefined
+      if (isEpochRejected(abortError))
+        transaction.interruption = await this.#identity.recoverFrom(
+          abortError,
+          this.#cleanupDeadline(),
+        )
       offsets ??= transaction.consumers().map((consumer) => consumer.forTransaction())
       for (const each of offsets) each.goBack()
-      if (notAborted === undefined) throw cause
-      const error = isSymptom(cause) ? (transaction.interruption ?? cause) : cause
-      throw mayBeCommitted ? maybeCommitted(error, what) : error
+      if (abortError === undefined) throw cause
+      const error = mayBeCausedByAbort(cause) ? (transaction.interruption ?? cause) : cause
+      throw mayBeCommitted ? uncertainCommitError(error, what) : error
     } finally {
       transaction.end()
       transaction.release()
@@ -280,10 +286,10 @@ export class Transactions {
    * Tries to abort, and returns the error if the coordinator did not confirm it. The transaction is then aborted when
    * the producer reinitializes or the transaction times out, unless it was already committed.
    */
-  async #abort(writing: WritingProducer): Promise<SluiceError | undefined> {
+  async #abort(writing: TransactionIdentity): Promise<SluiceError | undefined> {
     const { telemetry } = this.#cluster.ports
     try {
-      await this.#identity.end(writing, false, this.#soon())
+      await this.#identity.end(writing, false, this.#cleanupDeadline())
       return undefined
     } catch (cause) {
       telemetry.log('warn', 'transaction-not-aborted', {
@@ -295,13 +301,13 @@ export class Transactions {
   }
 
   /** A fresh deadline for cleanup requests, since the transaction's own deadline may have passed. */
-  #soon(): Deadline {
+  #cleanupDeadline(): Deadline {
     return deadlineOf(this.#cluster.ports.clock, {}, this.#options.transactionTimeoutMs)
   }
 }
 
 /** Whether an error may be just a symptom of the coordinator having ended the transaction. */
-function isSymptom(error: unknown): boolean {
+function mayBeCausedByAbort(error: unknown): boolean {
   const codes: readonly string[] = ['TIMED_OUT', 'TRANSACTION_ABORTABLE', 'INVALID_PRODUCER_EPOCH']
   return isEpochRejected(error) || (error instanceof SluiceError && codes.includes(error.code))
 }
@@ -310,7 +316,7 @@ function isSymptom(error: unknown): boolean {
  * Rejects with the reason why a transaction cannot begin. `work` still runs, up to its first use of the transaction,
  * because only it knows which consumers have to redeliver their records.
  */
-async function neverBegan(
+async function failBeforeBegin(
   work: (transaction: Transaction) => Promise<unknown>,
   why: SluiceError,
 ): Promise<never> {
@@ -334,7 +340,7 @@ async function neverBegan(
 /**
  * The error for a commit with an unknown outcome: the coordinator may have committed and only its response was lost.
  */
-function maybeCommitted(cause: unknown, what: string): SluiceError {
+function uncertainCommitError(cause: unknown, what: string): SluiceError {
   const { code, message, isRetriable } = sluiceErrorOf(cause, 'committing')
   const text = `${message.replace(/\.$/, '')}: ${what} may still be committed`
   return new SluiceError(code, text, { outcome: 'unknown', isRetriable, cause })

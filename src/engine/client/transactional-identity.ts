@@ -7,11 +7,11 @@
 import { type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type ProducerIdentity } from '../../core/api/producer-ids.ts'
 import { type ClusterView } from './cluster-view.ts'
-import { CoordinatorCalls } from './coordinator-calls.ts'
+import { CoordinatorClient } from './coordinator-calls.ts'
 import { errorOfRejection, SluiceError } from './errors.ts'
 import { withMissingPermissions } from './missing-rights.ts'
 import { type Deadline } from './waiting.ts'
-import { type WritingProducer } from './writing-producer.ts'
+import { type TransactionIdentity } from './writing-producer.ts'
 
 export interface IdentityOptions {
   readonly transactionalId: string
@@ -21,7 +21,7 @@ export interface IdentityOptions {
 export class TransactionalIdentity {
   readonly #cluster: ClusterView
   readonly #options: IdentityOptions
-  readonly #calls: CoordinatorCalls
+  readonly #coordinator: CoordinatorClient
   #incarnationId: string | undefined
   #current: ProducerIdentity | undefined
   /** The coordinator may have raised the epoch, or may still have a transaction open in it. */
@@ -32,11 +32,14 @@ export class TransactionalIdentity {
   constructor(cluster: ClusterView, { transactionalId, transactionTimeoutMs }: IdentityOptions) {
     this.#cluster = cluster
     this.#options = { transactionalId, transactionTimeoutMs }
-    this.#calls = new CoordinatorCalls(cluster, { type: 'transaction', key: transactionalId })
+    this.#coordinator = new CoordinatorClient(cluster, {
+      type: 'transaction',
+      key: transactionalId,
+    })
   }
 
   /** The identity for the next transaction. Rejects with `PRODUCER_FENCED` if a newer instance has the transactional ID. */
-  async acquire(deadline: Deadline): Promise<WritingProducer> {
+  async acquire(deadline: Deadline): Promise<TransactionIdentity> {
     const { transactionalId } = this.#options
     if (this.#fenced !== undefined) throw errorOfRejection(this.#fenced)
     if (this.#current !== undefined && !this.#isStale) return { transactionalId, ...this.#current }
@@ -50,15 +53,15 @@ export class TransactionalIdentity {
   }
 
   /** Commits or aborts the transaction, and takes the epoch of the next one. */
-  async end(writing: WritingProducer, isCommit: boolean, deadline: Deadline): Promise<void> {
+  async end(writing: TransactionIdentity, isCommit: boolean, deadline: Deadline): Promise<void> {
     this.#isStale = true
     const request = { ...writing, isCommit, raisesEpoch: true }
-    this.#adopt(await this.#calls.request('end-transaction', request, deadline))
+    this.#adopt(await this.#coordinator.request('end-transaction', request, deadline))
   }
 
   /** Whether an attempt of the last request got no response, and so may have been applied. */
   mayHaveHappened(): boolean {
-    return this.#calls.mayHaveHappened()
+    return this.#coordinator.mayHaveHappened()
   }
 
   /**
@@ -75,7 +78,11 @@ export class TransactionalIdentity {
     this.#incarnationId ??= this.#cluster.ports.entropy.uuid()
     const request = { ...this.#options, incarnationId: this.#incarnationId }
     const init = async (current?: ProducerIdentity): Promise<Outcome<ProducerIdentity>> =>
-      this.#calls.request('init-producer-id', { ...request, ...(current && { current }) }, deadline)
+      this.#coordinator.request(
+        'init-producer-id',
+        { ...request, ...(current && { current }) },
+        deadline,
+      )
     const current = this.#current
     const outcome = await init(current)
     if (current === undefined || outcome.ok || !isAbortOfOldCoordinator(outcome)) return outcome

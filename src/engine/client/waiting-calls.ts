@@ -18,21 +18,21 @@ export interface WaitingCall {
   /** Size of the record data copied for the call. */
   readonly bytes: number
   /** When the call last made progress, on the monotonic clock. */
-  movedAtMs: number
+  progressAtMs: number
 }
 
 /** Waiting calls may hold this multiple of `bufferBytesMax`. */
-const copiedShare = 4
+const bufferMultiple = 4
 /** Estimated memory of a call, excluding its record. */
-const callBytes = 200
+const callOverheadBytes = 200
 
 export class WaitingCalls {
-  readonly #bounds: { readonly waitingCountMax: number; readonly bufferBytesMax: number }
+  readonly #limits: { readonly waitingCountMax: number; readonly bufferBytesMax: number }
   #count = 0
   #bytes = 0
 
-  constructor(bounds: { readonly waitingCountMax: number; readonly bufferBytesMax: number }) {
-    this.#bounds = bounds
+  constructor(limits: { readonly waitingCountMax: number; readonly bufferBytesMax: number }) {
+    this.#limits = limits
   }
 
   get count(): number {
@@ -43,30 +43,30 @@ export class WaitingCalls {
    * Adds a call to a wait queue. Throws `BUFFER_FULL` if the byte or count limit is exceeded. The count limit does not
    * apply during a topic lookup, because the buffer is free then and all calls proceed at once.
    */
-  add(line: Set<WaitingCall>, call: WaitingCall, isLookup: boolean): void {
-    const { waitingCountMax, bufferBytesMax } = this.#bounds
-    const bytesMax = copiedShare * bufferBytesMax
-    const isTooLarge = this.#bytes > 0 && this.#bytes + call.bytes + callBytes > bytesMax
+  add(queue: Set<WaitingCall>, call: WaitingCall, isLookup: boolean): void {
+    const { waitingCountMax, bufferBytesMax } = this.#limits
+    const bytesMax = bufferMultiple * bufferBytesMax
+    const isTooLarge = this.#bytes > 0 && this.#bytes + call.bytes + callOverheadBytes > bytesMax
     const areTooMany = !isLookup && this.#count >= waitingCountMax
     if (areTooMany || isTooLarge) {
-      const bound = isTooLarge
+      const limit = isTooLarge
         ? `their limit is ${bytesMax} bytes (4 × bufferBytesMax)`
         : `waitingCountMax is ${waitingCountMax}`
       const advice =
         'await some sends before sending more, or use sendMany, which waits for buffer space'
-      const message = `${this.#count} calls are already waiting, and ${bound}: ${advice}`
+      const message = `${this.#count} calls are already waiting, and ${limit}: ${advice}`
       throw new SluiceError('BUFFER_FULL', message)
     }
-    line.add(call)
+    queue.add(call)
     this.#count += 1
-    this.#bytes += call.bytes + callBytes
+    this.#bytes += call.bytes + callOverheadBytes
   }
 
   /** Returns false if the call was already removed. */
-  remove(line: Set<WaitingCall>, call: WaitingCall): boolean {
-    if (!line.delete(call)) return false
+  remove(queue: Set<WaitingCall>, call: WaitingCall): boolean {
+    if (!queue.delete(call)) return false
     this.#count -= 1
-    this.#bytes -= call.bytes + callBytes
+    this.#bytes -= call.bytes + callOverheadBytes
     return true
   }
 }

@@ -23,23 +23,23 @@ export function deadlineOf(clock: Clock, options: CallOptions, defaultMs: number
 }
 
 /** A signal that aborts when either of two signals does. Call `release` when it is no longer needed. */
-export interface EitherSignal {
+export interface CombinedSignal {
   readonly signal: AbortSignal
   readonly release: () => void
 }
 
 /** Combines an internal signal with the caller's optional signal. */
-export function eitherOf(ours: AbortSignal, theirs: AbortSignal | undefined): EitherSignal {
+export function combineSignals(ours: AbortSignal, theirs: AbortSignal | undefined): CombinedSignal {
   if (theirs === undefined) return { signal: ours, release: () => undefined }
-  const either = new AbortController()
+  const combined = new AbortController()
   const abort = (): void => {
-    either.abort()
+    combined.abort()
   }
   if (ours.aborted || theirs.aborted) abort()
   onAbort(ours, abort)
   onAbort(theirs, abort)
   return {
-    signal: either.signal,
+    signal: combined.signal,
     release: () => {
       offAbort(ours, abort)
       offAbort(theirs, abort)
@@ -48,7 +48,7 @@ export function eitherOf(ours: AbortSignal, theirs: AbortSignal | undefined): Ei
 }
 
 /** Milliseconds left, at least `minMs`. */
-export function leftMs(clock: Clock, deadline: Deadline, minMs = 0): number {
+export function remainingMs(clock: Clock, deadline: Deadline, minMs = 0): number {
   return Math.max(minMs, deadline.atMs - clock.nowMs())
 }
 
@@ -66,7 +66,7 @@ export function checkDeadline(
  * Awaits `work`, but rejects at the deadline or on cancellation. The work itself continues. `outcome` is the outcome of
  * that error, and `why` is called at the deadline for the cause of the delay.
  */
-export async function before<T>(
+export async function withDeadline<T>(
   work: Promise<T>,
   deadline: Deadline,
   ending: {
@@ -88,7 +88,7 @@ export async function before<T>(
       reject(cancelled(what, outcome))
     }
     const timer = Number.isFinite(deadline.atMs)
-      ? clock.after(leftMs(clock, deadline), () => {
+      ? clock.after(remainingMs(clock, deadline), () => {
           finish()
           reject(timedOut(what, outcome, why?.()))
         })

@@ -7,14 +7,14 @@ import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { changelogTopic, type Topology } from '../../core/topology/topology.ts'
 import { subjectOf } from '../../core/schema/framing.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
-import { knownSchemas } from '../client/schemas/known-schemas.ts'
-import { type SchemaSides } from '../client/schemas/reading.ts'
-import { hasSchemas, type SchemaUse, useIn } from '../client/schemas/schema-serde.ts'
+import { schemaCacheOf } from '../client/schemas/known-schemas.ts'
+import { type KeyValueSerdes } from '../client/schemas/reading.ts'
+import { hasSchemas, type SchemaBinding, bindingOf } from '../client/schemas/schema-serde.ts'
 import { type Deadline } from '../client/waiting.ts'
 
 export interface AppSchemas {
   /** Returns the serdes of a source topic, given its name in the cluster. Undefined if they use no schemas. */
-  readonly ofSource: (topic: string) => SchemaSides | undefined
+  readonly ofSource: (topic: string) => KeyValueSerdes | undefined
   /**
    * Loads every schema version of the application's stores and internal topics, including those from newer processes.
    */
@@ -32,7 +32,7 @@ interface SchemasDeps {
 
 /** The key or value schema of a topic or store that the application writes. */
 interface WrittenSchema {
-  readonly use: SchemaUse<unknown>
+  readonly use: SchemaBinding<unknown>
   readonly subject: string
   /** True for an internal topic or changelog, whose schemas are always registered. */
   readonly isInternal: boolean
@@ -48,25 +48,25 @@ export function usesSchemas(topology: Topology): boolean {
 
 export async function registerSchemas(topology: Topology, deps: SchemasDeps): Promise<AppSchemas> {
   const { cluster, fullNameOf, deadline } = deps
-  const known = knownSchemas(cluster)
+  const known = schemaCacheOf(cluster)
   const written = writtenSchemas(topology, deps)
-  const ids = new Map<SchemaUse<unknown>, number>()
+  const ids = new Map<SchemaBinding<unknown>, number>()
   for (const { use, subject, isInternal } of written) {
     const id = await known.idOf(use.codec, {
       subject,
       registers: isInternal || use.registers,
       deadline,
     })
-    await known.learn(id, deadline)
+    await known.load(id, deadline)
     ids.set(use, ids.get(use) ?? id)
   }
   const loadInternalSchemas: AppSchemas['loadInternalSchemas'] = async (signal) => {
     const until = { atMs: cluster.ports.clock.nowMs() + loadMsMax, ...(signal && { signal }) }
     for (const { subject, isInternal } of written)
-      if (isInternal) await known.learnSubject(subject, until)
+      if (isInternal) await known.loadSubject(subject, until)
   }
   await loadInternalSchemas(deadline.signal)
-  const sources = new Map<string, SchemaSides>()
+  const sources = new Map<string, KeyValueSerdes>()
   for (const { role } of topology.nodes)
     if (role.type === 'source' && hasSchemas(role.serdes))
       sources.set(fullNameOf(role.topic), role.serdes)
@@ -76,7 +76,7 @@ export async function registerSchemas(topology: Topology, deps: SchemasDeps): Pr
   }
   try {
     const all = new Set(
-      topology.serdes().flatMap((pair) => sides.flatMap((side) => useIn(pair[side]) ?? [])),
+      topology.serdes().flatMap((pair) => sides.flatMap((side) => bindingOf(pair[side]) ?? [])),
     )
     for (const use of all)
       releases.push(use.hold({ clusterId: cluster.cache.clusterId, known, id: ids.get(use) }))
@@ -94,11 +94,11 @@ function writtenSchemas(
 ): readonly WrittenSchema[] {
   const of = (
     topic: string,
-    serdes: SchemaSides | undefined,
+    serdes: KeyValueSerdes | undefined,
     isInternal: boolean,
   ): readonly WrittenSchema[] =>
     sides.flatMap((side) => {
-      const use = serdes && useIn(serdes[side])
+      const use = serdes && bindingOf(serdes[side])
       if (use === undefined) return []
       return [
         {

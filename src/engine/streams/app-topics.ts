@@ -1,7 +1,7 @@
 /** Finds the internal topics of an application, for tools that do not have its topology. */
 import { idsOverlap, type KnownApplication, ownTopics } from '../../core/client/own-topics.ts'
 import { type ListOptions } from '../client/ask-every-broker.ts'
-import { CoordinatorCalls } from '../client/coordinator-calls.ts'
+import { CoordinatorClient } from '../client/coordinator-calls.ts'
 import { errorOfRejection } from '../client/errors.ts'
 import { type StreamsClient } from './streams-options.ts'
 
@@ -29,7 +29,7 @@ export async function findAppTopics(
 
 async function describe(client: StreamsClient, id: string): Promise<KnownApplication> {
   const cluster = client.connection()
-  const calls = new CoordinatorCalls(cluster, { type: 'group', key: id })
+  const calls = new CoordinatorClient(cluster, { type: 'group', key: id })
   const atMs = cluster.ports.clock.nowMs() + describeTimeoutMs
   const outcome = await calls.request('describe-groups', { groupIds: [id] }, { atMs })
   if (!outcome.ok) throw errorOfRejection(outcome)

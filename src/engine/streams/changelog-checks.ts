@@ -16,7 +16,7 @@ import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
 import { type Admin } from '../client/admin.ts'
 import { existingTopic } from '../client/ask-any-broker.ts'
-import { CoordinatorCalls } from '../client/coordinator-calls.ts'
+import { CoordinatorClient } from '../client/coordinator-calls.ts'
 import { readStableOffsets } from '../client/group/stable-offsets.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type TaskContext } from './task-host.ts'
@@ -64,7 +64,7 @@ export class ChangelogTopicCheck {
   static async load(inputs: readonly TaskTopic[], deps: PlanDeps): Promise<ChangelogTopicCheck> {
     const { cluster, applicationId } = deps
     const { signal = new AbortController().signal } = deps.deadline
-    const calls = new CoordinatorCalls(cluster, { type: 'group', key: applicationId })
+    const calls = new CoordinatorClient(cluster, { type: 'group', key: applicationId })
     const options = { clock: cluster.ports.clock, signal, isAwaited: () => false }
     const offsets = inputOffsetsOf(await readStableOffsets(calls, options), inputs)
     const isLegacyStore = hasLegacyProgress(offsets) ? await legacyStores(calls, deps) : () => false
@@ -90,7 +90,7 @@ export class ChangelogTopicCheck {
  * application's topics, so every changelog is required.
  */
 async function legacyStores(
-  calls: CoordinatorCalls,
+  calls: CoordinatorClient,
   { cluster, applicationId, deadline }: PlanDeps,
 ): Promise<(changelogName: string) => boolean> {
   if ((await existingTopic(cluster, `${applicationId}-tasks`, deadline)) === undefined)

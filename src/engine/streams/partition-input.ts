@@ -6,9 +6,9 @@ import { offset } from '../../base/id.ts'
 import { type PartitionReader, type StoredBatch } from '../../core/client/partition-reader.ts'
 import { type BytesRecord } from '../../core/topology/record.ts'
 import { BatchIterator, type ConsumedRecord } from '../client/consumed-record.ts'
-import { type Reading } from '../client/reading.ts'
+import { type FetchCollector } from '../client/reading.ts'
 import { type BytesTopic, topic } from '../client/topic-handle.ts'
-import { type SchemaSides } from '../client/schemas/reading.ts'
+import { type KeyValueSerdes } from '../client/schemas/reading.ts'
 
 type ConsumedBytes = ConsumedRecord<Uint8Array, Uint8Array | undefined>
 
@@ -21,14 +21,14 @@ interface OpenBatch {
 /** A partition reader with its current decoded batch. */
 export class PartitionInput {
   readonly reader: PartitionReader
-  readonly #reading: Reading
+  readonly #reading: FetchCollector
   readonly #topic: BytesTopic
-  readonly #schemas: SchemaSides | undefined
+  readonly #schemas: KeyValueSerdes | undefined
   #open: OpenBatch | undefined
   #next: ConsumedBytes | undefined
 
   /** With `schemas`, a batch is opened only after the schemas of its records have been loaded. */
-  constructor(reading: Reading, reader: PartitionReader, schemas?: SchemaSides) {
+  constructor(reading: FetchCollector, reader: PartitionReader, schemas?: KeyValueSerdes) {
     this.#schemas = schemas
     this.reader = reader
     this.#reading = reading
@@ -59,7 +59,7 @@ export class PartitionInput {
     if (this.#next === undefined) {
       this.#open = undefined
       this.reader.advance(open.stored.nextOffset)
-      this.#reading.fetcher.reconsider()
+      this.#reading.fetcher.replan()
     }
     return this.#next
   }
@@ -78,7 +78,7 @@ export class PartitionInput {
     const { generation, position } = reader
     if (this.#open !== undefined || stored === undefined || position === undefined) return
     const batch = await this.#reading.open(stored)
-    if (this.#schemas !== undefined && !(await this.#reading.schemas.learn(this.#schemas, [batch])))
+    if (this.#schemas !== undefined && !(await this.#reading.schemas.load(this.#schemas, [batch])))
       return
     if (reader.generation !== generation) return
     const source = { topic: this.#topic, partition: reader.partition }

@@ -1,13 +1,13 @@
 /** Reads partitions from their start to a given end offset. Used to load global tables. */
 import { partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
-import { type Reading } from '../client/reading.ts'
+import { type FetchCollector } from '../client/reading.ts'
 import { cancelled } from '../client/waiting.ts'
 import { type Clock } from '../ports/clock.ts'
 import { Turns } from '../runtime/turns.ts'
 import { PartitionInput } from './partition-input.ts'
 import { type FailedRecord } from './streams-options.ts'
-import { type SchemaSides } from '../client/schemas/reading.ts'
+import { type KeyValueSerdes } from '../client/schemas/reading.ts'
 
 const earliest = { type: 'earliest' } as const
 
@@ -16,13 +16,13 @@ export interface PartitionRead {
   readonly topic: string
   readonly partition: number
   readonly endOffset: number
-  readonly schemas?: SchemaSides | undefined
+  readonly schemas?: KeyValueSerdes | undefined
   readonly onRecord: (record: FailedRecord) => void
 }
 
 /** Resolves with the inputs once each has reached its end offset. Rejects if `signal` aborts. */
 export async function readToEnd(
-  reading: Reading,
+  reading: FetchCollector,
   partitions: readonly PartitionRead[],
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<readonly PartitionInput[]> {

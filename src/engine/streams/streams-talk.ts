@@ -11,10 +11,10 @@ import {
   type TopologySpec,
 } from '../../core/api/streams-groups.ts'
 import { changelogTopic, type Topology } from '../../core/topology/topology.ts'
-import { type CoordinatorCallOptions, type CoordinatorCalls } from '../client/coordinator-calls.ts'
+import { type CoordinatorCallOptions, type CoordinatorClient } from '../client/coordinator-calls.ts'
 import {
   type HeartbeatResult,
-  type MemberReport,
+  type HeartbeatFields,
   type MemberProtocol,
 } from '../client/group/membership.ts'
 import { type ReportedOffsets } from './store-positions.ts'
@@ -51,7 +51,7 @@ export interface ProcessOptions {
 }
 
 export class StreamsProtocol implements MemberProtocol {
-  readonly #calls: CoordinatorCalls
+  readonly #calls: CoordinatorClient
   readonly #listener: AssignmentListener
   readonly #options: ProcessOptions
   readonly #indexes: ReadonlyMap<string, number>
@@ -60,7 +60,7 @@ export class StreamsProtocol implements MemberProtocol {
   #reportedOffsets = ''
   #hasAssignment = false
 
-  constructor(calls: CoordinatorCalls, listener: AssignmentListener, options: ProcessOptions) {
+  constructor(calls: CoordinatorClient, listener: AssignmentListener, options: ProcessOptions) {
     this.#calls = calls
     this.#listener = listener
     this.#options = options
@@ -71,8 +71,8 @@ export class StreamsProtocol implements MemberProtocol {
     return JSON.stringify(this.#owned())
   }
 
-  async report(
-    report: MemberReport,
+  async heartbeat(
+    report: HeartbeatFields,
     { isFull, isOwnedNew }: { readonly isFull: boolean; readonly isOwnedNew: boolean },
     until: CoordinatorCallOptions,
   ): Promise<Outcome<HeartbeatResult>> {
@@ -89,7 +89,7 @@ export class StreamsProtocol implements MemberProtocol {
     if (!outcome.ok) return outcome
     this.#reportedOffsets = offsetsText
     const { assignment, statuses, recoveryLagMax, ...response } = outcome.value
-    const take = (): boolean => {
+    const apply = (): boolean => {
       this.#listener.onStatuses(statuses)
       // The coordinator may learn of newly created internal topics slightly later than this process.
       const isEarly =
@@ -97,7 +97,7 @@ export class StreamsProtocol implements MemberProtocol {
       if (assignment !== undefined && !isEarly) this.#applyAssignment(assignment, recoveryLagMax)
       return !isEarly
     }
-    return { ok: true, value: { ...response, take } }
+    return { ok: true, value: { ...response, apply } }
   }
 
   lost(rejection: Rejection): void {

@@ -15,7 +15,7 @@ import { type Topology } from '../../core/topology/topology.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { sluiceErrorOf } from '../client/errors.ts'
 import { Producer } from '../client/producer.ts'
-import { Reading } from '../client/reading.ts'
+import { FetchCollector } from '../client/reading.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
@@ -83,8 +83,8 @@ export class StreamThread {
   /** Set only with exactly-once. */
   readonly #transactions: TransactionalWriter | undefined
   readonly #turns: Turns
-  readonly #reading: Reading
-  readonly #restoring: Reading
+  readonly #reading: FetchCollector
+  readonly #restoring: FetchCollector
   readonly #group: TaskGroup
   readonly #tasks = new Map<number, StreamTask>()
   readonly #flushEachRecord = new Set<string>()
@@ -97,7 +97,7 @@ export class StreamThread {
   readonly #reportedWarmups = new Set<number>()
   readonly #queries: QueryChannel
   /** This reader and producer carry interactive queries between processes. */
-  readonly #queryReading: Reading
+  readonly #queryReading: FetchCollector
   readonly #queryProducer: Producer
   #globals: GlobalTables | undefined
   #seenLossCount = 0
@@ -158,12 +158,12 @@ export class StreamThread {
       )
       this.#collector = new RecordCollector(this.#atLeastOnceWriter, client.admin)
     }
-    const isOver = (): boolean => this.#lifecycle.isClosing
-    this.#reading = new Reading(cluster, consumerDefaults, { isOver })
+    const isClosed = (): boolean => this.#lifecycle.isClosing
+    this.#reading = new FetchCollector(cluster, consumerDefaults, { isClosed })
     const isolation = isExactlyOnce ? 'committed' : 'uncommitted'
-    this.#restoring = new Reading(cluster, { ...longPollOptions, isolation }, { isOver })
+    this.#restoring = new FetchCollector(cluster, { ...longPollOptions, isolation }, { isClosed })
     this.#standbys = new StandbyTasks(this.#lifecycle, this.#openRestorer.bind(this))
-    this.#queryReading = new Reading(cluster, longPollOptions, { isOver })
+    this.#queryReading = new FetchCollector(cluster, longPollOptions, { isClosed })
     this.#queryProducer = client.producer({ lingerMs: 0 })
     this.#queries = new QueryChannel({
       cluster,

@@ -13,9 +13,9 @@ import { type StreamsStatus, type TaskList } from '../../core/api/streams-groups
 import { heirsOf } from '../../core/coordinator/assignor/heirs.ts'
 import { type InputOffset } from '../../core/topology/offset-metadata.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
-import { CoordinatorCalls } from '../client/coordinator-calls.ts'
+import { CoordinatorClient } from '../client/coordinator-calls.ts'
 import { SluiceError } from '../client/errors.ts'
-import { type CommitDeps, Commits } from '../client/group/commits.ts'
+import { type CommitDeps, OffsetCommitter } from '../client/group/commits.ts'
 import { type GroupPartition } from '../client/group/group-partition.ts'
 import { ConsumerProtocol, type MemberHost } from '../client/group/consumer-talk.ts'
 import { Membership } from '../client/group/membership.ts'
@@ -76,9 +76,9 @@ export class TaskGroup implements AssignmentListener {
   readonly changed = new Notifier()
   readonly #cluster: ClusterView
   readonly #topic: TaskTopic
-  readonly #calls: CoordinatorCalls
+  readonly #calls: CoordinatorClient
   readonly #membership: Membership
-  readonly #commits: Commits
+  readonly #commits: OffsetCommitter
   readonly #deps: CommitDeps
   readonly #held = new Set<number>()
   readonly #listener: TaskGroupListener
@@ -96,7 +96,7 @@ export class TaskGroup implements AssignmentListener {
     this.#cluster = cluster
     this.#listener = listener
     this.#topic = tasksTopic
-    this.#calls = new CoordinatorCalls(cluster, { type: 'group', key: applicationId })
+    this.#calls = new CoordinatorClient(cluster, { type: 'group', key: applicationId })
     const consumer = { topicNames: [tasksTopic.fullName], assignor: undefined, rebalanceTimeoutMs }
     this.#membership = new Membership(
       cluster,
@@ -113,7 +113,7 @@ export class TaskGroup implements AssignmentListener {
       partitions: listener.partitions,
       timeoutMs: commitTimeoutMs,
     }
-    this.#commits = new Commits(this.#deps)
+    this.#commits = new OffsetCommitter(this.#deps)
   }
 
   /** The active tasks assigned to this member. Undefined until the first assignment. */
@@ -165,14 +165,14 @@ export class TaskGroup implements AssignmentListener {
     for (;;) {
       // Tasks that another member releases late arrive without an epoch change.
       const isNew = (): boolean => {
-        const claim = this.#membership.claim()
+        const claim = this.#membership.identity()
         return (
           claim !== undefined &&
           (claim.memberEpoch !== previous?.epoch || this.#assigned !== previous.assigned)
         )
       }
       if (!(await this.#membership.changed.until(isNew, { signal }))) return
-      const epoch = this.#membership.claim()?.memberEpoch ?? 0
+      const epoch = this.#membership.identity()?.memberEpoch ?? 0
       const members = await this.#members(signal)
       if (members === undefined) return
       const left = before.filter(({ memberId }) => !hasMember(members, memberId))
@@ -230,7 +230,7 @@ export class TaskGroup implements AssignmentListener {
 
   /** Sends a heartbeat promptly, to report the progress of the standby tasks. */
   reportSoon(): void {
-    this.#membership.reportSoon()
+    this.#membership.heartbeatSoon()
   }
 
   /** Keeps ownership of a task until `release`, even if the task is revoked. */
@@ -241,7 +241,7 @@ export class TaskGroup implements AssignmentListener {
   /** Releases a task, so that another member can run it. */
   release(task: number): void {
     this.#held.delete(task)
-    this.#membership.reportSoon()
+    this.#membership.heartbeatSoon()
   }
 
   /**
@@ -289,7 +289,7 @@ export class TaskGroup implements AssignmentListener {
     const timer = this.#cluster.ports.clock.after(confirmTimeoutMs, () => {
       timeout.abort()
     })
-    this.#membership.reportAll() // the coordinator responds to a full heartbeat without long polling
+    this.#membership.sendFullHeartbeat() // the coordinator responds to a full heartbeat without long polling
     await this.#membership.confirm(timeout.signal)
     timer.cancel()
     return !timeout.signal.aborted
@@ -298,12 +298,12 @@ export class TaskGroup implements AssignmentListener {
   /** Returns the positions of all partitions, for a transaction to commit together with the output records. */
   forTransaction(): TransactionalOffsets {
     // The records of a task that was lost in the meantime must not be committed without their offsets.
-    const isRobbed = this.#hasLostPartitions()
+    const hasLostWork = this.#hasLostPartitions()
     // If the transaction fails, all tasks restart, so no reader needs to be rewound.
     return new TransactionalOffsets({
       ...this.#deps,
-      isRobbed,
-      startAgain: () => undefined,
+      hasLostWork,
+      restartFromCommitted: () => undefined,
     })
   }
 

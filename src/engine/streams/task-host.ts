@@ -2,7 +2,7 @@
 import { streamsDefaults } from '../../core/config/client-defaults.ts'
 import { type Task } from '../../core/topology/task.ts'
 import { type Admin } from '../client/admin.ts'
-import { type Reading } from '../client/reading.ts'
+import { type FetchCollector } from '../client/reading.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { handleFailure } from './failures.ts'
@@ -23,9 +23,9 @@ export interface TaskContext {
   /** True with exactly-once. */
   readonly isTransactional: boolean
   /** Fetches input records. */
-  readonly reading: Reading
+  readonly reading: FetchCollector
   /** Fetches changelog records only. */
-  readonly restoring: Reading
+  readonly restoring: FetchCollector
   readonly collector: RecordCollector
   /** Undefined if the stores are in memory. */
   readonly stores: StateDirectory | undefined

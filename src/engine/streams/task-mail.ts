@@ -10,7 +10,7 @@ import { PartitionReader } from '../../core/client/partition-reader.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type Producer } from '../client/producer.ts'
-import { type Reading } from '../client/reading.ts'
+import { type FetchCollector } from '../client/reading.ts'
 import { topic } from '../client/topic-handle.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
@@ -45,7 +45,7 @@ interface PendingResponse {
 export interface QueryChannelDeps {
   readonly cluster: ClusterView
   readonly producer: Producer
-  readonly reading: Reading
+  readonly reading: FetchCollector
   readonly tasksTopic: TaskTopic
   readonly lifecycle: Lifecycle
   /** Serves a query for a task. Returns undefined if the task does not run here. */

@@ -119,7 +119,7 @@ export class QueueMember {
     const member = new ShareMember(cluster, group, [topic])
     const acknowledgements = new Map<number, readonly Acknowledgement[]>()
     cluster.use(topic)
-    await member.report(signal)
+    await member.heartbeat(signal)
     while (!signal.aborted) {
       const { id: topicId, partitions = [] } = cluster.cache.topic(topic) ?? {}
       const { leader } = partitions[this.#random.below(Math.max(1, partitions.length))] ?? {}

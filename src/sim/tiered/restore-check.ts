@@ -20,7 +20,7 @@ import { Backups, type TopicBackup } from '../../engine/backup/backups.ts'
 import { type NotRestored, topicDifferences } from '../../engine/backup/not-restored.ts'
 import { type RestoredTopic, restoreTopic } from '../../engine/backup/restore.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
-import { CoordinatorCalls } from '../../engine/client/coordinator-calls.ts'
+import { CoordinatorClient } from '../../engine/client/coordinator-calls.ts'
 import { ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { Bucket } from '../../engine/tiered/bucket.ts'
@@ -233,8 +233,8 @@ export class RestoreCheck {
     return records
   }
 
-  #coordinator(): CoordinatorCalls {
-    return new CoordinatorCalls(this.#client.connection(), { type: 'group', key: group })
+  #coordinator(): CoordinatorClient {
+    return new CoordinatorClient(this.#client.connection(), { type: 'group', key: group })
   }
 
   #deadline(): { readonly atMs: number } {

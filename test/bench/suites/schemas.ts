@@ -12,7 +12,7 @@ import {
   messageIn,
   protobufLibrary,
 } from '../../../src/edge/schema/protobuf-library.ts'
-import { useIn } from '../../../src/engine/client/schemas/schema-serde.ts'
+import { bindingOf } from '../../../src/engine/client/schemas/schema-serde.ts'
 import { type Row, type Suite } from '../row.ts'
 import { rowOf } from '../turns.ts'
 
@@ -65,7 +65,7 @@ export const schemas: Suite = async ({ isQuick }) => {
   const fits = new Ajv().compile(json)
   const compared = (name: string, own: Serde<Order>, alone: (value: Order) => unknown): Row => {
     // The serializer that a producer uses once the schema ID is known.
-    const { serialize } = present(useIn(own), 'its schema').bound(() => 7, [])
+    const { serialize } = present(bindingOf(own), 'its schema').bound(() => 7, [])
     const turn = () => ({ ours: nanosecondsOf(serialize), theirs: nanosecondsOf(alone) })
     turn()
     const pairs = Array.from({ length: isQuick ? 21 : 101 }, turn)

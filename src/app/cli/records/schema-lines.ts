@@ -45,7 +45,7 @@ export class SchemaLines {
 
   /** Whether `loadSchemas` must be called before `print`. */
   lacks({ key, value }: Sides): boolean {
-    return this.#records.lacks(key) || this.#records.lacks(value)
+    return this.#records.needsLookup(key) || this.#records.needsLookup(value)
   }
 
   async learn({ key, value }: Sides): Promise<void> {
@@ -58,8 +58,8 @@ export class SchemaLines {
   /** Returns undefined if neither the key nor the value can be decoded with a schema. */
   print(record: PrintableRecord): Uint8Array | undefined {
     const readable = {
-      key: this.#records.readKnown(record.key),
-      value: this.#records.readKnown(record.value),
+      key: this.#records.readCached(record.key),
+      value: this.#records.readCached(record.value),
     }
     if (readable.key === undefined && readable.value === undefined) return undefined
     const fields = Object.entries(jsonOf(record)).flatMap(([name, plain]) => {

@@ -7,13 +7,13 @@ import {
   type AlterShareOffsetsRequest,
   type AlterShareOffsetsResponse,
 } from '../../../core/api/share-groups.ts'
-import { type CoordinatorCalls } from '../coordinator-calls.ts'
+import { type CoordinatorClient } from '../coordinator-calls.ts'
 import { type Deadline } from '../waiting.ts'
 
 const attemptCountMax = 5
 
 export async function alterShareOffsets(
-  calls: CoordinatorCalls,
+  calls: CoordinatorClient,
   request: AlterShareOffsetsRequest,
   deadline: Deadline,
 ): Promise<Outcome<AlterShareOffsetsResponse>> {

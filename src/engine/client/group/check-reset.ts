@@ -5,12 +5,12 @@
  */
 import { nearestWord } from '../../../core/config/nearest.ts'
 import { SluiceError } from '../errors.ts'
-import { checkIsObject, unknownName } from '../option-names.ts'
-import { type PassedOver } from '../passed-over.ts'
+import { checkIsObject, unknownOptionMessage } from '../option-names.ts'
+import { type IgnoredArguments } from '../passed-over.ts'
 
 /** The options that narrow the scope of a reset. */
-const limits = ['topic', 'partitions', 'dryRun']
-const known = [...limits, 'signal', 'timeoutMs']
+const scopeOptions = ['topic', 'partitions', 'dryRun']
+const known = [...scopeOptions, 'signal', 'timeoutMs']
 const hints = { topics: 'did you mean topic?' }
 /** The fields that specify a reset target. If a target has several, the first in this list applies. */
 const targetFields = ['timestampMs', 'offset', 'shift']
@@ -19,18 +19,19 @@ const targetFields = ['timestampMs', 'offset', 'shift']
 export function checkReset(
   to: unknown,
   options: { readonly topic?: unknown; readonly partitions?: unknown },
-  passedOver: PassedOver,
+  ignored: IgnoredArguments,
 ): void {
   checkIsObject(options, "{ topic: 'orders' }")
-  const limit = namesIn(options).find((name) => !known.includes(name) && mayLimit(name))
-  if (limit !== undefined) reject(unknownName('resetOffsets', limit, known, hints))
+  const misspelled = namesIn(options).find((name) => !known.includes(name) && mayNarrowScope(name))
+  if (misspelled !== undefined)
+    reject(unknownOptionMessage('resetOffsets', misspelled, known, hints))
   if (options.partitions !== undefined && options.topic === undefined)
     reject('the option partitions needs topic')
-  if (!(typeof to === 'string' ? isWord(to, passedOver) : isObjectTarget(to, passedOver)))
+  if (!(typeof to === 'string' ? isNamedTarget(to, ignored) : isObjectTarget(to, ignored)))
     reject(
       "the reset target must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }, with an integer",
     )
-  passedOver.tellUnknown('resetOffsets', options, known)
+  ignored.tellUnknown('resetOffsets', options, known)
 }
 
 function reject(message: string): never {
@@ -42,25 +43,25 @@ function namesIn(fields: object): readonly string[] {
 }
 
 /** Whether an unknown option was probably meant to narrow the reset or to make it a dry run. */
-function mayLimit(name: string): boolean {
+function mayNarrowScope(name: string): boolean {
   const words = /topic|partition|dry|valid|execut|preview|simul|only|except|exclu/i
-  return words.test(name) || nearestWord(name, limits) !== undefined
+  return words.test(name) || nearestWord(name, scopeOptions) !== undefined
 }
 
 /** A reset treats any unknown string as the log end, so only strings that mean the end are accepted. */
-function isWord(to: string, passedOver: PassedOver): boolean {
+function isNamedTarget(to: string, ignored: IgnoredArguments): boolean {
   if (['earliest', 'beginning', 'latest', 'end'].includes(to)) return true
   if (!/^(latest|end|last|newest|largest|now|tail)$/i.test(to)) return false
-  passedOver.tell(`resetOffsets treats '${to}' as 'latest': use 'latest' instead`)
+  ignored.tell(`resetOffsets treats '${to}' as 'latest': use 'latest' instead`)
   return true
 }
 
-function isObjectTarget(to: unknown, passedOver: PassedOver): boolean {
+function isObjectTarget(to: unknown, ignored: IgnoredArguments): boolean {
   if (typeof to !== 'object' || to === null) return false
   const name = targetFields.find((each) => each in to)
   if (name === undefined) return false
   const others = namesIn(to).filter((each) => each !== name)
-  if (others.some((each) => targetFields.includes(each) || mayLimit(each))) return false
+  if (others.some((each) => targetFields.includes(each) || mayNarrowScope(each))) return false
   const given: unknown = Reflect.get(to, name)
   // kafkajs passes offsets as strings. A string is not accepted for `shift`, where it would be concatenated instead of
   // added.
@@ -69,7 +70,7 @@ function isObjectTarget(to: unknown, passedOver: PassedOver): boolean {
   if (typeof count !== 'number') return false
   if (!(name === 'timestampMs' ? count >= 0 : Math.floor(count) === count)) return false
   if (count < 0 && name === 'offset')
-    passedOver.tell("resetOffsets treats a negative offset as 'earliest': use 'latest' for the end")
-  passedOver.tellUnknown('the target of resetOffsets', to, targetFields)
+    ignored.tell("resetOffsets treats a negative offset as 'earliest': use 'latest' for the end")
+  ignored.tellUnknown('the target of resetOffsets', to, targetFields)
   return true
 }

@@ -10,13 +10,13 @@ import { type CommitOffsetsResponse } from '../../../core/api/group-offsets.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { type ClientPorts } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
-import { type CoordinatorCalls } from '../coordinator-calls.ts'
+import { type CoordinatorClient } from '../coordinator-calls.ts'
 import { type GroupPartition } from './group-partition.ts'
 import { type Membership } from './membership.ts'
 
 export interface CommitDeps {
   readonly ports: ClientPorts
-  readonly calls: CoordinatorCalls
+  readonly calls: CoordinatorClient
   readonly membership: () => Membership | undefined
   readonly partitions: () => Iterable<GroupPartition>
   readonly timeoutMs: number
@@ -34,9 +34,9 @@ type CommitErrors = Map<GroupPartition, SluiceError>
 export const epochWaitMs = 1000
 
 /** Commits the offsets of one member. */
-export class Commits {
+export class OffsetCommitter {
   readonly #deps: CommitDeps
-  readonly #rounds: Coalescer
+  readonly #coalescer: Coalescer
   #commitCount = 0
   /**
    * For each open transaction that includes this member's offsets, the `done` marks that are deferred until it ends.
@@ -45,30 +45,30 @@ export class Commits {
 
   constructor(deps: CommitDeps) {
     this.#deps = deps
-    this.#rounds = new Coalescer(async () => this.#commitAll())
+    this.#coalescer = new Coalescer(async () => this.#commitAll())
   }
 
   /** Resolves when every record that is done now is committed, or its partition belongs to another member. */
   async flush(): Promise<void> {
-    await this.#rounds.run()
+    await this.#coalescer.run()
   }
 
   /** Like `flush`, for one partition. Resolves with false if the partition belongs to another member. */
   async commit(partition: GroupPartition): Promise<boolean> {
-    const wanted = partition.committable()
-    if (wanted !== undefined && !isAt(partition, wanted)) await this.flush()
-    return wanted !== undefined && partition.phase !== 'lost'
+    const target = partition.committable()
+    if (target !== undefined && !isCommittedAt(partition, target)) await this.flush()
+    return target !== undefined && partition.phase !== 'lost'
   }
 
   /**
    * Called before a transaction commits offsets for these partitions. Any commit that could move one of them backward
    * must be acknowledged first. If it were sent or retried after the transaction, records would be delivered twice.
    */
-  async clearWayFor(partitions: readonly GroupPartition[]): Promise<void> {
-    const isInTheWay = (due: DueCommit): boolean =>
+  async flushConflicting(partitions: readonly GroupPartition[]): Promise<void> {
+    const conflicts = (due: DueCommit): boolean =>
       partitions.includes(due.partition) &&
-      (due.partition.unacknowledged !== undefined || isBack(due))
-    if (this.#due().some(isInTheWay)) await this.flush()
+      (due.partition.unacknowledged !== undefined || isRewind(due))
+    if (this.#due().some(conflicts)) await this.flush()
   }
 
   /**
@@ -117,10 +117,10 @@ export class Commits {
       // After a seek, a committed offset may move backward. Such partitions get a separate request, so that the others
       // can be forward-only.
       const all = this.#due().filter(({ partition }) => !errors.has(partition))
-      const goesBack = all.some(isBack)
-      const due = goesBack ? all.filter(isBack) : all
+      const hasRewind = all.some(isRewind)
+      const due = hasRewind ? all.filter(isRewind) : all
       const membership = this.#deps.membership()
-      const member = membership?.claim()
+      const member = membership?.identity()
       if (due.length === 0 || membership === undefined || member === undefined) return
       const partitions = due.map(({ partition, offset }) => ({
         topicId: partition.topicId,
@@ -135,7 +135,7 @@ export class Commits {
         member,
         partitions,
         commitNumber: this.nextNumber(),
-        ...(!goesBack && { onlyForward: true as const }),
+        ...(!hasRewind && { onlyForward: true as const }),
       }
       const outcome = await calls.request('commit-offsets', request, { atMs })
       if (outcome.ok) {
@@ -143,14 +143,14 @@ export class Commits {
         if (due.length === all.length) return
         continue
       }
-      const isBehind = outcome.code === 'STALE_MEMBER_EPOCH' && ports.clock.nowMs() < atMs
+      const isEpochStale = outcome.code === 'STALE_MEMBER_EPOCH' && ports.clock.nowMs() < atMs
       // The member was removed from the group, as its next heartbeat will reveal.
       if (outcome.code === 'UNKNOWN_MEMBER_ID' || outcome.code === 'FENCED_INSTANCE_ID') {
         for (const { partition } of due) partition.lose()
-      } else if (!isBehind) throw new SluiceError(outcome.code, outcome.message)
-      if (isBehind)
+      } else if (!isEpochStale) throw new SluiceError(outcome.code, outcome.message)
+      if (isEpochStale)
         calls.reportRetry(`committing for group ${calls.key}`, outcome, atMs - timeoutMs)
-      membership.reportSoon()
+      membership.heartbeatSoon()
       await membership.changed.wait({ timeout: { clock: ports.clock, ms: epochWaitMs } })
     }
   }
@@ -158,18 +158,18 @@ export class Commits {
   #due(): readonly DueCommit[] {
     return [...this.#deps.partitions()].flatMap((partition) => {
       const offset = partition.committable()
-      return offset === undefined || isAt(partition, offset) ? [] : [{ partition, offset }]
+      return offset === undefined || isCommittedAt(partition, offset) ? [] : [{ partition, offset }]
     })
   }
 }
 
 /** Whether the committed offset is known to equal `offset`. */
-function isAt({ committed, unacknowledged }: GroupPartition, offset: Offset): boolean {
+function isCommittedAt({ committed, unacknowledged }: GroupPartition, offset: Offset): boolean {
   return offset === committed && unacknowledged === undefined
 }
 
 /** Whether the committed offset is, or may be, beyond the offset to commit. */
-function isBack({ partition, offset }: DueCommit): boolean {
+function isRewind({ partition, offset }: DueCommit): boolean {
   return offset < Math.max(partition.committed ?? 0, partition.unacknowledged ?? 0)
 }
 

@@ -4,8 +4,8 @@
  */
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 import { type Outcome, type Rejection } from '../../../core/api/error-code.ts'
-import { type CoordinatorCallOptions, type CoordinatorCalls } from '../coordinator-calls.ts'
-import { type HeartbeatResult, type MemberReport, type MemberProtocol } from './membership.ts'
+import { type CoordinatorCallOptions, type CoordinatorClient } from '../coordinator-calls.ts'
+import { type HeartbeatResult, type HeartbeatFields, type MemberProtocol } from './membership.ts'
 
 /** The subscription that a consumer sends to its coordinator. */
 export interface ConsumerProtocolOptions {
@@ -26,11 +26,11 @@ export interface MemberHost {
 }
 
 export class ConsumerProtocol implements MemberProtocol {
-  readonly #calls: CoordinatorCalls
+  readonly #calls: CoordinatorClient
   readonly #host: MemberHost
   #options: ConsumerProtocolOptions
 
-  constructor(calls: CoordinatorCalls, host: MemberHost, options: ConsumerProtocolOptions) {
+  constructor(calls: CoordinatorClient, host: MemberHost, options: ConsumerProtocolOptions) {
     this.#calls = calls
     this.#host = host
     this.#options = options
@@ -45,8 +45,8 @@ export class ConsumerProtocol implements MemberProtocol {
     return JSON.stringify(this.#host.owned())
   }
 
-  async report(
-    report: MemberReport,
+  async heartbeat(
+    report: HeartbeatFields,
     { isFull, isOwnedNew }: { readonly isFull: boolean; readonly isOwnedNew: boolean },
     until: CoordinatorCallOptions,
   ): Promise<Outcome<HeartbeatResult>> {
@@ -59,11 +59,11 @@ export class ConsumerProtocol implements MemberProtocol {
     const outcome = await this.#calls.request('consumer-group-heartbeat', request, until)
     if (!outcome.ok) return outcome
     const { assignment, ...response } = outcome.value
-    const take = (): boolean => {
+    const apply = (): boolean => {
       if (assignment !== undefined) this.#host.assign(assignment)
       return true
     }
-    return { ok: true, value: { ...response, take } }
+    return { ok: true, value: { ...response, apply } }
   }
 
   lost(why: Rejection): void {

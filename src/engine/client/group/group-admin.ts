@@ -16,7 +16,7 @@ import { requestAllBrokers, type ListOptions } from '../ask-every-broker.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type TopicPartition } from '../consumer.ts'
 import { SluiceError } from '../errors.ts'
-import { throwItem } from '../lost-answer.ts'
+import { throwItemError } from '../lost-answer.ts'
 import { checkSelector } from '../option-names.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
@@ -25,7 +25,7 @@ import { type Deadline, deadlineOf } from '../waiting.ts'
 import { alterShareOffsets } from './alter-share-offsets.ts'
 import { checkReset } from './check-reset.ts'
 import { type Topic, topicNamed, topicsById } from './topics-by-id.ts'
-import { CoordinatorCalls } from '../coordinator-calls.ts'
+import { CoordinatorClient } from '../coordinator-calls.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'
 
 /** A group's progress in one partition. */
@@ -213,9 +213,9 @@ export class GroupAdmin {
       )
       const targets = await this.#targets(topic, from, to, options)
       for (const [partition, target] of targets) {
-        const before = from.get(partition)
+        const previous = from.get(partition)
         const place = { topic, partition, to: target }
-        resets.push({ ...place, ...(before !== undefined && { from: before }) })
+        resets.push({ ...place, ...(previous !== undefined && { from: previous }) })
       }
     }
     if (options.dryRun !== true && resets.length > 0)
@@ -237,8 +237,9 @@ export class GroupAdmin {
     const topics = await topicsById(this.#deps.cluster, deadline, [...byTopic(resets).keys()])
     for (const [topic, partitions] of byTopic(resets))
       this.#selectPartitions([...topics.values()], [], { topic, partitions }) // throws for an unknown topic or partition
-    const wrong = resets.find(({ to }) => !Number.isSafeInteger(to) || to < 0)
-    if (wrong !== undefined) throw new SluiceError('INVALID_ARGUMENT', `not an offset: ${wrong.to}`)
+    const invalid = resets.find(({ to }) => !Number.isSafeInteger(to) || to < 0)
+    if (invalid !== undefined)
+      throw new SluiceError('INVALID_ARGUMENT', `not an offset: ${invalid.to}`)
     if (resets.length === 0) return
     await this.#commit(
       { group, isShare: await this.#isShare(group, deadline) },
@@ -251,15 +252,16 @@ export class GroupAdmin {
   /** Deletes an inactive group and its offsets. `NON_EMPTY_GROUP`, `GROUP_ID_NOT_FOUND`. */
   async delete(group: string, options: CallOptions = {}): Promise<void> {
     checkSelector('groups.delete', options)
-    const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
-    const outcome = await calls.request(
+    const coordinator = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
+    const outcome = await coordinator.request(
       'delete-groups',
       { groupIds: [group] },
       this.#deadline(options),
     )
     const error = outcome.ok ? outcome.value.groups[0]?.error : outcome
     // After a lost response, `GROUP_ID_NOT_FOUND` means that the earlier attempt deleted the group.
-    if (error?.code !== 'GROUP_ID_NOT_FOUND' || !calls.mayHaveHappened()) throwItem(error)
+    if (error?.code !== 'GROUP_ID_NOT_FOUND' || !coordinator.mayHaveHappened())
+      throwItemError(error)
   }
 
   /** Deletes a group's offsets for a topic. `GROUP_SUBSCRIBED_TO_TOPIC` while a member subscribes to it. */
@@ -274,14 +276,14 @@ export class GroupAdmin {
       partition: partitionIndex(index),
     }))
     const request = { groupId: group, partitions }
-    const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
+    const coordinator = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
     const isShare = await this.#isShare(group, deadline)
     await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
       const outcome = isShare
-        ? await alterShareOffsets(calls, request, deadline)
-        : await calls.request('delete-offsets', request, deadline)
+        ? await alterShareOffsets(coordinator, request, deadline)
+        : await coordinator.request('delete-offsets', request, deadline)
       if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
-      for (const { error } of outcome.value.partitions) throwItem(error)
+      for (const { error } of outcome.value.partitions) throwItemError(error)
     })
   }
 
@@ -295,7 +297,7 @@ export class GroupAdmin {
     request: Apis[A]['request'],
     deadline: Deadline,
   ): Promise<Apis[A]['response']> {
-    const outcome = await new CoordinatorCalls(this.#deps.cluster, {
+    const outcome = await new CoordinatorClient(this.#deps.cluster, {
       type: 'group',
       key: group,
     }).request(api, request, deadline)
@@ -306,7 +308,7 @@ export class GroupAdmin {
   async #describe(group: string, deadline: Deadline): Promise<DescribedGroup> {
     const response = await this.#request(group, 'describe-groups', { groupIds: [group] }, deadline)
     const [described] = response.groups
-    throwItem(described?.error)
+    throwItemError(described?.error)
     if (described !== undefined) return described
     throw new SluiceError('GROUP_ID_NOT_FOUND', `there is no group ${group}`)
   }
@@ -347,19 +349,19 @@ export class GroupAdmin {
   async #progress(
     topicPartitions: readonly TopicPartition[],
     options: CallOptions,
-    factsOf: (place: TopicPartition) => Partial<GroupProgress>,
+    stateOf: (place: TopicPartition) => Partial<GroupProgress>,
   ): Promise<readonly GroupProgress[]> {
     const rows: GroupProgress[] = []
     for (const [topic, partitions] of byTopic(topicPartitions)) {
       const starts = await this.#offsets(topic, partitions, { type: 'earliest' }, options)
       const ends = await this.#offsets(topic, partitions, { type: 'latest' }, options)
       for (const partition of partitions) {
-        const facts = factsOf({ topic, partition })
+        const state = stateOf({ topic, partition })
         const end = ends.get(partition) ?? offset(0)
         const logStart = starts.get(partition) ?? 0
         const lag =
-          facts.lag ?? consumerLag({ committed: facts.committed, logStart, highWatermark: end })
-        rows.push({ topic, partition, ...facts, end, lag })
+          state.lag ?? consumerLag({ committed: state.committed, logStart, highWatermark: end })
+        rows.push({ topic, partition, ...state, end, lag })
       }
     }
     return rows
@@ -385,9 +387,9 @@ export class GroupAdmin {
     const topic = nameOf(given)
     const found = topicNamed(topics, topic)
     const all = Array.from({ length: found.partitionCount }, (_, index) => index)
-    const wrong = partitions?.find((partition) => !all.includes(partition))
-    if (wrong === undefined) return (partitions ?? all).map((partition) => ({ topic, partition }))
-    const message = `topic ${topic} has partitions 0 to ${all.length - 1}, not ${wrong}`
+    const invalid = partitions?.find((partition) => !all.includes(partition))
+    if (invalid === undefined) return (partitions ?? all).map((partition) => ({ topic, partition }))
+    const message = `topic ${topic} has partitions 0 to ${all.length - 1}, not ${invalid}`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
 
@@ -409,8 +411,8 @@ export class GroupAdmin {
       partitions.map((partition) => {
         const start = starts.get(partition) ?? 0
         const end = ends.get(partition) ?? start
-        const wanted = targetOf(to, { start, end, from: from.get(partition) ?? start })
-        const at = times.get(partition) ?? wanted
+        const target = targetOf(to, { start, end, from: from.get(partition) ?? start })
+        const at = times.get(partition) ?? target
         return [partition, offset(Math.min(Math.max(at, start), end))]
       }),
     )
@@ -432,14 +434,14 @@ export class GroupAdmin {
     const starts = partitions.map(({ topicId, partition, offset: startOffset }) => {
       return { topicId, partition, startOffset }
     })
-    const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
+    const coordinator = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
     // The coordinator may learn of a new topic later than the broker that returned its metadata.
     await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
       const outcome = isShare
-        ? await alterShareOffsets(calls, { groupId: group, partitions: starts }, deadline)
-        : await calls.request('commit-offsets', request, deadline)
+        ? await alterShareOffsets(coordinator, { groupId: group, partitions: starts }, deadline)
+        : await coordinator.request('commit-offsets', request, deadline)
       if (outcome.ok) {
-        for (const { error } of outcome.value.partitions) throwItem(error)
+        for (const { error } of outcome.value.partitions) throwItemError(error)
         return
       }
       // A non-member may commit only while the group is empty.

@@ -10,11 +10,11 @@ import { isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { FailureHandler } from '../handler/failure-handler.ts'
 import { type FailureOptions } from '../handler/options.ts'
 import { consumerPolicy } from '../handler/retry-policy.ts'
-import { markedHandler } from '../marked-handler.ts'
+import { instrumentHandler } from '../marked-handler.ts'
 import { rejectForeignOptions } from '../option-names.ts'
-import { type PassedOver } from '../passed-over.ts'
+import { type IgnoredArguments } from '../passed-over.ts'
 import { type Producer } from '../producer.ts'
-import { RecordIteration } from '../record-iteration.ts'
+import { RecordIterator } from '../record-iteration.ts'
 import {
   handlesOf,
   type Handles,
@@ -23,12 +23,12 @@ import {
   type NamedPlace,
   topicPartitionFrom,
 } from '../topic-handle.ts'
-import { awaitTopic, meetCluster } from '../topic-lookup.ts'
-import { eitherOf, type EitherSignal } from '../waiting.ts'
+import { awaitTopic, awaitCluster } from '../topic-lookup.ts'
+import { combineSignals, type CombinedSignal } from '../waiting.ts'
 import { type GroupConsumerOptions } from './group-options.ts'
 import { type GroupPartition } from './group-partition.ts'
 import { GroupSession } from './group-session.ts'
-import { RecordWork } from './record-work.ts'
+import { RecordProcessor } from './record-work.ts'
 import {
   checkRun,
   type RecordHandler,
@@ -99,26 +99,26 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupSubscribeOptions = {},
   ): AsyncIterableIterator<ConsumedRecord<K, V>> {
-    checkLoop(options, this.#cluster.passedOver)
+    checkLoopOptions(options, this.#cluster.passedOver)
     const handles = handlesOf<K, V>(topics)
-    const left = new AbortController()
-    let ending: EitherSignal | undefined
-    const { reading } = this.#session
-    return new RecordIteration(handles, {
+    const loopExit = new AbortController()
+    let ending: CombinedSignal | undefined
+    const { reading: collector } = this.#session
+    return new RecordIterator(handles, {
       begin: async () => {
         await this.#begin(handles, options.signal)
-        ending = eitherOf(left.signal, options.signal)
+        ending = combineSignals(loopExit.signal, options.signal)
       },
-      reading,
+      reading: collector,
       next: async () =>
-        reading
+        collector
           .nextReader(ending?.signal)
           .catch(async (cause: unknown) => this.#fail(cause, handles)),
       isOver: () => this.#session.isClosed || ending?.signal.aborted === true,
-      end: ({ isLeft }) => {
+      end: ({ hasExited }) => {
         this.#isIterating = false
-        if (isLeft) this.#session.loopLeft()
-        left.abort()
+        if (hasExited) this.#session.loopExited()
+        loopExit.abort()
         ending?.release()
       },
     })
@@ -129,7 +129,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupBatchOptions = {},
   ): AsyncIterableIterator<RecordBatch<K, V>> {
-    checkLoop(options, this.#cluster.passedOver)
+    checkLoopOptions(options, this.#cluster.passedOver)
     const handles = handlesOf<K, V>(topics)
     await this.#begin(handles, options.signal)
     let isInBody = false
@@ -145,7 +145,7 @@ export class GroupConsumer {
       await this.#fail(cause, handles)
     } finally {
       this.#isIterating = false
-      if (isInBody) this.#session.loopLeft()
+      if (isInBody) this.#session.loopExited()
     }
   }
 
@@ -194,7 +194,7 @@ export class GroupConsumer {
       await this.#prepare(used, signal)
       if (this.isClosed) return
       if ('transaction' in options) await this.#runInTransactions(topics, handler, options)
-      else await this.#runFreely(topics, handler, options)
+      else await this.#runWithoutTransactions(topics, handler, options)
     } catch (cause) {
       // The signal aborted before the first record, which is a normal stop.
       const isCancelled = cause instanceof SluiceError && cause.code === 'CANCELLED'
@@ -208,7 +208,7 @@ export class GroupConsumer {
   async #prepare(used: UsedResources, signal: AbortSignal | undefined): Promise<void> {
     this.#checkOpen()
     try {
-      await meetCluster(this.#cluster, signal, () => this.isClosed)
+      await awaitCluster(this.#cluster, signal, () => this.isClosed)
       await requirePermissions(this.#cluster, used, signal)
       if (used.deadLetter !== undefined) await this.#requireTopic(used.deadLetter, signal)
     } catch (cause) {
@@ -220,9 +220,9 @@ export class GroupConsumer {
     if (this.isClosed) throw new SluiceError('CLOSED', 'the consumer is closed')
   }
 
-  #marked<R extends object, C>(handler: (record: R, context: C) => unknown): typeof handler {
+  #instrument<R extends object, C>(handler: (record: R, context: C) => unknown): typeof handler {
     const by = { group: this.#options.group, owner: this.#session }
-    return markedHandler(this.#cluster.ports, by, handler)
+    return instrumentHandler(this.#cluster.ports, by, handler)
   }
 
   #failureHandler<K, V>(options: FailureOptions<K, V>): FailureHandler<K, V> {
@@ -244,22 +244,22 @@ export class GroupConsumer {
     const { ports, waits } = this.#cluster
     const limits = { recordCountMax: Math.min(firstRecordCountMax, recordCountMax) }
     this.#session.marksWork = true // from the first transaction on
-    const marked: TransactionalHandler<K, V> = this.#marked(handler)
+    const instrumented: TransactionalHandler<K, V> = this.#instrument(handler)
     const parts = {
       ports,
       waits,
       consumer: this,
-      handler: marked,
+      handler: instrumented,
       limits,
       batches: this.batches(topics, Object.assign(limits, signal && { signal })),
       failures: this.#failureHandler(options),
-      partitionOf: (batch: RecordBatch<K, V>) => this.#session.held(batch),
-      reading: this.#session.reading,
+      partitionOf: (batch: RecordBatch<K, V>) => this.#session.ownedPartition(batch),
+      collector: this.#session.reading,
     }
-    await new TransactionalRun(parts, options).toEnd(producer, signal)
+    await new TransactionalRun(parts, options).run(producer, signal)
   }
 
-  async #runFreely<K, V>(
+  async #runWithoutTransactions<K, V>(
     topics: Topics<K, V>,
     handler: RecordHandler<K, V>,
     options: RunOptions<K, V>,
@@ -269,19 +269,19 @@ export class GroupConsumer {
     await this.#begin(handles, signal)
     this.#session.marksWork = true
     let producer: Producer | undefined
-    const marked: RecordHandler<K, V> = this.#marked(handler)
+    const instrumented: RecordHandler<K, V> = this.#instrument(handler)
     const { ports } = this.#cluster
     const { rebalanceTimeoutMs: handlerMsMax, bufferBytesMax } = this.#options
-    const work = new RecordWork<K, V>({
+    const processor = new RecordProcessor<K, V>({
       ports,
-      handler: marked,
+      handler: instrumented,
       failures: this.#failureHandler(options),
       producer: () => (producer ??= this.#newProducer()),
     })
     try {
       const { clock } = ports
-      const parts = { handles, work, clock, handlerMsMax, waitingBytesMax: bufferBytesMax }
-      await new HandlerRun(this.#session, parts, options).toEnd(signal)
+      const parts = { handles, processor, clock, handlerMsMax, waitingBytesMax: bufferBytesMax }
+      await new HandlerRun(this.#session, parts, options).run(signal)
     } finally {
       this.#isIterating = false
       await producer?.close()
@@ -304,7 +304,7 @@ export class GroupConsumer {
   /** Resumes the given partitions, or all partitions. */
   resume(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, false)
-    this.#session.reading.fetcher.reconsider()
+    this.#session.reading.fetcher.replan()
     this.#session.reading.fetcher.arrived.notify()
   }
 
@@ -319,8 +319,8 @@ export class GroupConsumer {
   seek(topicPartition: NamedPlace, to: StartFrom): void {
     const partition = this.#partition(topicPartition)
     const question = startSpecOf(to)
-    partition.forgetWork()
-    if (partition.phase === 'starting') partition.soughtTo = question
+    partition.resetTracking()
+    if (partition.phase === 'starting') partition.pendingSeek = question
     else this.#session.reading.fetcher.start(partition.reader, question)
   }
 
@@ -432,7 +432,7 @@ export class GroupConsumer {
 }
 
 /** Rejects the options of other Kafka clients, and warns about options that apply only to standalone consumers. */
-function checkLoop(options: object, passedOver: PassedOver): void {
+function checkLoopOptions(options: object, ignored: IgnoredArguments): void {
   rejectForeignOptions(options)
   for (const name of ['from', 'until', 'partitions']) {
     if (Reflect.get(options, name) === undefined) continue
@@ -440,7 +440,7 @@ function checkLoop(options: object, passedOver: PassedOver): void {
       name === 'from'
         ? '. Set the start position of a new group with client.consumer({ group, from })'
         : ''
-    passedOver.tell(`${name} is ignored: it is for consumers without a group${hint}`)
+    ignored.tell(`${name} is ignored: it is for consumers without a group${hint}`)
   }
 }
 

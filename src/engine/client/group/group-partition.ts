@@ -5,7 +5,7 @@ import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { CommitTracker } from '../../../core/client/commit-tracker.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
 import { Notifier, type WaitOptions } from '../../runtime/bell.ts'
-import { type RecordOwner } from '../consumed-record.ts'
+import { type RecordTracker } from '../consumed-record.ts'
 import { type StartSpec } from '../fetcher.ts'
 
 /**
@@ -29,7 +29,7 @@ export interface PartitionHolder {
 }
 
 /** Tracks delivered records until the next seek. */
-export interface PartitionOwner extends RecordOwner {
+export interface PartitionTracker extends RecordTracker {
   /** False after a seek or rewind, when the records that it tracks no longer count. */
   readonly isCurrent: () => boolean
 }
@@ -56,17 +56,17 @@ export class GroupPartition {
    */
   firstPartitionCount = 0
   /** The target of a `seek` that was called while the committed offset was being fetched. */
-  soughtTo: StartSpec | undefined
+  pendingSeek: StartSpec | undefined
   /** The record whose handler failed last, if any. */
   failed: FailedRecord | undefined
   /** Notified when no record is in progress any more. */
   readonly #idle = new Notifier()
   readonly #abort = new AbortController()
-  readonly #leaving = new AbortController()
+  readonly #revoking = new AbortController()
   readonly #holder: PartitionHolder
-  #work = new CommitTracker()
+  #tracker = new CommitTracker()
   /** The record at which the application exited its loop, if it was the only unfinished one. */
-  #leftAt: number | undefined
+  #exitedAt: number | undefined
 
   constructor(reader: PartitionReader, topicId: TopicId, holder: PartitionHolder) {
     this.reader = reader
@@ -80,13 +80,13 @@ export class GroupPartition {
   }
 
   /** Aborts when no more records may be started. Records in progress may finish. */
-  get leaving(): AbortSignal {
-    return this.#leaving.signal
+  get revoking(): AbortSignal {
+    return this.#revoking.signal
   }
 
   /** The first delivered record that is not done. */
   get unfinished(): Offset | undefined {
-    const first = this.#work.firstUnfinished
+    const first = this.#tracker.firstUnfinished
     return first === undefined ? undefined : offset(first)
   }
 
@@ -105,66 +105,66 @@ export class GroupPartition {
   }
 
   /** Returns the tracker for records delivered from now until the next seek. */
-  owner(): PartitionOwner {
-    const work = this.#work
+  owner(): PartitionTracker {
+    const tracker = this.#tracker
     const finish = (from: number, to: number): void => {
       const mark = (): void => {
-        work.done(from, to)
+        tracker.done(from, to)
         this.#holder.marked()
-        if (work.unfinishedCount === 0) this.#idle.notify()
+        if (tracker.unfinishedCount === 0) this.#idle.notify()
       }
       if (this.#holder.defer?.(mark) !== true) mark()
     }
     return {
-      isCurrent: () => work === this.#work,
-      handedOver: (record) => {
-        work.handedOver(record)
+      isCurrent: () => tracker === this.#tracker,
+      delivered: (record) => {
+        tracker.delivered(record)
       },
-      batchHandedOver: (start) => {
-        work.batchHandedOver(start)
+      batchDelivered: (start) => {
+        tracker.batchDelivered(start)
       },
       split: (batch, offsets) => {
-        work.split(batch, offsets)
+        tracker.split(batch, offsets)
       },
       done: finish,
       commit: async (to) => {
         finish(0, to)
-        return work === this.#work && (await this.#holder.commit(this))
+        return tracker === this.#tracker && (await this.#holder.commit(this))
       },
     }
   }
 
   /** Marks all delivered records below `to` as done. */
-  finishedBefore(to: Offset): void {
-    this.#work.done(0, to)
+  markDoneBefore(to: Offset): void {
+    this.#tracker.done(0, to)
     if (this.isIdle()) this.#idle.notify()
   }
 
   /** Forgets all delivered records, because the position is changing. */
-  forgetWork(): void {
-    this.#work = new CommitTracker()
-    this.#leftAt = undefined
+  resetTracking(): void {
+    this.#tracker = new CommitTracker()
+    this.#exitedAt = undefined
     this.#idle.notify()
   }
 
   /** Redelivers the records from this offset on. None of them may have been started. */
-  takeBack(from: Offset): void {
-    this.#work.takeBack(from)
-    this.#leftAt = undefined
+  redeliverFrom(from: Offset): void {
+    this.#tracker.forgetFrom(from)
+    this.#exitedAt = undefined
     this.reader.seek(from)
     if (this.isIdle()) this.#idle.notify()
   }
 
   /** Seeks back to the first unfinished record, so that it and all later records are redelivered. */
   rewind(): void {
-    const first = this.#work.firstUnfinished
-    this.forgetWork()
+    const first = this.#tracker.firstUnfinished
+    this.resetTracking()
     if (first !== undefined) this.reader.seek(offset(first))
   }
 
   /** True if no record is in progress. */
   isIdle(): boolean {
-    return this.#work.unfinishedCount === 0
+    return this.#tracker.unfinishedCount === 0
   }
 
   /** Waits until no record is in progress. Resolves with false if the wait times out or is aborted first. */
@@ -176,29 +176,29 @@ export class GroupPartition {
    * Called when the application exits its loop. If exactly one record is unfinished, the loop most likely exited at
    * that record, and nothing is processing it.
    */
-  loopLeft(): void {
-    if (this.#work.unfinishedCount !== 1) return
-    this.#leftAt = this.#work.firstUnfinished
+  loopExited(): void {
+    if (this.#tracker.unfinishedCount !== 1) return
+    this.#exitedAt = this.#tracker.firstUnfinished
     this.#idle.notify()
   }
 
   /** Like `waitIdle`, but does not wait for the record at which the loop exited. */
   async waitIdleOrExited(wait: WaitOptions): Promise<boolean> {
-    const isLeft = (): boolean =>
-      this.#work.unfinishedCount === 1 && this.#work.firstUnfinished === this.#leftAt
-    return this.#idle.until(() => this.isIdle() || isLeft(), wait)
+    const hasExited = (): boolean =>
+      this.#tracker.unfinishedCount === 1 && this.#tracker.firstUnfinished === this.#exitedAt
+    return this.#idle.until(() => this.isIdle() || hasExited(), wait)
   }
 
   /** Stops delivery, and lets records in progress finish. */
-  leave(): void {
+  revoke(): void {
     this.phase = 'leaving'
-    this.#leaving.abort()
+    this.#revoking.abort()
   }
 
   /** Marks the partition as lost: nothing more can be committed, and its handlers should stop. */
   lose(): void {
     this.phase = 'lost'
-    this.#leaving.abort()
+    this.#revoking.abort()
     this.stop()
   }
 

@@ -19,24 +19,24 @@ import { type ClusterView } from '../cluster-view.ts'
 import { startSpecOf, type TopicPartition } from '../consumer.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type StartSpec } from '../fetcher.ts'
-import { Reading } from '../reading.ts'
+import { FetchCollector } from '../reading.ts'
 import { awaitTopic } from '../topic-lookup.ts'
-import { eitherOf } from '../waiting.ts'
-import { Commits } from './commits.ts'
-import { CoordinatorCalls } from '../coordinator-calls.ts'
+import { combineSignals } from '../waiting.ts'
+import { OffsetCommitter } from './commits.ts'
+import { CoordinatorClient } from '../coordinator-calls.ts'
 import { type GroupConsumerOptions, type GroupEvent } from './group-options.ts'
 import { GroupPartition } from './group-partition.ts'
 import { TransactionalOffsets } from './transactional-offsets.ts'
 import { ConsumerProtocol, type MemberHost } from './consumer-talk.ts'
 import { Membership } from './membership.ts'
 import { readStableOffsets } from './stable-offsets.ts'
-import { causeOfStall, learnEnds, Stalls } from './stalls.ts'
+import { causeOfStall, refreshEndOffsets, StallDetector } from './stalls.ts'
 
 /** After their signal aborts, handlers get this long to finish before the partition is released anyway. */
 const stopGraceMs = 1000
 
 /** Maximum interval between stall checks. */
-const stallLookMsMax = 10_000
+const stallCheckMsMax = 10_000
 
 interface AssignedPartition {
   readonly topicId: TopicId
@@ -45,8 +45,8 @@ interface AssignedPartition {
 
 /** The partitions of one member, and its membership. */
 export class GroupSession implements MemberHost {
-  readonly reading: Reading
-  readonly commits: Commits
+  readonly reading: FetchCollector
+  readonly commits: OffsetCommitter
   /** Notified when partitions are added or start being released. */
   readonly changed = new Notifier()
   /** True once the application marks records as done. Only then does a revocation wait for unfinished records. */
@@ -54,15 +54,15 @@ export class GroupSession implements MemberHost {
   /** If true, newly assigned partitions start paused. */
   isPaused = false
   /** Whether any partition was taken away with records in progress since the last `forTransaction`. */
-  #isRobbed = false
-  #isKeptOut = false
+  #hasLostWork = false
+  #isJoinBlocked = false
   #commitFailsSinceMs: number | undefined
   readonly #cluster: ClusterView
   readonly #options: Required<GroupConsumerOptions>
   readonly #lifecycle: Lifecycle
-  readonly #calls: CoordinatorCalls
+  readonly #coordinator: CoordinatorClient
   readonly #partitions = new Map<string, GroupPartition>()
-  readonly #stalls: Stalls
+  readonly #stalls: StallDetector
   readonly #byReader = new WeakMap<PartitionReader, GroupPartition>()
   #topicNames: readonly string[] = []
   #assigned: readonly AssignedPartition[] = []
@@ -73,24 +73,24 @@ export class GroupSession implements MemberHost {
         readonly stop: AbortController
       }
     | undefined
-  #staying: Timer | undefined
+  #keepAliveTimer: Timer | undefined
   #closing: Promise<void> | undefined
 
   constructor(cluster: ClusterView, options: Required<GroupConsumerOptions>) {
     this.#cluster = cluster
     this.#options = options
-    this.#stalls = new Stalls(options.stuckAfterMs)
+    this.#stalls = new StallDetector(options.stuckAfterMs)
     this.#lifecycle = new Lifecycle(cluster.ports.telemetry)
-    this.#calls = new CoordinatorCalls(cluster, { type: 'group', key: options.group })
-    this.reading = new Reading(cluster, options, {
-      isOver: () => this.isClosed,
+    this.#coordinator = new CoordinatorClient(cluster, { type: 'group', key: options.group })
+    this.reading = new FetchCollector(cluster, options, {
+      isClosed: () => this.isClosed,
       ownerOf: (reader) => this.#byReader.get(reader)?.owner(),
       confirmed: async (signal = this.#lifecycle.signal) =>
         this.#member?.membership.confirmed(signal),
     })
-    this.commits = new Commits({
+    this.commits = new OffsetCommitter({
       ports: cluster.ports,
-      calls: this.#calls,
+      calls: this.#coordinator,
       membership: () => this.#member?.membership,
       partitions: () => this.#partitions.values(),
       timeoutMs: options.requestTimeoutMs,
@@ -103,7 +103,7 @@ export class GroupSession implements MemberHost {
   }
 
   /** The partitions whose records are being delivered. */
-  reads(): readonly GroupPartition[] {
+  activePartitions(): readonly GroupPartition[] {
     return [...this.#partitions.values()].filter(({ phase }) => phase === 'reading')
   }
 
@@ -114,7 +114,7 @@ export class GroupSession implements MemberHost {
   }
 
   /** Returns the partition if the member still holds it, even while it is being revoked. */
-  held(topicPartition: TopicPartition): GroupPartition | undefined {
+  ownedPartition(topicPartition: TopicPartition): GroupPartition | undefined {
     return [...this.#partitions.values()].find(({ reader: { topic, partition } }) => {
       return topic === topicPartition.topic && partition === topicPartition.partition
     })
@@ -122,7 +122,7 @@ export class GroupSession implements MemberHost {
 
   /** Joins the group, or changes the subscription. Rejects if a topic does not exist. */
   async subscribe(topicNames: readonly string[], signal: AbortSignal | undefined): Promise<void> {
-    const ending = eitherOf(this.#lifecycle.signal, signal)
+    const ending = combineSignals(this.#lifecycle.signal, signal)
     const before = this.#topicNames
     for (const name of topicNames) this.#cluster.use(name)
     try {
@@ -141,9 +141,9 @@ export class GroupSession implements MemberHost {
     if (this.#member === undefined) this.#join()
     else if (!isSame) {
       this.#member.protocol.subscribe(topicNames)
-      this.#member.membership.reportAll()
+      this.#member.membership.sendFullHeartbeat()
       this.#reconcile() // no loop could consume the fetched records of an unsubscribed topic,
-      this.#arrange() // including those of partitions that a rejected commit has marked as lost
+      this.#updateReaders() // including those of partitions that a rejected commit has marked as lost
     }
   }
 
@@ -155,7 +155,7 @@ export class GroupSession implements MemberHost {
   }
 
   assign(lists: readonly TopicPartitionList[]): void {
-    this.#isKeptOut = false
+    this.#isJoinBlocked = false
     this.#assigned = lists.flatMap(({ topicId, partitions }) => {
       return partitions.map((partition) => ({ topicId, partition }))
     })
@@ -167,11 +167,11 @@ export class GroupSession implements MemberHost {
     const partitions = [...this.#partitions.values()]
     this.#partitions.clear()
     for (const partition of partitions) {
-      this.#isRobbed ||= !partition.isIdle()
+      this.#hasLostWork ||= !partition.isIdle()
       partition.lose()
       this.reading.fetcher.remove(partition.reader)
     }
-    this.#arrange()
+    this.#updateReaders()
     this.#emit('lost', partitions, why.message)
   }
 
@@ -179,30 +179,30 @@ export class GroupSession implements MemberHost {
    * Called when the application exits its loop. One unfinished record means that the loop is sequential and exited at
    * that record. Several mean that they are processed concurrently and may still finish.
    */
-  loopLeft(): void {
+  loopExited(): void {
     const [first, ...others] = [...this.#partitions.values()].filter((one) => !one.isIdle())
-    if (others.length === 0) first?.loopLeft()
+    if (others.length === 0) first?.loopExited()
   }
 
   /** Returns the offsets of delivered, unfinished records, for a transaction to commit. */
   forTransaction(): TransactionalOffsets {
     this.marksWork = true // revocations now wait for the transaction
-    let isRobbed = this.#isRobbed
-    this.#isRobbed = false
+    let hasLostWork = this.#hasLostWork
+    this.#hasLostWork = false
     for (const partition of this.#partitions.values()) {
       if (partition.phase !== 'lost' || partition.isIdle()) continue
-      isRobbed = true // a commit was rejected, but no heartbeat has reported the member's removal yet
-      partition.forgetWork()
+      hasLostWork = true // a commit was rejected, but no heartbeat has reported the member's removal yet
+      partition.resetTracking()
     }
     return new TransactionalOffsets({
       ports: this.#cluster.ports,
-      calls: this.#calls,
+      calls: this.#coordinator,
       membership: () => this.#member?.membership,
       partitions: () => this.#partitions.values(),
       commits: this.commits,
-      isRobbed,
-      startAgain: (partitions) => {
-        this.#startAgain(partitions)
+      hasLostWork,
+      restartFromCommitted: (partitions) => {
+        this.#restartFromCommitted(partitions)
       },
     })
   }
@@ -234,7 +234,7 @@ export class GroupSession implements MemberHost {
     } catch (cause) {
       this.#cluster.ports.telemetry.log('warn', 'group-not-left', { cause })
     }
-    this.#staying?.cancel()
+    this.#keepAliveTimer?.cancel()
     const work = this.#lifecycle.close()
     for (const name of this.#topicNames) this.#cluster.release(name)
     await this.reading.fetcher.close()
@@ -244,7 +244,7 @@ export class GroupSession implements MemberHost {
   #join(): void {
     const { group: groupId, instanceId, assignor, rebalanceTimeoutMs } = this.#options
     const stop = new AbortController()
-    const protocol = new ConsumerProtocol(this.#calls, this, {
+    const protocol = new ConsumerProtocol(this.#coordinator, this, {
       topicNames: this.#topicNames,
       assignor: assignor === 'uniform' ? undefined : assignor,
       // The coordinator waits a little longer than the handlers, to leave time for the final commit.
@@ -253,8 +253,8 @@ export class GroupSession implements MemberHost {
     const membership = new Membership(this.#cluster, [protocol], {
       groupId,
       instanceId: instanceId === '' ? undefined : instanceId,
-      kept: ({ message }) => {
-        this.#keptOut(message)
+      onJoinBlocked: ({ message }) => {
+        this.#onJoinBlocked(message)
       },
     })
     this.#member = { membership, protocol, stop }
@@ -268,8 +268,8 @@ export class GroupSession implements MemberHost {
         this.reading.fail(sluiceErrorOf(cause, `heartbeating in group ${this.#options.group}`))
       }
     })
-    this.#lifecycle.spawn('commit', async (signal) => this.#commitRegularly(signal))
-    this.#lifecycle.spawn('look-for-stalls', async (signal) => this.#lookForStalls(signal))
+    this.#lifecycle.spawn('commit', async (signal) => this.#commitPeriodically(signal))
+    this.#lifecycle.spawn('look-for-stalls', async (signal) => this.#watchForStalls(signal))
     this.#lifecycle.spawn('follow-metadata', async (signal) => {
       while (!signal.aborted) {
         await this.#cluster.learned.wait({ signal })
@@ -279,15 +279,15 @@ export class GroupSession implements MemberHost {
   }
 
   /** Keeps the program alive for a commit interval, so that finished work is committed even without `close`. */
-  #stayForCommit(): Timer | undefined {
+  #keepAliveForCommit(): Timer | undefined {
     const { clock } = this.#cluster.ports
     const { commitIntervalMs } = this.#options
     return keepAlive(clock, commitIntervalMs, () => {
-      this.#staying = undefined
+      this.#keepAliveTimer = undefined
     })
   }
 
-  async #commitRegularly(signal: AbortSignal): Promise<void> {
+  async #commitPeriodically(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const clock = backgroundOf(this.#cluster.ports.clock)
       await sleep(clock, this.#options.commitIntervalMs, signal)
@@ -295,9 +295,9 @@ export class GroupSession implements MemberHost {
     }
   }
 
-  async #lookForStalls(signal: AbortSignal): Promise<void> {
+  async #watchForStalls(signal: AbortSignal): Promise<void> {
     const { clock } = this.#cluster.ports
-    const pauseMs = Math.min(stallLookMsMax, this.#options.stuckAfterMs / 4)
+    const pauseMs = Math.min(stallCheckMsMax, this.#options.stuckAfterMs / 4)
     while (!signal.aborted) {
       await sleep(backgroundOf(clock), pauseMs, signal)
       const due = [...this.#partitions.values()].filter((partition) => {
@@ -306,7 +306,7 @@ export class GroupSession implements MemberHost {
       const paused = due.filter(({ reader }) => reader.isPaused)
       if (paused.length > 0) {
         const timeoutMs = this.#options.requestTimeoutMs
-        await learnEnds(this.#cluster, paused, { timeoutMs, signal })
+        await refreshEndOffsets(this.#cluster, paused, { timeoutMs, signal })
       }
       for (const partition of due) {
         if (!this.#stalls.confirm(partition, clock.nowMs())) continue
@@ -331,25 +331,25 @@ export class GroupSession implements MemberHost {
 
   /** Reconciles the held partitions with the assignment: adds the new ones and releases the revoked ones. */
   #reconcile(): void {
-    const wanted = new Set(this.#assigned.map(keyOf))
+    const assignedKeys = new Set(this.#assigned.map(keyOf))
     for (const [key, partition] of this.#partitions) {
-      const isWanted = wanted.has(key) && this.#topicNames.includes(partition.reader.topic)
-      if (!isWanted && partition.phase !== 'leaving') {
+      const isAssigned = assignedKeys.has(key) && this.#topicNames.includes(partition.reader.topic)
+      if (!isAssigned && partition.phase !== 'leaving') {
         this.#lifecycle.spawn('let-go', async () => this.#release(partition))
       }
     }
-    const taken = this.#assigned.flatMap((topicPartition) => {
+    const added = this.#assigned.flatMap((topicPartition) => {
       const name = this.#topicNames.find(
         (topic) => this.#cluster.cache.topic(topic)?.id === topicPartition.topicId,
       )
       if (this.#partitions.has(keyOf(topicPartition))) return []
       // The topic may have just been created. A metadata refresh resolves its ID to a name.
       if (name === undefined) this.#cluster.refreshSoon()
-      return name === undefined ? [] : [this.#take(name, topicPartition)]
+      return name === undefined ? [] : [this.#addPartition(name, topicPartition)]
     })
-    if (taken.length === 0) return
+    if (added.length === 0) return
     this.#lifecycle.spawn('start-partitions', async (signal) => {
-      const started = await this.#start(taken, signal)
+      const started = await this.#start(added, signal)
       this.#emit('assigned', started, 'The coordinator assigned the partitions to this member.')
       // Commits the start offsets, so that a later owner resumes from where this member began.
       const isKnown = (): boolean => started.every(({ reader }) => reader.position !== undefined)
@@ -359,23 +359,23 @@ export class GroupSession implements MemberHost {
   }
 
   /** Redelivers uncommitted records, after fetching the committed offsets again to find out which those are. */
-  #startAgain(partitions: readonly GroupPartition[]): void {
+  #restartFromCommitted(partitions: readonly GroupPartition[]): void {
     for (const partition of partitions) if (partition.phase === 'leaving') partition.rewind()
-    const again = partitions.filter(({ phase }) => phase === 'reading')
-    if (again.length === 0) return
-    for (const partition of again) {
+    const restarted = partitions.filter(({ phase }) => phase === 'reading')
+    if (restarted.length === 0) return
+    for (const partition of restarted) {
       partition.phase = 'starting'
       this.reading.fetcher.remove(partition.reader)
       partition.reader.seek(undefined)
-      partition.forgetWork()
+      partition.resetTracking()
     }
-    this.#arrange()
+    this.#updateReaders()
     this.#lifecycle.spawn('start-again', async (signal) => {
-      await this.#start(again, signal)
+      await this.#start(restarted, signal)
     })
   }
 
-  #take(topic: string, topicPartition: AssignedPartition): GroupPartition {
+  #addPartition(topic: string, topicPartition: AssignedPartition): GroupPartition {
     const reader = new PartitionReader(topic, partitionIndex(topicPartition.partition))
     reader.isPaused = this.isPaused
     const partition = new GroupPartition(reader, topicPartition.topicId, {
@@ -383,7 +383,7 @@ export class GroupSession implements MemberHost {
       defer: (mark) => this.commits.defer(mark),
       marked: () => {
         this.marksWork = true
-        this.#staying ??= this.#stayForCommit()
+        this.#keepAliveTimer ??= this.#keepAliveForCommit()
       },
     })
     this.#byReader.set(reader, partition)
@@ -407,7 +407,7 @@ export class GroupSession implements MemberHost {
     const rejected = (why: SluiceError): void => {
       this.reading.fail(why)
     }
-    const offsets = await readStableOffsets(this.#calls, {
+    const offsets = await readStableOffsets(this.#coordinator, {
       clock,
       signal,
       isAwaited,
@@ -415,12 +415,12 @@ export class GroupSession implements MemberHost {
     })
     const started = starting()
     for (const partition of started) {
-      const start = partition.soughtTo ?? this.#startOf(partition, offsets)
-      partition.soughtTo = undefined
+      const start = partition.pendingSeek ?? this.#startOf(partition, offsets)
+      partition.pendingSeek = undefined
       partition.phase = 'reading'
       this.reading.fetcher.add(partition.reader, start)
     }
-    this.#arrange()
+    this.#updateReaders()
     return started
   }
 
@@ -445,9 +445,9 @@ export class GroupSession implements MemberHost {
 
   async #release(partition: GroupPartition): Promise<void> {
     if (partition.phase === 'leaving' || partition.phase === 'lost') return
-    partition.leave()
+    partition.revoke()
     this.reading.fetcher.remove(partition.reader)
-    this.#arrange()
+    this.#updateReaders()
     if (this.marksWork && !partition.isIdle()) {
       const { clock } = this.#cluster.ports
       const within = (ms: number) => ({ timeout: { clock, ms } })
@@ -461,32 +461,32 @@ export class GroupSession implements MemberHost {
         await partition.waitIdle(within(stopGraceMs))
       }
     }
-    this.#isRobbed ||= !partition.isIdle()
+    this.#hasLostWork ||= !partition.isIdle()
     await this.#flush()
     const key = keyOf({ topicId: partition.topicId, partition: partition.reader.partition })
     if (this.#partitions.get(key) !== partition) return
     this.#partitions.delete(key)
-    this.#emit('revoked', [partition], this.#whyReleased(partition))
-    this.#member?.membership.reportSoon()
+    this.#emit('revoked', [partition], this.#revocationCause(partition))
+    this.#member?.membership.heartbeatSoon()
     if (!this.isClosed) this.#reconcile()
   }
 
-  #whyReleased({ reader }: GroupPartition): string {
+  #revocationCause({ reader }: GroupPartition): string {
     if (this.isClosed) return 'This consumer was closed.'
     if (!this.#topicNames.includes(reader.topic)) return 'The subscription changed.'
     return 'The partitions were reassigned to another member.'
   }
 
-  #arrange(): void {
-    this.reading.arrange(this.reads().map(({ reader }) => reader))
+  #updateReaders(): void {
+    this.reading.setReaders(this.activePartitions().map(({ reader }) => reader))
     this.changed.notify()
     this.reading.fetcher.arrived.notify()
   }
 
   /** Reports, once, that this member is waiting because another member has its instance ID. */
-  #keptOut(why: string): void {
-    if (this.#isKeptOut) return
-    this.#isKeptOut = true
+  #onJoinBlocked(why: string): void {
+    if (this.#isJoinBlocked) return
+    this.#isJoinBlocked = true
     const { group } = this.#options
     const reason = `This consumer is waiting to join group ${group}. ${why}`
     this.#cluster.ports.telemetry.log('warn', 'group-member-waits', { group, reason })

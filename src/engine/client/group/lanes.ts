@@ -4,18 +4,18 @@
  */
 import { Notifier } from '../../runtime/bell.ts'
 
-interface WaitingRecord {
-  readonly work: () => Promise<void>
+interface LaneTask {
+  readonly run: () => Promise<void>
   /** The fetch buffer that contains the record. All of it is retained while the record waits. */
   readonly memory: Uint8Array
 }
 
 export class Lanes {
   readonly #busyCountMax: number
-  readonly #failed: (cause: unknown) => void
-  readonly #queues = new Map<string, WaitingRecord[]>()
+  readonly #onError: (cause: unknown) => void
+  readonly #queues = new Map<string, LaneTask[]>()
   /** Number of waiting tasks that retain each buffer. */
-  readonly #held = new Map<Uint8Array, number>()
+  readonly #memoryRefCounts = new Map<Uint8Array, number>()
   readonly #ended = new Notifier()
   #heldBytes = 0
   #busyCount = 0
@@ -23,9 +23,9 @@ export class Lanes {
   /**
    * At most `busyCountMax` tasks run concurrently. `onError` is called if a task rejects, which should never happen.
    */
-  constructor(busyCountMax: number, failed: (cause: unknown) => void) {
+  constructor(busyCountMax: number, onError: (cause: unknown) => void) {
     this.#busyCountMax = busyCountMax
-    this.#failed = failed
+    this.#onError = onError
   }
 
   /** Waits until another task could start immediately, and waiting tasks retain less than `bytesMax()`. */
@@ -41,40 +41,40 @@ export class Lanes {
   }
 
   /** Starts a task, or queues it in its lane if that is busy. A task without a lane starts immediately. */
-  add(lane: string | undefined, work: WaitingRecord): void {
+  add(lane: string | undefined, task: LaneTask): void {
     const queue = lane === undefined ? undefined : this.#queues.get(lane)
     if (queue === undefined) {
-      this.#workOff(lane, work.work).catch(this.#failed)
+      this.#drain(lane, task.run).catch(this.#onError)
       return
     }
-    queue.push(work)
-    const count = this.#held.get(work.memory) ?? 0
-    if (count === 0) this.#heldBytes += work.memory.length
-    this.#held.set(work.memory, count + 1)
+    queue.push(task)
+    const count = this.#memoryRefCounts.get(task.memory) ?? 0
+    if (count === 0) this.#heldBytes += task.memory.length
+    this.#memoryRefCounts.set(task.memory, count + 1)
   }
 
   /** Runs tasks until the lane is empty. */
-  async #workOff(lane: string | undefined, first: () => Promise<void>): Promise<void> {
-    const queue: WaitingRecord[] = []
+  async #drain(lane: string | undefined, first: () => Promise<void>): Promise<void> {
+    const queue: LaneTask[] = []
     if (lane !== undefined) this.#queues.set(lane, queue)
     this.#busyCount += 1
     await first()
     for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-      this.#letGo(next.memory)
-      await next.work()
+      this.#releaseMemory(next.memory)
+      await next.run()
     }
     this.#busyCount -= 1
     if (lane !== undefined) this.#queues.delete(lane)
     this.#ended.notify()
   }
 
-  #letGo(memory: Uint8Array): void {
-    const count = (this.#held.get(memory) ?? 0) - 1
+  #releaseMemory(memory: Uint8Array): void {
+    const count = (this.#memoryRefCounts.get(memory) ?? 0) - 1
     if (count > 0) {
-      this.#held.set(memory, count)
+      this.#memoryRefCounts.set(memory, count)
       return
     }
-    this.#held.delete(memory)
+    this.#memoryRefCounts.delete(memory)
     this.#heldBytes -= memory.length
     this.#ended.notify()
   }

@@ -20,7 +20,7 @@ import { type CoordinatorCallOptions } from '../coordinator-calls.ts'
 import { SluiceError } from '../errors.ts'
 
 /** The heartbeat fields that all protocols share. */
-export type MemberReport = Pick<
+export type HeartbeatFields = Pick<
   ConsumerGroupHeartbeatRequest,
   | 'groupId'
   | 'memberId'
@@ -36,7 +36,7 @@ export interface HeartbeatResult extends Pick<
   ConsumerGroupHeartbeatResponse,
   'memberEpoch' | 'heartbeatIntervalMs' | 'sessionTimeoutMs' | 'repeatFor'
 > {
-  readonly take: () => boolean
+  readonly apply: () => boolean
 }
 
 /** A group protocol, together with what the member owns under it. */
@@ -44,8 +44,8 @@ export interface MemberProtocol {
   /** Everything that the member owns, serialized for comparison. It is sent to the coordinator when it changes. */
   readonly ownedText: () => string
   /** Sends a heartbeat. It includes what the member owns if `isOwnedNew`, and all other optional fields if `isFull`. */
-  readonly report: (
-    report: MemberReport,
+  readonly heartbeat: (
+    report: HeartbeatFields,
     what: { readonly isFull: boolean; readonly isOwnedNew: boolean },
     until: CoordinatorCallOptions,
   ) => Promise<Outcome<HeartbeatResult>>
@@ -57,14 +57,14 @@ export interface MemberOptions {
   readonly groupId: string
   readonly instanceId: string | undefined
   /** Called after each join that is rejected because another member still has the instance ID. */
-  readonly kept?: (why: Rejection) => void
+  readonly onJoinBlocked?: (why: Rejection) => void
 }
 
 /**
  * Heartbeats long-poll for this long, so that the member learns of changes, and the coordinator of a dead process,
  * immediately. It is shorter than the client's request timeout.
  */
-const newsWaitMs = 4000
+const longPollMs = 4000
 
 /** How long a heartbeat tries to reach a coordinator before a new one is built. */
 const heartbeatTimeoutMs = 30_000
@@ -91,23 +91,23 @@ export class Membership {
   #epoch = joiningEpoch
   /** The `ownedText` of the last acknowledged heartbeat. If undefined, the next heartbeat must be a full one. */
   #acknowledgedOwned: string | undefined
-  #isReportDue = false
+  #isHeartbeatDue = false
   /**
    * When the session that the last acknowledged heartbeat renewed expires. The process may have been paused since then.
    */
-  #sureUntilMs = Infinity
+  #sessionEndsAtMs = Infinity
   /** True if the last heartbeat failed. The coordinator ends a session early when its connection breaks. */
   #isDisconnected = false
   readonly #markDisconnected = (): void => {
     this.#isDisconnected = true
   }
-  #reportCount = 0
+  #heartbeatCount = 0
   /** Epoch of the last coordinator that requested a repeated heartbeat. */
   #coordinatorEpoch = 0
   /** Number of the newest acknowledged heartbeat, counted from 1. */
   #acknowledgedHeartbeat = 0
   /** Aborts the heartbeat that is long-polling. */
-  #waiting: AbortController | undefined
+  #longPoll: AbortController | undefined
 
   /** A member that supports several protocols tries them in the given order. */
   constructor(
@@ -123,36 +123,36 @@ export class Membership {
   }
 
   /** The member ID and epoch for commits. Undefined while the member is not in the group. */
-  claim(): GroupMemberClaim | undefined {
+  identity(): GroupMemberClaim | undefined {
     if (this.#epoch === joiningEpoch) return undefined
     return { ...this.#identity(), memberEpoch: this.#epoch }
   }
 
   /** False if the member may have been removed: its session may have expired, or its connection has failed. */
-  isSure(): boolean {
+  isConfirmed(): boolean {
     if (this.#epoch === joiningEpoch || this.#isDisconnected) return false
-    return this.#ports.clock.nowMs() < this.#sureUntilMs
+    return this.#ports.clock.nowMs() < this.#sessionEndsAtMs
   }
 
   /** Resolves once the session is known to be valid, or the member has learned of its removal. */
   async confirmed(signal: AbortSignal): Promise<void> {
     const { clock } = this.#ports
-    const isSure = (): boolean => clock.nowMs() < this.#sureUntilMs
-    if (isSure()) return
-    this.reportSoon()
-    await this.#heard(isSure, signal)
+    const isSessionValid = (): boolean => clock.nowMs() < this.#sessionEndsAtMs
+    if (isSessionValid()) return
+    this.heartbeatSoon()
+    await this.#waitForResponse(isSessionValid, signal)
   }
 
   /** Sends a full heartbeat immediately. */
-  reportAll(): void {
+  sendFullHeartbeat(): void {
     this.#acknowledgedOwned = undefined
-    this.reportSoon()
+    this.heartbeatSoon()
   }
 
   /** Sends the next heartbeat immediately. */
-  reportSoon(): void {
-    this.#isReportDue = true
-    this.#waiting?.abort()
+  heartbeatSoon(): void {
+    this.#isHeartbeatDue = true
+    this.#longPoll?.abort()
     this.changed.notify()
   }
 
@@ -161,18 +161,18 @@ export class Membership {
    * heartbeat proves nothing, since the member may have been partitioned after it.
    */
   async confirm(signal: AbortSignal): Promise<void> {
-    const before = this.#reportCount
-    this.reportSoon()
-    await this.#heard(() => this.#acknowledgedHeartbeat > before, signal)
+    const before = this.#heartbeatCount
+    this.heartbeatSoon()
+    await this.#waitForResponse(() => this.#acknowledgedHeartbeat > before, signal)
   }
 
   /** Waits for a heartbeat response. Heartbeats do not keep the process alive, but this wait does. */
-  async #heard(isHeard: () => boolean, signal: AbortSignal): Promise<void> {
-    const staying = keepAlive(this.#ports.clock)
+  async #waitForResponse(isDone: () => boolean, signal: AbortSignal): Promise<void> {
+    const keepAliveTimer = keepAlive(this.#ports.clock)
     try {
-      await this.changed.until(isHeard, { signal })
+      await this.changed.until(isDone, { signal })
     } finally {
-      staying?.cancel()
+      keepAliveTimer?.cancel()
     }
   }
 
@@ -180,10 +180,10 @@ export class Membership {
   async run(signal: AbortSignal): Promise<void> {
     const clock = backgroundOf(this.#ports.clock)
     while (!signal.aborted) {
-      this.#isReportDue = false
-      const pauseMs = await this.#report(signal)
+      this.#isHeartbeatDue = false
+      const pauseMs = await this.#heartbeat(signal)
       const timeout = { clock, ms: Math.max(1, pauseMs) }
-      await this.changed.until(() => this.#isReportDue, { signal, timeout })
+      await this.changed.until(() => this.#isHeartbeatDue, { signal, timeout })
     }
   }
 
@@ -199,10 +199,10 @@ export class Membership {
       groupId: this.#options.groupId,
       ...this.#identity(),
       memberEpoch,
-      reportNumber: ++this.#reportCount,
+      reportNumber: ++this.#heartbeatCount,
     }
     const deadline = { atMs: this.#ports.clock.nowMs() + timeoutMs }
-    await this.#protocol().report(report, { isFull: false, isOwnedNew: false }, deadline)
+    await this.#protocol().heartbeat(report, { isFull: false, isOwnedNew: false }, deadline)
   }
 
   #protocol(): MemberProtocol {
@@ -215,18 +215,18 @@ export class Membership {
   }
 
   /** Sends one heartbeat and returns the delay until the next. */
-  async #report(signal: AbortSignal): Promise<number> {
+  async #heartbeat(signal: AbortSignal): Promise<number> {
     const { groupId, instanceId } = this.#options
     // A static member outlives its process, so its connection is not used to detect failure.
-    const waitMsMax = instanceId === undefined ? newsWaitMs : 0
+    const waitMsMax = instanceId === undefined ? longPollMs : 0
     const protocol = this.#protocol()
-    const number = ++this.#reportCount
-    const waiting = new AbortController()
+    const number = ++this.#heartbeatCount
+    const longPoll = new AbortController()
     const stop = (): void => {
-      waiting.abort()
+      longPoll.abort()
     }
     signal.addEventListener('abort', stop, { once: true })
-    if (waitMsMax > 0) this.#waiting = waiting
+    if (waitMsMax > 0) this.#longPoll = longPoll
     const ownedText = protocol.ownedText()
     const what = {
       isFull: this.#acknowledgedOwned === undefined,
@@ -248,35 +248,35 @@ export class Membership {
       // A plain retry would get a response without the changes that the lost response carried.
       const until = {
         atMs,
-        signal: waiting.signal,
-        endsWhenUnsure: true,
-        tryFailed: this.#markDisconnected,
+        signal: longPoll.signal,
+        stopsOnUnknownOutcome: true,
+        onAttemptFailed: this.#markDisconnected,
       }
-      const outcome = await protocol.report(report, what, until)
+      const outcome = await protocol.heartbeat(report, what, until)
       if (!outcome.ok) return this.#onRejection(outcome)
       if (outcome.value.repeatFor !== undefined) {
         this.#coordinatorEpoch = outcome.value.repeatFor
         return 0
       }
-      const { memberEpoch, heartbeatIntervalMs, sessionTimeoutMs = Infinity, take } = outcome.value
-      this.#sureUntilMs = sentAtMs + sessionTimeoutMs
+      const { memberEpoch, heartbeatIntervalMs, sessionTimeoutMs = Infinity, apply } = outcome.value
+      this.#sessionEndsAtMs = sentAtMs + sessionTimeoutMs
       this.#isDisconnected = false
       this.#rejectedCount = 0
       this.#rejectedSinceMs = undefined
       this.#acknowledgedHeartbeat = number
       this.#epoch = memberEpoch
       // The response to a full heartbeat is complete too.
-      this.#acknowledgedOwned = take() ? ownedText : undefined
+      this.#acknowledgedOwned = apply() ? ownedText : undefined
       this.changed.notify()
       return heartbeatIntervalMs
     } catch (cause) {
-      const isPassing =
-        waiting.signal.aborted || (cause instanceof SluiceError && cause.isRetriable)
-      if (isPassing) return 0
+      const isTransient =
+        longPoll.signal.aborted || (cause instanceof SluiceError && cause.isRetriable)
+      if (isTransient) return 0
       throw cause
     } finally {
       signal.removeEventListener('abort', stop)
-      this.#waiting = undefined
+      this.#longPoll = undefined
     }
   }
 
@@ -284,21 +284,21 @@ export class Membership {
     const { code, message } = why
     if (isRetriable(code)) return 0
     if (code === 'UNRELEASED_INSTANCE_ID') {
-      if (this.#options.kept === undefined) this.#onJoinRejected(why)
-      else this.#options.kept(why)
+      if (this.#options.onJoinBlocked === undefined) this.#onJoinRejected(why)
+      else this.#options.onJoinBlocked(why)
       return instanceIdRetryMs
     }
-    const isOut = code === 'FENCED_MEMBER_EPOCH' || code === 'UNKNOWN_MEMBER_ID'
-    const isForeign = code === 'INCONSISTENT_GROUP_PROTOCOL' || code === 'UNSUPPORTED_VERSION'
-    if (isForeign) this.#rejectedCount += 1
+    const isRemoved = code === 'FENCED_MEMBER_EPOCH' || code === 'UNKNOWN_MEMBER_ID'
+    const isUnsupported = code === 'INCONSISTENT_GROUP_PROTOCOL' || code === 'UNSUPPORTED_VERSION'
+    if (isUnsupported) this.#rejectedCount += 1
     // The first protocol is tried again after the others, since the group may have changed its protocol meanwhile.
-    const isLeft = isForeign && this.#rejectedCount <= 2 * (this.#protocols.length - 1)
-    if (!isOut && !isLeft) throw new SluiceError(code, message)
-    const pauseMs = isOut && this.#epoch === joiningEpoch ? this.#onJoinRejected(why) : 0
-    if (isOut || this.#epoch !== joiningEpoch) this.#protocol().lost(why)
-    this.#sureUntilMs = Infinity // the member now owns nothing that it could lose
+    const hasFallback = isUnsupported && this.#rejectedCount <= 2 * (this.#protocols.length - 1)
+    if (!isRemoved && !hasFallback) throw new SluiceError(code, message)
+    const pauseMs = isRemoved && this.#epoch === joiningEpoch ? this.#onJoinRejected(why) : 0
+    if (isRemoved || this.#epoch !== joiningEpoch) this.#protocol().lost(why)
+    this.#sessionEndsAtMs = Infinity // the member now owns nothing that it could lose
     this.#epoch = joiningEpoch
-    if (isForeign) this.#protocolIndex = (this.#protocolIndex + 1) % this.#protocols.length
+    if (isUnsupported) this.#protocolIndex = (this.#protocolIndex + 1) % this.#protocols.length
     return pauseMs
   }
 

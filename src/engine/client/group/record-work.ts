@@ -17,7 +17,7 @@ export interface RecordProcessorDeps<K, V> {
 }
 
 /** Signals that end the processing of a record early. The record is then redelivered, to this member or another. */
-export interface WorkSignals {
+export interface ProcessingSignals {
   /** Aborts when no more attempts may start. A running handler may still finish. */
   readonly ending: AbortSignal
   /** Aborts when handlers must stop. They receive it as their `signal`. */
@@ -25,24 +25,24 @@ export interface WorkSignals {
 }
 
 /** The context in which records are processed: one partition of a run. */
-export interface WorkHost<K, V> {
-  readonly signals: WorkSignals
+export interface ProcessingHost<K, V> {
+  readonly signals: ProcessingSignals
   /** Returns the record as it was fetched, even if a handler has modified its bytes. */
-  readonly again: (record: ConsumedRecord<K, V>) => ConsumedRecord<K, V>
+  readonly restore: (record: ConsumedRecord<K, V>) => ConsumedRecord<K, V>
   /** Runs a handler as soon as it may start, and awaits it. Resolves with `ended` if processing ends first. */
-  readonly inTurn: <T>(work: () => Promise<T>) => Promise<T | 'ended'>
+  readonly schedule: <T>(work: () => Promise<T>) => Promise<T | 'ended'>
   /** Called after each failed attempt. */
-  readonly failed: (record: ConsumedRecord<K, V>, failure: FailedTry) => void
+  readonly failed: (record: ConsumedRecord<K, V>, failure: FailedAttempt) => void
 }
 
 /** Describes a failed attempt for stall reports. */
-export interface FailedTry {
+export interface FailedAttempt {
   readonly attemptCount: number
   readonly reason: string
 }
 
 /** Takes a record through its handler, its retries and the failure policy. */
-export class RecordWork<K, V> {
+export class RecordProcessor<K, V> {
   readonly #deps: RecordProcessorDeps<K, V>
 
   constructor(deps: RecordProcessorDeps<K, V>) {
@@ -53,27 +53,27 @@ export class RecordWork<K, V> {
    * Resolves with true once the record is processed, skipped or dead-lettered, and with false if processing ended
    * first. Rejects if its last failure stops the run.
    */
-  async deal(record: ConsumedRecord<K, V>, host: WorkHost<K, V>): Promise<boolean> {
-    const failure = await this.#try(record, host)
+  async process(record: ConsumedRecord<K, V>, host: ProcessingHost<K, V>): Promise<boolean> {
+    const failure = await this.#attemptAll(record, host)
     if (failure === undefined) return true
     if (failure === 'ended' || host.signals.stopping.aborted) return false
     const { failures, producer } = this.#deps
-    await failures.giveUp(() => host.again(record), failure, producer())
+    await failures.giveUp(() => host.restore(record), failure, producer())
     return true
   }
 
-  async #try(
+  async #attemptAll(
     record: ConsumedRecord<K, V>,
-    { signals: { ending, stopping }, again, inTurn, failed }: WorkHost<K, V>,
+    { signals: { ending, stopping }, restore, schedule, failed }: ProcessingHost<K, V>,
   ): Promise<Failure | 'ended' | undefined> {
     const { ports, handler, failures } = this.#deps
     let sinceMs: number | undefined
     let attempt = 1
     for (let delayCount = 0; ; delayCount++) {
-      const decoded = decode(delayCount === 0 ? record : again(record))
+      const decoded = decode(delayCount === 0 ? record : restore(record))
       if ('error' in decoded) return decoded
       const context = { signal: stopping, attempt }
-      const failure = await inTurn(async () => runAttempt(handler, decoded, context))
+      const failure = await schedule(async () => runAttempt(handler, decoded, context))
       if (failure === undefined || failure === 'ended') return failure
       failed(record, { attemptCount: attempt, reason: reasonOf(failure.error) })
       const step = nextStep(failure, failures.policy)

@@ -8,7 +8,7 @@ import {
   retryNames,
 } from '../handler/options.ts'
 import { checkNames } from '../option-names.ts'
-import { type PassedOver } from '../passed-over.ts'
+import { type IgnoredArguments } from '../passed-over.ts'
 import { type Producer } from '../producer.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 import { type Transaction } from '../transaction.ts'
@@ -92,26 +92,26 @@ const knownNames: readonly (keyof RunOptions | keyof TransactionalRunOptions)[] 
 export function checkRun<K, V>(
   handler: unknown,
   options: RunOptions<K, V> | TransactionalRunOptions<K, V>,
-  passedOver: PassedOver,
+  ignored: IgnoredArguments,
 ): void {
   if (typeof handler !== 'function')
     rejectOption('run requires a handler function: consumer.run(topic, async (record) => …)')
   checkNames('run', options, knownNames)
   const retry: unknown = options.retry ?? {}
   if (typeof retry === 'object' && retry !== null)
-    passedOver.tellUnknown('retry', retry, retryNames, {
+    ignored.tellUnknown('retry', retry, retryNames, {
       retries: 'use retry: { attempts }',
     })
   // `false` is accepted as "no retries", because `isWanted && { attempts }` evaluates to it.
   else if (retry !== false)
-    passedOver.tell(
+    ignored.tell(
       'retry is ignored, and a record is tried once: it must be an object, such as retry: { attempts: 5 }',
     )
   const concurrency = 'concurrency' in options ? options.concurrency : undefined
   const by: unknown = concurrency?.by
   if (concurrency !== undefined && by !== 'key' && by !== 'partition')
     rejectOption(`concurrency.by is ${String(by)}, it must be 'key' or 'partition'`)
-  passedOver.tellUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
+  ignored.tellUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
   checkCount('concurrency.max', concurrency?.max)
   checkFailureOptions(options)
 }

@@ -11,14 +11,14 @@ import { offset } from '../../../base/id.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { Gate } from '../../runtime/gate.ts'
-import { BatchIterator, type ConsumedRecord, spareOf } from '../consumed-record.ts'
+import { BatchIterator, type ConsumedRecord, restorerOf } from '../consumed-record.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type Handles } from '../topic-handle.ts'
-import { eitherOf } from '../waiting.ts'
-import { type GroupPartition, type PartitionOwner } from './group-partition.ts'
+import { combineSignals } from '../waiting.ts'
+import { type GroupPartition, type PartitionTracker } from './group-partition.ts'
 import { type GroupSession } from './group-session.ts'
 import { Lanes } from './lanes.ts'
-import { type RecordWork, type WorkHost, type WorkSignals } from './record-work.ts'
+import { type RecordProcessor, type ProcessingHost, type ProcessingSignals } from './record-work.ts'
 import { type RunOptions } from './run-options.ts'
 import { hasSchemas } from '../schemas/schema-serde.ts'
 
@@ -31,7 +31,7 @@ const waitingBytesMin = 1_048_576
 
 export interface RunDeps<K, V> {
   readonly handles: Handles<K, V>
-  readonly work: RecordWork<K, V>
+  readonly processor: RecordProcessor<K, V>
   readonly clock: Clock
   /** How long handlers may keep running after the run ends. */
   readonly handlerMsMax: number
@@ -45,7 +45,7 @@ export class HandlerRun<K, V> {
   readonly #deps: RunDeps<K, V>
   readonly #byKey: boolean
   readonly #handlerCountMax: number
-  readonly #gate: Gate
+  readonly #semaphore: Gate
   readonly #loops = new Map<GroupPartition, Promise<void>>()
   /** Aborts when no more handlers may start. */
   readonly #ending = new AbortController()
@@ -58,16 +58,16 @@ export class HandlerRun<K, V> {
     this.#deps = deps
     this.#byKey = concurrency?.by === 'key'
     this.#handlerCountMax = concurrency?.max ?? handlerCountMax
-    this.#gate = new Gate({ widthMax: this.#handlerCountMax, queueCountMax: Infinity })
+    this.#semaphore = new Gate({ widthMax: this.#handlerCountMax, queueCountMax: Infinity })
   }
 
   /**
    * Resolves after `signal` aborts or the consumer closes, once all handlers have finished. Processed offsets are
    * committed by then, or by the consumer's `close`.
    */
-  async toEnd(signal: AbortSignal | undefined): Promise<void> {
-    const { changed, reading } = this.#session
-    const ending = eitherOf(this.#ending.signal, signal)
+  async run(signal: AbortSignal | undefined): Promise<void> {
+    const { changed, reading: collector } = this.#session
+    const ending = combineSignals(this.#ending.signal, signal)
     ending.signal.addEventListener(
       'abort',
       () => {
@@ -76,10 +76,10 @@ export class HandlerRun<K, V> {
       { once: true },
     )
     while (!this.#ending.signal.aborted && !this.#session.isClosed) {
-      const failure = reading.takeFailure()
+      const failure = collector.takeFailure()
       if (failure !== undefined) this.#fail(failure)
-      for (const partition of this.#session.reads()) this.#begin(partition)
-      await reading.news(this.#ending.signal, [changed])
+      for (const partition of this.#session.activePartitions()) this.#startLoop(partition)
+      await collector.waitForRecords(this.#ending.signal, [changed])
     }
     this.#ending.abort()
     ending.release()
@@ -98,7 +98,7 @@ export class HandlerRun<K, V> {
     this.#ending.abort()
   }
 
-  #begin(partition: GroupPartition): void {
+  #startLoop(partition: GroupPartition): void {
     if (this.#loops.has(partition)) return
     const loop = this.#readAll(partition)
       .catch((cause: unknown) => {
@@ -108,7 +108,7 @@ export class HandlerRun<K, V> {
     this.#loops.set(partition, loop)
   }
 
-  #isOver({ phase }: GroupPartition): boolean {
+  #hasEnded({ phase }: GroupPartition): boolean {
     return phase !== 'reading' || this.#ending.signal.aborted || this.#session.isClosed
   }
 
@@ -118,10 +118,10 @@ export class HandlerRun<K, V> {
     const lanes = new Lanes(this.#byKey ? this.#handlerCountMax : 1, (cause) => {
       this.#fail(sluiceErrorOf(cause, 'processing a record'))
     })
-    const ending = eitherOf(partition.leaving, this.#ending.signal)
-    const stopping = eitherOf(partition.signal, this.#stopping.signal)
+    const ending = combineSignals(partition.revoking, this.#ending.signal)
+    const stopping = combineSignals(partition.signal, this.#stopping.signal)
     const signals = { ending: ending.signal, stopping: stopping.signal }
-    while (!this.#isOver(partition)) {
+    while (!this.#hasEnded(partition)) {
       if (reader.isPaused || reader.peek() === undefined) {
         await fetcher.arrived.wait({ signal: ending.signal })
         turns.restart()
@@ -133,28 +133,32 @@ export class HandlerRun<K, V> {
     stopping.release()
   }
 
-  async #readBatch(partition: GroupPartition, lanes: Lanes, signals: WorkSignals): Promise<void> {
+  async #readBatch(
+    partition: GroupPartition,
+    lanes: Lanes,
+    signals: ProcessingSignals,
+  ): Promise<void> {
     const { reader } = partition
     const { generation } = reader
-    const { reading } = this.#session
+    const { reading: collector } = this.#session
     const stored = reader.peek()
-    const given = this.#deps.handles.get(reader.topic)
-    if (stored === undefined || given === undefined) return
-    const opened = await reading.open(stored)
-    const topic = hasSchemas(given) ? await reading.schemas.topicFor(given, [opened]) : given
+    const handle = this.#deps.handles.get(reader.topic)
+    if (stored === undefined || handle === undefined) return
+    const opened = await collector.open(stored)
+    const topic = hasSchemas(handle) ? await collector.schemas.topicFor(handle, [opened]) : handle
     const isCurrent = (): boolean =>
-      !this.#isOver(partition) && !reader.isPaused && reader.generation === generation
+      !this.#hasEnded(partition) && !reader.isPaused && reader.generation === generation
     const { position } = reader
     if (topic === undefined || position === undefined || !isCurrent()) return
     const owner = partition.owner()
     const source = { topic, partition: reader.partition, owner }
     const range = { from: position, to: stored.nextOffset }
     const records = new BatchIterator(source, [opened], range)
-    const host: WorkHost<K, V> = {
+    const host: ProcessingHost<K, V> = {
       signals,
       // A handler may modify the record's bytes, so retries and dead-letter records use a copy.
-      again: spareOf(source, [opened]),
-      inTurn: async (work) => this.#inTurn(partition, owner, work),
+      restore: restorerOf(source, [opened]),
+      schedule: async (work) => this.#schedule(partition, owner, work),
       failed: (record, failure) => {
         partition.failed = { offset: record.offset, ...failure }
       },
@@ -167,19 +171,19 @@ export class HandlerRun<K, V> {
       const record = records.nextRecord()
       if (record === undefined) break
       reader.advance(offset(record.offset + 1))
-      owner.handedOver(record.offset)
+      owner.delivered(record.offset)
       lanes.add(this.#byKey ? keyOf(record) : '', {
-        work: async () => this.#deal(record, host),
-        memory: opened.plain ?? stored.bytes,
+        run: async () => this.#process(record, host),
+        memory: opened.decompressed ?? stored.bytes,
       })
     }
-    advanceOver(reader, stored.nextOffset)
-    reading.fetcher.reconsider()
+    advanceTo(reader, stored.nextOffset)
+    collector.fetcher.replan()
   }
 
-  async #deal(record: ConsumedRecord<K, V>, host: WorkHost<K, V>): Promise<void> {
+  async #process(record: ConsumedRecord<K, V>, host: ProcessingHost<K, V>): Promise<void> {
     try {
-      if (await this.#deps.work.deal(record, host)) record.done()
+      if (await this.#deps.processor.process(record, host)) record.done()
     } catch (cause) {
       this.#fail(sluiceErrorOf(cause, 'processing a record'))
     }
@@ -189,30 +193,31 @@ export class HandlerRun<K, V> {
    * Starts a handler once a concurrency slot is free and its partition is not paused. Gives up if processing ends
    * first, because the record may belong to another member by then, or this member has rewound to an earlier offset.
    */
-  async #inTurn<T>(
+  async #schedule<T>(
     partition: GroupPartition,
-    owner: PartitionOwner,
+    owner: PartitionTracker,
     work: () => Promise<T>,
   ): Promise<T | 'ended'> {
     const { reader } = partition
-    const isGivenUp = (): boolean => this.#isOver(partition) || !owner.isCurrent()
-    const { reading } = this.#session
-    const { arrived } = reading.fetcher
+    const hasEnded = (): boolean => this.#hasEnded(partition) || !owner.isCurrent()
+    const { reading: collector } = this.#session
+    const { arrived } = collector.fetcher
     for (;;) {
       if (reader.isPaused)
-        await arrived.until(() => !reader.isPaused || isGivenUp(), { signal: this.#ending.signal })
-      if (isGivenUp()) return 'ended'
-      const begun = await this.#gate.run(async () => {
+        await arrived.until(() => !reader.isPaused || hasEnded(), { signal: this.#ending.signal })
+      if (hasEnded()) return 'ended'
+      const started = await this.#semaphore.run(async () => {
         // Handlers that yielded together resume one by one, so each checks again whether the previous one ran for long.
-        while (reading.isRestDue() && !isGivenUp()) await reading.rest(this.#ending.signal)
-        return reader.isPaused || isGivenUp() ? undefined : { outcome: await work() }
+        while (collector.isYieldDue() && !hasEnded())
+          await collector.yieldToEventLoop(this.#ending.signal)
+        return reader.isPaused || hasEnded() ? undefined : { outcome: await work() }
       })
-      if (begun !== undefined) return begun.outcome
+      if (started !== undefined) return started.outcome
     }
   }
 }
 
-function advanceOver(reader: PartitionReader, next: number): void {
+function advanceTo(reader: PartitionReader, next: number): void {
   if ((reader.position ?? next) < next) reader.advance(offset(next))
 }
 

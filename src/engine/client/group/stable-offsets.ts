@@ -3,7 +3,7 @@ import { isRetriable, type Rejection } from '../../../core/api/error-code.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type CoordinatorCalls } from '../coordinator-calls.ts'
+import { type CoordinatorClient } from '../coordinator-calls.ts'
 import { errorOfRejection, type SluiceError } from '../errors.ts'
 
 const pauseMs = 50
@@ -16,7 +16,7 @@ const errorPauseMs = 1000
  * partitions fails the whole fetch, since that partition would otherwise start at the wrong offset.
  */
 export async function readStableOffsets(
-  calls: CoordinatorCalls,
+  calls: CoordinatorClient,
   options: {
     readonly clock: Clock
     readonly signal: AbortSignal
@@ -33,10 +33,10 @@ export async function readStableOffsets(
       ? rejectionsOf(outcome.value.partitions.filter(isAwaited))
       : [outcome]
     if (outcome.ok && rejections.length === 0) return outcome.value.partitions
-    const final = rejections.find(({ code }) => !isRetriable(code))
-    if (final !== undefined && onError === undefined) throw errorOfRejection(final)
-    if (final !== undefined) onError?.(errorOfRejection(final))
-    await sleep(clock, final === undefined ? pauseMs : errorPauseMs, signal)
+    const fatal = rejections.find(({ code }) => !isRetriable(code))
+    if (fatal !== undefined && onError === undefined) throw errorOfRejection(fatal)
+    if (fatal !== undefined) onError?.(errorOfRejection(fatal))
+    await sleep(clock, fatal === undefined ? pauseMs : errorPauseMs, signal)
   }
 }
 

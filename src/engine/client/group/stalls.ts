@@ -7,15 +7,15 @@ import { type ClusterView } from '../cluster-view.ts'
 import { requestOffsets } from '../list-offsets.ts'
 import { type GroupPartition } from './group-partition.ts'
 
-interface Mark {
+interface LastProgress {
   readonly offset: Offset | undefined
   sinceMs: number
   isReported: boolean
 }
 
 /** Tracks when each partition last made progress. */
-export class Stalls {
-  readonly #marks = new WeakMap<GroupPartition, Mark>()
+export class StallDetector {
+  readonly #lastProgress = new WeakMap<GroupPartition, LastProgress>()
   readonly #stuckAfterMs: number
 
   /** A partition is stuck if it has pending records and stays at one offset for `stuckAfterMs`. */
@@ -26,14 +26,14 @@ export class Stalls {
   /** True if the partition has made no progress for `stuckAfterMs` and that has not been reported yet. */
   isDue(partition: GroupPartition, nowMs: number): boolean {
     const at = partition.committable()
-    const mark = this.#marks.get(partition)
-    if (mark?.offset !== at || mark === undefined) {
-      this.#marks.set(partition, { offset: at, sinceMs: nowMs, isReported: false })
+    const progress = this.#lastProgress.get(partition)
+    if (progress?.offset !== at || progress === undefined) {
+      this.#lastProgress.set(partition, { offset: at, sinceMs: nowMs, isReported: false })
       return false
     }
     // A paused partition is not fetched, so it is unknown whether it has pending records.
-    if (!partition.reader.isPaused && !hasWaiting(partition)) mark.sinceMs = nowMs
-    return !mark.isReported && nowMs - mark.sinceMs >= this.#stuckAfterMs
+    if (!partition.reader.isPaused && !hasPending(partition)) progress.sinceMs = nowMs
+    return !progress.isReported && nowMs - progress.sinceMs >= this.#stuckAfterMs
   }
 
   /**
@@ -41,16 +41,16 @@ export class Stalls {
    * pending records.
    */
   confirm(partition: GroupPartition, nowMs: number): boolean {
-    const mark = this.#marks.get(partition)
-    if (mark === undefined) return false
-    mark.sinceMs = nowMs
-    mark.isReported = hasWaiting(partition)
-    return mark.isReported
+    const progress = this.#lastProgress.get(partition)
+    if (progress === undefined) return false
+    progress.sinceMs = nowMs
+    progress.isReported = hasPending(partition)
+    return progress.isReported
   }
 }
 
 /** A partition whose start offset is unresolved counts as having pending records. */
-function hasWaiting(partition: GroupPartition): boolean {
+function hasPending(partition: GroupPartition): boolean {
   const { highWatermark } = partition.reader
   const at = partition.committable()
   return at === undefined || (highWatermark !== undefined && highWatermark > at)
@@ -82,15 +82,15 @@ export function causeOfStall({ reader, unfinished, failed }: GroupPartition): st
 }
 
 /** Looks up the end offsets of partitions that are not being fetched. */
-export async function learnEnds(
+export async function refreshEndOffsets(
   cluster: ClusterView,
   partitions: readonly GroupPartition[],
   until: { readonly timeoutMs: number; readonly signal: AbortSignal },
 ): Promise<void> {
-  const inquiries = partitions.map(({ reader: { topic, partition } }) => {
+  const queries = partitions.map(({ reader: { topic, partition } }) => {
     return { topic, partition, question: { type: 'latest' } as const }
   })
-  const found = await requestOffsets(cluster, inquiries, until)
+  const found = await requestOffsets(cluster, queries, until)
   for (const [index, { reader }] of partitions.entries()) {
     const result = found[index]
     if (result?.ok === true) reader.highWatermark = result.value.highWatermark

@@ -9,7 +9,7 @@ import { type Offset } from '../../../base/id.ts'
 import { Backoff } from '../../runtime/retry.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type ClientPorts } from '../cluster-view.ts'
-import { type ConsumedRecord, type RecordAgain, RecordBatch } from '../consumed-record.ts'
+import { type ConsumedRecord, type RecordRestorer, RecordBatch } from '../consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { decode, runAttempt } from '../handler/attempt.ts'
 import { reasonOf } from '../handler/dead-letter.ts'
@@ -22,7 +22,7 @@ import {
 import { delayMsOf, nextStep } from '../handler/retry-policy.ts'
 import { type LongWaits } from '../long-waits.ts'
 import { type Producer } from '../producer.ts'
-import { type Reading } from '../reading.ts'
+import { type FetchCollector } from '../reading.ts'
 import { type OffsetSource, type Transaction } from '../transaction.ts'
 import { isFencedPermanently } from '../transactional-identity.ts'
 import { type GroupPartition } from './group-partition.ts'
@@ -39,7 +39,7 @@ export interface TransactionalRunDeps<K, V> {
   readonly failures: FailureHandler<K, V>
   /** The partition from which a batch was just read. Undefined if it was lost at that moment. */
   readonly partitionOf: (batch: RecordBatch<K, V>) => GroupPartition | undefined
-  readonly reading: Reading
+  readonly collector: FetchCollector
 }
 
 /**
@@ -56,7 +56,7 @@ class HandlerError extends Error {}
 class FinalError extends Error {}
 
 /** The first record of a partition that has failed and is not yet resolved. */
-interface Failing extends FinalFailure {
+interface FailingRecord extends FinalFailure {
   readonly offset: Offset
 }
 
@@ -76,24 +76,24 @@ interface TransactionProgress<K, V> {
 export class TransactionalRun<K, V> {
   readonly #deps: TransactionalRunDeps<K, V>
   readonly #options: TransactionalRunOptions<K, V>
-  readonly #pauses: Backoff
+  readonly #backoff: Backoff
   /** Keyed by partition name. */
-  readonly #failing = new Map<string, Failing>()
+  readonly #failing = new Map<string, FailingRecord>()
   /** For each partition, the offset up to which every record gets its own transaction, to find the one at fault. */
-  readonly #aloneTo = new Map<string, Offset>()
+  readonly #isolatedThrough = new Map<string, Offset>()
   #waitsSinceMs: number | undefined
 
   constructor(deps: TransactionalRunDeps<K, V>, options: TransactionalRunOptions<K, V>) {
     this.#deps = deps
     this.#options = options
-    this.#pauses = new Backoff(deps.failures.policy.transientBackoff, deps.ports.entropy)
+    this.#backoff = new Backoff(deps.failures.policy.transientBackoff, deps.ports.entropy)
   }
 
   /**
    * Resolves when there are no more batches. After `signal` aborts, finishes the current transaction and rejects with
    * `CANCELLED`.
    */
-  async toEnd(producer: Producer, signal: AbortSignal | undefined): Promise<void> {
+  async run(producer: Producer, signal: AbortSignal | undefined): Promise<void> {
     const { batches, consumer, partitionOf, ports } = this.#deps
     for await (const batch of batches) {
       const progress: TransactionProgress<K, V> = {
@@ -106,7 +106,7 @@ export class TransactionalRun<K, V> {
         await producer.transaction(async (transaction) => {
           progress.transaction = transaction
           transaction.commitOffsets(consumer)
-          await this.#workOn(batch, { transaction, progress, producer, signal })
+          await this.#processBatch(batch, { transaction, progress, producer, signal })
         })
         this.#committed(progress)
       } catch (cause) {
@@ -121,12 +121,12 @@ export class TransactionalRun<K, V> {
         const pauseMs = this.#onTransactionFailure(failure, progress, producer.transactionTimeoutMs)
         await sleep(ports.clock, pauseMs, signal)
       } finally {
-        this.#fit(progress)
+        this.#resizeBatch(progress)
       }
     }
   }
 
-  async #workOn(
+  async #processBatch(
     batch: RecordBatch<K, V>,
     how: {
       readonly transaction: Transaction
@@ -136,24 +136,24 @@ export class TransactionalRun<K, V> {
     },
   ): Promise<void> {
     const { transaction, progress, producer, signal } = how
-    const { reading } = this.#deps
+    const { collector } = this.#deps
     const { partition } = progress
     if (partition === undefined) return // the transaction will fail, since its records may belong to another member
     const owner = partition.owner()
-    const again = RecordBatch.spareOf(batch)
+    const restore = RecordBatch.restorerOf(batch)
     for (const record of batch) {
-      if (reading.isRestDue()) await reading.rest(signal)
+      if (collector.isYieldDue()) await collector.yieldToEventLoop(signal)
       if (!owner.isCurrent()) return // the handler has called `seek`
       const isStopped =
         signal?.aborted === true || partition.phase !== 'reading' || partition.reader.isPaused
       if (isStopped || this.#isFull(record, progress, producer.transactionTimeoutMs)) {
         // This also applies during a revocation: the transaction commits the offset at which the next owner resumes.
-        partition.takeBack(record.offset)
+        partition.redeliverFrom(record.offset)
         return
       }
       progress.count += 1
       progress.last = record
-      await this.#deal(record, { signal: partition.signal, transaction, again })
+      await this.#process(record, { signal: partition.signal, transaction, restore })
     }
   }
 
@@ -165,22 +165,25 @@ export class TransactionalRun<K, V> {
   ) {
     if (count === 0) return false
     const partitionName = partitionText(record)
-    const aloneFrom = this.#failing.get(partitionName)?.offset ?? Infinity
-    if (record.offset >= aloneFrom || record.offset <= (this.#aloneTo.get(partitionName) ?? -1))
+    const isolatedFrom = this.#failing.get(partitionName)?.offset ?? Infinity
+    if (
+      record.offset >= isolatedFrom ||
+      record.offset <= (this.#isolatedThrough.get(partitionName) ?? -1)
+    )
       return true
     const tookMs = this.#deps.ports.clock.nowMs() - startedAtMs
     return tookMs >= Math.min(transactionMs, timeoutMs / 2)
   }
 
-  async #deal(
+  async #process(
     record: ConsumedRecord<K, V>,
     how: {
       readonly signal: AbortSignal
       readonly transaction: Transaction
-      readonly again: RecordAgain<K, V>
+      readonly restore: RecordRestorer<K, V>
     },
   ): Promise<void> {
-    const { signal, transaction, again } = how
+    const { signal, transaction, restore } = how
     const { handler, failures } = this.#deps
     const failing = this.#failing.get(partitionText(record))
     const known = failing?.offset === record.offset ? failing : undefined
@@ -190,7 +193,7 @@ export class TransactionalRun<K, V> {
     const decoded = decode(record)
     if ('error' in decoded)
       return this.#giveUp(
-        again(record),
+        restore(record),
         { ...decoded, ...known, error: decoded.error },
         transaction,
       )
@@ -218,14 +221,14 @@ export class TransactionalRun<K, V> {
   }
 
   #committed({ last }: TransactionProgress<K, V>): void {
-    this.#pauses.reset()
+    this.#backoff.reset()
     this.#waitsSinceMs = undefined
     if (last === undefined) return
     const partitionName = partitionText(last)
     if ((this.#failing.get(partitionName)?.offset ?? Infinity) <= last.offset)
       this.#failing.delete(partitionName)
-    if ((this.#aloneTo.get(partitionName) ?? Infinity) <= last.offset)
-      this.#aloneTo.delete(partitionName)
+    if ((this.#isolatedThrough.get(partitionName) ?? Infinity) <= last.offset)
+      this.#isolatedThrough.delete(partitionName)
   }
 
   /**
@@ -241,22 +244,27 @@ export class TransactionalRun<K, V> {
     const { count, last, startedAtMs, partition } = progress
     const tookMs = ports.clock.nowMs() - startedAtMs
     // A delay by the cluster says nothing about the handler.
-    const isLate = tookMs >= timeoutMs && waits.reason(startedAtMs) === undefined
-    const isHandlers = cause instanceof HandlerError
-    const error = isLate ? tookTooLong(timeoutMs) : isHandlers ? cause.cause : cause
-    const isOthers = error instanceof SluiceError && error.code === 'UNKNOWN_MEMBER_ID'
-    if (isOthers) return this.#pauses.nextMs()
-    const errorClass = isLate ? 'record' : classifyError(error)
+    const isTimedOut = tookMs >= timeoutMs && waits.reason(startedAtMs) === undefined
+    const isHandlerError = cause instanceof HandlerError
+    const error = isTimedOut
+      ? transactionTimeoutError(timeoutMs)
+      : isHandlerError
+        ? cause.cause
+        : cause
+    const isReassigned = error instanceof SluiceError && error.code === 'UNKNOWN_MEMBER_ID'
+    if (isReassigned) return this.#backoff.nextMs()
+    const errorClass = isTimedOut ? 'record' : classifyError(error)
     if (errorClass === 'transient' || last === undefined) {
       if (errorClass !== 'transient') throw error
       this.#waitsSinceMs ??= startedAtMs
       if (last !== undefined) this.#deps.failures.reportTransient(last, error, this.#waitsSinceMs)
-      return this.#pauses.nextMs()
+      return this.#backoff.nextMs()
     }
-    if (!isHandlers && errorClass === 'fatal') throw error
+    if (!isHandlerError && errorClass === 'fatal') throw error
     // A send that no handler awaited has failed, or the batch as a whole timed out. Isolating each record shows which
     // is at fault.
-    if (count > 1 && (isLate || !isHandlers)) this.#aloneTo.set(partitionText(last), last.offset)
+    if (count > 1 && (isTimedOut || !isHandlerError))
+      this.#isolatedThrough.set(partitionText(last), last.offset)
     else this.#countFailure(last, { error, errorClass, partition })
     return 0
   }
@@ -269,11 +277,11 @@ export class TransactionalRun<K, V> {
       readonly partition: GroupPartition | undefined
     },
   ): void {
-    const { ports, reading, failures } = this.#deps
+    const { ports, collector, failures } = this.#deps
     const { error, errorClass, partition } = how
     const partitionName = partitionText(record)
-    const before = this.#failing.get(partitionName)
-    const known = before?.offset === record.offset ? before : undefined
+    const previous = this.#failing.get(partitionName)
+    const known = previous?.offset === record.offset ? previous : undefined
     const attemptCount = (known?.attemptCount ?? 0) + 1
     const { offset } = record
     const failure = { offset, error, errorClass, attemptCount }
@@ -283,11 +291,11 @@ export class TransactionalRun<K, V> {
     // `retry.when` is user code that may throw, so it is called inside the record's next transaction.
     const step = nextStep(failure, { ...failures.policy, when: () => true })
     if (step.type === 'retry')
-      reading.hold(partition.reader, delayMsOf(step, attemptCount - 1, ports.entropy))
+      collector.hold(partition.reader, delayMsOf(step, attemptCount - 1, ports.entropy))
   }
 
   /** Sets the size of the next batch, so that it takes about `transactionMs`. */
-  #fit({ count, startedAtMs }: TransactionProgress<K, V>): void {
+  #resizeBatch({ count, startedAtMs }: TransactionProgress<K, V>): void {
     const { recordCountMax = Infinity } = this.#options
     const tookMs = Math.max(1, this.#deps.ports.clock.nowMs() - startedAtMs)
     const fitting = Math.ceil((count * transactionMs) / tookMs)
@@ -299,7 +307,7 @@ function partitionText<K, V>({ topic, partition }: ConsumedRecord<K, V>): string
   return `${topic}-${partition}`
 }
 
-function tookTooLong(ms: number): SluiceError {
+function transactionTimeoutError(ms: number): SluiceError {
   const message = `it exceeded the transaction timeout of ${ms} ms (transactionTimeoutMs)`
   return new SluiceError('TIMED_OUT', message)
 }

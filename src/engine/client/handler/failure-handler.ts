@@ -98,10 +98,10 @@ export class FailureHandler<K, V> {
       throw new SluiceError('INVALID_ARGUMENT', message, { cause: error })
     }
     const to = nameOf(options.deadLetter)
-    const why = { error, attempts: attemptCount, group }
+    const details = { error, attempts: attemptCount, group }
     const deadLetter = isLocationOnly
-      ? { value: undefined, headers: locationOnlyHeaders(record, why) }
-      : { ...content, headers: [...content.headers, ...deadLetterHeaders(record, why)] }
+      ? { value: undefined, headers: locationOnlyHeaders(record, details) }
+      : { ...content, headers: [...content.headers, ...deadLetterHeaders(record, details)] }
     try {
       await writer.send(to, deadLetter)
     } catch (cause) {

@@ -10,13 +10,13 @@ import {
   BatchIterator,
   ConsumedRecord,
   type OpenedBatch,
-  type RecordAgain,
+  type RecordRestorer,
   type RecordSource,
-  spareOf,
+  restorerOf,
 } from '../consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { openBatch } from '../reading.ts'
-import { ReadingSchemas } from '../schemas/reading.ts'
+import { ConsumerSchemas } from '../schemas/reading.ts'
 import { hasSchemas } from '../schemas/schema-serde.ts'
 
 /**
@@ -37,13 +37,13 @@ export class Job<K, V> {
   readonly record: ConsumedRecord<K, V>
   /** Increases if the record is redelivered to this worker while it still holds it. */
   deliveryCount: number
-  takenAtMs = 0
+  acquiredAtMs = 0
   /** True once the lock has expired. Another worker may have the record. */
   isLost = false
   /** True once a warning has reported that the handler is stuck. */
   isReportedStuck = false
   /** Restores the record from a backup that no handler sees. */
-  readonly #spare: RecordAgain<K, V>
+  readonly #restorer: RecordRestorer<K, V>
   /** Created lazily, because most handlers never read their signal. */
   #abort: AbortController | undefined
   #isAborted = false
@@ -51,12 +51,12 @@ export class Job<K, V> {
   constructor(
     source: JobSource<K, V>,
     record: ConsumedRecord<K, V>,
-    from: { readonly deliveryCount: number; readonly spare: RecordAgain<K, V> },
+    from: { readonly deliveryCount: number; readonly restorer: RecordRestorer<K, V> },
   ) {
     this.source = source
     this.record = record
     this.deliveryCount = from.deliveryCount
-    this.#spare = from.spare
+    this.#restorer = from.restorer
   }
 
   get signal(): AbortSignal {
@@ -76,8 +76,8 @@ export class Job<K, V> {
   }
 
   /** Returns the record as it was fetched, even if a handler has modified its bytes. */
-  again(): ConsumedRecord<K, V> {
-    return this.#spare(this.record)
+  restore(): ConsumedRecord<K, V> {
+    return this.#restorer(this.record)
   }
 }
 
@@ -113,7 +113,7 @@ export interface Delivery<K, V> {
   readonly inflatedBytes: number
 }
 
-interface Opening {
+interface OpenOptions {
   readonly signal: AbortSignal
   /** Called each time a schema registry lookup fails to get a response. */
   readonly stalled: () => void
@@ -129,36 +129,38 @@ export async function openDelivery<K, V>(
     readonly acquired: readonly AcquiredRange[]
     readonly records: readonly Uint8Array[]
   },
-  { signal, stalled, budgetBytes }: Opening,
+  { signal, stalled, budgetBytes }: OpenOptions,
 ): Promise<Delivery<K, V>> {
   const { ports } = cluster
   const { acquired } = response
   const reader = new PartitionReader(source.topic.name, source.partition)
   reader.seek(offset(0))
   for (const run of response.records) {
-    const wrong = reader.take(run)
-    if (wrong !== undefined)
-      throw new SluiceError('CORRUPT_MESSAGE', `${reader.topic}-${reader.partition}: ${wrong}`)
+    const problem = reader.accept(run)
+    if (problem !== undefined)
+      throw new SluiceError('CORRUPT_MESSAGE', `${reader.topic}-${reader.partition}: ${problem}`)
   }
   const jobs: Job<K, V>[] = []
   let at = 0
   let inflatedBytes = 0
-  for (const stored of reader.ahead(Infinity)) {
+  for (const stored of reader.peekBatches(Infinity)) {
     if (inflatedBytes >= budgetBytes) {
       const { before, after } = splitAt(acquired, stored.baseOffset)
       return { jobs, gaps: gapsOf(before, jobs), unopened: after, inflatedBytes }
     }
     const opened =
-      stored.compression === 'none' ? { stored, plain: undefined } : await openBatch(ports, stored)
+      stored.compression === 'none'
+        ? { stored, decompressed: undefined }
+        : await openBatch(ports, stored)
     while (
       hasSchemas(source.topic) &&
-      !(await new ReadingSchemas(cluster).learn(source.topic, [opened]))
+      !(await new ConsumerSchemas(cluster).load(source.topic, [opened]))
     ) {
       if (signal.aborted) return { jobs: [], gaps: [], unopened: [], inflatedBytes }
       stalled()
     }
-    inflatedBytes += opened.plain?.length ?? 0
-    const jobOf = jobMaker(source, opened)
+    inflatedBytes += opened.decompressed?.length ?? 0
+    const jobOf = jobFactory(source, opened)
     const records = new BatchIterator(source, [opened], { from: 0, to: Infinity })
     for (let record = records.nextRecord(); record !== undefined; record = records.nextRecord()) {
       while ((acquired[at]?.last ?? Infinity) < record.offset) at += 1
@@ -184,25 +186,25 @@ function splitAt(
   }
 }
 
-function jobMaker<K, V>(
+function jobFactory<K, V>(
   source: JobSource<K, V>,
   opened: OpenedBatch,
 ): (record: ConsumedRecord<K, V>, deliveryCount: number) => Job<K, V> {
-  if ((opened.plain ?? opened.stored).length > sharedBytesMax)
-    return (record, deliveryCount) => jobApart(source, record, deliveryCount)
-  const spare = spareOf(source, [opened])
-  return (record, deliveryCount) => new Job(source, record, { deliveryCount, spare })
+  if ((opened.decompressed ?? opened.stored).length > sharedBytesMax)
+    return (record, deliveryCount) => detachedJob(source, record, deliveryCount)
+  const restorer = restorerOf(source, [opened])
+  return (record, deliveryCount) => new Job(source, record, { deliveryCount, restorer })
 }
 
 /** Creates a job that retains only its own record, not the batch. */
-function jobApart<K, V>(
+function detachedJob<K, V>(
   source: JobSource<K, V>,
   record: ConsumedRecord<K, V>,
   deliveryCount: number,
 ): Job<K, V> {
   const kept = ConsumedRecord.copyOf(record)
-  const spare = (): ConsumedRecord<K, V> => ConsumedRecord.copyOf(kept)
-  return new Job(source, spare(), { deliveryCount, spare })
+  const restorer = (): ConsumedRecord<K, V> => ConsumedRecord.copyOf(kept)
+  return new Job(source, restorer(), { deliveryCount, restorer })
 }
 
 function gapsOf<K, V>(

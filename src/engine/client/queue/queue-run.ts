@@ -18,7 +18,7 @@ import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { positionOf } from '../handler/failure-handler.ts'
 import { handlerSliceMs } from '../waiting.ts'
 import { type Job } from './job.ts'
-import { handBack, type JobWork } from './job-work.ts'
+import { returnUncounted, type JobProcessor } from './job-work.ts'
 import { type QueueOptions } from './queue-options.ts'
 import { lifecycleOf, type SharedTopic, ShareFetcher } from './share-fetcher.ts'
 import { type ShareMember } from './share-member.ts'
@@ -28,7 +28,7 @@ export interface QueueRunDeps<K, V> {
   readonly options: Required<QueueOptions>
   readonly topics: readonly SharedTopic<K, V>[]
   readonly member: ShareMember
-  readonly work: JobWork<K, V>
+  readonly processor: JobProcessor<K, V>
   readonly concurrency: number
   /** Aborted when no more handlers may start: by the caller, or by this class after a failure. */
   readonly ending: AbortController
@@ -37,17 +37,17 @@ export interface QueueRunDeps<K, V> {
 /** Lock renewal interval. It is well below the time that a leader waits after a connection breaks. */
 const tickMs = 500
 /** A record that no handler has started within this time is returned, since another worker may be idle. */
-const unbegunMsMax = 1000
+const unstartedMsMax = 1000
 /**
  * The worker prefetches as many records as it recently processed in about this much working time, so that handlers do
  * not wait for the network. Prefetching more would take the partitions' in-flight slots away from other workers.
  */
-const aheadMs = 100
+const prefetchMs = 100
 /**
  * Enough for all in-flight slots of a few partitions. Every response costs the brokers a replicated write, however
  * small it is.
  */
-const aheadCountMax = 16_384
+const prefetchCountMax = 16_384
 /** A handler that is still running this long after its signal aborted is reported in a warning. */
 const abortedMsMax = 2000
 /** Time limit for the final acknowledgements. */
@@ -67,10 +67,10 @@ export class QueueRun<K, V> {
   #head = 0
   #laneCount = 0
   /** The record that is being processed in isolation. All others are returned meanwhile. */
-  #alone: Job<K, V> | undefined
+  #isolated: Job<K, V> | undefined
   /** Count of recently processed records, which decays exponentially with working time. */
   readonly #recent = { count: 0, atMs: 0 }
-  #resting: Promise<void> | undefined
+  #yielding: Promise<void> | undefined
   #failure: SluiceError | undefined
 
   constructor(deps: QueueRunDeps<K, V>) {
@@ -88,26 +88,26 @@ export class QueueRun<K, V> {
       topics,
       member: { groupId, memberId: member.memberId, worker: { lockMs, isolation } },
       fail,
-      wantedCount: () => this.#wantedCount(),
+      capacity: () => this.#capacity(),
       arrived: (jobs) => {
-        this.#take(jobs)
+        this.#enqueue(jobs)
       },
       lost: (jobs) => {
-        this.#lose(jobs)
+        this.#onLocksLost(jobs)
       },
     })
   }
 
   /** Resolves after `ending` aborts, once all handlers have finished and all records are acknowledged. */
-  async toEnd(): Promise<void> {
+  async run(): Promise<void> {
     const { ending, member, options } = this.#deps
     const clock = this.#clock
     const fetcher = this.#fetcher
-    this.#background.spawn('heartbeats', async (signal) => member.stay(signal))
+    this.#background.spawn('heartbeats', async (signal) => member.run(signal))
     this.#background.spawn('ticks', async (signal) => this.#tick(signal))
-    fetcher.lookSoon()
+    fetcher.pollSoon()
     await new Notifier().wait({ signal: ending.signal })
-    this.#handBackUntil(Infinity)
+    this.#returnWaitingUntil(Infinity)
     const isIdle = (): boolean => this.#laneCount === 0
     await this.#idle.until(isIdle, { timeout: { clock, ms: options.stopTimeoutMs } })
     for (const job of this.#running) job.abort()
@@ -118,7 +118,7 @@ export class QueueRun<K, V> {
     await this.#idle.until(isIdle)
     // Fetching stops only now, because the records of a dropped response stay locked until the worker leaves.
     await fetcher.stopFetching()
-    const isFlushed = await fetcher.changed.until(() => fetcher.isQuiet(), {
+    const isFlushed = await fetcher.changed.until(() => fetcher.isIdle(), {
       timeout: { clock, ms: this.#failure === undefined ? flushMs : flushMs / 10 },
     })
     if (!isFlushed)
@@ -143,11 +143,11 @@ export class QueueRun<K, V> {
       if (signal.aborted) return
       if (cluster.lost !== undefined) throw cluster.lost
       const nowMs = this.#clock.nowMs()
-      this.#handBackUntil(nowMs - unbegunMsMax)
+      this.#returnWaitingUntil(nowMs - unstartedMsMax)
       this.#fetcher.renew(nowMs - pauseMs)
       const stuck = [...this.#running].filter(
-        ({ isReportedStuck, takenAtMs }) =>
-          !isReportedStuck && nowMs - takenAtMs >= options.stuckAfterMs,
+        ({ isReportedStuck, acquiredAtMs }) =>
+          !isReportedStuck && nowMs - acquiredAtMs >= options.stuckAfterMs,
       )
       const why = `They have run for stuckAfterMs (${options.stuckAfterMs}), and still hold the locks on their records.`
       this.#reportStuck(stuck, why)
@@ -160,40 +160,40 @@ export class QueueRun<K, V> {
       this.#warn('queue-handlers-stuck', `Handlers are still running: ${recordsText(jobs)}. ${why}`)
   }
 
-  #wantedCount(): number {
-    if (this.#alone !== undefined || this.#deps.ending.signal.aborted) return 0
-    this.#age()
-    const aheadCount = Math.floor(this.#recent.count)
+  #capacity(): number {
+    if (this.#isolated !== undefined || this.#deps.ending.signal.aborted) return 0
+    this.#decayRecent()
+    const prefetchCount = Math.floor(this.#recent.count)
     const heldCount = this.#running.size + this.#waiting.length - this.#head
-    const count = this.#deps.concurrency + aheadCount - heldCount
+    const count = this.#deps.concurrency + prefetchCount - heldCount
     // A busy worker waits until it can fetch many records at once.
-    return count >= aheadCount / 2 ? count : 0
+    return count >= prefetchCount / 2 ? count : 0
   }
 
   /** Decays `#recent` up to the current time. Call this before the number of lanes changes. */
-  #age(): void {
+  #decayRecent(): void {
     const nowMs = this.#clock.nowMs()
     const recent = this.#recent
     // Idle time does not count, or a worker on a slow network would never prefetch.
     const workedMs = this.#laneCount === 0 ? 0 : nowMs - recent.atMs
-    recent.count = Math.min(aheadCountMax, recent.count * Math.exp(-workedMs / aheadMs))
+    recent.count = Math.min(prefetchCountMax, recent.count * Math.exp(-workedMs / prefetchMs))
     recent.atMs = nowMs
   }
 
-  #take(jobs: readonly Job<K, V>[]): void {
-    const { work, concurrency, ending } = this.#deps
+  #enqueue(jobs: readonly Job<K, V>[]): void {
+    const { processor, concurrency, ending } = this.#deps
     this.#waiting = this.#waiting.slice(this.#head).concat(jobs)
     this.#head = 0
-    const alone = this.#alone ?? jobs.find((job) => work.mustBeAlone(job))
-    if (alone !== this.#alone && alone !== undefined && !ending.signal.aborted) {
-      this.#alone = alone
-      this.#waiting = this.#waiting.filter((job) => job !== alone)
-      this.#lane(async () => this.#workAlone(alone))
+    const isolated = this.#isolated ?? jobs.find((job) => processor.needsIsolation(job))
+    if (isolated !== this.#isolated && isolated !== undefined && !ending.signal.aborted) {
+      this.#isolated = isolated
+      this.#waiting = this.#waiting.filter((job) => job !== isolated)
+      this.#startLane(async () => this.#processIsolated(isolated))
     }
-    if (alone !== undefined || ending.signal.aborted) this.#handBackUntil(Infinity)
+    if (isolated !== undefined || ending.signal.aborted) this.#returnWaitingUntil(Infinity)
     if (this.#laneCount === 0) this.#turns.restart()
     while (this.#laneCount < Math.min(concurrency, this.#usefulLaneCount()))
-      this.#lane(async () => this.#workOff())
+      this.#startLane(async () => this.#drain())
   }
 
   /** A lane starts its first handler synchronously, and that handler may end the run. */
@@ -204,8 +204,8 @@ export class QueueRun<K, V> {
       : waitingCount + this.#running.size
   }
 
-  #lane(work: () => Promise<void>): void {
-    this.#age()
+  #startLane(work: () => Promise<void>): void {
+    this.#decayRecent()
     this.#laneCount += 1
     this.#background.spawn('lane', async () => {
       try {
@@ -213,47 +213,47 @@ export class QueueRun<K, V> {
       } catch (cause) {
         this.#fail(cause)
       }
-      this.#age()
+      this.#decayRecent()
       this.#laneCount -= 1
       this.#idle.notify()
-      this.#fetcher.lookSoon()
+      this.#fetcher.pollSoon()
       // Records that arrived while this lane was finishing did not get a new lane.
-      if (this.#usefulLaneCount() > 0) this.#take([])
+      if (this.#usefulLaneCount() > 0) this.#enqueue([])
     })
   }
 
   /** Runs one lane, which processes waiting records sequentially until none is left. */
-  async #workOff(): Promise<void> {
+  async #drain(): Promise<void> {
     for (;;) {
       // Lanes that yielded together resume one by one, so each checks again whether the previous one ran for long.
-      while (this.#resting !== undefined || this.#turns.isPauseDue())
-        await (this.#resting ??= this.#rest())
+      while (this.#yielding !== undefined || this.#turns.isPauseDue())
+        await (this.#yielding ??= this.#yieldToEventLoop())
       const job = this.#deps.ending.signal.aborted ? undefined : this.#waiting[this.#head]
       if (job === undefined) return
       this.#head += 1
-      if (!job.isLost) await this.#work(job)
+      if (!job.isLost) await this.#process(job)
     }
   }
 
-  async #workAlone(job: Job<K, V>): Promise<void> {
+  async #processIsolated(job: Job<K, V>): Promise<void> {
     const { signal } = this.#deps.ending
     await this.#idle.until(() => this.#laneCount === 1, { signal })
     await sleep(this.#clock, 0) // the response that carried the record may carry others too
-    await this.#fetcher.changed.until(() => this.#fetcher.isQuiet(), { signal })
-    if (signal.aborted) this.#fetcher.acknowledge(job, handBack)
-    else if (!job.isLost) await this.#work(job)
-    this.#alone = undefined
+    await this.#fetcher.changed.until(() => this.#fetcher.isIdle(), { signal })
+    if (signal.aborted) this.#fetcher.acknowledge(job, returnUncounted)
+    else if (!job.isLost) await this.#process(job)
+    this.#isolated = undefined
   }
 
-  async #rest(): Promise<void> {
+  async #yieldToEventLoop(): Promise<void> {
     await sleep(this.#clock, 0)
     // If a handler blocked the event loop, the locks of waiting records may have expired unnoticed.
-    this.#handBackUntil(this.#clock.nowMs() - unbegunMsMax)
+    this.#returnWaitingUntil(this.#clock.nowMs() - unstartedMsMax)
     this.#turns.restart()
-    this.#resting = undefined
+    this.#yielding = undefined
   }
 
-  async #work(job: Job<K, V>): Promise<void> {
+  async #process(job: Job<K, V>): Promise<void> {
     const hasLock = (): boolean => !job.isLost
     assert(
       hasLock() && !this.#deps.ending.signal.aborted,
@@ -261,38 +261,38 @@ export class QueueRun<K, V> {
     )
     assert(this.#running.size < this.#deps.concurrency, 'more handlers run than concurrency allows')
     assert(
-      this.#alone === undefined || (job === this.#alone && this.#running.size === 0),
+      this.#isolated === undefined || (job === this.#isolated && this.#running.size === 0),
       'another record is in progress beside the one that must be tried alone',
     )
-    let verdict = handBack
+    let decision = returnUncounted
     this.#running.add(job)
     try {
-      verdict = await this.#deps.work.deal(job)
+      decision = await this.#deps.processor.process(job)
     } finally {
       this.#running.delete(job)
       this.#recent.count += 1
       // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.
-      if (!job.isLost || verdict.type === 'accept' || verdict.type === 'reject')
-        this.#fetcher.acknowledge(job, verdict)
+      if (!job.isLost || decision.type === 'accept' || decision.type === 'reject')
+        this.#fetcher.acknowledge(job, decision)
     }
   }
 
   /** Returns the waiting records that were acquired at or before `acquiredAtMs`. */
-  #handBackUntil(takenAtMs: number): void {
+  #returnWaitingUntil(acquiredAtMs: number): void {
     for (
       let job = this.#waiting[this.#head];
       job !== undefined;
       job = this.#waiting[++this.#head]
     ) {
-      if (job.takenAtMs > takenAtMs) return
-      if (!job.isLost) this.#fetcher.acknowledge(job, handBack)
+      if (job.acquiredAtMs > acquiredAtMs) return
+      if (!job.isLost) this.#fetcher.acknowledge(job, returnUncounted)
     }
     if (this.#head === 0) return
     this.#waiting = []
     this.#head = 0
   }
 
-  #lose(jobs: readonly Job<K, V>[]): void {
+  #onLocksLost(jobs: readonly Job<K, V>[]): void {
     for (const job of jobs) {
       job.isLost = true
       job.abort()

@@ -4,11 +4,11 @@ import { keepAlive } from '../../runtime/background.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { requirePermissions } from '../missing-rights.ts'
-import { markedHandler } from '../marked-handler.ts'
+import { instrumentHandler } from '../marked-handler.ts'
 import { type Producer } from '../producer.ts'
 import { nameOf, type TopicHandle } from '../topic-handle.ts'
-import { awaitTopic, meetCluster } from '../topic-lookup.ts'
-import { JobWork, needsRetryTopic } from './job-work.ts'
+import { awaitTopic, awaitCluster } from '../topic-lookup.ts'
+import { JobProcessor, needsRetryTopic } from './job-work.ts'
 import {
   checkQueueRun,
   type QueueHandler,
@@ -19,7 +19,7 @@ import { QueueRun } from './queue-run.ts'
 import { prepareRetryTopic } from './retry-topic.ts'
 import { type SharedTopic } from './share-fetcher.ts'
 import { ShareMember } from './share-member.ts'
-import { ReadingSchemas } from '../schemas/reading.ts'
+import { ConsumerSchemas } from '../schemas/reading.ts'
 
 /**
  * Processes a topic as a worker in a share group (KIP-932). Each record is delivered at least once, to one worker at a
@@ -43,7 +43,7 @@ export class Queue<K, V> {
     newProducer: () => Producer,
   ) {
     this.#cluster = cluster
-    this.#topic = new ReadingSchemas(cluster).bound(options.topic)
+    this.#topic = new ConsumerSchemas(cluster).bind(options.topic)
     this.#options = options
     this.#newProducer = newProducer
   }
@@ -72,11 +72,11 @@ export class Queue<K, V> {
     const running = this.#run(handler, options, ending)
     this.#runs.set(ending, running)
     // Requests over a stream do not keep the process alive, and a worker's final acknowledgements are such requests.
-    const staying = keepAlive(this.#cluster.ports.clock)
+    const keepAliveTimer = keepAlive(this.#cluster.ports.clock)
     try {
       await running
     } finally {
-      staying?.cancel()
+      keepAliveTimer?.cancel()
       signal?.removeEventListener('abort', end)
       this.#runs.delete(ending)
     }
@@ -129,20 +129,28 @@ export class Queue<K, V> {
         group,
         topics.map((one) => one.topic.name),
       )
-      await member.report(signal)
-      const work = new JobWork({
+      await member.heartbeat(signal)
+      const processor = new JobProcessor({
         cluster,
         group,
         topic,
         retryTopic,
         options,
-        handler: markedHandler(cluster.ports, { group, owner: this }, handler),
+        handler: instrumentHandler(cluster.ports, { group, owner: this }, handler),
         producer: () => (producer ??= this.#newProducer()),
         ending: signal,
       })
       const { concurrency = 1 } = options
-      const parts = { cluster, options: this.#options, topics, member, work, concurrency, ending }
-      await new QueueRun(parts).toEnd()
+      const parts = {
+        cluster,
+        options: this.#options,
+        topics,
+        member,
+        processor,
+        concurrency,
+        ending,
+      }
+      await new QueueRun(parts).run()
     } catch (cause) {
       // The run was stopped before the first record, which is a normal stop.
       const isCancelled = cause instanceof SluiceError && cause.code === 'CANCELLED'
@@ -168,7 +176,7 @@ export class Queue<K, V> {
     const { group, from } = this.#options
     const topic = this.#topic
     const isNeeded = needsRetryTopic(options)
-    await meetCluster(cluster, signal)
+    await awaitCluster(cluster, signal)
     const resources = { topics: [topic.name], group, deadLetter }
     await requirePermissions(cluster, { ...resources, ...(isNeeded && { retryTopic }) }, signal)
     const source = await use(topic.name)

@@ -18,23 +18,26 @@ import { type TopicHandle } from '../topic-handle.ts'
 import { type Deadline } from '../waiting.ts'
 
 /** A record in its original form, whether it came from the queue's topic or from the retry topic. */
-export interface Original<K, V> {
+export interface OriginalRecord<K, V> {
   readonly id: string
   readonly record: ConsumedRecord<K, V>
   /** Number of attempts before the record was written to the retry topic. */
-  readonly triedCount: number
+  readonly priorAttempts: number
 }
 
 const headerName = 'sluice-retry'
 /** `TOPIC-ID:PARTITION:OFFSET ATTEMPTS TIMESTAMP`. The first field is the record's ID. */
-const headerForm = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,16})$/
+const headerPattern = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,16})$/
 
 /** The record to send to the retry topic. */
 export function retryOf<K, V>(
-  { id, record }: Original<K, V>,
-  next: { readonly triedCount: number; readonly delayMs: number },
+  { id, record }: OriginalRecord<K, V>,
+  next: { readonly priorAttempts: number; readonly delayMs: number },
 ): ProducerRecord<Uint8Array, Uint8Array | undefined> {
-  const header = { name: headerName, value: utf8(`${id} ${next.triedCount} ${record.timestampMs}`) }
+  const header = {
+    name: headerName,
+    value: utf8(`${id} ${next.priorAttempts} ${record.timestampMs}`),
+  }
   return { ...record.raw(), headers: [...record.headers, header], delayMs: next.delayMs }
 }
 
@@ -42,13 +45,14 @@ export function retryOf<K, V>(
 export function originalOf<K, V>(
   retried: ConsumedRecord<K, V>,
   topic: TopicHandle<K, V>,
-): Original<K, V> | undefined {
+): OriginalRecord<K, V> | undefined {
   const { headers } = retried
   // Any later headers were added by a tracer when the retry record was sent.
   const index = headers.findLastIndex(({ name }) => name === headerName)
   const header = headers[index]
   if (header?.value?.every((byte) => byte < 128) !== true) return undefined
-  const [, id, partition, at, triedCount, timestampMs] = headerForm.exec(textOf(header.value)) ?? []
+  const [, id, partition, at, priorAttempts, timestampMs] =
+    headerPattern.exec(textOf(header.value)) ?? []
   if (id === undefined || !Number.isSafeInteger(Number(timestampMs))) return undefined
   const { key, value } = retried.raw()
   const content = { ...(key && { key }), ...(value && { value }), headers: headers.slice(0, index) }
@@ -59,8 +63,8 @@ export function originalOf<K, V>(
   const stored = { bytes, at: 0, length: bytes.length, ...range, compression: 'none' } as const
   const source = { topic, partition: partitionIndex(Number(partition)) }
   const all = { from: 0, to: Infinity }
-  const record = new BatchIterator(source, [{ stored, plain: undefined }], all).nextRecord()
-  return record && { id, record, triedCount: Number(triedCount) }
+  const record = new BatchIterator(source, [{ stored, decompressed: undefined }], all).nextRecord()
+  return record && { id, record, priorAttempts: Number(priorAttempts) }
 }
 
 /**
@@ -75,14 +79,14 @@ export async function prepareRetryTopic(
   const { name, isNeeded, source } = spec
   const lookup = { topics: [name], createsNothing: true } as const
   const { topics } = await requestAnyBroker(cluster, 'metadata', lookup, { deadline })
-  const isThere = topics[0]?.id !== undefined
-  if (isThere || !isNeeded) return isThere
+  const exists = topics[0]?.id !== undefined
+  if (exists || !isNeeded) return exists
   const configRequest = { resources: [{ type: 'topic', name: source.name }] } as const
   const [described] = (
     await requestAnyBroker(cluster, 'describe-configs', configRequest, { deadline })
   ).resources
   const configs = new Map(described?.entries.map(({ key, value }) => [key, value]))
-  const request = { topics: [{ name, ...asSafeAs(source, configs) }], validateOnly: false }
+  const request = { topics: [{ name, ...retryTopicSpec(source, configs) }], validateOnly: false }
   const { error } =
     (await requestAnyBroker(cluster, 'create-topics', request, { deadline })).topics[0] ?? {}
   if (error === undefined && described?.error !== undefined) {
@@ -99,14 +103,14 @@ export async function prepareRetryTopic(
  * written, so the cluster's defaults must not lose that record. If the source's `configs` are unknown, retention is
  * unlimited.
  */
-function asSafeAs(
+function retryTopicSpec(
   { partitions }: TopicDescription,
   configs: ReadonlyMap<string, string>,
 ): Omit<NewTopic, 'name'> {
   const deletes = configs.get('cleanup.policy')?.includes('delete') === true
-  const bound = (key: string): number => (deletes ? Number(configs.get(key) ?? -1) : -1)
+  const limit = (key: string): number => (deletes ? Number(configs.get(key) ?? -1) : -1)
   // The limit applies per partition, and all retry records may go to one partition.
-  const bytes = Math.min(bound('retention.bytes') * partitions.length, Number.MAX_SAFE_INTEGER)
+  const bytes = Math.min(limit('retention.bytes') * partitions.length, Number.MAX_SAFE_INTEGER)
   const copied = ['min.insync.replicas', 'unclean.leader.election.enable']
   return {
     replicationFactor: partitions.reduce(
@@ -117,7 +121,7 @@ function asSafeAs(
     configs: {
       ...Object.fromEntries([...configs].filter(([key]) => copied.includes(key))),
       'cleanup.policy': 'delete',
-      'retention.ms': String(bound('retention.ms')),
+      'retention.ms': String(limit('retention.ms')),
       'retention.bytes': String(Math.max(-1, bytes)),
     },
   }

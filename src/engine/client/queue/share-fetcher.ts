@@ -20,7 +20,7 @@ import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { type TopicHandle } from '../topic-handle.ts'
 import { type Job, openDelivery } from './job.ts'
-import { type Verdict } from './job-work.ts'
+import { type AckDecision } from './job-work.ts'
 import { SharedPartition } from './shared-partition.ts'
 
 /** A topic that the worker consumes, and the start position of a new group. */
@@ -34,7 +34,7 @@ export interface ShareFetcherDeps<K, V> {
   readonly topics: readonly SharedTopic<K, V>[]
   readonly member: Pick<ShareFetchRequest, 'groupId' | 'memberId' | 'worker'>
   /** How many more records the worker can take now. */
-  readonly wantedCount: () => number
+  readonly capacity: () => number
   readonly arrived: (jobs: readonly Job<K, V>[]) => void
   readonly lost: (jobs: readonly Job<K, V>[]) => void
   /** Called for a non-retriable error. */
@@ -71,7 +71,7 @@ export class ShareFetcher<K, V> {
   readonly #acknowledgements: Lifecycle
   readonly #partitions = new Map<string, SharedPartition<K, V>>()
   /** Topics whose partitions the worker has seen. */
-  readonly #met = new Set<TopicHandle<K, V>>()
+  readonly #seenTopics = new Set<TopicHandle<K, V>>()
   readonly #fetching = new Set<NodeId>()
   readonly #acknowledging = new Set<NodeId>()
   #next: { readonly atMs: number; readonly timer: Timer } | undefined
@@ -85,31 +85,31 @@ export class ShareFetcher<K, V> {
   }
 
   /** True if no request is in flight and no acknowledgement is pending. */
-  isQuiet(): boolean {
+  isIdle(): boolean {
     if (this.#fetching.size + this.#acknowledging.size > 0) return false
-    return [...this.#partitions.values()].every(({ hasWords }) => !hasWords)
+    return [...this.#partitions.values()].every(({ hasPendingAcks }) => !hasPendingAcks)
   }
 
   /** Queues the acknowledgement of a record. The worker no longer holds the record afterwards. */
-  acknowledge(job: Job<K, V>, { type, waitMs }: Verdict): void {
+  acknowledge(job: Job<K, V>, { type, waitMs }: AckDecision): void {
     const partition = this.#partitions.get(job.source.key)
     const { offset } = job.record
     if (partition === undefined) return
     if (partition.held.get(offset) === job) partition.held.delete(offset)
-    if (type === 'return') partition.isPassedOver = true
-    const word = { first: offset, last: offset, deliveryCount: job.deliveryCount, type }
-    partition.say(waitMs === undefined ? word : { ...word, waitMs })
-    this.lookSoon()
+    if (type === 'return') partition.isSkipped = true
+    const ack = { first: offset, last: offset, deliveryCount: job.deliveryCount, type }
+    partition.addAck(waitMs === undefined ? ack : { ...ack, waitMs })
+    this.pollSoon()
   }
 
   /** Renews the locks of the records that were acquired at or before `acquiredAtMs`. */
-  renew(takenAtMs: number): void {
-    for (const partition of this.#partitions.values()) partition.renew(takenAtMs)
-    this.lookSoon()
+  renew(acquiredAtMs: number): void {
+    for (const partition of this.#partitions.values()) partition.renew(acquiredAtMs)
+    this.pollSoon()
   }
 
   /** Sends the requests that are due, after this event loop turn or after `ms`. */
-  lookSoon(ms = 0): void {
+  pollSoon(ms = 0): void {
     if (this.#next?.atMs === 0 || this.#acknowledgements.isClosing) return
     const { clock } = this.#deps.cluster.ports
     const atMs = ms === 0 ? 0 : clock.nowMs() + ms
@@ -117,7 +117,7 @@ export class ShareFetcher<K, V> {
     this.#next?.timer.cancel()
     const timer = clock.after(ms, () => {
       this.#next = undefined
-      this.#look()
+      this.#poll()
     })
     this.#next = { atMs, timer }
   }
@@ -138,24 +138,24 @@ export class ShareFetcher<K, V> {
     await Promise.all(leaving)
   }
 
-  #look(): void {
+  #poll(): void {
     const nowMs = this.#deps.cluster.ports.clock.nowMs()
     const byLeader = this.#byLeader()
-    const recordCountMax = Math.ceil(this.#deps.wantedCount() / byLeader.size)
-    const unasked = new Map<NodeId, readonly SharedPartition<K, V>[]>()
+    const recordCountMax = Math.ceil(this.#deps.capacity() / byLeader.size)
+    const idleLeaders = new Map<NodeId, readonly SharedPartition<K, V>[]>()
     for (const [leader, all] of byLeader) {
-      for (const { retryAtMs } of all) if (retryAtMs > nowMs) this.lookSoon(retryAtMs - nowMs)
+      for (const { retryAtMs } of all) if (retryAtMs > nowMs) this.pollSoon(retryAtMs - nowMs)
       const ready = all.filter(({ retryAtMs }) => retryAtMs <= nowMs)
       const toAcknowledge = ready.filter(
-        ({ hasWords, isAcknowledging }) => hasWords && !isAcknowledging,
+        ({ hasPendingAcks, isAcknowledging }) => hasPendingAcks && !isAcknowledging,
       )
       if (toAcknowledge.length > 0 && !this.#acknowledging.has(leader))
         this.#acknowledgements.spawn('tell', async (signal) =>
           this.#sendAcknowledgements(leader, toAcknowledge, signal),
         )
-      if (ready.length > 0 && !this.#fetching.has(leader)) unasked.set(leader, ready)
+      if (ready.length > 0 && !this.#fetching.has(leader)) idleLeaders.set(leader, ready)
     }
-    if (recordCountMax > 0) this.#fetchFrom(unasked, { recordCountMax, nowMs })
+    if (recordCountMax > 0) this.#fetchFrom(idleLeaders, { recordCountMax, nowMs })
     this.changed.notify()
   }
 
@@ -174,13 +174,13 @@ export class ShareFetcher<K, V> {
       )
     }
     for (const [leader, ready] of leaders) {
-      const passedOver = ready.filter(({ isPassedOver }) => isPassedOver)
-      if (passedOver.length === 0) continue
-      for (const partition of passedOver) partition.isPassedOver = false
+      const skipped = ready.filter(({ isSkipped }) => isSkipped)
+      if (skipped.length === 0) continue
+      for (const partition of skipped) partition.isSkipped = false
       this.#headStartUntilMs = nowMs + headStartMs
-      startFetch(leader, passedOver, 0)
+      startFetch(leader, skipped, 0)
     }
-    if (nowMs < this.#headStartUntilMs) this.lookSoon(this.#headStartUntilMs - nowMs)
+    if (nowMs < this.#headStartUntilMs) this.pollSoon(this.#headStartUntilMs - nowMs)
     else for (const [leader, ready] of leaders) startFetch(leader, ready, waitMsMax)
   }
 
@@ -194,8 +194,8 @@ export class ShareFetcher<K, V> {
       missing ??= error
       if (topicId === undefined) continue
       // All records of a recreated topic or an added partition were sent after the worker started.
-      const start = this.#met.has(topic) ? 'earliest' : from
-      this.#met.add(topic)
+      const start = this.#seenTopics.has(topic) ? 'earliest' : from
+      this.#seenTopics.add(topic)
       for (const { partition, leader } of partitions) {
         const key = partitionKey({ topicId, partition })
         const known =
@@ -219,11 +219,11 @@ export class ShareFetcher<K, V> {
   #noteMissing(error: ItemError | undefined): void {
     const { clock } = this.#deps.cluster.ports
     this.#missingSinceMs = error && (this.#missingSinceMs ?? clock.nowMs())
-    if (error !== undefined) this.#wait(error, this.#missingSinceMs ?? 0)
+    if (error !== undefined) this.#reportOrFail(error, this.#missingSinceMs ?? 0)
   }
 
   /** Reports why the worker is waiting, or stops it if the error is not retriable. */
-  #wait({ code, message }: ItemError, sinceMs: number): void {
+  #reportOrFail({ code, message }: ItemError, sinceMs: number): void {
     const { cluster, member, fail } = this.#deps
     const why = new SluiceError(code, message)
     if (!isRetriable(code) && code !== 'UNKNOWN_SERVER_ERROR') fail(why)
@@ -251,7 +251,7 @@ export class ShareFetcher<K, V> {
       for (const partition of targets) {
         const response = responses.get(partition.source.key)
         const error = outcome.ok ? response?.error : outcome
-        if (error === undefined) partition.reached()
+        if (error === undefined) partition.onResponse()
         else this.#failed(partition, [], error)
         if (response !== undefined && response.acquired.length > 0)
           unopened.set(partition, response)
@@ -259,7 +259,7 @@ export class ShareFetcher<K, V> {
       await this.#open(unopened, signal)
     } finally {
       this.#fetching.delete(leader)
-      this.lookSoon()
+      this.pollSoon()
     }
   }
 
@@ -274,9 +274,9 @@ export class ShareFetcher<K, V> {
     const { cluster, arrived } = this.#deps
     const stalled = (): void => {
       for (const [partition, { acquired }] of unopened)
-        for (const range of acquired) partition.say({ ...range, type: 'return' })
+        for (const range of acquired) partition.addAck({ ...range, type: 'return' })
       unopened.clear()
-      this.lookSoon()
+      this.pollSoon()
     }
     let budgetBytes = inflatedBytesMax
     for (const [partition, response] of unopened) {
@@ -284,10 +284,10 @@ export class ShareFetcher<K, V> {
       const delivery = await openDelivery(cluster, partition.source, response, opening)
       if (!unopened.delete(partition)) return
       // Otherwise an earlier partition in the response could use up the budget every time.
-      if (budgetBytes <= 0) partition.isPassedOver = true
+      if (budgetBytes <= 0) partition.isSkipped = true
       budgetBytes -= delivery.inflatedBytes
-      for (const range of delivery.unopened) partition.say({ ...range, type: 'return' })
-      for (const gap of delivery.gaps) partition.say({ ...gap, type: 'accept' })
+      for (const range of delivery.unopened) partition.addAck({ ...range, type: 'return' })
+      for (const gap of delivery.gaps) partition.addAck({ ...gap, type: 'accept' })
       arrived(this.#hold(partition, delivery.jobs))
     }
   }
@@ -297,7 +297,7 @@ export class ShareFetcher<K, V> {
     const nowMs = this.#deps.cluster.ports.clock.nowMs()
     return jobs.filter((job) => {
       const known = held.get(job.record.offset)
-      job.takenAtMs = nowMs
+      job.acquiredAtMs = nowMs
       if (known === undefined) held.set(job.record.offset, job)
       else known.deliveryCount = job.deliveryCount
       return known === undefined
@@ -311,34 +311,33 @@ export class ShareFetcher<K, V> {
   ): Promise<void> {
     this.#acknowledging.add(leader)
     for (const partition of targets) partition.isAcknowledging = true
-    const sent = targets.map((partition) => ({ partition, words: partition.takeWords() }))
-    const partitions = sent.map(({ partition, words }) => entryOf(partition, words))
+    const sent = targets.map((partition) => ({ partition, acks: partition.takeAcks() }))
+    const partitions = sent.map(({ partition, acks }) => entryOf(partition, acks))
     const spec = { partitions, recordCountMax: 0, waitMsMax: 0 }
     const outcome = await this.#request(leader, spec, { timeoutMs: responseTimeoutMs, signal })
     if (signal.aborted) return
     const responses = byKey(outcome)
-    for (const { partition, words } of sent) {
+    for (const { partition, acks } of sent) {
       const response = responses.get(partition.source.key)
       const error = outcome.ok ? response?.acknowledgeError : outcome
       partition.isAcknowledging = false
-      if (error === undefined)
-        this.#deps.lost(partition.onAcknowledged(words, response?.lost ?? []))
-      else this.#failed(partition, words, error)
+      if (error === undefined) this.#deps.lost(partition.onAcknowledged(acks, response?.lost ?? []))
+      else this.#failed(partition, acks, error)
     }
     this.#acknowledging.delete(leader)
-    this.lookSoon()
+    this.pollSoon()
   }
 
   #failed(
     partition: SharedPartition<K, V>,
-    words: readonly Acknowledgement[],
+    acks: readonly Acknowledgement[],
     error: ItemError,
   ): void {
     const { cluster } = this.#deps
     const { clock, entropy } = cluster.ports
-    partition.failed(words, { nowMs: clock.nowMs(), chance: entropy.random() })
+    partition.failed(acks, { nowMs: clock.nowMs(), chance: entropy.random() })
     cluster.refreshSoon()
-    this.#wait(error, partition.failingSinceMs)
+    this.#reportOrFail(error, partition.failingSinceMs)
   }
 
   async #request(

@@ -4,7 +4,7 @@
  */
 import { joiningEpoch, leavingEpoch } from '../../../core/api/consumer-groups.ts'
 import { type ClusterView } from '../cluster-view.ts'
-import { CoordinatorCalls } from '../coordinator-calls.ts'
+import { CoordinatorClient } from '../coordinator-calls.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import { sleep } from '../../runtime/sleep.ts'
 
@@ -15,14 +15,14 @@ const leaveMs = 2000
 export class ShareMember {
   readonly memberId: string
   readonly #cluster: ClusterView
-  readonly #calls: CoordinatorCalls
+  readonly #coordinator: CoordinatorClient
   readonly #topicNames: readonly string[]
   #epoch = joiningEpoch
 
   constructor(cluster: ClusterView, groupId: string, topicNames: readonly string[]) {
     this.memberId = cluster.ports.entropy.uuid()
     this.#cluster = cluster
-    this.#calls = new CoordinatorCalls(cluster, { type: 'group', key: groupId })
+    this.#coordinator = new CoordinatorClient(cluster, { type: 'group', key: groupId })
     this.#topicNames = topicNames
   }
 
@@ -30,14 +30,14 @@ export class ShareMember {
    * Sends one heartbeat and returns the delay until the next. Rejects if the coordinator rejects the worker
    * permanently.
    */
-  async report(signal: AbortSignal): Promise<number> {
+  async heartbeat(signal: AbortSignal): Promise<number> {
     const isJoining = this.#epoch === joiningEpoch
     const request = {
-      ...this.#claim(this.#epoch),
+      ...this.#identity(this.#epoch),
       ...(isJoining && { topicNames: this.#topicNames }),
       waitMsMax,
     }
-    const outcome = await this.#calls.request('share-group-heartbeat', request, {
+    const outcome = await this.#coordinator.request('share-group-heartbeat', request, {
       atMs: Infinity,
       signal,
     })
@@ -45,29 +45,31 @@ export class ShareMember {
       this.#epoch = outcome.value.memberEpoch
       return outcome.value.heartbeatIntervalMs
     }
-    const isOut = outcome.code === 'UNKNOWN_MEMBER_ID' || outcome.code === 'FENCED_MEMBER_EPOCH'
-    if (isJoining || !isOut) throw errorOfRejection(outcome)
+    const isRemoved = outcome.code === 'UNKNOWN_MEMBER_ID' || outcome.code === 'FENCED_MEMBER_EPOCH'
+    if (isJoining || !isRemoved) throw errorOfRejection(outcome)
     this.#epoch = joiningEpoch
     return 0
   }
 
   /** Sends heartbeats until `signal` aborts. */
-  async stay(signal: AbortSignal): Promise<void> {
+  async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted)
-      await sleep(this.#cluster.ports.clock, await this.report(signal), signal)
+      await sleep(this.#cluster.ports.clock, await this.heartbeat(signal), signal)
   }
 
   /** Leaves the group if the coordinator is reachable. Otherwise the session expires. */
   async leave(): Promise<void> {
     const atMs = this.#cluster.ports.clock.nowMs() + leaveMs
     try {
-      await this.#calls.request('share-group-heartbeat', this.#claim(leavingEpoch), { atMs })
+      await this.#coordinator.request('share-group-heartbeat', this.#identity(leavingEpoch), {
+        atMs,
+      })
     } catch (cause) {
       if (!(cause instanceof SluiceError)) throw cause
     }
   }
 
-  #claim(memberEpoch: number): { groupId: string; memberId: string; memberEpoch: number } {
-    return { groupId: this.#calls.key, memberId: this.memberId, memberEpoch }
+  #identity(memberEpoch: number): { groupId: string; memberId: string; memberEpoch: number } {
+    return { groupId: this.#coordinator.key, memberId: this.memberId, memberEpoch }
   }
 }

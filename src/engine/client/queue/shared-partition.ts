@@ -4,10 +4,10 @@
  */
 import { type Offset } from '../../../base/id.ts'
 import { type Acknowledgement, type OffsetRange } from '../../../core/api/share-groups.ts'
-import { retryPauseMs } from '../../../core/client/retry-policy.ts'
+import { retryBackoffMs } from '../../../core/client/retry-policy.ts'
 import { type Job, type JobSource } from './job.ts'
 
-type OpenAcknowledgement = { -readonly [Field in keyof Acknowledgement]: Acknowledgement[Field] }
+type PendingAcknowledgement = { -readonly [Field in keyof Acknowledgement]: Acknowledgement[Field] }
 
 export class SharedPartition<K, V> {
   readonly source: JobSource<K, V>
@@ -19,13 +19,13 @@ export class SharedPartition<K, V> {
    */
   isAcknowledging = false
   /** True if the worker has returned an unstarted record of this partition and has not fetched from it since. */
-  isPassedOver = false
+  isSkipped = false
   /** After a failure, the partition is omitted from requests until this time. */
   retryAtMs = 0
   /** Time of the first of the consecutive failures. */
   failingSinceMs = 0
   #failureCount = 0
-  #words: OpenAcknowledgement[] = []
+  #acks: PendingAcknowledgement[] = []
   /** The next request renews the locks of the records that were acquired at or before this time. */
   #renewsUntilMs: number | undefined
 
@@ -34,34 +34,35 @@ export class SharedPartition<K, V> {
     this.from = from
   }
 
-  get hasWords(): boolean {
-    return this.#words.length > 0 || this.#renewsUntilMs !== undefined
+  get hasPendingAcks(): boolean {
+    return this.#acks.length > 0 || this.#renewsUntilMs !== undefined
   }
 
   /** Queues an acknowledgement. Identical acknowledgements of adjacent offsets are merged into one range. */
-  say(word: Acknowledgement): void {
-    append(this.#words, word)
+  addAck(ack: Acknowledgement): void {
+    append(this.#acks, ack)
   }
 
   /** Schedules a lock renewal for the records that were acquired at or before `acquiredAtMs`. */
-  renew(takenAtMs: number): void {
+  renew(acquiredAtMs: number): void {
     for (const job of this.held.values()) {
-      if (job.takenAtMs > takenAtMs) continue
-      this.#renewsUntilMs = takenAtMs
+      if (job.acquiredAtMs > acquiredAtMs) continue
+      this.#renewsUntilMs = acquiredAtMs
       return
     }
   }
 
   /** Takes the acknowledgements for a request. The caller must then call `onAcknowledged` or `failed`. */
-  takeWords(): readonly Acknowledgement[] {
-    const words = this.#words
+  takeAcks(): readonly Acknowledgement[] {
+    const acks = this.#acks
     const untilMs = this.#renewsUntilMs
-    this.#words = []
+    this.#acks = []
     this.#renewsUntilMs = undefined
-    if (untilMs === undefined) return words
-    for (const [at, { takenAtMs, deliveryCount }] of this.held)
-      if (takenAtMs <= untilMs) append(words, { first: at, last: at, type: 'renew', deliveryCount })
-    return words
+    if (untilMs === undefined) return acks
+    for (const [at, { acquiredAtMs, deliveryCount }] of this.held)
+      if (acquiredAtMs <= untilMs)
+        append(acks, { first: at, last: at, type: 'renew', deliveryCount })
+    return acks
   }
 
   /**
@@ -69,17 +70,19 @@ export class SharedPartition<K, V> {
    * renew.
    */
   onAcknowledged(
-    words: readonly Acknowledgement[],
+    acks: readonly Acknowledgement[],
     lost: readonly OffsetRange[],
   ): readonly Job<K, V>[] {
-    this.reached()
+    this.onResponse()
     if (lost.length === 0) return []
     const gone = [...this.held.values()].filter(({ record: { offset }, deliveryCount }) => {
       const covers = ({ first, last }: OffsetRange): boolean => first <= offset && offset <= last
-      const about = lost.some(covers) ? words.filter(covers) : []
+      const matching = lost.some(covers) ? acks.filter(covers) : []
       // An acknowledgement of an earlier delivery of the same record says nothing about this delivery.
       return (
-        about.length === 1 && about[0]?.type === 'renew' && about[0].deliveryCount === deliveryCount
+        matching.length === 1 &&
+        matching[0]?.type === 'renew' &&
+        matching[0].deliveryCount === deliveryCount
       )
     })
     for (const { record } of gone) this.held.delete(record.offset)
@@ -87,7 +90,7 @@ export class SharedPartition<K, V> {
   }
 
   /** Called when the leader has responded for this partition. */
-  reached(): void {
+  onResponse(): void {
     this.#failureCount = 0
   }
 
@@ -95,23 +98,23 @@ export class SharedPartition<K, V> {
    * Called when a request has failed. Its acknowledgements are resent, which is harmless if they were already applied.
    */
   failed(
-    words: readonly Acknowledgement[],
+    acks: readonly Acknowledgement[],
     at: { readonly nowMs: number; readonly chance: number },
   ): void {
     if (this.#failureCount === 0) this.failingSinceMs = at.nowMs
-    this.retryAtMs = at.nowMs + retryPauseMs(this.#failureCount++, at.chance)
-    const kept = words.filter(({ type }) => type !== 'renew')
-    this.#words = [...kept, ...this.#words]
-    if (kept.length < words.length) this.renew(at.nowMs)
+    this.retryAtMs = at.nowMs + retryBackoffMs(this.#failureCount++, at.chance)
+    const kept = acks.filter(({ type }) => type !== 'renew')
+    this.#acks = [...kept, ...this.#acks]
+    if (kept.length < acks.length) this.renew(at.nowMs)
   }
 }
 
-function append(words: OpenAcknowledgement[], word: Acknowledgement): void {
-  const before = words.at(-1)
+function append(acks: PendingAcknowledgement[], ack: Acknowledgement): void {
+  const previous = acks.at(-1)
   const isSame =
-    before?.type === word.type &&
-    before.deliveryCount === word.deliveryCount &&
-    before.waitMs === word.waitMs
-  if (isSame && before.last + 1 === word.first) before.last = word.last
-  else words.push({ ...word })
+    previous?.type === ack.type &&
+    previous.deliveryCount === ack.deliveryCount &&
+    previous.waitMs === ack.waitMs
+  if (isSame && previous.last + 1 === ack.first) previous.last = ack.last
+  else acks.push({ ...ack })
 }

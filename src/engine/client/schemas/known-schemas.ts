@@ -17,15 +17,15 @@ import { type Deadline } from '../waiting.ts'
 const missingMs = 30_000
 const missingCountMax = 10_000
 
-const ofClusters = new WeakMap<ClusterView, KnownSchemas>()
+const caches = new WeakMap<ClusterView, SchemaCache>()
 
-export function knownSchemas(cluster: ClusterView): KnownSchemas {
-  const known = ofClusters.get(cluster) ?? new KnownSchemas(cluster)
-  ofClusters.set(cluster, known)
+export function schemaCacheOf(cluster: ClusterView): SchemaCache {
+  const known = caches.get(cluster) ?? new SchemaCache(cluster)
+  caches.set(cluster, known)
   return known
 }
 
-export class KnownSchemas {
+export class SchemaCache {
   readonly #cluster: ClusterView
   readonly #found = new Map<number, WriterSchema>()
   readonly #missing = new RecentMap<number, { readonly why: string; readonly atMs: number }>(
@@ -43,7 +43,7 @@ export class KnownSchemas {
   }
 
   /** Whether `load` would query the registry. */
-  lacks(id: number): boolean {
+  needsLookup(id: number): boolean {
     if (this.#found.has(id)) return false
     return (
       this.#cluster.ports.clock.nowMs() - (this.#missing.get(id)?.atMs ?? -Infinity) > missingMs
@@ -51,8 +51,8 @@ export class KnownSchemas {
   }
 
   /** Fetches a schema unless it is cached. Rejects if the registry does not respond. */
-  async learn(id: number, deadline: Deadline): Promise<void> {
-    if (!this.lacks(id)) return
+  async load(id: number, deadline: Deadline): Promise<void> {
+    if (!this.needsLookup(id)) return
     const pending =
       this.#pending.get(id) ?? this.#fetch(id, deadline).finally(() => this.#pending.delete(id))
     this.#pending.set(id, pending)
@@ -60,12 +60,12 @@ export class KnownSchemas {
   }
 
   /** Loads every version that a subject has ever had. */
-  async learnSubject(subject: string, deadline: Deadline): Promise<void> {
+  async loadSubject(subject: string, deadline: Deadline): Promise<void> {
     const request = { subject, withDeleted: true } as const
     const { versions } = await requestAnyBroker(this.#cluster, 'list-schemas', request, {
       deadline,
     })
-    for (const { id } of versions) await this.learn(id, deadline)
+    for (const { id } of versions) await this.load(id, deadline)
   }
 
   /** Registers or looks up a schema and the files that it imports, and returns its ID. */
@@ -111,9 +111,9 @@ export class KnownSchemas {
         await requestAnyBroker(this.#cluster, 'get-schema', request, { deadline: { atMs } }),
       )
     } catch (cause) {
-      const isOfId =
+      const isInvalidId =
         cause instanceof SluiceError && ['SCHEMA_NOT_FOUND', 'INVALID_SCHEMA'].includes(cause.code)
-      if (!isOfId) throw cause
+      if (!isInvalidId) throw cause
       this.#missing.set(id, { why: cause.message, atMs: this.#cluster.ports.clock.nowMs() })
     }
   }

@@ -11,20 +11,20 @@ import { type ClusterView } from '../cluster-view.ts'
 import { type OpenedBatch } from '../consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { type TopicHandle } from '../topic-handle.ts'
-import { knownSchemas } from './known-schemas.ts'
-import { boundSerde, hasSchemas, noId, useIn } from './schema-serde.ts'
+import { schemaCacheOf } from './known-schemas.ts'
+import { boundSerde, hasSchemas, noId, bindingOf } from './schema-serde.ts'
 
 /** How long a lookup may take before the consumer checks whether it was stopped. */
 const lookupTimeoutMs = 3000
 const pauseMs = 100
 
 /** The key and value serdes of a topic, of any type. */
-export interface SchemaSides {
+export interface KeyValueSerdes {
   readonly key: object
   readonly value: object
 }
 
-export class ReadingSchemas {
+export class ConsumerSchemas {
   readonly #cluster: ClusterView
   readonly #bound = new WeakMap<object, unknown>()
 
@@ -37,15 +37,15 @@ export class ReadingSchemas {
     topic: TopicHandle<K, V>,
     batches: readonly OpenedBatch[],
   ): Promise<TopicHandle<K, V> | undefined> {
-    return (await this.learn(topic, batches)) ? this.bound(topic) : undefined
+    return (await this.load(topic, batches)) ? this.bind(topic) : undefined
   }
 
   /** Returns the topic with serdes that use the schemas which `load` has fetched. */
-  bound<K, V>(topic: TopicHandle<K, V>): TopicHandle<K, V> {
+  bind<K, V>(topic: TopicHandle<K, V>): TopicHandle<K, V> {
     if (!hasSchemas(topic)) return topic
-    const known = [knownSchemas(this.#cluster)]
+    const cache = [schemaCacheOf(this.#cluster)]
     const bind = <T>(serde: Serde<T>): Serde<T> =>
-      boundSerde(serde, (use) => use.bound(() => noId, known))
+      boundSerde(serde, (use) => use.bound(() => noId, cache))
     const bound = this.#bound.get(topic) ?? {
       name: topic.name,
       key: bind(topic.key),
@@ -59,12 +59,13 @@ export class ReadingSchemas {
    * Returns false if the registry has not responded yet. Rejects on a non-retriable error, such as a disabled registry
    * or a missing ACL.
    */
-  async learn(sides: SchemaSides, batches: readonly OpenedBatch[]): Promise<boolean> {
+  async load(serdes: KeyValueSerdes, batches: readonly OpenedBatch[]): Promise<boolean> {
     const { clock } = this.#cluster.ports
-    const known = knownSchemas(this.#cluster)
+    const cache = schemaCacheOf(this.#cluster)
     const deadline = { atMs: clock.nowMs() + lookupTimeoutMs }
     try {
-      for (const id of idsIn(sides, batches)) if (known.lacks(id)) await known.learn(id, deadline)
+      for (const id of idsIn(serdes, batches))
+        if (cache.needsLookup(id)) await cache.load(id, deadline)
       return true
     } catch (cause) {
       if (!(cause instanceof SluiceError) || !cause.isRetriable) throw cause
@@ -74,8 +75,11 @@ export class ReadingSchemas {
   }
 }
 
-function idsIn(sides: SchemaSides, batches: readonly OpenedBatch[]): ReadonlySet<number> {
-  const [ofKeys, ofValues] = [useIn(sides.key) !== undefined, useIn(sides.value) !== undefined]
+function idsIn(serdes: KeyValueSerdes, batches: readonly OpenedBatch[]): ReadonlySet<number> {
+  const [keyHasSchema, valueHasSchema] = [
+    bindingOf(serdes.key) !== undefined,
+    bindingOf(serdes.value) !== undefined,
+  ]
   const ids = new Set<number>()
   const cursor = new RecordCursor()
   let last: number | undefined
@@ -86,14 +90,14 @@ function idsIn(sides: SchemaSides, batches: readonly OpenedBatch[]): ReadonlySet
   }
   const noteAll = (): void => {
     while (cursor.next()) {
-      if (ofKeys) note(cursor.keyAt, cursor.keyBytes)
-      if (ofValues) note(cursor.valueAt, cursor.valueBytes)
+      if (keyHasSchema) note(cursor.keyAt, cursor.keyBytes)
+      if (valueHasSchema) note(cursor.valueAt, cursor.valueBytes)
     }
   }
-  for (const { stored, plain } of batches) {
+  for (const { stored, decompressed } of batches) {
     try {
-      if (plain === undefined) cursor.open(stored.bytes, stored.at)
-      else cursor.openInflated(stored.bytes, stored.at, plain)
+      if (decompressed === undefined) cursor.open(stored.bytes, stored.at)
+      else cursor.openInflated(stored.bytes, stored.at, decompressed)
       noteAll()
     } catch (cause) {
       // Iterating over the batch throws this again, at the right record.

@@ -93,8 +93,8 @@ export class SchemaAdmin {
     options: CallOptions & { readonly subject?: string; readonly force?: boolean } = {},
   ): Promise<void> {
     const { subject, force = false } = options
-    checkWord('compatibility', settings.compatibility, compatibilityLevels)
-    checkWord('mode', settings.mode, schemaModes)
+    checkChoice('compatibility', settings.compatibility, compatibilityLevels)
+    checkChoice('mode', settings.mode, schemaModes)
     const request = { settings, isForced: force, ...(subject !== undefined && { subject }) }
     await this.#request('configure-schemas', request, options)
   }
@@ -205,7 +205,7 @@ export class SchemaAdmin {
 }
 
 function textOf({ type = 'AVRO', text, references = [] }: NewSchema): SchemaText {
-  checkWord('type', type, schemaTypes)
+  checkChoice('type', type, schemaTypes)
   for (const { version } of references) checkedNumber('a version', version)
   if (typeof (text as unknown) === 'string') return { type, text, references }
   throw new SluiceError(
@@ -214,11 +214,11 @@ function textOf({ type = 'AVRO', text, references = [] }: NewSchema): SchemaText
   )
 }
 
-function checkWord(name: string, word: string | undefined, words: readonly string[]): void {
-  if (word === undefined || words.includes(word)) return
+function checkChoice(name: string, value: string | undefined, choices: readonly string[]): void {
+  if (value === undefined || choices.includes(value)) return
   throw new SluiceError(
     'INVALID_ARGUMENT',
-    `${name} is ${word}, it must be one of ${words.join(', ')}`,
+    `${name} is ${value}, it must be one of ${choices.join(', ')}`,
   )
 }
 

@@ -8,7 +8,7 @@ import { isRehearsed, leafOf, named, rebuilt, type Serde } from '../../../base/s
 import { schemaIdAt, subjectOf } from '../../../core/schema/framing.ts'
 import { type SchemaCodec } from '../../ports/schema-codec.ts'
 import { SluiceError } from '../errors.ts'
-import { type KnownSchemas } from './known-schemas.ts'
+import { type SchemaCache } from './known-schemas.ts'
 
 /** Schema registry options of a serde. */
 export interface RegistryOptions {
@@ -24,24 +24,24 @@ export interface RegistryOptions {
  */
 export const noId = 0
 
-const uses = new WeakMap<object, SchemaUse<unknown>>()
+const bindings = new WeakMap<object, SchemaBinding<unknown>>()
 /** Keeps programs without schemas fast: they only check this flag, once per send and per batch. */
-let isAnyMade = false
+let isAnyCreated = false
 
 export function schemaSerde<T>(codec: SchemaCodec<T>, options: RegistryOptions): Serde<T> {
-  const use = new SchemaUse(codec, options)
-  uses.set(use.serde, use as SchemaUse<unknown>)
-  isAnyMade = true
-  return named(`${codec.type} of the registry`, use.serde)
+  const binding = new SchemaBinding(codec, options)
+  bindings.set(binding.serde, binding as SchemaBinding<unknown>)
+  isAnyCreated = true
+  return named(`${codec.type} of the registry`, binding.serde)
 }
 
 /** Returns the schema binding inside a serde, if it has one. */
-export function useIn(serde: object): SchemaUse<unknown> | undefined {
-  return uses.get(leafOf(serde))
+export function bindingOf(serde: object): SchemaBinding<unknown> | undefined {
+  return bindings.get(leafOf(serde))
 }
 
-export function isAnySchemaMade(): boolean {
-  return isAnyMade
+export function hasAnySchemaSerde(): boolean {
+  return isAnyCreated
 }
 
 export function hasSchemas({
@@ -51,45 +51,45 @@ export function hasSchemas({
   readonly key: object
   readonly value: object
 }): boolean {
-  return isAnyMade && (useIn(key) ?? useIn(value)) !== undefined
+  return isAnyCreated && (bindingOf(key) ?? bindingOf(value)) !== undefined
 }
 
 /** Returns a copy of the serde in which the inner schema serde is replaced by the result of `bind`. */
 export function boundSerde<T>(
   serde: Serde<T>,
-  bind: (use: SchemaUse<unknown>) => Serde<unknown>,
+  bind: (binding: SchemaBinding<unknown>) => Serde<unknown>,
 ): Serde<T> {
-  const use = useIn(serde)
-  if (use === undefined) return serde
-  const bound = bind(use)
-  uses.set(bound, use)
+  const binding = bindingOf(serde)
+  if (binding === undefined) return serde
+  const bound = bind(binding)
+  bindings.set(bound, binding)
   return rebuilt(serde, bound)
 }
 
 /** The Streams applications, all of one cluster, that hold a serde. */
 interface Holders<T> {
   readonly clusterId: string | undefined
-  readonly known: KnownSchemas[]
+  readonly known: SchemaCache[]
   readonly bound: Serde<T>
   /** Undefined while none of them writes with the serde. */
   id: number | undefined
 }
 
-export class SchemaUse<T> {
+export class SchemaBinding<T> {
   readonly codec: SchemaCodec<T>
   readonly registers: boolean
   readonly serde: Serde<T>
   readonly #subject: RegistryOptions['subject']
   #holders: Holders<T> | undefined
-  #rehearsal: Serde<T> | undefined
+  #testSerde: Serde<T> | undefined
 
   constructor(codec: SchemaCodec<T>, { register = true, subject }: RegistryOptions) {
     this.codec = codec
     this.registers = register
     this.#subject = subject
     this.serde = {
-      serialize: (value) => this.#inForce('SERIALIZATION_FAILED').serialize(value),
-      deserialize: (bytes) => this.#inForce('DESERIALIZATION_FAILED').deserialize(bytes),
+      serialize: (value) => this.#effective('SERIALIZATION_FAILED').serialize(value),
+      deserialize: (bytes) => this.#effective('DESERIALIZATION_FAILED').deserialize(bytes),
     }
   }
 
@@ -101,7 +101,7 @@ export class SchemaUse<T> {
   /**
    * Returns a serde that writes the current result of `idOf` as its schema ID, and reads with the schemas in `known`.
    */
-  bound(idOf: () => number, known: readonly KnownSchemas[]): Serde<T> {
+  bound(idOf: () => number, known: readonly SchemaCache[]): Serde<T> {
     const { codec } = this
     const readers = new Map<number, (bytes: Uint8Array) => T>()
     return {
@@ -116,9 +116,9 @@ export class SchemaUse<T> {
           )
         const reader = readers.get(id)
         if (reader !== undefined) return reader(bytes)
-        const made = this.#readerFor(id, known)
-        readers.set(id, made)
-        return made(bytes)
+        const created = this.#readerFor(id, known)
+        readers.set(id, created)
+        return created(bytes)
       },
     }
   }
@@ -126,7 +126,7 @@ export class SchemaUse<T> {
   /** Binds the serde itself to an application's cluster, until the returned function is called. */
   hold(by: {
     readonly clusterId: string | undefined
-    readonly known: KnownSchemas
+    readonly known: SchemaCache
     readonly id: number | undefined
   }): () => void {
     const holders = this.#holders ?? this.#newHolders(by.clusterId)
@@ -145,7 +145,7 @@ export class SchemaUse<T> {
   }
 
   #newHolders(clusterId: string | undefined): Holders<T> {
-    const known: KnownSchemas[] = []
+    const known: SchemaCache[] = []
     const idOf = (): number => {
       if (holders.id === undefined) throw unbound('SERIALIZATION_FAILED')
       return holders.id
@@ -154,14 +154,14 @@ export class SchemaUse<T> {
     return holders
   }
 
-  #inForce(code: 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED'): Serde<T> {
+  #effective(code: 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED'): Serde<T> {
     if (this.#holders !== undefined) return this.#holders.bound
     if (!isRehearsed(this.serde)) throw unbound(code)
-    this.#rehearsal ??= this.bound(() => noId, [])
-    return this.#rehearsal
+    this.#testSerde ??= this.bound(() => noId, [])
+    return this.#testSerde
   }
 
-  #readerFor(id: number, known: readonly KnownSchemas[]): (bytes: Uint8Array) => T {
+  #readerFor(id: number, known: readonly SchemaCache[]): (bytes: Uint8Array) => T {
     const { codec } = this
     if (id === noId && known.length === 0) return codec.readerFor(undefined)
     const lookups = known.map((one) => one.get(id))

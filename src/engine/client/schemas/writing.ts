@@ -11,20 +11,20 @@ import { type ClusterView } from '../cluster-view.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type TopicHandle } from '../topic-handle.ts'
 import { type WaitingCall } from '../waiting-calls.ts'
-import { knownSchemas } from './known-schemas.ts'
+import { schemaCacheOf } from './known-schemas.ts'
 import {
   boundSerde,
   hasSchemas,
-  isAnySchemaMade,
+  hasAnySchemaSerde,
   noId,
-  type SchemaUse,
-  useIn,
+  type SchemaBinding,
+  bindingOf,
 } from './schema-serde.ts'
 
 type Side = 'key' | 'value'
 
 /** The schema IDs for which a topic's records are waiting. */
-export interface AwaitedIds {
+export interface PendingIds {
   key?: number
   value?: number
   /** Undefined while the lookup is in flight. */
@@ -32,9 +32,9 @@ export interface AwaitedIds {
 }
 
 /** A topic whose serdes write the schema IDs of one cluster. */
-export interface WrittenTopic<K, V> extends TopicHandle<K, V> {
+export interface BoundTopic<K, V> extends TopicHandle<K, V> {
   /** Absent once the IDs are known. */
-  readonly awaited?: AwaitedIds
+  readonly pendingIds?: PendingIds
 }
 
 interface ProducerSchemasDeps {
@@ -44,15 +44,15 @@ interface ProducerSchemasDeps {
   readonly onKnown: () => void
 }
 
-export class WritingSchemas {
+export class ProducerSchemas {
   readonly #cluster: ClusterView
   readonly #deps: ProducerSchemasDeps
   /** Keyed by the serdes and then by topic name, because a program may create a new handle for each send. */
   readonly #topics = new WeakMap<
     object,
-    WeakMap<object, Map<string, WrittenTopic<unknown, unknown>>>
+    WeakMap<object, Map<string, BoundTopic<unknown, unknown>>>
   >()
-  readonly #byHandle = new WeakMap<object, WrittenTopic<unknown, unknown>>()
+  readonly #byHandle = new WeakMap<object, BoundTopic<unknown, unknown>>()
 
   constructor(cluster: ClusterView, deps: ProducerSchemasDeps) {
     this.#cluster = cluster
@@ -60,53 +60,53 @@ export class WritingSchemas {
   }
 
   /** Binds a topic's serdes to this cluster. Returns the topic unchanged if it has no schemas. */
-  bound<K, V>(topic: TopicHandle<K, V>): WrittenTopic<K, V> {
-    if (!isAnySchemaMade()) return topic
-    const known = this.#byHandle.get(topic) as WrittenTopic<K, V> | undefined // derived from this topic
+  bind<K, V>(topic: TopicHandle<K, V>): BoundTopic<K, V> {
+    if (!hasAnySchemaSerde()) return topic
+    const known = this.#byHandle.get(topic) as BoundTopic<K, V> | undefined // derived from this topic
     if (known !== undefined) return known
     if (!hasSchemas(topic)) return topic
     const byValue =
       this.#topics.get(topic.key) ??
-      new WeakMap<object, Map<string, WrittenTopic<unknown, unknown>>>()
+      new WeakMap<object, Map<string, BoundTopic<unknown, unknown>>>()
     this.#topics.set(topic.key, byValue)
-    const byName = byValue.get(topic.value) ?? new Map<string, WrittenTopic<unknown, unknown>>()
+    const byName = byValue.get(topic.value) ?? new Map<string, BoundTopic<unknown, unknown>>()
     byValue.set(topic.value, byName)
     const bound =
       byName.get(topic.name) ?? this.#lookUp(topic as TopicHandle<unknown, unknown>, byName)
-    if (bound.awaited === undefined) this.#byHandle.set(topic, bound)
-    return bound as WrittenTopic<K, V>
+    if (bound.pendingIds === undefined) this.#byHandle.set(topic, bound)
+    return bound as BoundTopic<K, V>
   }
 
   #lookUp(
     topic: TopicHandle<unknown, unknown>,
-    byName: Map<string, WrittenTopic<unknown, unknown>>,
-  ): WrittenTopic<unknown, unknown> {
+    byName: Map<string, BoundTopic<unknown, unknown>>,
+  ): BoundTopic<unknown, unknown> {
     const { lifecycle, timeoutMs, onKnown } = this.#deps
     const { name } = topic
-    const awaited: AwaitedIds = {}
-    const known = knownSchemas(this.#cluster)
+    const pendingIds: PendingIds = {}
+    const known = schemaCacheOf(this.#cluster)
     const bind = (side: Side): Serde<unknown> =>
-      boundSerde(topic[side], (use) => use.bound(() => awaited[side] ?? noId, [known]))
+      boundSerde(topic[side], (binding) => binding.bound(() => pendingIds[side] ?? noId, [known]))
     const bound = { name, key: bind('key'), value: bind('value') }
-    const waiting = { ...bound, awaited }
+    const waiting = { ...bound, pendingIds }
     byName.set(name, waiting)
     lifecycle.spawn('schema-ids', async (signal) => {
       const deadline = { atMs: this.#cluster.ports.clock.nowMs() + timeoutMs, signal }
-      const idOf = async (use: SchemaUse<unknown>, side: Side): Promise<number> =>
-        known.idOf(use.codec, {
-          subject: use.subjectFor(name, side),
-          registers: use.registers,
+      const idOf = async (binding: SchemaBinding<unknown>, side: Side): Promise<number> =>
+        known.idOf(binding.codec, {
+          subject: binding.subjectFor(name, side),
+          registers: binding.registers,
           deadline,
         })
       try {
         for (const side of ['key', 'value'] as const) {
-          const use = useIn(topic[side])
-          if (use !== undefined) awaited[side] = await idOf(use, side)
+          const binding = bindingOf(topic[side])
+          if (binding !== undefined) pendingIds[side] = await idOf(binding, side)
         }
-        awaited.end = 'known'
+        pendingIds.end = 'known'
         byName.set(name, bound)
       } catch (cause) {
-        awaited.end = sluiceErrorOf(cause, `the schemas of ${name}`)
+        pendingIds.end = sluiceErrorOf(cause, `the schemas of ${name}`)
         byName.delete(name) // the next send retries the lookup
       }
       onKnown()
@@ -117,16 +117,16 @@ export class WritingSchemas {
 
 /** Holds a waiting call until the IDs are known, and then writes them into its record, if it has one. */
 export function afterIds(
-  awaited: AwaitedIds | undefined,
+  pendingIds: PendingIds | undefined,
   proceed: WaitingCall['proceed'],
   record?: Pick<RecordInput, Side>,
 ): WaitingCall['proceed'] {
-  if (awaited === undefined) return proceed
+  if (pendingIds === undefined) return proceed
   return (queues) => {
-    if (awaited.end === undefined) return 'no-memory'
-    if (awaited.end !== 'known') throw awaited.end
+    if (pendingIds.end === undefined) return 'no-memory'
+    if (pendingIds.end !== 'known') throw pendingIds.end
     for (const side of ['key', 'value'] as const) {
-      const [bytes, id] = [record?.[side], awaited[side]]
+      const [bytes, id] = [record?.[side], pendingIds[side]]
       if (bytes !== undefined && id !== undefined) setInt32(bytes, 1, id)
     }
     return proceed(queues)

@@ -62,11 +62,11 @@ test('a busy producer does not send small requests to each idle broker in turn',
   put(target, 0, new Uint8Array(10))
   const first = drained(target)
   put(target, 1, new Uint8Array(10), 1)
-  target.beginLook()
+  target.beginDrain()
   expect(target.drain(other, 2, false)).toBeUndefined()
   expect(target.wakeAtMs).toBe(6)
   target.finishFrame(first)
-  target.beginLook()
+  target.beginDrain()
   expect(target.drain(other, 3, false)?.bytes).toBeGreaterThan(0)
 })
 
@@ -76,7 +76,7 @@ test('an idle producer sends a record at once, and a busy one waits for the ling
   put(target, 0, new Uint8Array(10))
   expect(partitionsOf(drained(target))).toEqual([0])
   put(target, 1, new Uint8Array(10), 1)
-  target.beginLook()
+  target.beginDrain()
   expect(target.drain(leader, 2, false)).toBeUndefined()
   expect(target.wakeAtMs).toBe(6)
   expect(partitionsOf(drained(target, 6))).toEqual([1])
@@ -103,7 +103,7 @@ test('a transaction keeps its keyless records together, and sixteen consecutive 
     const frame = drained(target, 0, true)
     target.finishFrame(frame)
     for (const run of frame.runs) target.complete(run, 'taken')
-    expect(frame.runs.map(({ batches }) => batches[0]?.numbered?.producer)).toEqual(
+    expect(frame.runs.map(({ batches }) => batches[0]?.sequenced?.producer)).toEqual(
       frame.runs.map(() => ({ id: 6, epoch: producerEpoch, baseSequence: 0 })),
     )
     return partitionsOf(frame)
@@ -124,7 +124,7 @@ test('one run of a partition is in flight at a time, and a retry goes first', ()
   put(target, 0, new Uint8Array([2]))
   expect(target.drain(leader, 100, true)).toBeUndefined()
   target.finishFrame(first)
-  for (const run of first.runs) target.restore(run, { atMs: 50, mayHaveHappened: true })
+  for (const run of first.runs) target.reenqueue(run, { atMs: 50, mayHaveHappened: true })
   expect(target.drain(leader, 10, true)).toBeUndefined()
   const again = drained(target, 60, true)
   const values: number[] = []
@@ -317,7 +317,7 @@ test('if the new leader has only the first batch of a run, the run is resent bat
   for (let index = 0; index < 3; index++) put(target, 0, new Uint8Array(800))
   const unheard = drained(target)
   target.finishFrame(unheard)
-  for (const run of unheard.runs) target.restore(run, { atMs: 0, mayHaveHappened: true })
+  for (const run of unheard.runs) target.reenqueue(run, { atMs: 0, mayHaveHappened: true })
   const rejected = drained(target)
   expect(rejected.runs.map(({ batches }) => batches.length)).toEqual([3])
   target.finishFrame(rejected)
@@ -327,7 +327,7 @@ test('if the new leader has only the first batch of a run, the run is resent bat
     const frame = drained(target, 10)
     target.finishFrame(frame)
     for (const run of frame.runs) {
-      sequences.push(...run.batches.map(({ numbered }) => numbered?.producer))
+      sequences.push(...run.batches.map(({ sequenced }) => sequenced?.producer))
       target.complete(run, 'taken')
     }
   }

@@ -48,7 +48,7 @@ test('records keep their order after a pause in which the broker expired the pro
     const verdict = state.check(claimOf(run.bytes) as never)
     client.finishFrame(frame)
     if (verdict.type === 'refuse') client.outOfOrder(run, nowMs)
-    else if (!hasEnoughInSync) client.restore(run, { atMs: nowMs, mayHaveHappened: false })
+    else if (!hasEnoughInSync) client.reenqueue(run, { atMs: nowMs, mayHaveHappened: false })
     else {
       const bytes = run.bytes.slice() // one batch each
       stampBatch(bytes, 0, { baseOffset: state.endOffset(), leaderEpoch: epoch(1) })

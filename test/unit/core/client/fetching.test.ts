@@ -27,7 +27,7 @@ function reader(partition = 0, at = 0): PartitionReader {
 
 test('a fetch from the middle of a batch delivers records from that offset', () => {
   const target = reader(0, 3)
-  expect(target.take(concatBytes([batch(0, 5), batch(5, 2)]))).toBeUndefined()
+  expect(target.accept(concatBytes([batch(0, 5), batch(5, 2)]))).toBeUndefined()
   expect([target.position, target.fetchOffset]).toEqual([3, 7])
   expect(target.peek()?.baseOffset).toBe(0)
   target.advance(offset(5))
@@ -39,7 +39,7 @@ test('a fetch from the middle of a batch delivers records from that offset', () 
 
 test('control batches are skipped, and advance the position', () => {
   const target = reader()
-  target.take(concatBytes([batch(0, 1, true), batch(1, 1), batch(2, 1, true)]))
+  target.accept(concatBytes([batch(0, 1, true), batch(1, 1), batch(2, 1, true)]))
   expect(target.peek()?.baseOffset).toBe(1)
   target.advance(offset(2))
   expect(target.peek()).toBeUndefined()
@@ -48,13 +48,13 @@ test('control batches are skipped, and advance the position', () => {
 
 test('a compaction gap is accepted, but an offset that goes backwards is not', () => {
   const target = reader()
-  expect(target.take(concatBytes([batch(0, 1), batch(10, 1)]))).toBeUndefined()
-  expect(reader().take(concatBytes([batch(10, 1), batch(10, 2)]))).toMatch('after offset')
+  expect(target.accept(concatBytes([batch(0, 1), batch(10, 1)]))).toBeUndefined()
+  expect(reader().accept(concatBytes([batch(10, 1), batch(10, 2)]))).toMatch('after offset')
 })
 
 test('batches emptied by compaction are skipped, and advance the position', () => {
   const one = reader()
-  one.take(concatBytes([sealEmpty(batch(0, 4)), batch(7, 2)]))
+  one.accept(concatBytes([sealEmpty(batch(0, 4)), batch(7, 2)]))
   expect(one.peek()?.baseOffset).toBe(7)
   expect(one.position).toBe(4)
 })
@@ -63,20 +63,20 @@ test('a batch with a corrupt byte is rejected', () => {
   const bytes = batch(0, 3)
   bytes[bytes.length - 1] = 9
   const target = reader()
-  expect(target.take(bytes)).toBe('wrong CRC')
+  expect(target.accept(bytes)).toBe('wrong CRC')
   expect(target.fetchOffset).toBe(0)
 })
 
 test('a partial batch at the end of a response is left for the next fetch', () => {
   const target = reader()
-  expect(target.take(concatBytes([batch(0, 2), batch(2, 2).slice(0, 30)]))).toBeUndefined()
+  expect(target.accept(concatBytes([batch(0, 2), batch(2, 2).slice(0, 30)]))).toBeUndefined()
   expect(target.fetchOffset).toBe(2)
-  expect(reader().take(batch(0, 2).slice(0, 30))).toBe('not a whole batch')
+  expect(reader().accept(batch(0, 2).slice(0, 30))).toBe('not a whole batch')
 })
 
 test('a seek discards buffered data and invalidates in-flight fetches', () => {
   const target = reader()
-  target.take(batch(0, 5))
+  target.accept(batch(0, 5))
   const { generation } = target
   target.seek(offset(2))
   expect([target.position, target.fetchOffset, target.bufferedBytes]).toEqual([2, 2, 0])
@@ -92,7 +92,7 @@ function plan(
     readers,
     leaderOf: (target): NodeId => nodeId(target.partition % 2),
     inFlight,
-    bounds: { fetchBytesMax: 1000, bufferBytesMax },
+    limits: { fetchBytesMax: 1000, bufferBytesMax },
     nowMs: 0,
   })
 }
@@ -119,7 +119,7 @@ test('the more brokers have records, the smaller the response requested from eac
       readers,
       leaderOf: ({ partition }): NodeId => nodeId(partition),
       inFlight: [],
-      bounds: { fetchBytesMax: 1000, bufferBytesMax: 1_000_000 },
+      limits: { fetchBytesMax: 1000, bufferBytesMax: 1_000_000 },
       nowMs: 0,
     })
     return new Set(groups.map(({ bytesMax }) => bytesMax))
@@ -147,7 +147,7 @@ test('a partition that is paused, in flight, full or not started is not fetched'
   const flying = reader(2)
   flying.isInFlight = true
   const full = reader(4)
-  full.take(batch(0, 200))
+  full.accept(batch(0, 200))
   const unstarted = new PartitionReader('t', partitionIndex(6))
   expect(plan([paused, flying, full, unstarted]).groups).toEqual([])
 })
@@ -160,7 +160,7 @@ test('the buffer size limits concurrent fetches, but one fetch is always allowed
 
 test('nothing more is fetched while a response awaits delivery, unless its partition is paused', () => {
   const full = reader(0)
-  full.take(batch(0, 200))
+  full.accept(batch(0, 200))
   const empty = reader(2)
   expect(plan([full, empty]).groups).toEqual([])
   full.isPaused = true

@@ -45,23 +45,23 @@ function response(
 
 test('a response from a lagging broker never replaces a newer one', () => {
   const cache = new MetadataCache()
-  expect(cache.learn(response(10, 1))).toBe(true)
-  expect(cache.learn(response(5, 2))).toBe(true)
+  expect(cache.update(response(10, 1))).toBe(true)
+  expect(cache.update(response(5, 2))).toBe(true)
   expect(cache.leaderOf('t', 0)).toEqual({ topicId: id, leader: 1, leaderEpoch: 10 })
-  cache.learn(response(11, 3))
+  cache.update(response(11, 3))
   expect(cache.leaderOf('t', 0)?.leader).toBe(3)
 })
 
 test('a response from another cluster is ignored', () => {
   const cache = new MetadataCache()
-  cache.learn(response(10, 1))
-  expect(cache.learn(response(20, 2, 'AAAAAAAAAAAAAAAAAAAADQ'))).toBe(false)
+  cache.update(response(10, 1))
+  expect(cache.update(response(20, 2, 'AAAAAAAAAAAAAAAAAAAADQ'))).toBe(false)
   expect(cache.leaderOf('t', 0)?.leader).toBe(1)
 })
 
 test('a topic or partition that no response mentioned is unknown', () => {
   const cache = new MetadataCache()
-  cache.learn(response(10, 1))
+  cache.update(response(10, 1))
   expect(cache.leaderOf('t', 1)).toBeUndefined()
   expect(cache.topic('other')).toBeUndefined()
 })

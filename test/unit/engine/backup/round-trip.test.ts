@@ -8,7 +8,7 @@ import { endOf } from '../../../../src/core/tiered/manifest.ts'
 import { chooseBackups } from '../../../../src/engine/backup/choose-backups.ts'
 import { clusterDifferences, topicDifferences } from '../../../../src/engine/backup/not-restored.ts'
 import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
-import { CoordinatorCalls } from '../../../../src/engine/client/coordinator-calls.ts'
+import { CoordinatorClient } from '../../../../src/engine/client/coordinator-calls.ts'
 import { onTiers, tiered, type TieredStage } from '../tiered/tiered-stage.ts'
 import { afterDisaster } from './after-disaster.ts'
 
@@ -56,7 +56,7 @@ const aTopic = fc.record({
 })
 
 function coordinatorOf(stage: TieredStage, group: string) {
-  const calls = new CoordinatorCalls(stage.client.connection(), { type: 'group', key: group })
+  const calls = new CoordinatorClient(stage.client.connection(), { type: 'group', key: group })
   return { calls, deadline: { atMs: stage.on.nowMs() + 30_000 } }
 }
 

@@ -8,7 +8,7 @@ import { nodeId } from '../../../../src/base/id.ts'
 import { type Apis } from '../../../../src/core/api/apis.ts'
 import { type HandledBy } from '../../../../src/core/api/operations.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
-import { CoordinatorCalls } from '../../../../src/engine/client/coordinator-calls.ts'
+import { CoordinatorClient } from '../../../../src/engine/client/coordinator-calls.ts'
 import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
 import { onCluster, type Stage } from './cluster.ts'
 
@@ -300,7 +300,7 @@ async function requestCoordinator<A extends HandledBy<'group-coordinator'>>(
   request: Apis[A]['request'],
 ): Promise<Apis[A]['response']> {
   const cluster = client.connection()
-  const calls = new CoordinatorCalls(cluster, { type: 'group', key: 'g' })
+  const calls = new CoordinatorClient(cluster, { type: 'group', key: 'g' })
   const outcome = await calls.request(api, request, {
     atMs: cluster.ports.clock.nowMs() + minuteMs,
   })

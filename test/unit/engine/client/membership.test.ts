@@ -11,7 +11,7 @@ import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 
 const talk: MemberProtocol = {
   ownedText: () => '',
-  report: async () => new Promise(() => undefined),
+  heartbeat: async () => new Promise(() => undefined),
   lost: () => undefined,
 }
 

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { clusterId, nodeId, partitionIndex, topicId } from '../../../../src/base/id.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
-import { transportWithin } from '../../../../src/engine/client/own-node.ts'
+import { localTransport } from '../../../../src/engine/client/own-node.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
 
@@ -32,7 +32,7 @@ test('a request forwarded to another broker is authorized locally, with the ACLs
     }),
   }
   const clock = { nowMs: () => 0 } as never
-  const other = transportWithin(listen, { transport: others, clock }).connect({
+  const other = localTransport(listen, { transport: others, clock }).connect({
     host: 'other',
     port: 1,
     role: 'client',

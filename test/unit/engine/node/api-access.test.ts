@@ -17,7 +17,7 @@ import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
 import { type MetadataImage } from '../../../../src/core/metadata/image/image.ts'
 import { type Acl, aclKey, resourceTypes } from '../../../../src/core/security/acl.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
-import { transportWithin } from '../../../../src/engine/client/own-node.ts'
+import { localTransport } from '../../../../src/engine/client/own-node.ts'
 import { NodeAudit } from '../../../../src/engine/node/node-audit.ts'
 import { NodeCounters } from '../../../../src/engine/node/node-counters.ts'
 import { NodeListeners } from '../../../../src/engine/node/node-listeners.ts'
@@ -154,7 +154,7 @@ async function broker(current = image): Promise<{
     send: async (path, principal, api, request) => {
       const listen = present(opened[apisOfBrokers().includes(api) ? 0 : 1], 'a listener')
       const host = path === 'local' ? 'this node' : 'another broker'
-      const channel = transportWithin(listen, { transport, clock }).connect({ host } as never)
+      const channel = localTransport(listen, { transport, clock }).connect({ host } as never)
       const caller = { principal, clientId: 'test', peer: '10.0.0.1:99' }
       const outcome = await channel.request(api, request as never, { timeoutMs: 60_000, caller })
       return JSON.stringify(outcome)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
-import { CoordinatorCalls } from '../../../../src/engine/client/coordinator-calls.ts'
+import { CoordinatorClient } from '../../../../src/engine/client/coordinator-calls.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
@@ -33,7 +33,7 @@ async function createFixture(options: Partial<StreamsOptions> = {}) {
   const { admin } = client
   await admin.createTopic('in', { partitions: 1 })
   const producer = client.producer()
-  const calls = new CoordinatorCalls(client.connection(), { type: 'group', key: 'app' })
+  const calls = new CoordinatorClient(client.connection(), { type: 'group', key: 'app' })
   const deadline = { atMs: Infinity }
   /** Processes `count` more records, one per commit, and returns the values in the store. */
   const run = async (shape: Shape, count = 1): Promise<readonly unknown[]> => {

@@ -46,7 +46,7 @@ async function prepare(
     'jobs',
     values.map((value) => ({ value })),
   )
-  await new ShareMember(client.connection(), 'g', ['jobs']).report(new AbortController().signal)
+  await new ShareMember(client.connection(), 'g', ['jobs']).heartbeat(new AbortController().signal)
   return async (memberId, { words: acknowledgements = [], ...options } = {}) => {
     const partitions = [{ topicId, partition: partitionIndex(0), acknowledgements }]
     const usual = { groupId: 'g', memberId, waitMsMax: 100, bytesMax: 1e6, recordCountMax: 500 }
