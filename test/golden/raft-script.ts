@@ -34,7 +34,7 @@ import {
   type VoterChangeResponse,
   type LogOperation,
   type OutboundResponse,
-  type RaftSend,
+  type OutboundRequest,
   type Ready,
 } from '../../src/core/raft/ready.ts'
 import { VoterSet } from '../../src/core/raft/voter-set.ts'
@@ -64,7 +64,12 @@ function pairOf(text: string): { readonly epoch: number; readonly at: number } {
 }
 
 /** A random source that always returns 0.5, so that every timeout in a script is predictable. */
-const middle: Random = { next: () => 0.5, below: () => 0, chance: () => false, fork: () => middle }
+const fixedRandom: Random = {
+  next: () => 0.5,
+  below: () => 0,
+  chance: () => false,
+  fork: () => fixedRandom,
+}
 
 /** Holds the node's state across the blocks of one script. */
 export class RaftScript {
@@ -85,9 +90,9 @@ export class RaftScript {
     const raft = present(this.#raft, 'the node; start with a node line')
     if (words[0] === 'status') {
       const { role, leader, logEndOffset, durableEndOffset, highWatermark } = raft.status()
-      const led = leader.leaderId === undefined ? 'nobody' : `node ${leader.leaderId}`
+      const leaderText = leader.leaderId === undefined ? 'nobody' : `node ${leader.leaderId}`
       return [
-        `${role} epoch ${leader.epoch} led by ${led}, log ${logEndOffset}, synced ${durableEndOffset}, committed ${highWatermark}`,
+        `${role} epoch ${leader.epoch} led by ${leaderText}, log ${logEndOffset}, synced ${durableEndOffset}, committed ${highWatermark}`,
       ]
     }
     const event = this.#event(words.slice(1))
@@ -132,7 +137,7 @@ export class RaftScript {
           retryMs: 50,
           fetchBytesMax: 1000,
         },
-        random: middle,
+        random: fixedRandom,
       },
       0,
     )
@@ -221,13 +226,13 @@ export class RaftScript {
         }
       }
       case 'snapshot': {
-        const piece = { snapshot: snapshotOf(words[3]), position: Number(after(words, 'byte')) }
+        const chunk = { snapshot: snapshotOf(words[3]), position: Number(after(words, 'byte')) }
         const request = {
           api: 'fetch-snapshot' as const,
           ...common,
           replica: from,
           currentEpoch: requested,
-          ...piece,
+          ...chunk,
           bytesMax: 1000,
         }
         return { type: 'request', requestId, request }
@@ -353,22 +358,23 @@ export class RaftScript {
 
 function showResponse(response: OutboundResponse): string {
   const { leaderId } = response.leader
-  const led = `epoch ${response.leader.epoch}${leaderId === undefined ? '' : ` leader ${leaderId}`}`
+  const leaderText = `epoch ${response.leader.epoch}${leaderId === undefined ? '' : ` leader ${leaderId}`}`
   const error = response.error === undefined ? '' : ` ${response.error}`
   const head = `answer ${response.requestId}${error}`
-  if (response.api === 'vote') return `${head} ${response.isGranted ? 'granted' : 'refused'} ${led}`
+  if (response.api === 'vote')
+    return `${head} ${response.isGranted ? 'granted' : 'refused'} ${leaderText}`
   if (response.api === 'fetch-snapshot') {
-    const { read: piece } = response
-    const from = piece && ` snapshot ${showSnapshot(piece.snapshot)} from byte ${piece.position}`
-    return `${head} ${led}${from ?? ''}`
+    const { read: chunk } = response
+    const from = chunk && ` snapshot ${showSnapshot(chunk.snapshot)} from byte ${chunk.position}`
+    return `${head} ${leaderText}${from ?? ''}`
   }
-  if (response.api !== 'quorum-fetch') return `${head} ${led}`
+  if (response.api !== 'quorum-fetch') return `${head} ${leaderText}`
   const { read, diverging, snapshot } = response
   const entries = read === undefined ? '' : ` entries ${read.from} to ${read.upTo}`
   const parts =
     diverging === undefined ? '' : ` diverging ${diverging.epoch}:${diverging.endOffset}`
   const begins = snapshot === undefined ? '' : ` begin with snapshot ${showSnapshot(snapshot)}`
-  return `${head} ${led} hw ${response.highWatermark}${entries}${parts}${begins}`
+  return `${head} ${leaderText} hw ${response.highWatermark}${entries}${parts}${begins}`
 }
 
 function showSnapshot({ epoch: last, endOffset }: SnapshotId): string {
@@ -386,7 +392,7 @@ function idsOf(keys: readonly ReplicaKey[]): string {
   return keys.map((key) => key.nodeId).join(',')
 }
 
-function showSend({ requestId, to, request }: RaftSend): string {
+function showSend({ requestId, to, request }: OutboundRequest): string {
   const target = to.type === 'bootstrap' ? 'anybody' : `node ${to.nodeId}`
   const head = `send ${requestId} to ${target}:`
   switch (request.api) {

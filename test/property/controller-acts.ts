@@ -2,26 +2,26 @@
 import fc from 'fast-check'
 import { expect } from 'vitest'
 import { epoch, offset, partitionIndex } from '../../src/base/id.ts'
-import { type Clerk } from '../golden/controller/clerk.ts'
+import { type ControllerHarness } from '../golden/controller/clerk.ts'
 
 export const brokerIds = [1, 2, 3, 4]
 export const anyBroker = fc.constantFrom(...brokerIds)
 const topic = fc.constantFrom('a', 'b', '__consumer_offsets')
 
 /** Applies one event to the controller. */
-export type Act = (clerk: Clerk) => void
+export type Act = (clerk: ControllerHarness) => void
 
 // The leader proposes an ISR of itself and the replicas whose bits are set in `mask`.
-function shrinkOrGrow(clerk: Clerk, name: string, mask: number): void {
+function shrinkOrGrow(clerk: ControllerHarness, name: string, mask: number): void {
   if (!clerk.image().topicIds.has(name)) return
   const { leader, replicas } = clerk.partition(name, 0)
   if (leader === undefined) return
   const isr = replicas.filter((id, index) => id === leader || (mask & (1 << index)) !== 0)
-  clerk.alter(name, 0, { isr })
+  clerk.alterIsr(name, 0, { isr })
 }
 
 function registerUnclean(
-  clerk: Clerk,
+  clerk: ControllerHarness,
   id: number,
   reason: 'interval' | 'corrupt' | 'damaged',
 ): void {
@@ -99,7 +99,7 @@ export const anyAct: fc.Arbitrary<Act> = fc.oneof(
     shrinkOrGrow(clerk, name, mask)
   }),
   topic.map((name): Act => (clerk) => {
-    if (clerk.image().topicIds.has(name)) clerk.alter(name, 0, { resigns: true })
+    if (clerk.image().topicIds.has(name)) clerk.alterIsr(name, 0, { resigns: true })
   }),
   fc.tuple(topic, fc.constantFrom('1', '2', '3')).map(
     ([name, value]): Act =>
@@ -119,12 +119,12 @@ export const anyAct: fc.Arbitrary<Act> = fc.oneof(
   fc.tuple(topic, fc.shuffledSubarray(brokerIds, { minLength: 1 })).map(
     ([name, replicas]): Act =>
       (clerk) =>
-        clerk.move(name, 0, replicas),
+        clerk.reassign(name, 0, replicas),
   ),
   topic.map(
     (name): Act =>
       (clerk) =>
-        clerk.move(name, 0),
+        clerk.reassign(name, 0),
   ),
   fc.constant<Act>((clerk) => clerk.rebalance()),
   fc.constant<Act>((clerk) => clerk.addReplicas()),

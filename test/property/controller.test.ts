@@ -12,8 +12,12 @@ import {
   type MetadataImage,
   type PartitionRegistration,
 } from '../../src/core/metadata/image/image.ts'
-import { isMoving, originalReplicas, targetReplicas } from '../../src/core/metadata/image/move.ts'
-import { Clerk } from '../golden/controller/clerk.ts'
+import {
+  isReassigning,
+  originalReplicas,
+  targetReplicas,
+} from '../../src/core/metadata/image/move.ts'
+import { ControllerHarness } from '../golden/controller/clerk.ts'
 import { anyAct, anyBroker, brokerIds } from './controller-acts.ts'
 
 function checkPartition(
@@ -37,7 +41,7 @@ function checkPartition(
   const target = targetReplicas(partition)
   expect(target, 'a reassignment has target replicas').not.toEqual([])
   const isOver = target.every((id) => isr.includes(id))
-  if (isMoving(partition))
+  if (isReassigning(partition))
     expect(isOver, 'a reassignment completes when all target replicas are in sync').toBe(false)
 }
 
@@ -69,8 +73,8 @@ function checkStep(before: MetadataImage, after: MetadataImage): void {
 test('the partition invariants P1, P2, P5 and P6 hold after every step', () => {
   fc.assert(
     fc.property(fc.array(anyAct, { minLength: 1, maxLength: 60 }), (acts) => {
-      const clerk = new Clerk()
-      clerk.bringUp(1, 2, 3)
+      const clerk = new ControllerHarness()
+      clerk.startBrokers(1, 2, 3)
       clerk.create('a', { partitions: 1, replication: 3 })
       for (const perform of acts) {
         const before = clerk.image()
@@ -85,8 +89,8 @@ test('the partition invariants P1, P2, P5 and P6 hold after every step', () => {
 test('once every broker is back with a clean log, every partition has a leader', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(anyBroker, fc.nat(3)), { maxLength: 40 }), (steps) => {
-      const clerk = new Clerk()
-      clerk.bringUp(...brokerIds)
+      const clerk = new ControllerHarness()
+      clerk.startBrokers(...brokerIds)
       for (const name of ['a', 'b', 'c']) clerk.create(name, { partitions: 2, replication: 3 })
       for (const [id, kind] of steps) {
         if (kind === 0) clerk.fence(id)

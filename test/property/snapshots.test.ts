@@ -16,7 +16,7 @@ import {
 } from '../../src/core/metadata/snapshot/snapshot-bytes.ts'
 import { VoterSet } from '../../src/core/raft/voter-set.ts'
 import { imageText } from '../../src/sim/checker/image-text.ts'
-import { Clerk, idOf } from '../golden/controller/clerk.ts'
+import { ControllerHarness, idOf } from '../golden/controller/clerk.ts'
 import { anyAct } from './controller-acts.ts'
 
 const voters = new VoterSet(
@@ -64,8 +64,8 @@ const others: readonly MetadataRecord[] = [
 test('a snapshot decodes to the original image, which encodes to the same bytes again', () => {
   fc.assert(
     fc.property(fc.array(anyAct, { maxLength: 40 }), (acts) => {
-      const clerk = new Clerk()
-      clerk.bringUp(1, 2, 3)
+      const clerk = new ControllerHarness()
+      clerk.startBrokers(1, 2, 3)
       for (const perform of acts) perform(clerk)
       const before = clerk.image()
       const position = { offset: before.offset, epoch: epoch(7) }
@@ -82,8 +82,8 @@ test('a snapshot decodes to the original image, which encodes to the same bytes 
 })
 
 test('a truncated or corrupt snapshot is rejected, never partly read', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1, 2, 3)
+  const clerk = new ControllerHarness()
+  clerk.startBrokers(1, 2, 3)
   clerk.create('a', { partitions: 700, replication: 3 })
   const image = clerk.image()
   const batches = [...encodeSnapshot({ image, voters })]
@@ -106,7 +106,10 @@ test('a truncated or corrupt snapshot is rejected, never partly read', () => {
 })
 
 test('an empty image survives the round trip', () => {
-  const { image } = applyRecords(new Clerk().image(), [], { offset: offset(9), epoch: epoch(1) })
+  const { image } = applyRecords(new ControllerHarness().image(), [], {
+    offset: offset(9),
+    epoch: epoch(1),
+  })
   const bytes = concatBytes([...encodeSnapshot({ image, voters })])
   expect(imageText(read(bytes, image).image)).toBe(imageText(image))
 })

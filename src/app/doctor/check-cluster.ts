@@ -6,8 +6,8 @@ import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
-import { remarksOnSuperUsers } from '../../core/controller/security/check-entry.ts'
-import { machineOf } from '../../core/metadata/machines.ts'
+import { superUserWarnings } from '../../core/controller/security/check-entry.ts'
+import { hostIdOf } from '../../core/metadata/machines.ts'
 import { missingAudienceMessage } from '../../core/security/token-audience.ts'
 import { commandLine } from '../../core/web/command-line.ts'
 import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
@@ -57,7 +57,7 @@ function checkAudience({ withoutAudience = [] }: ClusterFacts): readonly Finding
 function checkSuperUsers({ superUsers }: ClusterFacts): readonly Finding[] {
   const byRemark = new Map<string, readonly number[]>()
   for (const [id, setting] of superUsers)
-    for (const remark of remarksOnSuperUsers(setting))
+    for (const remark of superUserWarnings(setting))
       byRemark.set(remark, [...(byRemark.get(remark) ?? []), id])
   return Array.from(byRemark, ([remark, ids]) =>
     bad('super-users', `${remark} Correct or remove it on broker ${ids.join(', ')}.`),
@@ -134,7 +134,7 @@ const replicas: Check = ({ metadata }) => {
 
 /** Finds partitions with two replicas on one host. Replicas that a reassignment is removing do not count. */
 function neighbours(metadata: ClusterFacts['metadata']): Finding | undefined {
-  const machines = new Map(metadata.brokers.map((broker) => [broker.id, machineOf(broker)]))
+  const machines = new Map(metadata.brokers.map((broker) => [broker.id, hostIdOf(broker)]))
   const names = partitionNamesWhere(metadata, ({ replicas: all, removingReplicas = [] }) => {
     const staying = all.filter((id) => !removingReplicas.includes(id))
     return new Set(staying.map((id) => machines.get(id) ?? id)).size < staying.length

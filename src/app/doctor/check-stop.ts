@@ -5,12 +5,12 @@
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { minInsyncReplicas, topicResource } from '../../core/config/effective-config.ts'
-import { brokersMeant, type OnMachine } from '../../core/metadata/machines.ts'
+import { brokersSelectedBy, type HostedBroker } from '../../core/metadata/machines.ts'
 import { brokersOutOfSync, named, partitionNamesWhere } from './check-cluster.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 export interface StopFacts {
-  readonly brokers: readonly OnMachine[]
+  readonly brokers: readonly HostedBroker[]
   readonly topics: MetadataResponse['topics']
   readonly quorum: Pick<DescribeQuorumResponse, 'voters'>
   /** The configured `min.insync.replicas` of each topic. */
@@ -29,7 +29,7 @@ type LeftOf = (isr: readonly number[]) => number
 
 /** Checks the effect of stopping broker `id`. If it is the first broker of its host, all brokers of that host stop. */
 export function checkStop(id: number, given: StopFacts): readonly Finding[] {
-  const ids = brokersMeant(given.brokers, id)
+  const ids = brokersSelectedBy(given.brokers, id)
   const counts = (broker: number): boolean => ids.includes(broker) || !given.silent.includes(broker)
   const topics = given.topics.map((topic) => ({
     ...topic,

@@ -3,7 +3,7 @@
  * node that would take over must prove that it is alive now: a broker by responding, a voter by fetching.
  */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
-import { brokersMeant } from '../../core/metadata/machines.ts'
+import { brokersSelectedBy } from '../../core/metadata/machines.ts'
 import { requestAnyBroker } from '../../engine/client/ask-any-broker.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
@@ -21,7 +21,7 @@ export async function gatherStop(
   { id, known, timeoutMs }: { id: number; known: MetadataResponse; timeoutMs: number },
 ): Promise<StopFacts> {
   const { admin } = client
-  const ids = brokersMeant(known.brokers, id)
+  const ids = brokersSelectedBy(known.brokers, id)
   const [{ cluster, silent }, { quorum, silentVoters }] = await Promise.all([
     pollBrokers(client, known, timeoutMs),
     awaitVoters(client, ids, timeoutMs),

@@ -35,7 +35,7 @@ async function replayLog(
     )
   }
   const publisher = new MetadataPublisher()
-  if (snapshot !== undefined) publisher.publishAnew(snapshot)
+  if (snapshot !== undefined) publisher.publishSnapshot(snapshot)
   const abort = new AbortController()
   const source = {
     takeSnapshot: () => undefined,

@@ -11,7 +11,7 @@ import { assert } from '../../base/assert.ts'
 import { type ClusterId } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { knowsExtensions, requireExtensions } from '../../core/metadata/features.ts'
+import { supportsExtensions, requireExtensions } from '../../core/metadata/features.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Metric, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { Lifecycle } from '../../engine/runtime/lifecycle.ts'
@@ -57,7 +57,7 @@ export class FurtherBrokers {
     if (rejection === undefined) return this.#startAll(first)
     this.#telemetry.log('warn', 'further-brokers-wait', { reason: rejection.message })
     this.#lifecycle.spawn('further-brokers', async (signal) => {
-      await metadata.published.until(() => knowsExtensions(metadata.current()), { signal })
+      await metadata.published.until(() => supportsExtensions(metadata.current()), { signal })
       // The node is already serving and continues to. A broker that cannot start is logged and retried.
       if (!signal.aborted) await this.#startAll(first).catch(() => undefined)
     })

@@ -27,22 +27,22 @@ import { decideAlterReassignments, decideListReassignments } from './moves/reass
 import { decideAlterPartition } from './replication/alter-partition.ts'
 import { decideCreateAcls, decideDeleteAcls, decideDescribeAcls } from './security/acls.ts'
 import { decideAlterUsers, decideDescribeUsers } from './security/users.ts'
-import { type SoftFacts } from './soft-facts.ts'
+import { type SoftState } from './soft-facts.ts'
 import { decideCreatePartitions, decideDeleteTopics } from './topics/change.ts'
-import { decideMoreReplicas } from './topics/more-replicas.ts'
+import { decideAddReplicas } from './topics/more-replicas.ts'
 import { decideCreateTopics } from './topics/create.ts'
 import { decideTakeOverSchemas } from './topics/take-over-schemas.ts'
 
 /** The APIs that the active controller serves. */
 export type ControllerApi = HandledBy<'active-controller'>
 
-type DecisionFacts = SoftFacts & { readonly clusterId: ClusterId }
+type DecisionContext = SoftState & { readonly clusterId: ClusterId }
 
 type Deciders = {
   readonly [A in ControllerApi]: (
     view: ClusterView,
     request: Apis[A]['request'],
-    facts: DecisionFacts,
+    context: DecisionContext,
   ) => Decision<Apis[A]['response']>
 }
 
@@ -74,17 +74,17 @@ const deciders: Deciders = {
 /** The controller's state during one leader term. */
 export class Controller {
   readonly #viewer: ConfigViewer
-  readonly #facts: DecisionFacts
+  readonly #context: DecisionContext
   #image: MetadataImage
 
   constructor(options: {
     readonly image: MetadataImage
     readonly viewer: ConfigViewer
-    readonly facts: DecisionFacts
+    readonly context: DecisionContext
   }) {
     this.#image = options.image
     this.#viewer = options.viewer
-    this.#facts = options.facts
+    this.#context = options.context
   }
 
   /** The committed image with all appended records applied. */
@@ -97,7 +97,7 @@ export class Controller {
     api: A,
     request: Apis[A]['request'],
   ): Decision<Apis[A]['response']> {
-    return deciders[api](this.#view(), request, this.#facts)
+    return deciders[api](this.#view(), request, this.#context)
   }
 
   /** Decides to fence an unresponsive broker. */
@@ -110,12 +110,12 @@ export class Controller {
 
   /** Decides on one step of automatic preferred leader election. */
   decideRebalance(): ReturnType<typeof decideRebalance> {
-    return decideRebalance(this.#view(), this.#facts)
+    return decideRebalance(this.#view(), this.#context)
   }
 
   /** Decides to add replicas to internal topics that are below their configured replication factor. */
-  decideMoreReplicas(): ReturnType<typeof decideMoreReplicas> {
-    return decideMoreReplicas(this.#view(), this.#facts)
+  decideAddReplicas(): ReturnType<typeof decideAddReplicas> {
+    return decideAddReplicas(this.#view(), this.#context)
   }
 
   /** Decides the bootstrap records of a new cluster. */
@@ -129,6 +129,6 @@ export class Controller {
   }
 
   #view(): ClusterView {
-    return { image: this.#image, viewer: this.#viewer, logReports: this.#facts.logReports }
+    return { image: this.#image, viewer: this.#viewer, logReports: this.#context.logReports }
   }
 }

@@ -7,11 +7,11 @@ import { type QuorumReplica } from '../api/quorum.ts'
 import { type LogReports } from './election/log-reports.ts'
 
 /** A controller node that replicates the metadata log, as a voter or an observer. */
-export interface FollowingController extends QuorumReplica {
+export interface ControllerReplica extends QuorumReplica {
   readonly isVoter: boolean
 }
 
-export interface SoftFacts {
+export interface SoftState {
   /** Whether the broker's current registration has contacted the controller within the session timeout. */
   readonly isAlive: (id: NodeId) => boolean
   /** Whether this controller has seen the incarnation registered. It remembers only the last few of each broker. */
@@ -22,6 +22,6 @@ export interface SoftFacts {
   readonly isStable: (id: NodeId) => boolean
   readonly newTopicId: () => TopicId
   /** All controllers, including this one, as the quorum leader sees them. */
-  readonly controllers: () => readonly FollowingController[]
+  readonly controllers: () => readonly ControllerReplica[]
   readonly logReports?: LogReports
 }

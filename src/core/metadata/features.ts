@@ -13,7 +13,7 @@ export const metadataVersionMax = 4
  * Enables partition reassignment and unregistering brokers. Older builds count adding replicas when they compute
  * `min.insync.replicas`, and a leader and a controller that disagree on it could lose records.
  */
-export const movesLevel = 2
+export const reassignmentLevel = 2
 
 /** Enables users and ACLs, whose records older builds cannot read. */
 export const securityLevel = 3
@@ -46,22 +46,22 @@ export const supportedFeatures: readonly FeatureLevels[] = [
 export const firstLevel = { min: 1, max: 1 }
 
 /** Whether partitions may be reassigned, which requires every node to understand adding and removing replicas. */
-export function knowsMoves(image: MetadataImage): boolean {
-  return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= movesLevel
+export function supportsReassignment(image: MetadataImage): boolean {
+  return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= reassignmentLevel
 }
 
 /** Whether the metadata log may contain users and ACLs. */
-export function knowsSecurity(image: MetadataImage): boolean {
+export function supportsSecurity(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= securityLevel
 }
 
 /** Whether the metadata log's prefix may be deleted, which requires every node to be able to start from a snapshot. */
-export function knowsSnapshots(image: MetadataImage): boolean {
+export function supportsSnapshots(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= snapshotsLevel
 }
 
 /** Whether the cluster may use the features of {@link extensionsLevel}. */
-export function knowsExtensions(image: MetadataImage): boolean {
+export function supportsExtensions(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= extensionsLevel
 }
 
@@ -70,7 +70,7 @@ export function knowsExtensions(image: MetadataImage): boolean {
  * group'.
  */
 export function requireExtensions(image: MetadataImage, what: string): Rejection | undefined {
-  if (knowsExtensions(image)) return undefined
+  if (supportsExtensions(image)) return undefined
   return reject(
     'UNSUPPORTED_VERSION',
     `${what} needs ${metadataVersionFeature} ${extensionsLevel}. Once all nodes run this version, run: sluice features upgrade`,

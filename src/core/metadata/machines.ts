@@ -4,7 +4,7 @@
  */
 
 /** The fields that identify a broker's host, in both the image and client metadata. */
-export interface OnMachine<Id extends number = number> {
+export interface HostedBroker<Id extends number = number> {
   readonly id: Id
   readonly machine?: Id
 }
@@ -13,27 +13,27 @@ export interface OnMachine<Id extends number = number> {
 export const processIdStep = 1000
 
 /** The index of a broker among its node's processes: 2 for broker 2007 on host 7, and 0 for the node's first broker. */
-export function processIndexOf(broker: OnMachine): number {
-  const index = (broker.id - machineOf(broker)) / processIdStep
+export function processIndexOf(broker: HostedBroker): number {
+  const index = (broker.id - hostIdOf(broker)) / processIdStep
   return Number.isInteger(index) && index > 0 ? index : 0
 }
 
 /** The ID of the first broker on this broker's host. */
-export function machineOf<Id extends number>({ id, machine }: OnMachine<Id>): Id {
+export function hostIdOf<Id extends number>({ id, machine }: HostedBroker<Id>): Id {
   return machine ?? id
 }
 
-export function countMachines(brokers: Iterable<OnMachine>): number {
-  return new Set(Array.from(brokers, machineOf)).size
+export function countHosts(brokers: Iterable<HostedBroker>): number {
+  return new Set(Array.from(brokers, hostIdOf)).size
 }
 
 /**
  * The brokers that an ID in an operator's command selects: the whole host for its first broker, otherwise only that
  * broker.
  */
-export function brokersMeant(brokers: readonly OnMachine[], id: number): readonly number[] {
-  const further = brokers.filter(({ machine }) => machine === id).map((broker) => broker.id)
-  return [id, ...further.toSorted((left, right) => left - right)]
+export function brokersSelectedBy(brokers: readonly HostedBroker[], id: number): readonly number[] {
+  const additional = brokers.filter(({ machine }) => machine === id).map((broker) => broker.id)
+  return [id, ...additional.toSorted((left, right) => left - right)]
 }
 
 /**
@@ -41,10 +41,10 @@ export function brokersMeant(brokers: readonly OnMachine[], id: number): readonl
  * the replicas of a partition. A broker then fetches from one broker on each other host with a few large requests,
  * instead of from all of them with many small ones.
  */
-export function ranksOf(brokers: readonly OnMachine[]): ReadonlyMap<number, string> {
+export function ranksOf(brokers: readonly HostedBroker[]): ReadonlyMap<number, string> {
   const ranks = new Map<number, string>()
   for (const machine of new Set(brokers.flatMap((broker) => broker.machine ?? []))) {
-    const ids = brokersMeant(brokers, machine)
+    const ids = brokersSelectedBy(brokers, machine)
     for (const [index, id] of ids.entries()) ranks.set(id, `${index + 1} of ${ids.length}`)
   }
   return ranks

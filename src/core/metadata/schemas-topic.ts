@@ -14,7 +14,7 @@ export function takeoverOf(image: MetadataImage): string | undefined {
 }
 
 /** Whether this topic stores the registry's schemas, in which case only the cluster may write to it. */
-export function keepsSchemas(image: MetadataImage, topic: string): boolean {
+export function isRegistryTopic(image: MetadataImage, topic: string): boolean {
   return topic === schemasTopic && takeoverOf(image) !== undefined
 }
 

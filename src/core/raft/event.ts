@@ -21,7 +21,7 @@ export type VoterChange =
   | ({ readonly api: 'remove-voter' } & api.RemoveVoterRequest)
 
 /** Describes the batches of one fetch response. The driver keeps the bytes. */
-export interface FetchedRun {
+export interface FetchedRange {
   readonly baseOffset: Offset
   readonly endOffset: Offset
   /** Each epoch in the range with its first offset, in order. */
@@ -33,7 +33,7 @@ export interface FetchedRun {
 /** A fetch response without its record bytes. */
 export type QuorumFetchResult = Omit<api.QuorumFetchResponse, 'records'> & {
   /** Absent if the response has no batches. */
-  readonly run?: FetchedRun
+  readonly run?: FetchedRange
 }
 
 /** A snapshot that has been completely downloaded from the leader. */

@@ -5,7 +5,7 @@
  */
 import { offset, type Offset } from '../../base/id.ts'
 
-export interface CommitFacts {
+export interface CommitProgress {
   /** The synced end offset of each voter, including the leader, in any order. */
   readonly syncedEnds: readonly Offset[]
   /** The first offset of the leader's epoch. */
@@ -15,10 +15,11 @@ export interface CommitFacts {
 }
 
 /** Returns the new high watermark, which is never lower than the current one. */
-export function planHighWatermark(facts: CommitFacts): Offset {
-  const ends = [...facts.syncedEnds].sort((left, right) => right - left)
+export function planHighWatermark(progress: CommitProgress): Offset {
+  const ends = [...progress.syncedEnds].sort((left, right) => right - left)
   // With synced ends 9, 7 and 4, a majority (two of three) has everything below 7.
-  const held = ends[Math.floor(ends.length / 2)]
-  if (held === undefined || held <= facts.epochStartOffset) return facts.highWatermark
-  return offset(Math.max(held, facts.highWatermark))
+  const majorityEnd = ends[Math.floor(ends.length / 2)]
+  if (majorityEnd === undefined || majorityEnd <= progress.epochStartOffset)
+    return progress.highWatermark
+  return offset(Math.max(majorityEnd, progress.highWatermark))
 }

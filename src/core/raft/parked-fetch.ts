@@ -7,7 +7,7 @@ import { type Offset } from '../../base/id.ts'
 import { type ReplicaKey } from '../api/quorum.ts'
 import { isSameReplica } from './voter-set.ts'
 
-export interface ParkedFetch {
+export interface DelayedQuorumFetch {
   readonly requestId: number
   readonly replica: ReplicaKey
   readonly fetchOffset: Offset
@@ -17,8 +17,8 @@ export interface ParkedFetch {
 }
 
 /** The delayed fetches, in order of arrival. */
-export class ParkedFetches {
-  #waiting: ParkedFetch[] = []
+export class FetchPurgatory {
+  #waiting: DelayedQuorumFetch[] = []
 
   /** The earliest deadline, or `Infinity` if no fetch is waiting. */
   nextDeadlineMs(): number {
@@ -26,32 +26,32 @@ export class ParkedFetches {
   }
 
   /** Adds a fetch. Removes and returns any earlier fetch from the same replica, which the caller must complete. */
-  park(fetch: ParkedFetch): readonly ParkedFetch[] {
+  add(fetch: DelayedQuorumFetch): readonly DelayedQuorumFetch[] {
     const earlier = this.#take((one) => isSameReplica(one.replica, fetch.replica))
     this.#waiting.push(fetch)
     return earlier
   }
 
   /** Removes and returns the fetches for which there are new records or a higher high watermark. */
-  takeNews(news: {
+  takeSatisfied(log: {
     readonly logEndOffset: Offset
     readonly highWatermark: Offset
-  }): readonly ParkedFetch[] {
+  }): readonly DelayedQuorumFetch[] {
     return this.#take(
-      (one) => one.fetchOffset < news.logEndOffset || one.highWatermark < news.highWatermark,
+      (one) => one.fetchOffset < log.logEndOffset || one.highWatermark < log.highWatermark,
     )
   }
 
   /** Removes and returns the fetches whose deadline has passed. */
-  takeLate(nowMs: number): readonly ParkedFetch[] {
+  takeExpired(nowMs: number): readonly DelayedQuorumFetch[] {
     return this.#take((one) => one.deadlineAtMs <= nowMs)
   }
 
-  takeAll(): readonly ParkedFetch[] {
+  takeAll(): readonly DelayedQuorumFetch[] {
     return this.#take(() => true)
   }
 
-  #take(matches: (fetch: ParkedFetch) => boolean): readonly ParkedFetch[] {
+  #take(matches: (fetch: DelayedQuorumFetch) => boolean): readonly DelayedQuorumFetch[] {
     if (this.#waiting.length === 0) return []
     const taken = this.#waiting.filter(matches)
     if (taken.length > 0) this.#waiting = this.#waiting.filter((one) => !taken.includes(one))

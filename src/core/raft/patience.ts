@@ -7,7 +7,7 @@
 
 const factorMax = 4
 /** The timeouts reset after a leader has been stable for this many fetch timeouts. */
-const calmTimeoutCount = 20
+const stableTimeoutCount = 20
 
 /** The timeouts and size limits of a quorum node. */
 export interface RaftTimes {
@@ -26,12 +26,12 @@ export interface RaftTimes {
 }
 
 export class AdaptiveTimeouts {
-  readonly #set: RaftTimes
+  readonly #configured: RaftTimes
   #times: RaftTimes
   #factor = 1
 
   constructor(times: RaftTimes) {
-    this.#set = times
+    this.#configured = times
     this.#times = times
   }
 
@@ -41,20 +41,21 @@ export class AdaptiveTimeouts {
   }
 
   /** Call after a failed election or term, or after wrongly suspecting the leader. */
-  grow(): void {
-    this.#become(Math.min(factorMax, this.#factor * 2))
+  backOff(): void {
+    this.#setFactor(Math.min(factorMax, this.#factor * 2))
   }
 
   /** Reports how long the current leader has been in continuous contact. */
-  heldFor(ms: number): void {
-    if (this.#factor > 1 && ms > this.#set.fetchTimeoutMs * calmTimeoutCount) this.#become(1)
+  noteStableFor(ms: number): void {
+    if (this.#factor > 1 && ms > this.#configured.fetchTimeoutMs * stableTimeoutCount)
+      this.#setFactor(1)
   }
 
-  #become(factor: number): void {
-    const { fetchTimeoutMs, electionTimeoutMs } = this.#set
+  #setFactor(factor: number): void {
+    const { fetchTimeoutMs, electionTimeoutMs } = this.#configured
     this.#factor = factor
     this.#times = {
-      ...this.#set,
+      ...this.#configured,
       fetchTimeoutMs: fetchTimeoutMs * factor,
       electionTimeoutMs: electionTimeoutMs * factor,
     }

@@ -23,15 +23,15 @@ import { type Endpoint } from '../api/endpoint.ts'
 import { type QuorumLeader, type ReplicaKey, type SnapshotId } from '../api/quorum.ts'
 import { EpochHistory } from '../record/epoch-history.ts'
 import { type ElectionState } from './election-state.ts'
-import { type FetchedRun, type LoadedSnapshot, type RaftRequest } from './event.ts'
+import { type FetchedRange, type LoadedSnapshot, type RaftRequest } from './event.ts'
 import { AdaptiveTimeouts, type RaftTimes } from './patience.ts'
 import {
-  nothingReady,
+  emptyReady,
   type VoterChangeResponse,
   type Destination,
   type LogOperation,
   type OutboundResponse,
-  type RaftSend,
+  type OutboundRequest,
   type Ready,
 } from './ready.ts'
 import { type RaftStart } from './raft-start.ts'
@@ -63,7 +63,7 @@ export class QuorumState {
   #logEnd: Offset
   #durableEnd: Offset
   #highWatermark: Offset
-  #mark: RaftStart['log']['mark']
+  #commitMark: RaftStart['log']['mark']
   #isHalted = false
   #isLeaderGone = false
   #pendingWrites: PendingWrite[] = []
@@ -71,7 +71,7 @@ export class QuorumState {
   #nextRequest = 1
   #log: LogOperation[] = []
   #responses: OutboundResponse[] = []
-  #sends: RaftSend[] = []
+  #sends: OutboundRequest[] = []
   #changeResponses: VoterChangeResponse[] = []
   #mustSave = false
   #hasCommitted = false
@@ -90,7 +90,7 @@ export class QuorumState {
     this.#voters = new VoterHistory(start.log.voterSets)
     this.#logEnd = endOffset
     this.#durableEnd = endOffset
-    this.#mark = start.log.mark
+    this.#commitMark = start.log.mark
     const lastEpoch = this.lastEpoch()
     // The log may be ahead of the saved state. A new epoch is saved before its entries are appended, but the file may
     // be missing on an observer or a repaired node. The larger of the two is the highest epoch that this node has seen.
@@ -165,7 +165,7 @@ export class QuorumState {
    * Whether the quorum may depend on this node: it is a voter, or the record that removes it may not be committed yet.
    * If that record is in no other log, no other node can be elected (Raft thesis §4.2.2).
    */
-  isNeeded(): boolean {
+  mayBeVoter(): boolean {
     if (this.isVoter()) return true
     return !this.isVoterSetCommitted() && this.#voters.previous().has(this.local)
   }
@@ -176,25 +176,25 @@ export class QuorumState {
    * here yet.
    */
   mayVote(): boolean {
-    return !this.#isHalted && !this.isShortOfMark()
+    return !this.#isHalted && !this.isBelowCommitMark()
   }
 
   /** Whether this node may start an election. */
-  mayStand(): boolean {
-    return this.isNeeded() && this.mayVote()
+  mayCampaign(): boolean {
+    return this.mayBeVoter() && this.mayVote()
   }
 
   /**
    * True until the synced log reaches the commit mark, the end of what this node had acknowledged before it restarted.
    */
-  isShortOfMark(): boolean {
-    const mark = this.#mark
+  isBelowCommitMark(): boolean {
+    const mark = this.#commitMark
     if (mark === undefined) return false
     const lastEpoch =
       this.#durableEnd === 0 ? 0 : (this.#epochs.epochAt(offset(this.#durableEnd - 1)) ?? 0)
     if (lastEpoch < mark.epoch) return true
     if (lastEpoch === mark.epoch && this.#durableEnd < mark.endOffset) return true
-    this.#mark = undefined
+    this.#commitMark = undefined
     return false
   }
 
@@ -291,12 +291,12 @@ export class QuorumState {
   }
 
   /** Forgets the leader without changing the epoch. */
-  loseLeader(): void {
+  clearLeader(): void {
     this.#leader = undefined
   }
 
   /** Records that this epoch's leader has said it no longer leads, or that its address refuses connections. */
-  leaderIsGone(): void {
+  markLeaderGone(): void {
     this.#isLeaderGone = true
   }
 
@@ -305,7 +305,7 @@ export class QuorumState {
    * observer always believes the node that it asks, because a leader never contacts an observer first.
    */
   isLeaderGone(): boolean {
-    return this.#isLeaderGone && this.mayStand()
+    return this.#isLeaderGone && this.mayCampaign()
   }
 
   /** Permanently stops voting, leading and acknowledging. */
@@ -347,18 +347,18 @@ export class QuorumState {
   }
 
   /** Appends fetched records as a follower. */
-  appendFetched(run: FetchedRun): void {
+  appendFetched(range: FetchedRange): void {
     assert(
-      run.baseOffset === this.#logEnd,
-      `fetched records at ${run.baseOffset} do not follow the log end ${this.#logEnd}`,
+      range.baseOffset === this.#logEnd,
+      `fetched records at ${range.baseOffset} do not follow the log end ${this.#logEnd}`,
     )
-    for (const entry of run.epochs) {
+    for (const entry of range.epochs) {
       assert(entry.epoch <= this.epoch(), `an entry of epoch ${entry.epoch} in ${this.epoch()}`)
       this.#epochs.assign(entry.epoch, entry.startOffset)
     }
-    this.#voters.append(run.voterSets)
-    const position = this.#append(run.endOffset)
-    this.#log.push({ type: 'append-fetched', ...position, endOffset: run.endOffset })
+    this.#voters.append(range.voterSets)
+    const position = this.#append(range.endOffset)
+    this.#log.push({ type: 'append-fetched', ...position, endOffset: range.endOffset })
   }
 
   /** Truncates the entries that the leader does not have, given the diverging epoch in its fetch response. */
@@ -393,8 +393,8 @@ export class QuorumState {
   }
 
   /** Adds a snapshot that this node wrote, and deletes the snapshots and log prefix that are no longer needed. */
-  keepSnapshot(taken: SnapshotId, bounds: TrimLimits): void {
-    this.#snapshots.add(taken, bounds)
+  addSnapshot(taken: SnapshotId, limits: TrimLimits): void {
+    this.#snapshots.add(taken, limits)
     const start = this.#snapshots.start()
     this.#epochs = epochsFrom(start, { epochs: this.#epochs, endOffset: this.#logEnd })
     const number = this.#nextWrite++
@@ -448,7 +448,7 @@ export class QuorumState {
         this.#sends.length +
         this.#changeResponses.length ===
       0
-    if (isIdle && !save && !committed) return nothingReady
+    if (isIdle && !save && !committed) return emptyReady
     const ready: Ready = {
       ...(save && { save: this.#election }),
       log: this.#log,

@@ -38,7 +38,7 @@ export interface RaftStart {
 }
 
 /** The log and snapshots that a replica finds on its disk. */
-export interface FoundLog {
+export interface StoredLog {
   readonly startOffset: Offset
   readonly endOffset: Offset
   readonly epochs: EpochHistory
@@ -60,7 +60,7 @@ export type LogStart =
   | { readonly type: 'lost' }
 
 /** Chooses the snapshot that the log continues from. */
-export function planStart({ startOffset, endOffset, epochs, snapshots }: FoundLog): LogStart {
+export function planStart({ startOffset, endOffset, epochs, snapshots }: StoredLog): LogStart {
   const usable = snapshots.filter((one) => one.endOffset >= startOffset)
   const newest = usable.at(-1)
   if (newest === undefined) {

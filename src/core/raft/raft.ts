@@ -19,7 +19,7 @@ import { Follower } from './roles/follower.ts'
 import { Leader } from './roles/leader.ts'
 import { Prospective } from './roles/prospective.ts'
 import { Resigned } from './roles/resigned.ts'
-import { type Next, type Role, type RoleName } from './roles/role.ts'
+import { type Transition, type Role, type RoleName } from './roles/role.ts'
 import { Unattached } from './roles/unattached.ts'
 import { type VoterSet } from './voter-set.ts'
 
@@ -43,15 +43,15 @@ export class Raft {
   readonly #state: QuorumState
   #role: Role
   /** The last epoch in which this node stopped following an unresponsive leader. */
-  #silentEpoch: number | undefined
+  #leaderLostEpoch: number | undefined
 
   /** Starts without a leader. The first `tick` is due immediately. */
   constructor(start: RaftStart, nowMs: number) {
     this.#state = new QuorumState(start)
     // The first election can start early because a pre-vote is not disruptive: nodes that have a leader reject it.
     const spreadMs = start.times.electionTimeoutMs / 2
-    const isAlone = this.#state.voters().voters.length === 1
-    const electionAtMs = isAlone ? nowMs : nowMs + this.#state.jitterMs(0, spreadMs)
+    const isOnlyVoter = this.#state.voters().voters.length === 1
+    const electionAtMs = isOnlyVoter ? nowMs : nowMs + this.#state.jitterMs(0, spreadMs)
     this.#role = new Unattached(this.#state, electionAtMs)
   }
 
@@ -60,7 +60,7 @@ export class Raft {
     if (!this.#state.isHalted()) this.#dispatch(event, nowMs)
     else if (event.type === 'request') handleRequest(this.#state, this.#role, event, nowMs)
     else if (event.type === 'change-voters') this.#refuseChange(event.requestId)
-    this.#enter(this.#role.act(nowMs), nowMs)
+    this.#transition(this.#role.poll(nowMs), nowMs)
     return this.#state.takeReady()
   }
 
@@ -87,9 +87,9 @@ export class Raft {
    * True while this node is back to following a leader that it had timed out on, because no other node could be
    * elected, and that leader has not responded since.
    */
-  isLeaderSilent(): boolean {
-    const isUnheard = this.#role instanceof Follower && !this.#role.hasFetched()
-    return isUnheard && this.#silentEpoch === this.#state.epoch()
+  isLeaderUnresponsive(): boolean {
+    const isAwaitingFetch = this.#role instanceof Follower && !this.#role.hasFetched()
+    return isAwaitingFetch && this.#leaderLostEpoch === this.#state.epoch()
   }
 
   /** The voter set to store in a snapshot that ends at `endOffset`, which must not be below the log start offset. */
@@ -130,8 +130,8 @@ export class Raft {
   }
 
   /** True if this node must fetch up to its commit mark before it may vote. */
-  isShortOfMark(): boolean {
-    return this.#state.isShortOfMark()
+  isBelowCommitMark(): boolean {
+    return this.#state.isBelowCommitMark()
   }
 
   /** The progress of each replica, for DescribeQuorum. Undefined unless this node leads. */
@@ -149,14 +149,14 @@ export class Raft {
       case 'tick':
         return
       case 'request':
-        this.#enter(handleRequest(this.#state, this.#role, event, nowMs), nowMs)
+        this.#transition(handleRequest(this.#state, this.#role, event, nowMs), nowMs)
         return
       case 'response':
-        this.#hear(event.response.leader, nowMs)
-        this.#enter(this.#role.onResponse(event.requestId, event.response, nowMs), nowMs)
+        this.#observeLeader(event.response.leader, nowMs)
+        this.#transition(this.#role.onResponse(event.requestId, event.response, nowMs), nowMs)
         return
       case 'no-answer':
-        this.#enter(this.#role.onNoResponse(event.requestId, event.isRejected, nowMs), nowMs)
+        this.#transition(this.#role.onNoResponse(event.requestId, event.isRejected, nowMs), nowMs)
         return
       case 'propose':
         if (this.leads(event.epoch)) this.#state.appendProposal(event.recordCount)
@@ -174,11 +174,11 @@ export class Raft {
         const { snapshot, mayTrim } = event
         const neededFrom =
           this.#role instanceof Leader ? this.#role.snapshotNeededFrom(nowMs) : Infinity
-        this.#state.keepSnapshot(snapshot, { mayTrim, neededFrom })
+        this.#state.addSnapshot(snapshot, { mayTrim, neededFrom })
         return
       }
       case 'resign':
-        if (this.#role instanceof Leader) this.#enter(this.#role.resign(), nowMs)
+        if (this.#role instanceof Leader) this.#transition(this.#role.resign(), nowMs)
         return
       case 'halt':
         this.#halt(nowMs)
@@ -194,29 +194,32 @@ export class Raft {
   }
 
   /** Every response carries its sender's view of the current epoch and leader. */
-  #hear(heard: QuorumLeader, nowMs: number): void {
-    const { epoch, leaderId } = heard
+  #observeLeader(reported: QuorumLeader, nowMs: number): void {
+    const { epoch, leaderId } = reported
     const isNewer = epoch > this.#state.epoch()
     if (epoch < this.#state.epoch() || leaderId === this.#state.local.nodeId) return
     if (leaderId !== undefined) {
-      if (!isNewer && !this.#isNews(leaderId)) return
+      if (!isNewer && !this.#isNewLeaderInfo(leaderId)) return
       if (isNewer) this.#state.enterEpoch(epoch)
-      const endpoint = heard.leaderEndpoint
-      this.#enter({ to: 'follower', leader: { leaderId, ...(endpoint && { endpoint }) } }, nowMs)
+      const endpoint = reported.leaderEndpoint
+      this.#transition(
+        { to: 'follower', leader: { leaderId, ...(endpoint && { endpoint }) } },
+        nowMs,
+      )
       return
     }
     // Only voters adopt an epoch that has no leader. An observer waits for the winner.
-    if (isNewer && this.#state.isNeeded()) {
+    if (isNewer && this.#state.mayBeVoter()) {
       this.#state.enterEpoch(epoch)
-      this.#enter({ to: 'unattached', electionAtMs: this.#electionAtMs(nowMs) }, nowMs)
+      this.#transition({ to: 'unattached', electionAtMs: this.#electionAtMs(nowMs) }, nowMs)
     }
   }
 
   /** Whether this node should act on a report of who leads the current epoch. */
-  #isNews(leaderId: NodeId): boolean {
+  #isNewLeaderInfo(leaderId: NodeId): boolean {
     const role = this.#role
     if (role instanceof Follower || role instanceof Leader || role instanceof Resigned) return false
-    if (role instanceof Prospective && role.gaveUp(leaderId)) return false
+    if (role instanceof Prospective && role.isFormerLeader(leaderId)) return false
     return !this.#state.isLeaderGone()
   }
 
@@ -231,25 +234,25 @@ export class Raft {
   #halt(nowMs: number): void {
     const next = this.#role instanceof Leader ? this.#role.resign() : undefined
     this.#state.halt()
-    this.#enter(next ?? { to: 'unattached', electionAtMs: Infinity }, nowMs)
+    this.#transition(next ?? { to: 'unattached', electionAtMs: Infinity }, nowMs)
   }
 
-  #enter(first: Next, nowMs: number): void {
+  #transition(first: Transition, nowMs: number): void {
     let next = first
     while (next !== undefined) {
       const former = this.#role
       const formerLeader = former instanceof Follower ? this.#state.leader() : undefined
-      const isLeft =
+      const hasLostLeader =
         formerLeader !== undefined && (next.to === 'prospective' || next.to === 'unattached')
-      if (isLeft) this.#silentEpoch = this.#state.epoch()
-      this.#role = this.#make(next, nowMs, formerLeader)
-      if (former instanceof Leader) former.release()
-      next = this.#role.act(nowMs)
+      if (hasLostLeader) this.#leaderLostEpoch = this.#state.epoch()
+      this.#role = this.#createRole(next, nowMs, formerLeader)
+      if (former instanceof Leader) former.failPending()
+      next = this.#role.poll(nowMs)
     }
   }
 
-  #make(
-    next: NonNullable<Next>,
+  #createRole(
+    next: NonNullable<Transition>,
     nowMs: number,
     formerLeader: ReturnType<QuorumState['leader']>,
   ): Role {

@@ -83,11 +83,14 @@ export type OutboundResponse =
       'error' | 'leader'
     > & {
         /** The snapshot chunk that the driver adds to the response, if any. */
-        readonly read?: SnapshotPiece
+        readonly read?: SnapshotChunkQuery
       })
 
 /** Identifies the snapshot chunk that a follower requested. */
-export type SnapshotPiece = Pick<api.FetchSnapshotRequest, 'snapshot' | 'position' | 'bytesMax'>
+export type SnapshotChunkQuery = Pick<
+  api.FetchSnapshotRequest,
+  'snapshot' | 'position' | 'bytesMax'
+>
 
 /** The response to an operator's request to add or remove a voter. */
 export interface VoterChangeResponse {
@@ -101,7 +104,7 @@ export type Destination =
   | { readonly type: 'bootstrap' }
 
 /** A request to send. */
-export interface RaftSend {
+export interface OutboundRequest {
   readonly requestId: number
   readonly to: Destination
   readonly request: RaftRequest
@@ -112,13 +115,13 @@ export interface Ready {
   readonly save?: ElectionState
   readonly log: readonly LogOperation[]
   readonly responses: readonly OutboundResponse[]
-  readonly sends: readonly RaftSend[]
+  readonly sends: readonly OutboundRequest[]
   readonly changeResponses: readonly VoterChangeResponse[]
   /** Set if the high watermark has advanced. */
   readonly highWatermark?: Offset
 }
 
-export const nothingReady: Ready = { log: [], responses: [], sends: [], changeResponses: [] }
+export const emptyReady: Ready = { log: [], responses: [], sends: [], changeResponses: [] }
 
 /** Concatenates the effects of two steps. The later election state and high watermark replace the earlier ones. */
 export function mergeReady(earlier: Ready, later: Ready): Ready {

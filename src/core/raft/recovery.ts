@@ -16,17 +16,17 @@ const epochMax = 0x7fffffff
 /**
  * The first epoch after a recovery. It is a multiple of `epochStep`, which marks it as not resulting from an election.
  */
-export function epochAfterLoss(lastKnown: Epoch): Epoch {
+export function recoveryEpoch(lastKnown: Epoch): Epoch {
   const next = (Math.floor(lastKnown / epochStep) + 2) * epochStep
   assert(next < epochMax, `no epochs are left after ${lastKnown}`)
   return epoch(next)
 }
 
-export function offsetAfterLoss(lastKnown: Offset): Offset {
+export function recoveryOffset(lastKnown: Offset): Offset {
   return offset(lastKnown + offsetStep)
 }
 
 /** Whether this epoch began with a recovery. */
-export function isAfterLoss(one: Epoch): boolean {
+export function isRecoveryEpoch(one: Epoch): boolean {
   return one > 0 && one % epochStep === 0
 }

@@ -12,7 +12,7 @@ import { type QuorumState } from './quorum-state.ts'
 import { Follower } from './roles/follower.ts'
 import { Leader } from './roles/leader.ts'
 import { Prospective } from './roles/prospective.ts'
-import { type Next, type Role } from './roles/role.ts'
+import { type Transition, type Role } from './roles/role.ts'
 import { Unattached } from './roles/unattached.ts'
 import { isSameReplica } from './voter-set.ts'
 
@@ -27,7 +27,7 @@ export function handleRequest(
   role: Role,
   incoming: IncomingRequest<RaftRequest>,
   nowMs: number,
-): Next {
+): Transition {
   const { requestId, request } = incoming
   const error = validateRequest(state, request)
   if (error !== undefined) {
@@ -36,14 +36,14 @@ export function handleRequest(
   }
   switch (request.api) {
     case 'vote':
-      return vote(state, role, { requestId, request }, nowMs)
+      return handleVote(state, role, { requestId, request }, nowMs)
     case 'begin-quorum-epoch':
-      return beginEpoch(state, role, { requestId, request }, nowMs)
+      return handleBeginQuorumEpoch(state, role, { requestId, request }, nowMs)
     case 'end-quorum-epoch':
-      return endEpoch(state, role, { requestId, request }, nowMs)
+      return handleEndQuorumEpoch(state, role, { requestId, request }, nowMs)
     case 'quorum-fetch':
     case 'fetch-snapshot':
-      fetch(state, role, { requestId, request }, nowMs)
+      handleFetch(state, role, { requestId, request }, nowMs)
       return undefined
     default:
       return unreachable(request)
@@ -85,28 +85,28 @@ function respondWithError(
 }
 
 /** The transition after seeing a higher epoch. It never postpones an election that is already pending. */
-function waiting(state: QuorumState, role: Role, nowMs: number): Next {
+function toUnattached(state: QuorumState, role: Role, nowMs: number): Transition {
   const byDefaultMs = nowMs + state.electionMs()
   const electionAtMs =
     role instanceof Unattached ? Math.min(role.electionAtMs, byDefaultMs) : byDefaultMs
   return { to: 'unattached', electionAtMs }
 }
 
-function vote(
+function handleVote(
   state: QuorumState,
   role: Role,
   { requestId, request }: IncomingRequest<api.VoteRequest & { readonly api: 'vote' }>,
   nowMs: number,
-): Next {
+): Transition {
   if (request.epoch < state.epoch()) {
     respondWithError(state, { requestId, request }, 'FENCED_LEADER_EPOCH')
     return undefined
   }
-  let next: Next
+  let next: Transition
   const isNewEpoch = request.epoch > state.epoch()
   if (isNewEpoch) {
     state.enterEpoch(request.epoch)
-    next = waiting(state, role, nowMs)
+    next = toUnattached(state, role, nowMs)
   }
   const isUpToDate = state.isUpToDate(request.lastEpoch, request.lastOffset)
   const isGranted =
@@ -138,7 +138,7 @@ function mayGrant(
   return isNewEpoch || role.name === 'unattached' || role.name === 'prospective'
 }
 
-function beginEpoch(
+function handleBeginQuorumEpoch(
   state: QuorumState,
   role: Role,
   {
@@ -146,11 +146,12 @@ function beginEpoch(
     request,
   }: IncomingRequest<api.BeginQuorumEpochRequest & { readonly api: 'begin-quorum-epoch' }>,
   nowMs: number,
-): Next {
+): Transition {
   const { leaderEpoch, leaderId } = request
   const error = epochError(state, leaderEpoch)
-  const own = state.election().leaderId
-  const hasOther = leaderEpoch === state.epoch() && own !== undefined && own !== leaderId
+  const knownLeaderId = state.election().leaderId
+  const hasOther =
+    leaderEpoch === state.epoch() && knownLeaderId !== undefined && knownLeaderId !== leaderId
   if (error !== undefined || hasOther || leaderId === state.local.nodeId) {
     respondWithError(state, { requestId, request }, error ?? 'INVALID_REQUEST')
     return undefined
@@ -161,7 +162,7 @@ function beginEpoch(
   const leader = { leaderId, ...(endpoint && { endpoint }) }
   if (isFollowing) {
     state.followLeader(leader)
-    role.hurry(nowMs)
+    role.fetchNow(nowMs)
   }
   const currentLeader = {
     epoch: state.epoch(),
@@ -172,7 +173,7 @@ function beginEpoch(
   return isFollowing ? undefined : { to: 'follower', leader }
 }
 
-function endEpoch(
+function handleEndQuorumEpoch(
   state: QuorumState,
   role: Role,
   {
@@ -180,7 +181,7 @@ function endEpoch(
     request,
   }: IncomingRequest<api.EndQuorumEpochRequest & { readonly api: 'end-quorum-epoch' }>,
   nowMs: number,
-): Next {
+): Transition {
   const error = epochError(state, request.leaderEpoch)
   if (error !== undefined) {
     respondWithError(state, { requestId, request }, error)
@@ -188,11 +189,11 @@ function endEpoch(
   }
   const isNewer = request.leaderEpoch > state.epoch()
   if (isNewer) state.enterEpoch(request.leaderEpoch)
-  state.leaderIsGone()
+  state.markLeaderGone()
   // A newer epoch ends every role, because the votes of an older epoch do not count in it.
-  const isConcerned = isNewer || role instanceof Follower || role instanceof Unattached
-  const next: Next = isConcerned
-    ? { to: 'unattached', electionAtMs: nowMs + successionMs(state, request) }
+  const mustTransition = isNewer || role instanceof Follower || role instanceof Unattached
+  const next: Transition = mustTransition
+    ? { to: 'unattached', electionAtMs: nowMs + successorBackoffMs(state, request) }
     : undefined
   const leader = { epoch: state.epoch() }
   state.respond({ api: 'end-quorum-epoch', requestId, leader })
@@ -200,7 +201,7 @@ function endEpoch(
 }
 
 /** The first preferred successor starts an election immediately. The others wait longer, in order of rank. */
-function successionMs(state: QuorumState, request: api.EndQuorumEpochRequest): number {
+function successorBackoffMs(state: QuorumState, request: api.EndQuorumEpochRequest): number {
   const rank = request.preferredSuccessors.findIndex((one) => isSameReplica(one, state.local))
   if (rank === 0) return 0
   const stepMs = state.times().electionTimeoutMs / 2
@@ -208,7 +209,7 @@ function successionMs(state: QuorumState, request: api.EndQuorumEpochRequest): n
   return state.jitterMs(steps * stepMs, stepMs)
 }
 
-function fetch(
+function handleFetch(
   state: QuorumState,
   role: Role,
   {

@@ -38,7 +38,7 @@ export interface TrimLimits {
 export class Snapshots {
   #kept: readonly SnapshotId[]
   #start: SnapshotId
-  #loading: { readonly snapshot: SnapshotId; readonly position: number } | undefined
+  #download: { readonly snapshot: SnapshotId; readonly position: number } | undefined
 
   constructor(start: SnapshotId, kept: readonly SnapshotId[]) {
     this.#start = start
@@ -82,20 +82,20 @@ export class Snapshots {
    * How many bytes of a snapshot have been downloaded. The download can resume from a new leader that has the same
    * snapshot.
    */
-  positionIn(snapshot: SnapshotId): number {
-    const loading = this.#loading
+  downloadPositionOf(snapshot: SnapshotId): number {
+    const loading = this.#download
     return loading !== undefined && isSameSnapshot(loading.snapshot, snapshot)
       ? loading.position
       : 0
   }
 
-  noteLoaded(snapshot: SnapshotId, position: number): void {
-    this.#loading = { snapshot, position }
+  setDownloadPosition(snapshot: SnapshotId, position: number): void {
+    this.#download = { snapshot, position }
   }
 
   /** Replaces the log and all snapshots with a leader's snapshot. */
   replaceBy(installed: SnapshotId): void {
-    this.#loading = undefined
+    this.#download = undefined
     this.#start = installed
     this.#kept = [installed]
   }

@@ -6,7 +6,7 @@ import { type VoteResponse, type ReplicaKey } from '../api/quorum.ts'
 import { type VoterAddress } from '../record/control-record.ts'
 import { type QuorumState } from './quorum-state.ts'
 
-interface Ballot {
+interface VoterState {
   readonly voter: VoterAddress
   vote: 'none' | 'granted' | 'refused'
   requestId: number | undefined
@@ -17,12 +17,12 @@ interface Ballot {
 export class VoteRound {
   readonly #state: QuorumState
   readonly #isPreVote: boolean
-  readonly #ballots: readonly Ballot[]
+  readonly #voterStates: readonly VoterState[]
 
   constructor(state: QuorumState, isPreVote: boolean) {
     this.#state = state
     this.#isPreVote = isPreVote
-    this.#ballots = state
+    this.#voterStates = state
       .voters()
       .others(state.local)
       .map((voter) => ({
@@ -36,16 +36,16 @@ export class VoteRound {
   /** The round is won with a majority of grants, and lost once a majority is no longer possible. */
   outcome(): 'won' | 'lost' | undefined {
     const majority = this.#state.voters().majorityCount()
-    const count = (vote: Ballot['vote']): number =>
-      this.#ballots.filter((ballot) => ballot.vote === vote).length
+    const count = (vote: VoterState['vote']): number =>
+      this.#voterStates.filter((voterState) => voterState.vote === vote).length
     const own = this.#state.isVoter() ? 1 : 0
     if (own + count('granted') >= majority) return 'won'
-    return own + this.#ballots.length - count('refused') < majority ? 'lost' : undefined
+    return own + this.#voterStates.length - count('refused') < majority ? 'lost' : undefined
   }
 
   /** The voters that granted their vote, including this node. */
-  granting(): readonly ReplicaKey[] {
-    const granted = this.#ballots.filter((ballot) => ballot.vote === 'granted')
+  grantingVoters(): readonly ReplicaKey[] {
+    const granted = this.#voterStates.filter((voterState) => voterState.vote === 'granted')
     return [
       this.#state.local,
       ...granted.map(({ voter }) => ({ nodeId: voter.nodeId, directoryId: voter.directoryId })),
@@ -54,19 +54,19 @@ export class VoteRound {
 
   /** When the next retry is due. */
   nextDeadlineMs(): number {
-    return this.#ballots
-      .filter((ballot) => ballot.vote === 'none' && ballot.requestId === undefined)
-      .reduce((least, ballot) => Math.min(least, ballot.retryAtMs), Infinity)
+    return this.#voterStates
+      .filter((voterState) => voterState.vote === 'none' && voterState.requestId === undefined)
+      .reduce((least, voterState) => Math.min(least, voterState.retryAtMs), Infinity)
   }
 
   /** Sends a request to each voter that has not responded, has no request in flight, and is not in backoff. */
   sendRequests(nowMs: number): void {
-    for (const ballot of this.#ballots) {
-      const endpoint = ballot.voter.endpoints[0]
-      const isDue = ballot.requestId === undefined && ballot.retryAtMs <= nowMs
-      if (ballot.vote !== 'none' || !isDue || endpoint === undefined) continue
-      const { nodeId, directoryId } = ballot.voter
-      ballot.requestId = this.#state.send(
+    for (const voterState of this.#voterStates) {
+      const endpoint = voterState.voter.endpoints[0]
+      const isDue = voterState.requestId === undefined && voterState.retryAtMs <= nowMs
+      if (voterState.vote !== 'none' || !isDue || endpoint === undefined) continue
+      const { nodeId, directoryId } = voterState.voter
+      voterState.requestId = this.#state.send(
         { type: 'node', nodeId, endpoint },
         {
           api: 'vote',
@@ -84,25 +84,25 @@ export class VoteRound {
 
   /** Counts a response. Responses to requests of other rounds are ignored. */
   onResponse(requestId: number, response: VoteResponse): void {
-    const ballot = this.#ballots.find((one) => one.requestId === requestId)
-    if (ballot === undefined || ballot.vote !== 'none') return
+    const voterState = this.#voterStates.find((one) => one.requestId === requestId)
+    if (voterState === undefined || voterState.vote !== 'none') return
     const isOfThisEpoch = response.leader.epoch === this.#state.epoch()
-    ballot.vote = response.isGranted && isOfThisEpoch ? 'granted' : 'refused'
+    voterState.vote = response.isGranted && isOfThisEpoch ? 'granted' : 'refused'
   }
 
   /** Discards a voter's rejection, so that the voter is asked again. */
   reopen({ nodeId }: ReplicaKey): void {
-    const ballot = this.#ballots.find(({ voter }) => voter.nodeId === nodeId)
-    if (ballot?.vote !== 'refused') return
-    ballot.vote = 'none'
-    ballot.requestId = undefined
+    const voterState = this.#voterStates.find(({ voter }) => voter.nodeId === nodeId)
+    if (voterState?.vote !== 'refused') return
+    voterState.vote = 'none'
+    voterState.requestId = undefined
   }
 
   /** Schedules a retry after a backoff. */
   onNoResponse(requestId: number, nowMs: number): void {
-    const ballot = this.#ballots.find((one) => one.requestId === requestId)
-    if (ballot === undefined || ballot.vote !== 'none') return
-    ballot.requestId = undefined
-    ballot.retryAtMs = nowMs + this.#state.times().retryMs
+    const voterState = this.#voterStates.find((one) => one.requestId === requestId)
+    if (voterState === undefined || voterState.vote !== 'none') return
+    voterState.requestId = undefined
+    voterState.retryAtMs = nowMs + this.#state.times().retryMs
   }
 }

@@ -13,12 +13,12 @@ import { type VoterChange } from './event.ts'
 import { isSameReplica, VoterSet } from './voter-set.ts'
 
 /** A replica of the metadata log as the leader sees it. */
-export interface SeenReplica {
+export interface ReplicaView {
   readonly key: ReplicaKey
   /** The replica's controller endpoint. Absent if the node does not have the controller role. */
   readonly endpoint?: Endpoint
   /** True if the replica is fetching and recently had the whole log. */
-  readonly keepsUp: boolean
+  readonly isCaughtUp: boolean
   /** Absent for the leader itself. */
   readonly fetches?: FetchTimes
 }
@@ -31,22 +31,22 @@ interface FetchTimes {
   readonly isOverdue: boolean
 }
 
-export interface VoterFacts {
+export interface QuorumView {
   readonly voters: VoterSet
   /** Includes the leader. */
-  readonly replicas: readonly SeenReplica[]
+  readonly replicas: readonly ReplicaView[]
 }
 
 /** Returns the next voter set, or a rejection. */
-export function planVoterChange(change: VoterChange, facts: VoterFacts): Outcome<VoterSet> {
-  const next = change.api === 'add-voter' ? planAdd(change, facts) : planRemove(change, facts)
+export function planVoterChange(change: VoterChange, quorum: QuorumView): Outcome<VoterSet> {
+  const next = change.api === 'add-voter' ? planAdd(change, quorum) : planRemove(change, quorum)
   if (!next.ok) return next
   const { voters } = next.value
-  const away = voters.filter(
-    (voter) => !facts.replicas.some((one) => one.keepsUp && isSameReplica(one.key, voter)),
+  const unavailable = voters.filter(
+    (voter) => !quorum.replicas.some((one) => one.isCaughtUp && isSameReplica(one.key, voter)),
   )
-  if (voters.length - away.length >= next.value.majorityCount()) return next
-  const ids = names(away.map(({ nodeId }) => nodeId))
+  if (voters.length - unavailable.length >= next.value.majorityCount()) return next
+  const ids = formatIds(unavailable.map(({ nodeId }) => nodeId))
   return reject(
     'OPERATION_NOT_ATTEMPTED',
     `The quorum would lose its majority: of the resulting ${voters.length} voters, ${ids} would be missing, down or lagging. Start or remove those nodes first.`,
@@ -57,18 +57,18 @@ type VoterChangeOf<A extends VoterChange['api']> = Extract<VoterChange, { readon
 
 function planAdd(
   change: VoterChangeOf<'add-voter'>,
-  { voters, replicas }: VoterFacts,
+  { voters, replicas }: QuorumView,
 ): Outcome<VoterSet> {
   const { nodeId } = change
   const observers = replicas.filter(
-    ({ key }) => key.nodeId === nodeId && isMeant(change, key) && !voters.has(key),
+    ({ key }) => key.nodeId === nodeId && matchesDirectory(change, key) && !voters.has(key),
   )
   const replaced = observers.filter((one) => observers.some((other) => startedAfter(other, one)))
   const current = observers.filter((one) => !replaced.includes(one))
-  const alive = current.filter(({ keepsUp }) => keepsUp)
+  const alive = current.filter(({ isCaughtUp }) => isCaughtUp)
   const [chosen = current[0]] = alive
-  const present = voters.ofNode(nodeId)
-  if (present !== undefined) return rejectSecondVote(present, chosen)
+  const existing = voters.ofNode(nodeId)
+  if (existing !== undefined) return rejectSecondVote(existing, chosen)
   if (chosen === undefined) {
     const which =
       change.directoryId === undefined ? '' : ` with the directory ${change.directoryId}`
@@ -77,11 +77,11 @@ function planAdd(
       `No node ${nodeId}${which} is replicating the metadata log. Start it first. To list the replicas, run: sluice quorum replication`,
     )
   }
-  const unsure = replaced.find(({ fetches }) => fetches?.isOverdue === false)
-  if (unsure !== undefined) {
+  const maybeRunning = replaced.find(({ fetches }) => fetches?.isOverdue === false)
+  if (maybeRunning !== undefined) {
     return reject(
       'OPERATION_NOT_ATTEMPTED',
-      `Node ${nodeId} may still be running with its former directory ${unsure.key.directoryId}. Retry shortly.`,
+      `Node ${nodeId} may still be running with its former directory ${maybeRunning.key.directoryId}. Retry shortly.`,
     )
   }
   if (alive.length > 1) {
@@ -98,7 +98,7 @@ function planAdd(
       `Node ${nodeId} is not a controller. Add controller to its process.roles, and configure a controller listener.`,
     )
   }
-  if (!chosen.keepsUp || chosen.fetches?.isOverdue === true) {
+  if (!chosen.isCaughtUp || chosen.fetches?.isOverdue === true) {
     return reject(
       'OPERATION_NOT_ATTEMPTED',
       `Node ${nodeId} has not caught up with the metadata log, or is down. To see its lag, run: sluice quorum replication`,
@@ -108,13 +108,13 @@ function planAdd(
 }
 
 /** Whether `later` first fetched after the last fetch of `earlier`, as after a disk replacement. Two running nodes overlap. */
-function startedAfter({ fetches: later }: SeenReplica, { fetches: earlier }: SeenReplica): boolean {
+function startedAfter({ fetches: later }: ReplicaView, { fetches: earlier }: ReplicaView): boolean {
   return later !== undefined && earlier !== undefined && later.firstAtMs > earlier.lastAtMs
 }
 
 /** A node has at most one vote, because its node ID could not distinguish two of its directories. */
-function rejectSecondVote(present: VoterAddress, chosen: SeenReplica | undefined): Rejection {
-  const { nodeId, directoryId } = present
+function rejectSecondVote(existing: VoterAddress, chosen: ReplicaView | undefined): Rejection {
+  const { nodeId, directoryId } = existing
   if (chosen === undefined) return reject('INVALID_REQUEST', `Node ${nodeId} is already a voter.`)
   return reject(
     'INVALID_REQUEST',
@@ -124,18 +124,18 @@ function rejectSecondVote(present: VoterAddress, chosen: SeenReplica | undefined
 
 function planRemove(
   change: VoterChangeOf<'remove-voter'>,
-  { voters }: VoterFacts,
+  { voters }: QuorumView,
 ): Outcome<VoterSet> {
   const { nodeId } = change
-  const present = voters.ofNode(nodeId)
-  const ids = names(voters.voters.map((voter) => voter.nodeId))
-  if (present === undefined) {
+  const existing = voters.ofNode(nodeId)
+  const ids = formatIds(voters.voters.map((voter) => voter.nodeId))
+  if (existing === undefined) {
     return reject('INVALID_REQUEST', `Node ${nodeId} is not a voter; the voters are ${ids}.`)
   }
-  if (!isMeant(change, present)) {
+  if (!matchesDirectory(change, existing)) {
     return reject(
       'INVALID_REQUEST',
-      `The voter ${nodeId} has the directory ${present.directoryId}, not ${change.directoryId}.`,
+      `The voter ${nodeId} has the directory ${existing.directoryId}, not ${change.directoryId}.`,
     )
   }
   if (voters.voters.length === 1) {
@@ -144,15 +144,15 @@ function planRemove(
       `Node ${nodeId} is the only voter: add another one first, or the cluster would have no controller.`,
     )
   }
-  return { ok: true, value: new VoterSet(voters.others(present)) }
+  return { ok: true, value: new VoterSet(voters.others(existing)) }
 }
 
-function isMeant(change: VoterChange, key: ReplicaKey): boolean {
+function matchesDirectory(change: VoterChange, key: ReplicaKey): boolean {
   return change.directoryId === undefined || change.directoryId === key.directoryId
 }
 
 /** Formats IDs as `1, 2 and 3`. */
-function names(ids: readonly number[]): string {
+function formatIds(ids: readonly number[]): string {
   const last = ids.at(-1)
   return ids.length < 2 ? String(last) : `${ids.slice(0, -1).join(', ')} and ${last}`
 }

@@ -13,7 +13,7 @@ import { validationKeys } from '../config/schema-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
 import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
 import { rejectMirrorWrite } from '../metadata/image/read-only.ts'
-import { keepsSchemas } from '../metadata/schemas-topic.ts'
+import { isRegistryTopic } from '../metadata/schemas-topic.ts'
 import { batchHeaderBytes } from '../record/batch-header.ts'
 import { recordBytesMax } from '../record/batch-writer.ts'
 import { schemaIdAt } from '../schema/framing.ts'
@@ -60,7 +60,7 @@ export class EntryValidator {
   writable(caller: Sender, name: string): Outcome<TopicImage> {
     const rejection = this.authorize(caller, 'write', name)
     if (rejection !== undefined) return rejection
-    if (isInternalTopic(name) || keepsSchemas(this.image, name))
+    if (isInternalTopic(name) || isRegistryTopic(this.image, name))
       return reject('INVALID_RECORD', `${name} is an internal topic that only brokers can write to`)
     const id = this.image.topicIds.get(name)
     const topic = id === undefined ? undefined : this.image.topics.get(id)

@@ -38,7 +38,7 @@ export function decided<R, T>(records: readonly R[], reply: T): Decision<R, T> {
  * compacted: a record may be replayed without the ones that it replaced, and a tombstone without the value that it
  * deletes.
  */
-export interface Machine<R> {
+export interface StateMachine<R> {
   /** Applies the record at offset `at`. This is the only method that changes state. */
   readonly replay: (record: R, at: Offset) => void
 }

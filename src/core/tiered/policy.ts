@@ -8,7 +8,7 @@ import {
 } from '../config/effective-config.ts'
 import { deletedTopicPrefix, generationPrefix } from '../config/remote-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
-import { knowsExtensions } from '../metadata/features.ts'
+import { supportsExtensions } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 
 /** Retention by time and by size. -1 means unlimited. */
@@ -64,7 +64,7 @@ export function tierPolicy(
   { name, config }: { readonly name: string; readonly config: TopicConfig },
 ): TierPolicy | undefined {
   const own = image.configs.get(topicResource(name)) ?? {}
-  if (isInternalTopic(name) || !knowsExtensions(image)) return undefined
+  if (isInternalTopic(name) || !supportsExtensions(image)) return undefined
   const total = config['cleanup.policy'].includes('delete')
     ? { retentionMs: config['retention.ms'], retentionBytes: config['retention.bytes'] }
     : { retentionMs: -1, retentionBytes: -1 }

@@ -13,7 +13,7 @@ import { type ConfigEntry } from '../../core/api/cluster-admin.ts'
 import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
 import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
 import { restoreKey } from '../../core/config/remote-settings.ts'
-import { countMachines } from '../../core/metadata/machines.ts'
+import { countHosts } from '../../core/metadata/machines.ts'
 import { encodeGap } from '../../core/record/producer-reset.ts'
 import { type StoredPosition } from '../../core/tiered/documents.ts'
 import { endOf } from '../../core/tiered/manifest.ts'
@@ -174,7 +174,7 @@ class Restore {
     await admin.createTopic(name, {
       partitions: facts.partitionCount,
       replicationFactor:
-        options.replicationFactor ?? Math.min(facts.replicationFactor, countMachines(brokers)),
+        options.replicationFactor ?? Math.min(facts.replicationFactor, countHosts(brokers)),
       config: { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source },
       ifNotExists: true,
     })

@@ -6,7 +6,7 @@ import { dynamicSetting, type ConfigViewer } from '../../core/config/effective-c
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { knowsExtensions } from '../../core/metadata/features.ts'
+import { supportsExtensions } from '../../core/metadata/features.ts'
 import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
@@ -27,7 +27,7 @@ import { SteadyTime } from '../runtime/steady-time.ts'
 import { TimerWheel } from '../runtime/timer-wheel.ts'
 import { type Schedules } from '../schedule/schedules.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
-import { type Enlist } from '../term/enlist.ts'
+import { type AddPartitionsToTransaction } from '../term/enlist.ts'
 import { LeaderCalls } from '../term/leader-calls.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
 import { MissingStore } from '../tiered/missing-store.ts'
@@ -66,7 +66,7 @@ export interface OpenBroker {
 
 /** The components that request handlers use. */
 export interface BrokerDeps extends Ground, Leading, ReplicationDeps {
-  readonly enlist: Enlist
+  readonly enlist: AddPartitionsToTransaction
   readonly verifier: TransactionVerifier
   readonly repacker: Repacker
   readonly schemas: SchemaRegistry
@@ -138,7 +138,8 @@ export function createBrokerDeps(options: OpenBroker): BrokerDeps {
   const { adminLink, registrationState } = ground
   const schemas = makeSchemaRegistry({ ...ground, ...leading })
   const controllerMoved = quorum.leadershipChanged
-  const enlistHere: Enlist = async (request, deadlineAtMs) => enlist(ground, request, deadlineAtMs)
+  const enlistHere: AddPartitionsToTransaction = async (request, deadlineAtMs) =>
+    enlist(ground, request, deadlineAtMs)
   const deps: Omit<BrokerDeps, 'schedules'> = {
     ...ground,
     ...leading,
@@ -244,7 +245,7 @@ function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leadin
     localId: identity.nodeId,
     lagMsMax: settings['replica.lag.time.max.ms'],
     brokers: (id) => peers.facts(id),
-    mayHandOver: () => knowsExtensions(metadata.current()),
+    mayHandOver: () => supportsExtensions(metadata.current()),
   })
   const storage = new StorageFailures({
     telemetry,

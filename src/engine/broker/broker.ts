@@ -7,7 +7,7 @@ import { type BrokerEpoch } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
-import { type Machine } from '../../core/term/machine.ts'
+import { type StateMachine } from '../../core/term/machine.ts'
 import { GroupCoordinator, groupPlan } from '../coordinator/group-coordinator.ts'
 import { Markers } from '../coordinator/markers.ts'
 import { TransactionCoordinator, transactionPlan } from '../coordinator/transaction-coordinator.ts'
@@ -18,8 +18,8 @@ import { machineLog } from '../partitions/machine-log.ts'
 import { type Metric } from '../ports/telemetry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { sweep } from '../runtime/sweep.ts'
-import { Coordinator } from '../term/coordinator.ts'
-import { type MachinePlan } from '../term/seat.ts'
+import { CoordinatorRuntime } from '../term/coordinator.ts'
+import { type StateMachineSpec } from '../term/seat.ts'
 import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.ts'
 import { createBrokerDeps, type BrokerDeps, type OpenBroker } from './broker-parts.ts'
 import { watchFollowers } from './follower-evidence.ts'
@@ -150,7 +150,7 @@ export class Broker {
   }
 
   /** Runs a state machine on each local replica of a topic. Call at most once per topic. */
-  coordinate<M extends Machine<R>, R>(plan: MachinePlan<M, R>): Coordinator<M, R> {
+  coordinate<M extends StateMachine<R>, R>(plan: StateMachineSpec<M, R>): CoordinatorRuntime<M, R> {
     return coordinate(this.#deps, plan)
   }
 
@@ -321,13 +321,13 @@ export class Broker {
   }
 }
 
-function coordinate<M extends Machine<R>, R>(
+function coordinate<M extends StateMachine<R>, R>(
   deps: BrokerDeps,
-  plan: MachinePlan<M, R>,
-): Coordinator<M, R> {
+  plan: StateMachineSpec<M, R>,
+): CoordinatorRuntime<M, R> {
   const { background, partitions, ports } = deps
   const { clock, telemetry } = ports
-  const coordinator = new Coordinator({ plan, clock, telemetry, background })
+  const coordinator = new CoordinatorRuntime({ plan, clock, telemetry, background })
   partitions.follow(plan.topic, (hosted) => {
     coordinator.host(machineLog(deps, hosted))
   })

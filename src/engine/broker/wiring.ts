@@ -20,7 +20,7 @@ import { type ScheduleDeps } from '../schedule/schedule-parts.ts'
 import { Schedules } from '../schedule/schedules.ts'
 import { inflatedLog } from '../schemas/inflated-log.ts'
 import { SchemaRegistry } from '../schemas/schema-registry.ts'
-import { Coordinator } from '../term/coordinator.ts'
+import { CoordinatorRuntime } from '../term/coordinator.ts'
 import { type LeaderCalls } from '../term/leader-calls.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
 import { type TierSurroundings } from '../tiered/tier-parts.ts'
@@ -144,7 +144,7 @@ export function makeSchemaRegistry(deps: RegistryDeps): SchemaRegistry {
     leaderCalls,
     coordinate: (plan) => {
       const { clock, telemetry } = ports
-      const coordinator = new Coordinator({ plan, clock, telemetry, background })
+      const coordinator = new CoordinatorRuntime({ plan, clock, telemetry, background })
       partitions.follow(plan.topic, (hosted) => {
         coordinator.host(inflatedLog(machineLog(deps, hosted), ports))
       })

@@ -7,7 +7,7 @@ import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { reject, type Rejection } from '../../core/api/error-code.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { type Notifier } from '../runtime/bell.ts'
-import { type LedLog } from '../term/led-log.ts'
+import { type LeaderLog } from '../term/led-log.ts'
 import { notController } from './not-controller.ts'
 
 /** The metadata log, as the controller sees it. */
@@ -42,10 +42,10 @@ export interface ControllerLog {
 }
 
 /** Adapts the metadata log for one epoch of this node's leadership. */
-export function metadataLog(quorum: ControllerLog, epoch: Epoch): LedLog {
-  const isLed = (): boolean => quorum.activeSince()?.epoch === epoch
+export function metadataLog(quorum: ControllerLog, epoch: Epoch): LeaderLog {
+  const isLeader = (): boolean => quorum.activeSince()?.epoch === epoch
   const rejection = (): Rejection | undefined => {
-    if (!isLed()) return notController(quorum)
+    if (!isLeader()) return notController(quorum)
     if (quorum.hasCapacity()) return undefined
     return reject(
       'THROTTLED',
@@ -54,8 +54,8 @@ export function metadataLog(quorum: ControllerLog, epoch: Epoch): LedLog {
   }
   return {
     epoch,
-    isLed,
-    isCertain: isLed,
+    isLeader,
+    hasValidSession: isLeader,
     rejection,
     endOffset: () => quorum.endOffset(),
     propose: ({ records }) => {

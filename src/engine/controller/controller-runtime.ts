@@ -14,7 +14,7 @@ import { type RequestContext } from '../../core/api/request-context.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Controller, type ControllerApi } from '../../core/controller/controller.ts'
-import { type FollowingController } from '../../core/controller/soft-facts.ts'
+import { type ControllerReplica } from '../../core/controller/soft-facts.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataRecord } from '../../core/metadata/records/record.ts'
@@ -22,8 +22,8 @@ import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Lifecycle, type FailureHandler } from '../runtime/lifecycle.ts'
 import { type ControllerLog } from './controller-log.ts'
-import { Heartbeats } from './heartbeats.ts'
-import { SilenceWatch } from './silence-watch.ts'
+import { HeartbeatManager } from './heartbeats.ts'
+import { SessionMonitor } from './silence-watch.ts'
 import { notController } from './not-controller.ts'
 import { ControllerTerm } from './term.ts'
 
@@ -53,7 +53,7 @@ export interface ControllerOptions {
 export class ControllerRuntime {
   readonly #options: ControllerOptions
   readonly #lifecycle: Lifecycle
-  #term: { readonly term: ControllerTerm; readonly heartbeats: Heartbeats } | undefined
+  #term: { readonly term: ControllerTerm; readonly heartbeats: HeartbeatManager } | undefined
 
   constructor(options: ControllerOptions) {
     this.#options = options
@@ -62,12 +62,12 @@ export class ControllerRuntime {
 
   /** Starts watching the quorum, and activates the controller whenever this node leads. */
   start(): void {
-    this.#lifecycle.spawn('controller-role', async (signal) => this.#followRole(signal))
+    this.#lifecycle.spawn('controller-role', async (signal) => this.#followLeadership(signal))
   }
 
   /** True while this node is the active controller. */
   isActive(): boolean {
-    return this.#term?.term.isOn() === true
+    return this.#term?.term.isActive() === true
   }
 
   /**
@@ -80,19 +80,19 @@ export class ControllerRuntime {
     context: Pick<RequestContext, 'deadlineAtMs' | 'signal'>,
   ): Promise<Outcome<Apis[A]['response']>> {
     const active = this.#term
-    if (active?.term.isOn() !== true) {
+    if (active?.term.isActive() !== true) {
       return notController(this.#options.quorum)
     }
     if (context.deadlineAtMs <= this.#nowMs()) {
       return reject('THROTTLED', 'The request timed out in the queue; nothing was changed.')
     }
-    hear(active, request, this.#nowMs())
-    remember(active, request)
+    recordContact(active, request, this.#nowMs())
+    rememberIncarnation(active, request)
     if ('isUnclean' in request) await this.#awaitLogReports(active, context.deadlineAtMs)
     const outcome = await active.term.handle(api, request)
-    if (outcome.ok) note(active, request, outcome.value, this.#nowMs())
+    if (outcome.ok) updateSession(active, request, outcome.value, this.#nowMs())
     if (outcome.ok && 'isCaughtUp' in outcome.value && 'waitMsMax' in request) {
-      await this.#hold(active, request, { ...context, response: outcome.value })
+      await this.#delayHeartbeat(active, request, { ...context, response: outcome.value })
     }
     return outcome
   }
@@ -115,7 +115,7 @@ export class ControllerRuntime {
       [...brokers.values()].some(
         ({ id, isFenced }) => !isFenced && (heartbeats.appliedOffsetOf(id) ?? 0) < offset,
       )
-    while (term.isOn() && this.#nowMs() < untilMs && isBehind())
+    while (term.isActive() && this.#nowMs() < untilMs && isBehind())
       await sleep(this.#options.ports.clock, logReportsPauseMs, term.signal)
   }
 
@@ -123,7 +123,7 @@ export class ControllerRuntime {
    * Long-polls a heartbeat that has nothing to report. While the request is held, its open connection shows that the
    * broker is alive.
    */
-  async #hold(
+  async #delayHeartbeat(
     { term, heartbeats }: ActiveTerm,
     request: BrokerHeartbeatRequest,
     until: Pick<RequestContext, 'deadlineAtMs' | 'signal'> & {
@@ -133,34 +133,34 @@ export class ControllerRuntime {
     const { response, deadlineAtMs, signal } = until
     const nowMs = this.#nowMs()
     const holdMs = Math.min(request.waitMsMax, deadlineAtMs - nowMs - responseMarginMs)
-    const hasNews = response.isFenced || response.mayShutdown || !response.isCaughtUp
-    if (hasNews || holdMs <= 0 || !term.isOn() || signal?.aborted === true) return
+    const hasUpdate = response.isFenced || response.mayShutdown || !response.isCaughtUp
+    if (hasUpdate || holdMs <= 0 || !term.isActive() || signal?.aborted === true) return
     const release = heartbeats.hold({ id: request.brokerId, epoch: request.brokerEpoch }, nowMs)
-    const over = new AbortController()
+    const cancel = new AbortController()
     const stop = (): void => {
-      over.abort('over')
+      cancel.abort('over')
     }
     term.signal.addEventListener('abort', stop, { once: true })
     signal?.addEventListener('abort', stop, { once: true })
     const timeout = { clock: this.#options.ports.clock, ms: holdMs }
-    await heartbeats.ended.wait({ signal: over.signal, timeout })
+    await heartbeats.ended.wait({ signal: cancel.signal, timeout })
     term.signal.removeEventListener('abort', stop)
     signal?.removeEventListener('abort', stop)
     release(this.#nowMs())
   }
 
-  async #followRole(signal: AbortSignal): Promise<void> {
+  async #followLeadership(signal: AbortSignal): Promise<void> {
     const { quorum, metadata } = this.#options
     while (!signal.aborted) {
       const since = quorum.activeSince()
       if (since?.epoch !== this.#term?.term.epoch) {
         this.#endTerm()
         // The image must first include everything that earlier controllers committed.
-        const hasAll = (): boolean =>
+        const isCaughtUp = (): boolean =>
           since === undefined ||
           metadata.current().offset >= since.offset ||
           quorum.activeSince()?.epoch !== since.epoch
-        const isReady = await metadata.published.until(hasAll, { signal })
+        const isReady = await metadata.published.until(isCaughtUp, { signal })
         if (isReady && since !== undefined && quorum.activeSince()?.epoch === since.epoch) {
           this.#beginTerm(since.epoch, metadata.current())
         }
@@ -180,12 +180,12 @@ export class ControllerRuntime {
   #beginTerm(epoch: Epoch, image: MetadataImage): void {
     const { clock, entropy, transport, telemetry } = this.#options.ports
     const { settings, nodeId, clusterId, quorum } = this.#options
-    const heartbeats = new Heartbeats({ sessionMs: settings['broker.session.timeout.ms'] })
+    const heartbeats = new HeartbeatManager({ sessionMs: settings['broker.session.timeout.ms'] })
     heartbeats.observe(image, clock.nowMs())
     const controller = new Controller({
       image,
       viewer: { nodeId, settings },
-      facts: {
+      context: {
         clusterId,
         isAlive: (id) => heartbeats.isAlive(id, clock.nowMs()),
         wasRegistered: (id, incarnationId) => heartbeats.wasRegistered(id, incarnationId),
@@ -203,7 +203,7 @@ export class ControllerRuntime {
     this.#term = { term, heartbeats }
     telemetry.log('info', 'controller-active', { nodeId, epoch, offset: image.offset })
     const lifecycle = this.#lifecycle
-    const watch = new SilenceWatch({
+    const monitor = new SessionMonitor({
       clock,
       transport,
       telemetry,
@@ -215,7 +215,7 @@ export class ControllerRuntime {
     this.#lifecycle.spawn('controller-bootstrap', async () => {
       await term.perform(() => controller.decideBootstrap(this.#options.firstRecords))
     })
-    this.#lifecycle.spawn('controller-sessions', async () => watch.run())
+    this.#lifecycle.spawn('controller-sessions', async () => monitor.run())
     this.#lifecycle.spawn('controller-rebalance', async () => this.#rebalance(term))
     this.#lifecycle.spawn('controller-replicas', async () => this.#addReplicas(term))
   }
@@ -241,8 +241,8 @@ export class ControllerRuntime {
       await sleep(ports.clock, intervalMs, term.signal)
       const image = term.controller.image()
       const viewer = { nodeId, settings }
-      const isWanted = dynamicSetting(image, viewer, 'auto.leader.rebalance.enable')
-      if (!isWanted || image === seen || !term.isOn()) continue
+      const isEnabled = dynamicSetting(image, viewer, 'auto.leader.rebalance.enable')
+      if (!isEnabled || image === seen || !term.isActive()) continue
       const outcome = await term.perform(() => term.controller.decideRebalance())
       if (!outcome.ok) continue
       const { movedCount, waitingCount } = outcome.value
@@ -259,8 +259,8 @@ export class ControllerRuntime {
     while (!term.signal.aborted) {
       await sleep(ports.clock, intervalMs, term.signal)
       const image = term.controller.image()
-      if (image === seen || !term.isOn()) continue
-      const outcome = await term.perform(() => term.controller.decideMoreReplicas())
+      if (image === seen || !term.isActive()) continue
+      const outcome = await term.perform(() => term.controller.decideAddReplicas())
       if (!outcome.ok) continue
       const { addedCount, isWaiting } = outcome.value
       if (addedCount > 0) ports.telemetry.log('info', 'replicas-added', { addedCount })
@@ -271,11 +271,11 @@ export class ControllerRuntime {
 
 interface ActiveTerm {
   readonly term: ControllerTerm
-  readonly heartbeats: Heartbeats
+  readonly heartbeats: HeartbeatManager
 }
 
 /** The voters, plus the observers that report a controller endpoint. Broker-only nodes do not report one. */
-function controllersOf(quorum: ControllerLog): readonly FollowingController[] {
+function controllersOf(quorum: ControllerLog): readonly ControllerReplica[] {
   const { voters = [], observers = [] } = quorum.replicas() ?? {}
   return [
     ...voters.map((one) => ({ ...one, isVoter: true })),
@@ -287,29 +287,33 @@ function controllersOf(quorum: ControllerLog): readonly FollowingController[] {
 
 // Renews a broker's session on any request from its current registration. A heartbeat also carries the broker's applied
 // offset.
-function hear(active: ActiveTerm, request: Apis[ControllerApi]['request'], nowMs: number): void {
+function recordContact(
+  active: ActiveTerm,
+  request: Apis[ControllerApi]['request'],
+  nowMs: number,
+): void {
   if (!('brokerEpoch' in request)) return
   const broker = active.term.controller.image().brokers.get(request.brokerId)
   if (broker?.epoch !== request.brokerEpoch) return
   const applied = 'metadataOffset' in request ? request.metadataOffset : undefined
-  active.heartbeats.hear(broker, nowMs, applied)
-  if ('movedReplicas' in request) active.heartbeats.noteLogs(request)
+  active.heartbeats.touch(broker, nowMs, applied)
+  if ('movedReplicas' in request) active.heartbeats.storeLogReports(request)
 }
 
-function remember(active: ActiveTerm, request: Apis[ControllerApi]['request']): void {
+function rememberIncarnation(active: ActiveTerm, request: Apis[ControllerApi]['request']): void {
   if (!('incarnationId' in request)) return
   const broker = active.term.controller.image().brokers.get(request.brokerId)
-  if (broker !== undefined) active.heartbeats.remember(broker)
+  if (broker !== undefined) active.heartbeats.rememberIncarnation(broker)
 }
 
-function note(
+function updateSession(
   active: ActiveTerm,
   request: Apis[ControllerApi]['request'],
   response: Apis[ControllerApi]['response'],
   nowMs: number,
 ): void {
   if ('brokerEpoch' in response && 'brokerId' in request) {
-    active.heartbeats.hear({ id: request.brokerId, epoch: response.brokerEpoch }, nowMs)
+    active.heartbeats.touch({ id: request.brokerId, epoch: response.brokerEpoch }, nowMs)
   }
   if ('mayShutdown' in response && response.mayShutdown && 'brokerId' in request) {
     active.heartbeats.end(request.brokerId)

@@ -10,7 +10,7 @@ import { type Transport } from '../ports/transport.ts'
 import { sleep } from '../runtime/sleep.ts'
 
 /** Probing starts after a broker has had no heartbeat in flight for this long. */
-export const evidenceSilenceMs = 300
+export const probeAfterMs = 300
 
 /** Pause between the two probes. */
 const probePauseMs = 100
@@ -18,25 +18,25 @@ const probePauseMs = 100
 /** A probe that times out is not evidence. */
 const probeTimeoutMs = 250
 
-export interface EvidenceHunt {
+export interface CrashProbe {
   readonly clock: Clock
   readonly transport: Transport
   /** The broker's inter-broker listener. */
   readonly endpoint: Pick<Endpoint, 'host' | 'port'>
   /** Whether the broker is still unresponsive. Checked before each probe and before the result. */
-  readonly isSilent: () => boolean
+  readonly isUnresponsive: () => boolean
   readonly signal: AbortSignal
 }
 
 /** Resolves to true if both connections were refused and the broker stayed unresponsive. */
-export async function findCrashEvidence(hunt: EvidenceHunt): Promise<boolean> {
-  if (!(await isRejected(hunt))) return false
-  await sleep(hunt.clock, probePauseMs, hunt.signal)
-  return (await isRejected(hunt)) && hunt.isSilent()
+export async function findCrashEvidence(probe: CrashProbe): Promise<boolean> {
+  if (!(await isRejected(probe))) return false
+  await sleep(probe.clock, probePauseMs, probe.signal)
+  return (await isRejected(probe)) && probe.isUnresponsive()
 }
 
-async function isRejected(hunt: EvidenceHunt): Promise<boolean> {
-  if (hunt.signal.aborted || !hunt.isSilent()) return false
-  const { host, port } = hunt.endpoint
-  return (await hunt.transport.probe(host, port, probeTimeoutMs)) === 'refused'
+async function isRejected(probe: CrashProbe): Promise<boolean> {
+  if (probe.signal.aborted || !probe.isUnresponsive()) return false
+  const { host, port } = probe.endpoint
+  return (await probe.transport.probe(host, port, probeTimeoutMs)) === 'refused'
 }

@@ -12,11 +12,11 @@ import { Notifier } from '../runtime/bell.ts'
 /** The session of one broker registration. */
 export interface BrokerSession {
   readonly epoch: BrokerEpoch
-  heardAtMs: number
+  lastContactAtMs: number
   /** How many of the broker's heartbeats the controller is holding. While there is one, the connection is alive. */
   heldCount: number
   /** When a heartbeat last arrived or was last held. */
-  presentAtMs: number
+  lastSeenAtMs: number
   /** The offset up to which the broker has applied the metadata log. */
   appliedOffset: Offset | undefined
   /** When the broker was unfenced. Undefined while it is fenced. */
@@ -25,35 +25,35 @@ export interface BrokerSession {
   logs: Map<string, LeaderlessLog> | 'unsupported'
 }
 
-const processCountMax = 8
+const incarnationCountMax = 8
 
-export class Heartbeats {
+export class HeartbeatManager {
   /** Notified when a session ends, so that its held heartbeats complete. */
   readonly ended = new Notifier()
   readonly #sessionMs: number
   readonly #sessions = new Map<NodeId, BrokerSession>()
   /** The most recent registered incarnations of each broker, oldest first. */
-  readonly #processes = new Map<NodeId, readonly IncarnationId[]>()
+  readonly #incarnations = new Map<NodeId, readonly IncarnationId[]>()
 
   constructor(options: { readonly sessionMs: number }) {
     this.#sessionMs = options.sessionMs
   }
 
   /** Renews a broker's session. */
-  hear(
+  touch(
     from: { readonly id: NodeId; readonly epoch: BrokerEpoch },
     nowMs: number,
     appliedOffset?: Offset,
   ): void {
     const session = this.#sessionOf(from, nowMs)
     if (session === undefined) return
-    session.heardAtMs = nowMs
-    session.presentAtMs = nowMs
+    session.lastContactAtMs = nowMs
+    session.lastSeenAtMs = nowMs
     if (appliedOffset !== undefined) session.appliedOffset = appliedOffset
   }
 
   /** Stores a heartbeat's log reports. An empty list clears the earlier ones. */
-  noteLogs({ brokerId, brokerEpoch, leaderless }: BrokerHeartbeatRequest): void {
+  storeLogReports({ brokerId, brokerEpoch, leaderless }: BrokerHeartbeatRequest): void {
     const session = this.#sessions.get(brokerId)
     if (session?.epoch !== brokerEpoch) return
     if (leaderless === undefined) {
@@ -82,20 +82,20 @@ export class Heartbeats {
     session.heldCount += 1
     return (releasedAtMs) => {
       session.heldCount -= 1
-      session.presentAtMs = Math.max(session.presentAtMs, releasedAtMs)
+      session.lastSeenAtMs = Math.max(session.lastSeenAtMs, releasedAtMs)
     }
   }
 
   /** Remembers the incarnation of a registration that may be about to be replaced. */
-  remember({ id, incarnationId }: BrokerRegistration): void {
+  rememberIncarnation({ id, incarnationId }: BrokerRegistration): void {
     if (this.wasRegistered(id, incarnationId)) return
-    const known = this.#processes.get(id) ?? []
-    this.#processes.set(id, [...known, incarnationId].slice(-processCountMax))
+    const known = this.#incarnations.get(id) ?? []
+    this.#incarnations.set(id, [...known, incarnationId].slice(-incarnationCountMax))
   }
 
   /** True for an incarnation that was passed to `rememberIncarnation`. */
   wasRegistered(id: NodeId, incarnationId: IncarnationId): boolean {
-    return this.#processes.get(id)?.includes(incarnationId) === true
+    return this.#incarnations.get(id)?.includes(incarnationId) === true
   }
 
   /** Ends the session of a broker that was fenced as unresponsive or has shut down. */
@@ -118,30 +118,30 @@ export class Heartbeats {
   }
 
   /** Extends all sessions after this process has stalled, because it could not receive heartbeats during that time. */
-  forgive(stallMs: number): void {
+  extendSessions(stallMs: number): void {
     for (const session of this.#sessions.values()) {
-      session.heardAtMs += stallMs
-      session.presentAtMs += stallMs
+      session.lastContactAtMs += stallMs
+      session.lastSeenAtMs += stallMs
     }
   }
 
   /** The time since the registration's last request, or 0 if it has no session. */
-  silenceMs(broker: Pick<BrokerRegistration, 'id' | 'epoch'>, nowMs: number): number {
+  msSinceContact(broker: Pick<BrokerRegistration, 'id' | 'epoch'>, nowMs: number): number {
     const session = this.#sessions.get(broker.id)
-    return session?.epoch === broker.epoch ? nowMs - session.heardAtMs : 0
+    return session?.epoch === broker.epoch ? nowMs - session.lastContactAtMs : 0
   }
 
   /** How long the registration has had no heartbeat in flight. 0 while one is held, or if it has no session. */
-  absenceMs(broker: Pick<BrokerRegistration, 'id' | 'epoch'>, nowMs: number): number {
+  msWithoutHeartbeat(broker: Pick<BrokerRegistration, 'id' | 'epoch'>, nowMs: number): number {
     const session = this.#sessions.get(broker.id)
     if (session?.epoch !== broker.epoch || session.heldCount > 0) return 0
-    return nowMs - session.presentAtMs
+    return nowMs - session.lastSeenAtMs
   }
 
   /** True if the broker has made contact within the session timeout. */
   isAlive(id: NodeId, nowMs: number): boolean {
     const session = this.#sessions.get(id)
-    return session !== undefined && nowMs - session.heardAtMs < this.#sessionMs
+    return session !== undefined && nowMs - session.lastContactAtMs < this.#sessionMs
   }
 
   /** The applied offset in the broker's last heartbeat. */
@@ -160,14 +160,14 @@ export class Heartbeats {
     broker: { readonly id: NodeId; readonly epoch: BrokerEpoch },
     nowMs: number,
   ): BrokerSession | undefined {
-    const present = this.#sessions.get(broker.id)
-    if (present?.epoch === broker.epoch) return present
-    if (present !== undefined && present.epoch > broker.epoch) return undefined
+    const existing = this.#sessions.get(broker.id)
+    if (existing?.epoch === broker.epoch) return existing
+    if (existing !== undefined && existing.epoch > broker.epoch) return undefined
     const session: BrokerSession = {
       epoch: broker.epoch,
-      heardAtMs: nowMs,
+      lastContactAtMs: nowMs,
       heldCount: 0,
-      presentAtMs: nowMs,
+      lastSeenAtMs: nowMs,
       appliedOffset: undefined,
       activeSinceMs: undefined,
       logs: new Map(),

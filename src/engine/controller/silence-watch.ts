@@ -12,32 +12,32 @@ import { type Telemetry } from '../ports/telemetry.ts'
 import { type Transport } from '../ports/transport.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
-import { evidenceSilenceMs, findCrashEvidence } from './crash-evidence.ts'
-import { type Heartbeats } from './heartbeats.ts'
+import { probeAfterMs, findCrashEvidence } from './crash-evidence.ts'
+import { type HeartbeatManager } from './heartbeats.ts'
 import { type ControllerTerm } from './term.ts'
 
-const lookMsMax = 250
-const lookMsMin = 10
+const checkIntervalMsMax = 250
+const checkIntervalMsMin = 10
 
 /** If a check runs this much later than scheduled, this process has stalled and the brokers are not to blame. */
 const stallMsMin = 100
 
-export interface SilenceWatchOptions {
+export interface SessionMonitorOptions {
   readonly clock: Clock
   readonly transport: Transport
   readonly telemetry: Telemetry
   readonly settings: Settings
   readonly term: ControllerTerm
-  readonly heartbeats: Heartbeats
+  readonly heartbeats: HeartbeatManager
   /** Runs the crash probes. */
   readonly lifecycle: Lifecycle
 }
 
-export class SilenceWatch {
-  readonly #options: SilenceWatchOptions
-  readonly #hunted = new Set<NodeId>()
+export class SessionMonitor {
+  readonly #options: SessionMonitorOptions
+  readonly #probing = new Set<NodeId>()
 
-  constructor(options: SilenceWatchOptions) {
+  constructor(options: SessionMonitorOptions) {
     this.#options = options
   }
 
@@ -45,62 +45,62 @@ export class SilenceWatch {
   async run(): Promise<void> {
     const { clock, term, heartbeats } = this.#options
     while (!term.signal.aborted) {
-      const dueInMs = await this.#look()
+      const dueInMs = await this.#check()
       const dueAtMs = clock.nowMs() + dueInMs
       await sleep(clock, dueInMs, term.signal)
       const lateMs = clock.nowMs() - dueAtMs
-      if (lateMs > stallMsMin) heartbeats.forgive(lateMs)
+      if (lateMs > stallMsMin) heartbeats.extendSessions(lateMs)
     }
   }
 
   // Returns the delay until the next check.
-  async #look(): Promise<number> {
+  async #check(): Promise<number> {
     const { clock, term, heartbeats, settings } = this.#options
     const sessionMs = settings['broker.session.timeout.ms']
     const image = term.controller.image()
     const nowMs = clock.nowMs()
     heartbeats.observe(image, nowMs)
-    let dueInMs = lookMsMax
+    let dueInMs = checkIntervalMsMax
     for (const broker of image.brokers.values()) {
       if (broker.isFenced) continue
-      const silenceMs = heartbeats.silenceMs(broker, nowMs)
-      if (silenceMs >= sessionMs) {
+      const sinceContactMs = heartbeats.msSinceContact(broker, nowMs)
+      if (sinceContactMs >= sessionMs) {
         await this.#fence(broker, 'session-timeout')
         continue
       }
-      const absenceMs = heartbeats.absenceMs(broker, nowMs)
-      if (absenceMs >= evidenceSilenceMs) this.#hunt(broker)
-      else dueInMs = Math.min(dueInMs, evidenceSilenceMs - absenceMs)
-      dueInMs = Math.min(dueInMs, sessionMs - silenceMs)
+      const withoutHeartbeatMs = heartbeats.msWithoutHeartbeat(broker, nowMs)
+      if (withoutHeartbeatMs >= probeAfterMs) this.#probe(broker)
+      else dueInMs = Math.min(dueInMs, probeAfterMs - withoutHeartbeatMs)
+      dueInMs = Math.min(dueInMs, sessionMs - sinceContactMs)
     }
-    return Math.max(lookMsMin, dueInMs)
+    return Math.max(checkIntervalMsMin, dueInMs)
   }
 
-  #hunt(broker: BrokerRegistration): void {
+  #probe(broker: BrokerRegistration): void {
     const { clock, transport, term, heartbeats, settings, lifecycle } = this.#options
     const listener = settings['inter.broker.listener.name']
     const endpoint = findListener(broker.endpoints, listener)
     const isOff = !settings['controller.crash.evidence.enable'] || endpoint === undefined
-    if (isOff || this.#hunted.has(broker.id)) return
-    this.#hunted.add(broker.id)
+    if (isOff || this.#probing.has(broker.id)) return
+    this.#probing.add(broker.id)
     lifecycle.spawn('crash-evidence', async () => {
       try {
-        const isSilent = (): boolean =>
-          heartbeats.absenceMs(broker, clock.nowMs()) >= evidenceSilenceMs
-        const hunt = { clock, transport, endpoint, isSilent, signal: term.signal }
-        if (await findCrashEvidence(hunt)) await this.#fence(broker, 'crash-evidence')
+        const isUnresponsive = (): boolean =>
+          heartbeats.msWithoutHeartbeat(broker, clock.nowMs()) >= probeAfterMs
+        const probe = { clock, transport, endpoint, isUnresponsive, signal: term.signal }
+        if (await findCrashEvidence(probe)) await this.#fence(broker, 'crash-evidence')
       } finally {
-        this.#hunted.delete(broker.id)
+        this.#probing.delete(broker.id)
       }
     })
   }
 
   async #fence(broker: BrokerRegistration, reason: string): Promise<void> {
     const { term, telemetry, heartbeats } = this.#options
-    const silent = { brokerId: broker.id, brokerEpoch: broker.epoch }
-    const outcome = await term.perform(() => term.controller.decideFence(silent))
+    const target = { brokerId: broker.id, brokerEpoch: broker.epoch }
+    const outcome = await term.perform(() => term.controller.decideFence(target))
     if (!outcome.ok || !outcome.value.isFenced) return
     heartbeats.end(broker.id)
-    telemetry.log('warn', 'broker-fenced', { ...silent, reason })
+    telemetry.log('warn', 'broker-fenced', { ...target, reason })
   }
 }

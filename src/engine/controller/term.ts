@@ -12,7 +12,7 @@ import { encodeRecord } from '../../core/metadata/record-codec.ts'
 import { type MetadataRecord } from '../../core/metadata/records/record.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Term } from '../term/term.ts'
+import { LeaderTerm } from '../term/term.ts'
 import { metadataLog, type ControllerLog } from './controller-log.ts'
 import { notController } from './not-controller.ts'
 
@@ -26,7 +26,7 @@ export interface ControllerTermOptions {
 
 /** The active controller in one quorum epoch. */
 export class ControllerTerm {
-  readonly #term: Term<MetadataRecord>
+  readonly #term: LeaderTerm<MetadataRecord>
   readonly #controller: Controller
   readonly #telemetry: Telemetry
   readonly #log: Pick<ControllerLog, 'startOffset'>
@@ -35,7 +35,7 @@ export class ControllerTerm {
     this.#controller = controller
     this.#telemetry = telemetry
     this.#log = log
-    this.#term = new Term({
+    this.#term = new LeaderTerm({
       log: metadataLog(log, epoch),
       clock,
       endOffset: controller.image().offset,
@@ -43,8 +43,8 @@ export class ControllerTerm {
       replay: (records, offset) => {
         controller.replay(records, { offset, epoch })
       },
-      gatherMs: 0,
-      ended: () => notController(log),
+      lingerMs: 0,
+      endedError: () => notController(log),
     })
   }
 
@@ -63,8 +63,8 @@ export class ControllerTerm {
   }
 
   /** True while this node may make decisions. */
-  isOn(): boolean {
-    return this.#term.isOn()
+  isActive(): boolean {
+    return this.#term.isActive()
   }
 
   /** Ends the term and discards its uncommitted state. */
@@ -91,11 +91,11 @@ export class ControllerTerm {
       if (decision.ok) records = decision.records
       return decision
     })
-    if (outcome.ok) this.#report(records)
+    if (outcome.ok) this.#logChanges(records)
     return outcome
   }
 
-  #report(records: readonly MetadataRecord[]): void {
+  #logChanges(records: readonly MetadataRecord[]): void {
     let leaderCount = 0
     let movedCount = 0
     for (const record of records) {

@@ -40,14 +40,14 @@ import { Topics } from '../../core/coordinator/group/topics.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { decided } from '../../core/term/machine.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { type Enlist } from '../term/enlist.ts'
+import { type AddPartitionsToTransaction } from '../term/enlist.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
-import { type Coordinator } from '../term/coordinator.ts'
+import { type CoordinatorRuntime } from '../term/coordinator.ts'
 import { mapBounded } from '../runtime/gate.ts'
-import { type MachinePlan, type CoordinatorShard } from '../term/seat.ts'
+import { type StateMachineSpec, type CoordinatorShard } from '../term/seat.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { maySee } from '../../core/access/guards/guard.ts'
 import { type GroupServiceDeps } from './desk-parts.ts'
@@ -56,9 +56,9 @@ import { GroupHistory } from './group-history.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
 
 /** The state machine that runs on each partition of `__consumer_offsets`. */
-export const groupPlan: MachinePlan<Groups, GroupRecord> = {
+export const groupPlan: StateMachineSpec<Groups, GroupRecord> = {
   topic: offsetsTopic,
-  newMachine: () => new Groups(),
+  createStateMachine: () => new Groups(),
   codec: groupRecordCodec,
 }
 
@@ -81,11 +81,11 @@ export interface GroupCoordinatorOptions {
   readonly wheel: TimerWheel
   readonly background: Lifecycle
   readonly settings: Settings
-  readonly coordinator: Coordinator<Groups, GroupRecord>
+  readonly coordinator: CoordinatorRuntime<Groups, GroupRecord>
   readonly image: () => MetadataImage
   readonly authorizer: Authorizer | undefined
   /** Adds a partition to a producer's transaction. */
-  readonly enlist: Enlist
+  readonly enlist: AddPartitionsToTransaction
   /** Creates the internal topics of a streams group. */
   readonly makeTopics: GroupServiceDeps['makeTopics']
   readonly configOf: GroupServiceDeps['configOf']

@@ -138,7 +138,7 @@ export class GroupShardService {
     const deadlineAtMs = deps.ports.clock.nowMs() + storeTimeoutMs
     const loaded = await shard.execute((groups) => decided([], groups), {
       deadlineAtMs,
-      mayBeOld: true,
+      allowsStale: true,
     })
     if (!loaded.ok) return loaded
     const service = new GroupShardService(shard, loaded.value, deps)
@@ -174,7 +174,7 @@ export class GroupShardService {
   ): Promise<Outcome<T>> {
     return this.#shard.execute((groups) => decide(this.#view(groups)), {
       deadlineAtMs,
-      mayBeOld: true,
+      allowsStale: true,
     })
   }
 

@@ -38,16 +38,16 @@ import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
-import { type Coordinator } from '../term/coordinator.ts'
-import { type MachinePlan, type CoordinatorShard } from '../term/seat.ts'
+import { type CoordinatorRuntime } from '../term/coordinator.ts'
+import { type StateMachineSpec, type CoordinatorShard } from '../term/seat.ts'
 import { loadMsMax } from './group-coordinator.ts'
 import { type Markers } from './markers.ts'
 import { PastEvents } from './past-events.ts'
 
 /** The state machine that runs on each partition of `__transaction_state`. */
-export const transactionPlan: MachinePlan<Transactions, TransactionRecord> = {
+export const transactionPlan: StateMachineSpec<Transactions, TransactionRecord> = {
   topic: transactionsTopic,
-  newMachine: () => new Transactions(),
+  createStateMachine: () => new Transactions(),
   codec: transactionCodec,
 }
 
@@ -60,7 +60,7 @@ export interface TransactionCoordinatorOptions {
   readonly time: SteadyTime
   readonly background: Lifecycle
   readonly settings: Settings
-  readonly coordinator: Coordinator<Transactions, TransactionRecord>
+  readonly coordinator: CoordinatorRuntime<Transactions, TransactionRecord>
   readonly image: () => MetadataImage
   readonly markers: Markers
   /** Allocates an unused producer ID. */
@@ -374,8 +374,11 @@ export class TransactionCoordinator {
    * Options for background decisions. They need no leadership check, because partitions reject the markers of a
    * replaced coordinator.
    */
-  #soon(): { readonly deadlineAtMs: number; readonly mayBeOld: true } {
-    return { deadlineAtMs: this.#options.ports.clock.nowMs() + decisionTimeoutMs, mayBeOld: true }
+  #soon(): { readonly deadlineAtMs: number; readonly allowsStale: true } {
+    return {
+      deadlineAtMs: this.#options.ports.clock.nowMs() + decisionTimeoutMs,
+      allowsStale: true,
+    }
   }
 
   /** Defers the `complete-…` record until the next request for the ID, or for at most `completionDelayMs`. */
@@ -411,7 +414,7 @@ export class TransactionCoordinator {
             begun = { topics: mergeTopics(topics, request.topics) ?? topics, startedAtMs }
             return decided([], true)
           },
-          { deadlineAtMs, ...(ports.clock.nowMs() < atMs + leaseMs && { mayBeOld: true }) },
+          { deadlineAtMs, ...(ports.clock.nowMs() < atMs + leaseMs && { allowsStale: true }) },
         )
         return outcome.ok && outcome.value
       }
@@ -480,7 +483,7 @@ export class TransactionCoordinator {
     for (const shard of this.#options.coordinator.seats()) {
       const all = await shard.execute((machine) => decided([], machine.all()), {
         deadlineAtMs,
-        mayBeOld: true,
+        allowsStale: true,
       })
       if (!all.ok) return all
       for (const { transactionalId, state, producerId, producerEpoch, startedAtMs } of all.value) {

@@ -13,7 +13,7 @@ import {
   type StartMirrorResponse,
 } from '../../core/api/mirrors.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
-import { mirroredNamed } from '../../core/controller/mirrors/sync.ts'
+import { findMirrorTopic } from '../../core/controller/mirrors/sync.ts'
 import { requireExtensions } from '../../core/metadata/features.ts'
 import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import {
@@ -97,7 +97,7 @@ export class Mirrors {
     const { sourceId } = request
     const names = request.topics.map(({ name }) => name)
     const phaseOf = (name: string): string | undefined =>
-      mirroredNamed(metadata.current(), name)?.phase
+      findMirrorTopic(metadata.current(), name)?.phase
     const isKnown = (): boolean =>
       metadata.current().mirrors.sources.get(sourceId)?.phase === 'running' &&
       names.every((name) => phaseOf(name) !== undefined)
@@ -213,7 +213,7 @@ export class Mirrors {
     const lookMs = Math.min(msMax, lookMsMax)
     const chosen = parseChoice(settings)
     const takes = (name: string): boolean =>
-      mirroredNamed(image, name)?.sourceId === sourceId ||
+      findMirrorTopic(image, name)?.sourceId === sourceId ||
       (phase === 'running' && chosen.ok && chosen.topics(name))
     const client = new SourceCluster(ports, settings, sourceId)
     const ends = async (): Promise<ReadonlyMap<string, SourceEnds>> =>

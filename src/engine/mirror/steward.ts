@@ -7,7 +7,7 @@
 import { topicId } from '../../base/id.ts'
 import { type NoteCopiesRequest } from '../../core/api/mirrors.ts'
 import { isSealed } from '../../core/controller/mirrors/alter.ts'
-import { decideSyncMirror, mirroredNamed } from '../../core/controller/mirrors/sync.ts'
+import { decideSyncMirror, findMirrorTopic } from '../../core/controller/mirrors/sync.ts'
 import { topicsOfMirror } from '../../core/metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import { type Chosen, parseChoice } from '../../core/mirror/names.ts'
@@ -132,7 +132,7 @@ export class MirrorCoordinator {
     const { sourceId, settings } = this.#mirror
     // An existing mirror topic stays selected even if a changed pattern no longer matches it.
     const topics = (name: string): boolean =>
-      chosen.topics(name) || mirroredNamed(metadata.current(), name)?.sourceId === sourceId
+      chosen.topics(name) || findMirrorTopic(metadata.current(), name)?.sourceId === sourceId
     const scan = await scanSource(layout, { ...chosen, topics }, settings.copiesAcls)
     // Stop after the first denial. The permission to describe quotas is optional, and each denial would add an entry to
     // the source's audit log.

@@ -5,7 +5,7 @@
 import { type Ports } from '../ports/ports.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
 
-type QuorumDiagnostics = Pick<Quorum, 'silent' | 'distrust' | 'recordedElsewhere'>
+type QuorumDiagnostics = Pick<Quorum, 'unreachable' | 'trustError' | 'mismatchedEndpoint'>
 type Awaited = QuorumDiagnostics & Pick<Quorum, 'leadership' | 'leadershipChanged' | 'refusal'>
 
 /** Longer than an election takes. */
@@ -24,7 +24,7 @@ export async function awaitQuorum(
   while (!(await quorum.leadershipChanged.until(hasResponse, { signal, timeout: { clock, ms } }))) {
     if (signal.aborted) return
     telemetry.log('warn', 'quorum-without-leader', {
-      silent: quorum.silent(),
+      silent: quorum.unreachable(),
       reason: quorumSentence(quorum),
     })
     ms = warningMs
@@ -33,12 +33,12 @@ export async function awaitQuorum(
 
 /** Returns a message that explains why no leader is known and what to check. */
 export function quorumSentence(quorum: QuorumDiagnostics): string {
-  const distrust = quorum.distrust()
+  const distrust = quorum.trustError()
   if (distrust !== undefined) return `No response from the quorum. ${distrust}`
-  const recorded = quorum.recordedElsewhere()
+  const recorded = quorum.mismatchedEndpoint()
   if (recorded !== undefined)
     return `The quorum has no leader yet. The metadata log records this controller at ${recorded}, but it listens elsewhere, so the other voters cannot reach it. Restore that address (listeners, advertised.listeners, or DNS). To change the address of a voter while the others are running, see: sluice quorum remove-voter --help`
-  const silent = quorum.silent()
+  const silent = quorum.unreachable()
   if (silent.length === 0)
     return 'The quorum has no leader yet: a majority of its voters must be running.'
   return `No response from the quorum at ${silent.join(', ')}: start those nodes, or correct controller.quorum.bootstrap.servers.`

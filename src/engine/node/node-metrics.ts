@@ -1,7 +1,7 @@
 /** Computes a node's metrics at scrape time. `ports/metric-catalog.ts` describes them. */
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { isMoving, originalReplicas } from '../../core/metadata/image/move.ts'
+import { isReassigning, originalReplicas } from '../../core/metadata/image/move.ts'
 import { type Broker } from '../broker/broker.ts'
 import { type GroupPosition } from '../broker/group-progress.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -93,7 +93,7 @@ function partitionMetrics(hosted: readonly HostedPartition[]): readonly Metric[]
     metric('kafka_server_replicamanager_underreplicatedpartitions', leaders.filter(isShort).length),
     metric(
       'kafka_server_replicamanager_reassigningpartitions',
-      leaders.filter((leader) => isMoving(leader.registration())).length,
+      leaders.filter((leader) => isReassigning(leader.registration())).length,
     ),
     metric(
       'kafka_server_replicamanager_underminisrpartitioncount',

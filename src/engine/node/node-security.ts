@@ -6,7 +6,7 @@ import { anonymous, ownNode } from '../../core/api/request-context.ts'
 import { usesSasl, protocolOf } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Authorizer } from '../../core/access/authorizer.ts'
-import { idleSuperUsers, superUsersOf } from '../../core/controller/security/check-entry.ts'
+import { unmatchableSuperUsers, superUsersOf } from '../../core/controller/security/check-entry.ts'
 import { type PasswordCredentials, readJaasCredentials } from '../../core/security/node-login.ts'
 import { scramMechanisms } from '../../core/security/scram.ts'
 import { acceptsAnyAudience, missingAudienceMessage } from '../../core/security/token-audience.ts'
@@ -46,7 +46,7 @@ export function nodeSecurity({ settings, ports, images, isPresent }: SecurityDep
   const isGuarded = settings['authorizer.class.name'] !== ''
   if (isGuarded) {
     checkSuperUsers(superUsers)
-    for (const { name, reason } of idleSuperUsers(settings['super.users']))
+    for (const { name, reason } of unmatchableSuperUsers(settings['super.users']))
       ports.telemetry.log('warn', 'super-user-is-nobody', { name, reason })
     checkNodes(settings, nodes, superUsers)
   }

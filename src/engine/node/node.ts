@@ -20,7 +20,7 @@ import { loadMetadata } from '../quorum/metadata-loader.ts'
 import { MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { SnapshotFiles } from '../quorum/snapshot-files.ts'
 import { SnapshotGenerator } from '../quorum/snapshot-keeper.ts'
-import { type OpenQuorum, Quorum } from '../quorum/raft-driver.ts'
+import { type QuorumOptions, Quorum } from '../quorum/raft-driver.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { releaseBallastIfFull } from '../storage/directory/directory-space.ts'
 import { ElectionStore } from '../storage/election-store.ts'
@@ -384,7 +384,7 @@ export class Node {
       await log.configure(policy)
       return SnapshotFiles.open({ clock, files, telemetry }, path)
     })
-    const joining: OpenQuorum = {
+    const joining: QuorumOptions = {
       ports,
       identity: { ...this.#identity, directoryId: directory.directoryId },
       log,

@@ -19,10 +19,10 @@ import {
   recoveredImage,
 } from '../../core/controller/cluster/recovery.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { machineOf } from '../../core/metadata/machines.ts'
+import { hostIdOf } from '../../core/metadata/machines.ts'
 import { encodeSnapshot } from '../../core/metadata/snapshot/snapshot-bytes.ts'
 import { metadataPartition, metadataTopicId } from '../../core/raft/metadata-topic.ts'
-import { epochAfterLoss, offsetAfterLoss } from '../../core/raft/recovery.ts'
+import { recoveryEpoch, recoveryOffset } from '../../core/raft/recovery.ts'
 import { VoterSet } from '../../core/raft/voter-set.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { encodeControlRecord } from '../../core/record/control-record.ts'
@@ -164,8 +164,8 @@ async function takeOver(found: StoppedNode): Promise<boolean> {
     snapshots,
     image: recoveredImage(known, isKnown ? lostBrokers : []),
     next: {
-      epoch: epochAfterLoss(epoch(Math.max(last, election.load()?.epoch ?? 0))),
-      endOffset: offsetAfterLoss(endOffset),
+      epoch: recoveryEpoch(epoch(Math.max(last, election.load()?.epoch ?? 0))),
+      endOffset: recoveryOffset(endOffset),
     },
   })
   return true
@@ -214,7 +214,7 @@ function brokersOn(
     throw new StartFailure('INVALID_CONFIG', message)
   }
   return brokers
-    .filter((broker) => nodeIds.includes(broker.id) || nodeIds.includes(machineOf(broker)))
+    .filter((broker) => nodeIds.includes(broker.id) || nodeIds.includes(hostIdOf(broker)))
     .map(({ id }) => id)
 }
 
@@ -240,7 +240,7 @@ async function imageAtEnd(
   snapshot: MetadataImage | undefined,
 ): Promise<MetadataImage> {
   const committed = new CommittedLog(log)
-  committed.goOnFrom(snapshot)
+  committed.resumeFrom(snapshot)
   committed.advance(log.endOffset())
   const images = new MetadataPublisher()
   const isDone = new AbortController()

@@ -18,7 +18,7 @@ import { type Leader } from '../../core/replica/leader.ts'
 import { type KeyedRecord } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
-import { type LedLog, type Proposed } from '../term/led-log.ts'
+import { type LeaderLog, type Proposed } from '../term/led-log.ts'
 import { type Announcer } from './announcer.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { type ProducerMaintenance } from './producer-upkeep.ts'
@@ -156,22 +156,22 @@ export class Appender {
    * Returns the leader-side log of an internal partition for its state machine, or undefined unless this broker leads
    * it.
    */
-  leadership(hosted: HostedPartition): LedLog | undefined {
+  leadership(hosted: HostedPartition): LeaderLog | undefined {
     const leader = hosted.state.leader()
     if (leader === undefined) return undefined
     const { registrationState, clock } = this.#deps
     // If the log is reopened in the same epoch, it may contain records whose writes appeared to fail. The state machine
     // has not seen them, and an unexpected log end offset reveals that.
     let endOffset = hosted.log.endOffset()
-    const isLed = (): boolean =>
+    const isLeader = (): boolean =>
       hosted.state.leader() === leader && hosted.log.endOffset() === endOffset
-    const log: LedLog = {
+    const log: LeaderLog = {
       epoch: leader.registration().leaderEpoch,
-      isLed,
-      isCertain: () =>
+      isLeader,
+      hasValidSession: () =>
         registrationState.isCertain(clock.nowMs()) && hosted.log.directory().state() !== 'offline',
-      confirm: async (deadlineAtMs) => this.#confirm(hosted, leader, deadlineAtMs),
-      rejection: () => (isLed() ? this.#checkProposal(hosted, leader) : notLed(hosted)),
+      confirmLeadership: async (deadlineAtMs) => this.#confirm(hosted, leader, deadlineAtMs),
+      rejection: () => (isLeader() ? this.#checkProposal(hosted, leader) : notLed(hosted)),
       propose: ({ records }) => {
         const rejection = log.rejection()
         if (rejection !== undefined) return rejection

@@ -42,15 +42,15 @@ export function machineLog(deps: StateMachineLogDeps, hosted: HostedPartition): 
     endOffset: () => log.endOffset(),
     highWatermark: () => offset(Math.min(state.highWatermark(), log.endOffset())),
     leadership: () => appender.leadership(hosted),
-    goesOnFrom: (end, epoch) => {
+    canResumeFrom: (end, epoch) => {
       const wasTruncated = hosted.takeLowestTruncation() < end
       if (wasTruncated || end > log.endOffset() || end < log.startOffset()) return false
       return epoch === undefined || log.epochs().epochAt(offset(end - 1)) === epoch
     },
-    keepFor: (replayedTo) => {
+    retainTombstonesFrom: (replayedTo) => {
       hosted.replayedTo = replayedTo
     },
-    isKept: async () => {
+    tombstonesRetained: async () => {
       await hosted.compaction
     },
   }

@@ -20,7 +20,7 @@ import {
   producerId,
   wholeBatchBytes,
 } from '../../core/record/batch-header.ts'
-import { type Enlist } from '../term/enlist.ts'
+import { type AddPartitionsToTransaction } from '../term/enlist.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
 /** The transaction that a produce request belongs to. */
@@ -40,7 +40,7 @@ interface Gathered {
 const ownerCountMax = 100_000
 
 export class TransactionVerifier {
-  readonly #enlist: Enlist
+  readonly #enlist: AddPartitionsToTransaction
   readonly #turns = new Map<string, Promise<unknown>>()
   /** One entry for each write in progress. */
   readonly #entering = new Set<{ readonly key: string }>()
@@ -51,7 +51,7 @@ export class TransactionVerifier {
   /** The confirmed transactional ID of each producer ID. Undefined if authorization is disabled. */
   readonly #owners: RecentMap<number, string> | undefined
 
-  constructor(enlist: Enlist, { isGuarded }: { readonly isGuarded: boolean }) {
+  constructor(enlist: AddPartitionsToTransaction, { isGuarded }: { readonly isGuarded: boolean }) {
     this.#enlist = enlist
     this.#owners = isGuarded ? new RecentMap(ownerCountMax) : undefined
   }

@@ -36,7 +36,7 @@ export class CommittedLog {
   }
 
   /** Makes readers continue from a snapshot's image. */
-  goOnFrom(snapshot: MetadataImage | undefined): void {
+  resumeFrom(snapshot: MetadataImage | undefined): void {
     if (snapshot === undefined) return
     this.#snapshot = snapshot
     this.advance(snapshot.offset)

@@ -4,7 +4,7 @@
  */
 import { concatBytes, MalformedBytesError } from '../../base/bytes.ts'
 import { type Epoch, type Offset } from '../../base/id.ts'
-import { type FetchedRun } from '../../core/raft/event.ts'
+import { type FetchedRange } from '../../core/raft/event.ts'
 import { VoterSet, type VoterSetEntry } from '../../core/raft/voter-set.ts'
 import {
   baseOffset,
@@ -24,7 +24,7 @@ const scanBytesMax = 1024 * 1024
 
 /** The batches of a fetch response: their description for the state machine, and their bytes. */
 export interface FetchedBatches {
-  readonly run: FetchedRun
+  readonly run: FetchedRange
   /** One element per epoch, made of complete batches, as `PartitionLog.append` requires. */
   readonly pieces: readonly Uint8Array[]
 }
@@ -38,8 +38,8 @@ export function describeFetched(
   let end: Offset | undefined
   for (const slice of slices) {
     for (let at = 0; at < slice.length; at += batchBytes(slice, at)) {
-      const wrong = verifyBatch(slice, at)
-      if (wrong !== undefined) return wrong
+      const problem = verifyBatch(slice, at)
+      if (problem !== undefined) return problem
       const start = baseOffset(slice, at)
       if (end !== undefined && start !== end) return `a batch at ${start} after the end ${end}`
       end = nextOffset(slice, at)

@@ -12,10 +12,10 @@ import { type RaftRequest, type VoterChange } from '../../core/raft/event.ts'
 import {
   type VoterChangeResponse,
   type OutboundResponse,
-  type SnapshotPiece,
+  type SnapshotChunkQuery,
 } from '../../core/raft/ready.ts'
 import { type LogQuery, type LogRead } from '../storage/log-query.ts'
-import { type SnapshotBytes } from './snapshot-files.ts'
+import { type SnapshotChunk } from './snapshot-files.ts'
 
 /** The APIs that quorum nodes call on each other. */
 type PeerApi = RaftRequest['api']
@@ -39,7 +39,7 @@ export interface IncomingDeps {
   /** Resolves to undefined if storage has failed. */
   readonly read: (query: LogQuery) => Promise<LogRead | undefined>
   /** Resolves to undefined if the snapshot is deleted or corrupt. */
-  readonly readSnapshot: (piece: SnapshotPiece) => Promise<SnapshotBytes | undefined>
+  readonly readSnapshot: (chunk: SnapshotChunkQuery) => Promise<SnapshotChunk | undefined>
 }
 
 const waitingCountMax = 10_000
@@ -82,7 +82,7 @@ export class IncomingRequests {
       'fetch-snapshot': async (request) => {
         const requested = { api: 'fetch-snapshot', ...request } as const
         return this.#handle('fetch-snapshot', requested, async (response) =>
-          this.#withPiece(response),
+          this.#withChunk(response),
         )
       },
     }
@@ -167,13 +167,13 @@ export class IncomingRequests {
     return { error: 'NOT_LEADER_OR_FOLLOWER', leader: { epoch }, ...offsets, records: [] }
   }
 
-  async #withPiece({
+  async #withChunk({
     read,
     error = 'SNAPSHOT_NOT_FOUND',
     leader,
   }: ResponseTo<'fetch-snapshot'>): Promise<Apis['fetch-snapshot']['response']> {
-    const piece = read && (await this.#deps.readSnapshot(read))
-    return piece ? { leader, ...piece } : { error, leader, sizeBytes: 0, bytes: new Uint8Array(0) }
+    const chunk = read && (await this.#deps.readSnapshot(read))
+    return chunk ? { leader, ...chunk } : { error, leader, sizeBytes: 0, bytes: new Uint8Array(0) }
   }
 }
 

@@ -41,7 +41,7 @@ export async function loadMetadata(
     // Check after the wait, because a snapshot may have replaced the log in the meantime.
     const snapshot = source.takeSnapshot(before.offset)
     if (snapshot !== undefined) {
-      publisher.publishAnew(snapshot)
+      publisher.publishSnapshot(snapshot)
       continue
     }
     assertNoGap(slices, before.offset)

@@ -37,8 +37,8 @@ export class MetadataPublisher {
 
   /** Waits for an image beyond `after`. Resolves to undefined if `signal` aborts first. */
   async next(after: Offset, signal: AbortSignal): Promise<Publication | undefined> {
-    const came = await this.published.until(() => this.#image.offset > after, { signal })
-    return came ? { image: this.#image, delta: this.#deltaSince(after) } : undefined
+    const isPublished = await this.published.until(() => this.#image.offset > after, { signal })
+    return isPublished ? { image: this.#image, delta: this.#deltaSince(after) } : undefined
   }
 
   /** The total log bytes that this process has applied to its images. */
@@ -56,7 +56,7 @@ export class MetadataPublisher {
   }
 
   /** Publishes an image that does not derive from the current one, so every reader reloads. Called by the loader. */
-  publishAnew(image: MetadataImage): void {
+  publishSnapshot(image: MetadataImage): void {
     this.#steps.length = 0
     this.#image = image
     this.published.notify()

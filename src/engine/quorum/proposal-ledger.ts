@@ -16,7 +16,7 @@ export interface Proposed {
   readonly committed: Promise<boolean>
 }
 
-interface Open {
+interface PendingProposal {
   readonly epoch: Epoch
   readonly endOffset: Offset
   readonly bytes: number
@@ -26,8 +26,8 @@ interface Open {
 const bytesMax = 16 * 1024 * 1024
 
 /** The uncommitted proposals, in offset order. */
-export class ProposalLedger {
-  #open: Open[] = []
+export class PendingProposals {
+  #pending: PendingProposal[] = []
   #bytes = 0
 
   hasCapacity(): boolean {
@@ -41,26 +41,26 @@ export class ProposalLedger {
     readonly bytes: number
   }): Promise<boolean> {
     return new Promise((resolve) => {
-      this.#open.push({ ...batch, resolve })
+      this.#pending.push({ ...batch, resolve })
       this.#bytes += batch.bytes
     })
   }
 
   /** Resolves the proposals that are now committed or whose epoch has ended. */
   complete(highWatermark: Offset, leads: (epoch: Epoch) => boolean): void {
-    for (let first = this.#open[0]; first !== undefined; first = this.#open[0]) {
-      const isLed = leads(first.epoch)
-      if (isLed && first.endOffset > highWatermark) return
-      this.#open.shift()
+    for (let first = this.#pending[0]; first !== undefined; first = this.#pending[0]) {
+      const isLeader = leads(first.epoch)
+      if (isLeader && first.endOffset > highWatermark) return
+      this.#pending.shift()
       this.#bytes -= first.bytes
-      first.resolve(isLed)
+      first.resolve(isLeader)
     }
   }
 
   /** Resolves all proposals as unknown. */
   abandon(): void {
-    for (const { resolve } of this.#open) resolve(false)
-    this.#open = []
+    for (const { resolve } of this.#pending) resolve(false)
+    this.#pending = []
     this.#bytes = 0
   }
 }

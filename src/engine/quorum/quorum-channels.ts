@@ -17,7 +17,7 @@ import {
   type RaftResponse,
   type FetchSnapshotResult,
 } from '../../core/raft/event.ts'
-import { type Destination, type RaftSend } from '../../core/raft/ready.ts'
+import { type Destination, type OutboundRequest } from '../../core/raft/ready.ts'
 import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
@@ -26,7 +26,7 @@ import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { describeFetched } from './fetched-run.ts'
 
 /** A response, or the fact that none arrived. */
-export type Reception =
+export type RequestResult =
   | {
       readonly type: 'answer'
       readonly response: RaftResponse
@@ -35,7 +35,7 @@ export type Reception =
   | { readonly type: 'none'; readonly isRejected: boolean; readonly rejection?: ItemError }
 
 /** Why the peer's quorum or its listener rejected a request. */
-type Reason = ItemError | TransportFault
+type RejectionCause = ItemError | TransportFault
 
 interface QuorumAddress {
   readonly host: string
@@ -56,7 +56,7 @@ export interface QuorumChannelsOptions {
   readonly voterEndpoints: () => readonly QuorumAddress[]
   readonly requestTimeoutMs: number
   /** Handles one chunk of a leader's snapshot. */
-  readonly receivePiece: (
+  readonly receiveChunk: (
     request: FetchSnapshotRequest,
     response: FetchSnapshotResponse,
   ) => Promise<FetchSnapshotResult>
@@ -79,17 +79,17 @@ export interface QuorumRejection {
  * After this node restarts, the quorum may report it as the leader until it elects another. Only after this long must
  * the leader be a different node with the same ID.
  */
-const namesakeMsMax = 5000
+const duplicateIdGraceMs = 5000
 
 /** These errors are how nodes learn of a new leader or epoch, so they never cause a warning. */
-const ofElections: readonly string[] = [
+const electionErrors: readonly string[] = [
   'NOT_LEADER_OR_FOLLOWER',
   'FENCED_LEADER_EPOCH',
   'UNKNOWN_LEADER_EPOCH',
 ]
 
 /** Quorum responses carry only an error code, so the messages are added here. */
-const reasons: Readonly<Partial<Record<ErrorCode, string>>> = {
+const errorMessages: Readonly<Partial<Record<ErrorCode, string>>> = {
   INCONSISTENT_CLUSTER_ID:
     'That node belongs to another cluster: correct the address, or format all nodes with the same cluster ID.',
   INCONSISTENT_VOTER_SET:
@@ -100,37 +100,37 @@ const reasons: Readonly<Partial<Record<ErrorCode, string>>> = {
     'That node knows another leader for this epoch, or has the same node ID as this node.',
 }
 
-const nobody: Reception = { type: 'none', isRejected: false }
+const noResponse: RequestResult = { type: 'none', isRejected: false }
 
 export class QuorumChannels {
   readonly #options: QuorumChannelsOptions
   readonly #bootstrap: readonly QuorumAddress[]
   readonly #channels = new Map<string, Channel>()
   /** The addresses whose last request got no response, with the cause. */
-  readonly #silent = new Map<string, TransportFault>()
+  readonly #unreachable = new Map<string, TransportFault>()
   readonly #rejections = new Map<RaftRequest['api'], RejectionMonitor>()
   #nextBootstrap = 0
-  #namesakeSinceMs: number | undefined
+  #duplicateIdSinceMs: number | undefined
 
   constructor(options: QuorumChannelsOptions) {
     this.#options = options
     this.#bootstrap = options.bootstrapServers.flatMap(parseAddress)
   }
 
-  async request(send: RaftSend, signal: AbortSignal): Promise<Reception> {
+  async request(send: OutboundRequest, signal: AbortSignal): Promise<RequestResult> {
     const address = this.#addressOf(send.to)
-    if (address === undefined) return nobody
+    if (address === undefined) return noResponse
     try {
-      const reception = await this.#exchange(this.#channelTo(address), send.request, signal)
-      this.#silent.delete(nameOf(address))
-      this.#watch(send.request.api, address, rejectionIn(reception))
-      if (reception.type === 'answer') this.#lookForNamesake(reception.response.leader.leaderId)
-      return reception
+      const result = await this.#exchange(this.#channelTo(address), send.request, signal)
+      this.#unreachable.delete(nameOf(address))
+      this.#trackRejection(send.request.api, address, rejectionIn(result))
+      if (result.type === 'answer') this.#checkDuplicateId(result.response.leader.leaderId)
+      return result
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
-      if (!signal.aborted) this.#silent.set(nameOf(address), cause)
+      if (!signal.aborted) this.#unreachable.set(nameOf(address), cause)
       if (cause.code === 'rejected' || cause.code === 'untrusted')
-        this.#watch(send.request.api, address, cause)
+        this.#trackRejection(send.request.api, address, cause)
       if (cause.code === 'rejected')
         this.#options.onRejected({ code: 'WRONG_CLUSTER_ID', message: cause.message })
       return { type: 'none', isRejected: cause.code === 'refused' }
@@ -138,13 +138,13 @@ export class QuorumChannels {
   }
 
   /** The `host:port` addresses whose last request got no response. */
-  silent(): readonly string[] {
-    return [...this.#silent.keys()]
+  unreachable(): readonly string[] {
+    return [...this.#unreachable.keys()]
   }
 
   /** The error message, if one of those addresses failed because either side does not trust the other. */
-  distrust(): string | undefined {
-    return [...this.#silent.values()].find(({ code }) => code === 'untrusted')?.message
+  trustError(): string | undefined {
+    return [...this.#unreachable.values()].find(({ code }) => code === 'untrusted')?.message
   }
 
   async close(): Promise<void> {
@@ -153,7 +153,11 @@ export class QuorumChannels {
     await Promise.all(channels.map(async (channel) => channel.close()))
   }
 
-  async #exchange(channel: Channel, request: RaftRequest, signal: AbortSignal): Promise<Reception> {
+  async #exchange(
+    channel: Channel,
+    request: RaftRequest,
+    signal: AbortSignal,
+  ): Promise<RequestResult> {
     const timeoutMs = this.#options.requestTimeoutMs
     switch (request.api) {
       case 'vote': {
@@ -182,19 +186,19 @@ export class QuorumChannels {
         const { api, ...body } = request
         const outcome = await channel.request(api, body, { timeoutMs, signal })
         if (!outcome.ok) return rejectedResult(outcome)
-        return responseResult({ api, ...(await this.#options.receivePiece(body, outcome.value)) })
+        return responseResult({ api, ...(await this.#options.receiveChunk(body, outcome.value)) })
       }
       default:
         return unreachable(request)
     }
   }
 
-  #fetched(value: QuorumFetchResponse): Reception {
+  #fetched(value: QuorumFetchResponse): RequestResult {
     const { records, ...rest } = value
     const fetched = describeFetched(records)
     if (typeof fetched === 'string') {
       this.#options.telemetry.log('warn', 'quorum-fetch-damaged', { reason: fetched })
-      return nobody
+      return noResponse
     }
     return {
       type: 'answer',
@@ -207,26 +211,30 @@ export class QuorumChannels {
    * Detects a leader that has this node's ID but another directory. This node would otherwise wait indefinitely,
    * because it mistakes that leader for itself.
    */
-  #lookForNamesake(leaderId: NodeId | undefined): void {
+  #checkDuplicateId(leaderId: NodeId | undefined): void {
     const { clock, nodeId, isVoter, onRejected } = this.#options
     if (leaderId !== nodeId || isVoter()) {
-      this.#namesakeSinceMs = undefined
+      this.#duplicateIdSinceMs = undefined
       return
     }
-    this.#namesakeSinceMs ??= clock.nowMs()
-    if (clock.nowMs() - this.#namesakeSinceMs < namesakeMsMax) return
+    this.#duplicateIdSinceMs ??= clock.nowMs()
+    if (clock.nowMs() - this.#duplicateIdSinceMs < duplicateIdGraceMs) return
     const message = `Another node with node.id ${nodeId} leads the quorum: give this node a unique ID.`
     onRejected({ code: 'DUPLICATE_NODE_ID', message })
   }
 
   /** Records whether a request was rejected, so that persistent rejections are logged. */
-  #watch(api: RaftRequest['api'], address: QuorumAddress, rejection: Reason | undefined): void {
+  #trackRejection(
+    api: RaftRequest['api'],
+    address: QuorumAddress,
+    rejection: RejectionCause | undefined,
+  ): void {
     const watch = this.#rejections.get(api) ?? new RejectionMonitor(this.#options, api)
     this.#rejections.set(api, watch)
     // All fetches are tracked together, because a rejected follower soon tries another node.
     const subject = api === 'quorum-fetch' ? '' : nameOf(address)
     if (rejection === undefined) watch.passed(subject)
-    else if (!ofElections.includes(rejection.code))
+    else if (!electionErrors.includes(rejection.code))
       watch.recordRejection(
         {
           code: rejection.code,
@@ -272,24 +280,24 @@ function nameOf({ host, port }: QuorumAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-function rejectionIn(reception: Reception): Reason | undefined {
-  if (reception.type === 'none') return reception.rejection
-  const code = reception.response.error
+function rejectionIn(result: RequestResult): RejectionCause | undefined {
+  if (result.type === 'none') return result.rejection
+  const code = result.response.error
   if (code === undefined) return undefined
-  return { code, message: reasons[code] ?? 'That node returned only the error code.' }
+  return { code, message: errorMessages[code] ?? 'That node returned only the error code.' }
 }
 
 /**
  * Treats a rejection as no response. Throws on an authorization failure, so that a starting node reports it as its
  * reason for waiting.
  */
-function rejectedResult({ code, message }: Rejection): Reception {
+function rejectedResult({ code, message }: Rejection): RequestResult {
   if (code !== 'CLUSTER_AUTHORIZATION_FAILED')
     return { type: 'none', isRejected: false, rejection: { code, message } }
   throw new TransportFault('untrusted', `Add the principal of each node to super.users. ${message}`)
 }
 
-function responseResult(response: RaftResponse): Reception {
+function responseResult(response: RaftResponse): RequestResult {
   return { type: 'answer', response, pieces: [] }
 }
 

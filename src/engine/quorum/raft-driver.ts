@@ -24,7 +24,7 @@ import { type HandledBy } from '../../core/api/operations.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { type RaftEvent } from '../../core/raft/event.ts'
 import { Raft } from '../../core/raft/raft.ts'
-import { mergeReady, nothingReady, type Ready } from '../../core/raft/ready.ts'
+import { mergeReady, emptyReady, type Ready } from '../../core/raft/ready.ts'
 import { type VoterSet } from '../../core/raft/voter-set.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -35,18 +35,18 @@ import { type LogDirectory } from '../storage/log-directory.ts'
 import { type LogQuery, type LogRead } from '../storage/log-query.ts'
 import { CommittedLog, type CommittedReader } from './committed-log.ts'
 import { IncomingRequests } from './incoming-requests.ts'
-import { ProposalLedger, type Proposed } from './proposal-ledger.ts'
-import { QuorumChannels, type QuorumRejection, type Reception } from './quorum-channels.ts'
+import { PendingProposals, type Proposed } from './proposal-ledger.ts'
+import { QuorumChannels, type QuorumRejection, type RequestResult } from './quorum-channels.ts'
 import { ReadyPerformer } from './ready-performer.ts'
-import { checkStart, readStart, type FoundStart, type QuorumMember } from './read-start.ts'
+import { checkStart, readStart, type StartState, type QuorumMember } from './read-start.ts'
 import { type SnapshotFiles } from './snapshot-files.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
-import { Wakeup } from './wakeup.ts'
+import { DeadlineTimer } from './wakeup.ts'
 
 /** The APIs that a quorum node serves. */
 export type QuorumApi = HandledBy<'voter' | 'quorum-leader'>
 
-export interface OpenQuorum extends QuorumMember {
+export interface QuorumOptions extends QuorumMember {
   readonly ports: Ports
   readonly snapshots: SnapshotFiles
   /** The log's directory. If it fills up and later reopens, the quorum node restarts automatically. */
@@ -93,12 +93,12 @@ const fullNoticeMs = 200
 export class Quorum {
   /** Notified after each change of `leadership()` or `activeSince()`. */
   readonly leadershipChanged = new Notifier()
-  readonly #options: OpenQuorum
+  readonly #options: QuorumOptions
   readonly #lifecycle: Lifecycle
   readonly #channels: QuorumChannels
   readonly #mailbox: Mailbox<QueuedReady>
-  readonly #wakeup: Wakeup
-  readonly #proposals = new ProposalLedger()
+  readonly #wakeup: DeadlineTimer
+  readonly #proposals = new PendingProposals()
   /** The committed part of the log. */
   readonly committed: CommittedReader
   readonly #committed: CommittedLog
@@ -109,11 +109,11 @@ export class Quorum {
   #incarnation: Incarnation
   #savedEpoch: Epoch
   #formerLeader: QuorumLeader | undefined
-  #shown = ''
+  #lastLeadership = ''
   #rejection: QuorumRejection | undefined
   #failure: { readonly cause: unknown } | undefined
 
-  private constructor(options: OpenQuorum, start: FoundStart) {
+  private constructor(options: QuorumOptions, start: StartState) {
     const { clock, telemetry, transport } = options.ports
     this.#options = options
     this.#committed = new CommittedLog(options.log)
@@ -128,7 +128,7 @@ export class Quorum {
       clusterId: options.identity.clusterId,
       clientId: `quorum-${options.identity.nodeId}`,
       bootstrapServers: options.settings['controller.quorum.bootstrap.servers'],
-      receivePiece: async (request, response) => this.#receiver.receive(request, response),
+      receiveChunk: async (request, response) => this.#receiver.receive(request, response),
       requestTimeoutMs: options.settings['controller.quorum.request.timeout.ms'],
       clock,
       nodeId: options.identity.nodeId,
@@ -143,7 +143,7 @@ export class Quorum {
       countMax: readyCountMax,
       perform: async (queued) => this.#perform(queued),
     })
-    this.#wakeup = new Wakeup(clock, () => {
+    this.#wakeup = new DeadlineTimer(clock, () => {
       this.#step({ type: 'tick' })
     })
     this.#incoming = new IncomingRequests({
@@ -169,7 +169,7 @@ export class Quorum {
    * Joins the quorum. Rejects with `StorageFault('corrupt')` if a voter has lost its election state, or if a sole voter
    * has lost records that it acknowledged.
    */
-  static async open(options: OpenQuorum): Promise<Quorum> {
+  static async open(options: QuorumOptions): Promise<Quorum> {
     const start = await readStart(options)
     const quorum = new Quorum(options, start)
     checkStart(start.raft, quorum.#incarnation.raft, options.ports.telemetry)
@@ -194,8 +194,8 @@ export class Quorum {
     // While the disk is full, report the last known leader so that the broker can keep sending it requests.
     const leader = this.#formerLeader ?? raft.status().leader
     if (leader.epoch > this.#savedEpoch) return { epoch: this.#savedEpoch, isLeader: false }
-    const silent = raft.isLeaderSilent() && ({ isSilent: true } as const)
-    return { ...leader, isLeader: raft.leads(leader.epoch), ...silent }
+    const unresponsive = raft.isLeaderUnresponsive() && ({ isSilent: true } as const)
+    return { ...leader, isLeader: raft.leads(leader.epoch), ...unresponsive }
   }
 
   /**
@@ -212,24 +212,24 @@ export class Quorum {
   }
 
   /** The `host:port` addresses of quorum nodes whose last request got no response. */
-  silent(): readonly string[] {
-    return this.#channels.silent()
+  unreachable(): readonly string[] {
+    return this.#channels.unreachable()
   }
 
   /** The error message, if one of those nodes and this node do not trust each other. */
-  distrust(): string | undefined {
-    return this.#channels.distrust()
+  trustError(): string | undefined {
+    return this.#channels.trustError()
   }
 
   /**
    * This voter's address in the metadata log, if it differs from its actual listener. The other voters connect to the
    * recorded address.
    */
-  recordedElsewhere(): string | undefined {
-    const { controllerListener: own } = this.#options
+  mismatchedEndpoint(): string | undefined {
+    const { controllerListener: local } = this.#options
     const recorded = this.#incarnation.raft.recordedEndpoint()
-    if (own === undefined || recorded === undefined) return undefined
-    const isHere = recorded.host === own.host && recorded.port === own.port
+    if (local === undefined || recorded === undefined) return undefined
+    const isHere = recorded.host === local.host && recorded.port === local.port
     return isHere ? undefined : `${recorded.host}:${recorded.port}`
   }
 
@@ -328,10 +328,10 @@ export class Quorum {
     }
   }
 
-  #startIncarnation(number: number, start: FoundStart): Incarnation {
+  #startIncarnation(number: number, start: StartState): Incarnation {
     const { election, log, ports, snapshots } = this.#options
     const { clock } = ports
-    const isOver = (): boolean => this.#incarnation.number !== number
+    const isStale = (): boolean => this.#incarnation.number !== number
     const performer = new ReadyPerformer({
       clock,
       election,
@@ -339,26 +339,26 @@ export class Quorum {
       snapshots,
       lifecycle: this.#lifecycle,
       onSynced: (operation) => {
-        if (!isOver()) this.#step({ type: 'synced', number: operation })
+        if (!isStale()) this.#step({ type: 'synced', number: operation })
       },
       onFault: (cause) => {
-        if (!isOver()) this.#fail(cause)
+        if (!isStale()) this.#fail(cause)
       },
       onInstalled: async (snapshot) => {
         const image = await this.#receiver.takeImage(snapshot)
         ports.telemetry.log('info', 'snapshot-installed', { endOffset: image.offset })
-        this.#committed.goOnFrom(image)
+        this.#committed.resumeFrom(image)
       },
       onResponse: this.#incoming.respond.bind(this.#incoming),
       onChangeResponse: this.#incoming.respondToChange.bind(this.#incoming),
       onSend: (send) => {
         this.#lifecycle.spawn('quorum-request', async (signal) => {
-          const reception = await this.#channels.request(send, signal)
-          if (!isOver()) this.#receive(send.requestId, reception)
+          const result = await this.#channels.request(send, signal)
+          if (!isStale()) this.#receive(send.requestId, result)
         })
       },
     })
-    this.#committed.goOnFrom(start.image)
+    this.#committed.resumeFrom(start.image)
     return { number, raft: new Raft(start.raft, clock.nowMs()), performer }
   }
 
@@ -369,9 +369,9 @@ export class Quorum {
     const ready = this.#stepCore(event)
     for (const operation of ready.log) {
       const hasBytes = operation.type === 'append-proposal' || operation.type === 'append-fetched'
-      if (hasBytes) incarnation.performer.keep(operation.number, pieces)
+      if (hasBytes) incarnation.performer.stashBytes(operation.number, pieces)
     }
-    if (ready !== nothingReady) {
+    if (ready !== emptyReady) {
       const isQueued = this.#mailbox.post({ incarnation, ready })
       assert(isQueued || this.#failure !== undefined, 'the quorum mailbox is full')
     }
@@ -390,11 +390,11 @@ export class Quorum {
     }
   }
 
-  #receive(requestId: number, reception: Reception): void {
-    if (reception.type === 'none') {
-      this.#step({ type: 'no-answer', requestId, isRejected: reception.isRejected })
+  #receive(requestId: number, result: RequestResult): void {
+    if (result.type === 'none') {
+      this.#step({ type: 'no-answer', requestId, isRejected: result.isRejected })
     } else {
-      this.#step({ type: 'response', requestId, response: reception.response }, reception.pieces)
+      this.#step({ type: 'response', requestId, response: result.response }, result.pieces)
     }
   }
 
@@ -403,7 +403,7 @@ export class Quorum {
     const ready = queued
       .filter((one) => one.incarnation === incarnation)
       .map((one) => one.ready)
-      .reduce(mergeReady, nothingReady)
+      .reduce(mergeReady, emptyReady)
     try {
       await incarnation.performer.perform(ready)
     } catch (cause) {
@@ -428,9 +428,9 @@ export class Quorum {
     this.#proposals.complete(highWatermark, (epoch) => raft.leads(epoch))
     const { epoch, leaderId, isLeader, leaderEndpoint } = this.leadership()
     const where = `${leaderEndpoint?.host ?? ''}:${leaderEndpoint?.port ?? ''}`
-    const shown = `${epoch} ${leaderId ?? ''} ${isLeader} ${active?.epoch ?? ''} ${where}`
-    if (shown === this.#shown) return
-    this.#shown = shown
+    const leadershipKey = `${epoch} ${leaderId ?? ''} ${isLeader} ${active?.epoch ?? ''} ${where}`
+    if (leadershipKey === this.#lastLeadership) return
+    this.#lastLeadership = leadershipKey
     const { identity, ports } = this.#options
     const fields = {
       nodeId: identity.nodeId,
@@ -478,7 +478,7 @@ export class Quorum {
   async #restart(): Promise<void> {
     const { identity, onFailure } = this.#options
     const { nodeId } = identity
-    let start: FoundStart
+    let start: StartState
     try {
       start = await readStart(this.#options)
     } catch (cause) {

@@ -36,7 +36,7 @@ export interface QuorumMember {
   readonly controllerListener: Endpoint | undefined
 }
 
-export interface FoundStart {
+export interface StartState {
   readonly raft: RaftStart
   /** The image in the newest snapshot, if there is one. */
   readonly image: MetadataImage | undefined
@@ -46,7 +46,7 @@ const retryMs = 50
 const fetchBytesMax = 1024 * 1024
 
 /** Reads the log and the election state. Called at process start, and again for each later incarnation. */
-export async function readStart(options: QuorumMember): Promise<FoundStart> {
+export async function readStart(options: QuorumMember): Promise<StartState> {
   const { identity, election, settings, controllerListener, ports } = options
   const { clusterId, nodeId, directoryId } = identity
   const saved = election.load()
@@ -73,12 +73,12 @@ async function readLog(
   options: QuorumMember,
 ): Promise<{ readonly log: RaftLog; readonly image: MetadataImage | undefined }> {
   const { log, election, ports } = options
-  const { sound, newest } = await readNewest(options)
+  const { sound: intact, newest } = await readNewest(options)
   const plan = planStart({
     startOffset: log.startOffset(),
     endOffset: log.endOffset(),
     epochs: log.epochs(),
-    snapshots: sound,
+    snapshots: intact,
   })
   const marked = log.markedEnd()
   if (plan.type === 'lost') {
@@ -92,8 +92,8 @@ async function readLog(
       throw new StorageFault('corrupt', message)
     }
     const mark = marked ?? { epoch: election.load()?.epoch ?? epoch(0), endOffset: log.endOffset() }
-    const nothing = { endOffset: offset(0), epochs: [], voterSets: [], mark }
-    return { log: nothing, image: undefined }
+    const emptyLog = { endOffset: offset(0), epochs: [], voterSets: [], mark }
+    return { log: emptyLog, image: undefined }
   }
   const mark = marked && { mark: marked }
   const voters = newest ? [voterSetAt(newest.id, newest.contents.voters)] : []
@@ -119,9 +119,12 @@ async function readLog(
 }
 
 /** Whether this node is the only bootstrap server, so that it has no other node to fetch lost state from. */
-function isOnlyAddress({ settings, controllerListener: own }: QuorumMember): boolean {
+function isOnlyAddress({ settings, controllerListener: ownEndpoint }: QuorumMember): boolean {
   const servers = settings['controller.quorum.bootstrap.servers']
-  return own !== undefined && servers.every((one) => one === `${own.host}:${own.port}`)
+  return (
+    ownEndpoint !== undefined &&
+    servers.every((one) => one === `${ownEndpoint.host}:${ownEndpoint.port}`)
+  )
 }
 
 /** Returns the newest intact snapshot, and the IDs of all that are not known to be corrupt. */
@@ -148,25 +151,25 @@ async function readNewest({ snapshots, ports }: QuorumMember): Promise<{
  */
 export function checkStart(
   { saved, log, local, localEndpoint }: RaftStart,
-  raft: Pick<Raft, 'status' | 'isShortOfMark'>,
+  raft: Pick<Raft, 'status' | 'isBelowCommitMark'>,
   telemetry: Telemetry,
 ): void {
   const { nodeId } = local
   const { isVoter, voterCount } = raft.status()
-  const isAlone = isVoter && voterCount === 1
+  const isOnlyVoter = isVoter && voterCount === 1
   const isController = isVoter || localEndpoint !== undefined
   // An epoch is saved before any record of that epoch can arrive, so the file must have been lost. The node may have
   // voted, and could now vote again.
-  const hasForgotten = saved === undefined && ((log.epochs.at(-1) ?? log.start)?.epoch ?? 0) > 0
-  if (isController && !isAlone && hasForgotten) {
+  const hasLostVote = saved === undefined && ((log.epochs.at(-1) ?? log.start)?.epoch ?? 0) > 0
+  if (isController && !isOnlyVoter && hasLostVote) {
     const message =
       'the file election, which records the vote of this controller, is missing: it could vote twice in one epoch. ' +
       'Restore the file, or replace this controller as after a disk failure: sluice quorum remove-voter --help'
     throw new StorageFault('corrupt', message)
   }
-  if (isVoter && raft.isShortOfMark()) {
+  if (isVoter && raft.isBelowCommitMark()) {
     const what = 'the metadata log is shorter than what this node acknowledged'
-    if (isAlone) {
+    if (isOnlyVoter) {
       throw new StorageFault('corrupt', `Node ${nodeId}: ${what}, and there is no other replica.`)
     }
     telemetry.log('warn', 'quorum-short-of-mark', { nodeId })

@@ -10,7 +10,7 @@ import {
   type VoterChangeResponse,
   type LogOperation,
   type OutboundResponse,
-  type RaftSend,
+  type OutboundRequest,
   type Ready,
 } from '../../core/raft/ready.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
@@ -35,7 +35,7 @@ export interface PerformerDeps {
   readonly onFault: (cause: unknown) => void
   readonly onResponse: (response: OutboundResponse) => void
   readonly onChangeResponse: (response: VoterChangeResponse) => void
-  readonly onSend: (send: RaftSend) => void
+  readonly onSend: (send: OutboundRequest) => void
 }
 
 /** The caller must wait for each `perform` call before it makes the next. */
@@ -50,7 +50,7 @@ export class ReadyPerformer {
   }
 
   /** Holds the bytes of an append until its operation is performed. */
-  keep(number: number, pieces: readonly Uint8Array[]): void {
+  stashBytes(number: number, pieces: readonly Uint8Array[]): void {
     this.#pieces.set(number, pieces)
   }
 
@@ -64,20 +64,20 @@ export class ReadyPerformer {
   async perform(ready: Ready): Promise<void> {
     if (!this.#hasFailed) {
       if (ready.save !== undefined) await this.#deps.election.save(ready.save)
-      for (const operation of ready.log) await this.#change(operation)
+      for (const operation of ready.log) await this.#applyOperation(operation)
     }
     for (const response of ready.responses) this.#deps.onResponse(response)
     for (const response of ready.changeResponses) this.#deps.onChangeResponse(response)
     for (const send of ready.sends) this.#deps.onSend(send)
   }
 
-  async #change(operation: LogOperation): Promise<void> {
+  async #applyOperation(operation: LogOperation): Promise<void> {
     if (this.#hasFailed) return
     const { log, snapshots, onSynced } = this.#deps
     if (operation.type === 'truncate') {
       await this.#appended
       await log.truncateTo(operation.endOffset)
-      this.#mustEndAt(operation.endOffset)
+      this.#assertEndsAt(operation.endOffset)
       onSynced(operation.number)
       return
     }
@@ -101,14 +101,14 @@ export class ReadyPerformer {
     const pieces = this.#bytesOf(operation)
     // This node lost its snapshots and the leader still has the whole log, so the local log restarts at offset 0.
     if (operation.baseOffset === 0 && log.startOffset() > 0) await log.restartAt(offset(0))
-    this.#mustEndAt(operation.baseOffset)
+    this.#assertEndsAt(operation.baseOffset)
     const written = Promise.all(pieces.map(async (piece) => log.append(piece)))
     this.#inOrder(operation.number, async () => {
       await written
     })
   }
 
-  #mustEndAt(offset: Offset): void {
+  #assertEndsAt(offset: Offset): void {
     const end = this.#deps.log.endOffset()
     assert(end === offset, `the metadata log ends at ${end}, but the quorum expects ${offset}`)
   }
@@ -127,8 +127,8 @@ export class ReadyPerformer {
       }
       if (!this.#hasFailed) onSynced(number)
     })()
-    const ours = this.#appended
-    lifecycle.spawn('quorum-append', async () => ours)
+    const task = this.#appended
+    lifecycle.spawn('quorum-append', async () => task)
   }
 
   #bytesOf(

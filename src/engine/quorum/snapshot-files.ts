@@ -8,7 +8,7 @@
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
 import { type SnapshotId } from '../../core/api/quorum.ts'
-import { type SnapshotPiece } from '../../core/raft/ready.ts'
+import { type SnapshotChunkQuery } from '../../core/raft/ready.ts'
 import {
   SnapshotReader,
   type SnapshotContents,
@@ -27,8 +27,8 @@ import { Notifier } from '../runtime/bell.ts'
 import { Turns } from '../runtime/turns.ts'
 
 /** The size of one read, and of one FetchSnapshot response. */
-const pieceBytesMax = 256 * 1024
-const unfinished = '.part'
+const chunkBytesMax = 256 * 1024
+const partialSuffix = '.part'
 const namePattern = /^(\d{20})-(\d{10})\.snapshot$/
 
 export interface SnapshotFilesDeps {
@@ -48,7 +48,7 @@ export function snapshotIdOf(name: string): SnapshotId | undefined {
 }
 
 /** A chunk of a snapshot, made of complete batches. */
-export interface SnapshotBytes {
+export interface SnapshotChunk {
   readonly sizeBytes: number
   readonly bytes: Uint8Array
 }
@@ -67,11 +67,11 @@ export class SnapshotWriter {
   }
 
   static async create(files: FileStore, path: string): Promise<SnapshotWriter> {
-    await files.remove(`${path}${unfinished}`)
+    await files.remove(`${path}${partialSuffix}`)
     return new SnapshotWriter(
       files,
       path,
-      await files.open(`${path}${unfinished}`, { mode: 'create' }),
+      await files.open(`${path}${partialSuffix}`, { mode: 'create' }),
     )
   }
 
@@ -89,14 +89,14 @@ export class SnapshotWriter {
   async finish(): Promise<void> {
     await this.#file.sync()
     await this.#file.close()
-    await this.#files.rename(`${this.#path}${unfinished}`, this.#path)
+    await this.#files.rename(`${this.#path}${partialSuffix}`, this.#path)
     await this.#files.syncDirectory(directoryOf(this.#path))
   }
 
   /** Deletes the partial file. Safe to call after a failed write. */
   async abandon(): Promise<void> {
     await this.#file.close()
-    await this.#files.remove(`${this.#path}${unfinished}`)
+    await this.#files.remove(`${this.#path}${partialSuffix}`)
   }
 }
 
@@ -120,7 +120,7 @@ export class SnapshotFiles {
     const path = `${metadataDirectory}/${snapshotDirectoryName}`
     await files.makeDirectory(path)
     for (const name of await files.list(path)) {
-      if (name.endsWith(unfinished)) await files.remove(`${path}/${name}`)
+      if (name.endsWith(partialSuffix)) await files.remove(`${path}/${name}`)
     }
     return new SnapshotFiles(deps, path)
   }
@@ -144,7 +144,7 @@ export class SnapshotFiles {
     const reader = new SnapshotReader(id)
     const turns = new Turns(this.#deps.clock)
     for (let position = 0; ;) {
-      const { bytes, sizeBytes } = await this.piece(id, { position, bytesMax: pieceBytesMax })
+      const { bytes, sizeBytes } = await this.readChunk(id, { position, bytesMax: chunkBytesMax })
       try {
         await turns.walk(reader.add(bytes))
         position += bytes.length
@@ -156,29 +156,29 @@ export class SnapshotFiles {
   }
 
   /** Reads complete batches from byte `position` on. Rejects like `read`, or with `not-found`. */
-  async piece(
+  async readChunk(
     id: SnapshotId,
     { position, bytesMax }: { readonly position: number; readonly bytesMax: number },
-  ): Promise<SnapshotBytes> {
+  ): Promise<SnapshotChunk> {
     const file = await this.#files.open(this.pathOf(id), { mode: 'read' })
     try {
       const sizeBytes = await file.size()
-      let bytes = await file.read(position, Math.min(bytesMax, pieceBytesMax))
+      let bytes = await file.read(position, Math.min(bytesMax, chunkBytesMax))
       // A batch with one large record may exceed the chunk size.
       const first = bytes.length < batchHeaderBytes ? 0 : batchBytes(bytes, 0)
       if (first > bytes.length && position + first <= sizeBytes) {
         bytes = await file.read(position, first)
       }
-      return { sizeBytes, bytes: this.#wholeBatches(id, bytes) }
+      return { sizeBytes, bytes: this.#completeBatches(id, bytes) }
     } finally {
       await file.close()
     }
   }
 
   /** Like `readChunk`, for a follower's request. Resolves to undefined if the snapshot cannot be read. */
-  async serve(read: SnapshotPiece): Promise<SnapshotBytes | undefined> {
+  async serve(read: SnapshotChunkQuery): Promise<SnapshotChunk | undefined> {
     try {
-      return await this.piece(read.snapshot, read)
+      return await this.readChunk(read.snapshot, read)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
       this.#deps.telemetry.log('error', 'snapshot-damaged', { cause })
@@ -203,13 +203,13 @@ export class SnapshotFiles {
     return `${this.#directory}/${name}.snapshot`
   }
 
-  #wholeBatches(id: SnapshotId, bytes: Uint8Array): Uint8Array {
+  #completeBatches(id: SnapshotId, bytes: Uint8Array): Uint8Array {
     let end = 0
     for (;;) {
       const length = wholeBatchBytes(bytes, end)
       if (length === undefined) break
-      const wrong = verifyBatch(bytes, end)
-      if (wrong !== undefined) throw this.#reportCorruption(id, new MalformedBytesError(wrong))
+      const problem = verifyBatch(bytes, end)
+      if (problem !== undefined) throw this.#reportCorruption(id, new MalformedBytesError(problem))
       end += length
     }
     if (end === 0)

@@ -5,7 +5,7 @@
  */
 import { Ages } from '../../base/ages.ts'
 import { encodeSnapshot } from '../../core/metadata/snapshot/snapshot-bytes.ts'
-import { knowsSnapshots } from '../../core/metadata/features.ts'
+import { supportsSnapshots } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import {
   isTrimDue,
@@ -78,12 +78,12 @@ export class SnapshotGenerator {
         await this.#wait(since, signal)
         continue
       }
-      const begun = {
+      const started = {
         bytes: metadata.logBytes(),
         atMs: clock.nowMs(),
         damagedCount: files.corruptCount(),
       }
-      if (await this.#take(metadata.current())) last = begun
+      if (await this.#take(metadata.current())) last = started
       else await sleep(clock, retryMs, signal)
     }
   }
@@ -105,7 +105,7 @@ export class SnapshotGenerator {
       this.#latest = { bytes, atMs: clock.nowMs() }
       const ms = Math.round(clock.nowMs() - fromMs)
       telemetry.log('info', 'snapshot-taken', { ...id, bytes, ms })
-      quorum.snapshotTaken(id, knowsSnapshots(image) && (await this.#isTrimDue(bytes)))
+      quorum.snapshotTaken(id, supportsSnapshots(image) && (await this.#isTrimDue(bytes)))
       return true
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause

@@ -20,7 +20,7 @@ import { Gate } from '../runtime/gate.ts'
 import { Turns } from '../runtime/turns.ts'
 import { type SnapshotFiles, type SnapshotWriter } from './snapshot-files.ts'
 
-interface Gathering {
+interface Download {
   readonly id: SnapshotId
   readonly writer: SnapshotWriter
   readonly reader: SnapshotReader
@@ -35,8 +35,8 @@ export interface ReceiverDeps {
 export class SnapshotReceiver {
   readonly #deps: ReceiverDeps
   /** Serializes chunks, because the state machine may time out on one response and request a chunk again. */
-  readonly #turns = new Gate({ widthMax: 1, queueCountMax: 100 })
-  #gathering: Gathering | undefined
+  readonly #mutex = new Gate({ widthMax: 1, queueCountMax: 100 })
+  #download: Download | undefined
   #last: { readonly id: SnapshotId; readonly image: MetadataImage } | undefined
 
   constructor(deps: ReceiverDeps) {
@@ -48,7 +48,7 @@ export class SnapshotReceiver {
     request: FetchSnapshotRequest,
     response: FetchSnapshotResponse,
   ): Promise<FetchSnapshotResult> {
-    return this.#turns.run(async () => this.#receive(request, response))
+    return this.#mutex.run(async () => this.#receive(request, response))
   }
 
   async #receive(
@@ -57,15 +57,15 @@ export class SnapshotReceiver {
   ): Promise<FetchSnapshotResult> {
     if (error !== undefined) return { error, leader, position }
     try {
-      const gathering = await this.#at(snapshot, position)
-      if (gathering === undefined) return { leader, position: 0 }
-      const { writer, reader } = gathering
+      const download = await this.#downloadAt(snapshot, position)
+      if (download === undefined) return { leader, position: 0 }
+      const { writer, reader } = download
       await new Turns(this.#deps.clock).walk(reader.add(bytes))
       await writer.append(bytes)
       if (writer.length() < sizeBytes) return { leader, position: writer.length() }
       const { image, voters } = reader.finish()
       await writer.finish()
-      this.#gathering = undefined
+      this.#download = undefined
       this.#last = { id: snapshot, image }
       return { leader, position: sizeBytes, loaded: { snapshot, voters } }
     } catch (cause) {
@@ -91,21 +91,21 @@ export class SnapshotReceiver {
 
   /** Discards any partial download. */
   async close(): Promise<void> {
-    const gathering = this.#gathering
-    this.#gathering = undefined
-    await gathering?.writer.abandon()
+    const download = this.#download
+    this.#download = undefined
+    await download?.writer.abandon()
   }
 
   /** Returns undefined if the bytes before `position` have not been downloaded. */
-  async #at(id: SnapshotId, position: number): Promise<Gathering | undefined> {
-    const open = this.#gathering
+  async #downloadAt(id: SnapshotId, position: number): Promise<Download | undefined> {
+    const open = this.#download
     const isNext =
       open !== undefined && isSameSnapshot(open.id, id) && open.writer.length() === position
     if (isNext) return open
     await this.close()
     if (position > 0) return undefined
     const writer = await this.#deps.files.write(id)
-    this.#gathering = { id, writer, reader: new SnapshotReader(id) }
-    return this.#gathering
+    this.#download = { id, writer, reader: new SnapshotReader(id) }
+    return this.#download
   }
 }

@@ -9,7 +9,7 @@ import { type Clock, type Timer } from '../ports/clock.ts'
 const pauseMsMin = 1
 
 /** Calls `wake` at the earliest deadline that has been set. */
-export class Wakeup {
+export class DeadlineTimer {
   readonly #clock: Clock
   readonly #wake: () => void
   #armed: { readonly atMs: number; readonly timer: Timer } | undefined

@@ -23,7 +23,7 @@ import { scheduleCodec, type DeliveryBatch, type Stamp } from '../../core/schedu
 import { Round, deliveryEntryCountMax, type Kept } from '../../core/schedule/round.ts'
 import { stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { type LedLog } from '../term/led-log.ts'
+import { type LeaderLog } from '../term/led-log.ts'
 import { deliver, type DeliveryResult } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
@@ -281,12 +281,12 @@ export class Dispatcher {
   }
 
   /** Fetches the leader's log handle on each use, because producers append between rounds. */
-  #log(): LedLog | undefined {
+  #log(): LeaderLog | undefined {
     const log = this.#options.log.leadership()
     return log?.epoch === this.epoch && !this.isEnded() ? log : undefined
   }
 
-  #refusal(log: LedLog | undefined): Rejection | undefined {
+  #refusal(log: LeaderLog | undefined): Rejection | undefined {
     return log === undefined ? this.#notLed() : log.rejection()
   }
 

@@ -52,7 +52,7 @@ export class ScheduleReplica {
     this.#clock = new ScheduleClock(this.#moment())
     this.#firstEnd = log.endOffset()
     this.#freshFrom = log.endOffset()
-    log.keepFor(() => this.#index?.syncedEnd() ?? offset(0))
+    log.retainTombstonesFrom(() => this.#index?.syncedEnd() ?? offset(0))
     log.watch(() => {
       this.#wake()
     })
@@ -117,7 +117,7 @@ export class ScheduleReplica {
     this.now()
     if (!log.isInSync()) this.#freshFrom = log.endOffset()
     const { end, epoch } = index.position()
-    const isOfLog = end <= this.#firstEnd && (log.goesOnFrom(end, epoch) || end === 0)
+    const isOfLog = end <= this.#firstEnd && (log.canResumeFrom(end, epoch) || end === 0)
     this.#firstEnd = offset(Number.MAX_SAFE_INTEGER)
     if (!isOfLog || index.path !== this.#path()) {
       await this.#close({ condemns: true })
@@ -165,7 +165,7 @@ export class ScheduleReplica {
 
   async #open(): Promise<ScheduleIndex> {
     await this.#deleteCondemned()
-    await this.log.isKept()
+    await this.log.tombstonesRetained()
     this.#index = await ScheduleIndex.open({
       ports: this.#deps.ports,
       path: this.#path(),

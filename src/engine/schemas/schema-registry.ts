@@ -24,9 +24,9 @@ import { Registry } from '../../core/schema/registry/registry.ts'
 import { decided } from '../../core/term/machine.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Notifier } from '../runtime/bell.ts'
-import { type Coordinator } from '../term/coordinator.ts'
+import { type CoordinatorRuntime } from '../term/coordinator.ts'
 import { type LeaderCalls } from '../term/leader-calls.ts'
-import { type MachinePlan } from '../term/seat.ts'
+import { type StateMachineSpec } from '../term/seat.ts'
 import { RegistryShardService, type RegistryShard } from './registry-desk.ts'
 import { SchemaValidation } from './schema-validation.ts'
 import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
@@ -41,8 +41,8 @@ export interface SchemaRegistryDeps {
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
   /** Starts the state machine on this broker's replica. */
   readonly coordinate: (
-    plan: MachinePlan<Registry, RegistryRecord>,
-  ) => Coordinator<Registry, RegistryRecord>
+    plan: StateMachineSpec<Registry, RegistryRecord>,
+  ) => CoordinatorRuntime<Registry, RegistryRecord>
   readonly leaderCalls: LeaderCalls
 }
 
@@ -61,7 +61,7 @@ export class SchemaRegistry {
   readonly validation: SchemaValidation
   readonly #deps: SchemaRegistryDeps
   readonly #services = new WeakMap<RegistryShard, RegistryShardService>()
-  #coordinator: Coordinator<Registry, RegistryRecord> | undefined
+  #coordinator: CoordinatorRuntime<Registry, RegistryRecord> | undefined
 
   constructor(deps: SchemaRegistryDeps) {
     this.#deps = deps
@@ -82,7 +82,7 @@ export class SchemaRegistry {
     const [shard] = coordinator.seats()
     const found = await shard?.execute((registry) => decided([], findingsOf(registry)), {
       deadlineAtMs: Infinity,
-      mayBeOld: true,
+      allowsStale: true,
     })
     for (const reason of found?.ok === true ? found.value : [])
       ports.telemetry.log('warn', 'schemas-are-damaged', { reason })
@@ -193,8 +193,12 @@ export class SchemaRegistry {
     return { ok: true, value: service }
   }
 
-  #machines(): Coordinator<Registry, RegistryRecord> {
-    const plan = { topic: schemasTopic, codec: registryCodec, newMachine: () => new Registry() }
+  #machines(): CoordinatorRuntime<Registry, RegistryRecord> {
+    const plan = {
+      topic: schemasTopic,
+      codec: registryCodec,
+      createStateMachine: () => new Registry(),
+    }
     this.#coordinator ??= this.#deps.coordinate(plan)
     return this.#coordinator
   }

@@ -5,36 +5,36 @@
  */
 import { type PartitionIndex } from '../../base/id.ts'
 import { type Outcome, type Rejection } from '../../core/api/error-code.ts'
-import { type Machine } from '../../core/term/machine.ts'
+import { type StateMachine } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
-import { MachineReplica, notCoordinator } from './machine-replica.ts'
+import { StateMachineReplica, notCoordinator } from './machine-replica.ts'
 import { type ReplicaLog } from './replica-log.ts'
-import { type MachinePlan, type CoordinatorShard } from './seat.ts'
+import { type StateMachineSpec, type CoordinatorShard } from './seat.ts'
 
-export interface CoordinatorOptions<M extends Machine<R>, R> {
-  readonly plan: MachinePlan<M, R>
+export interface CoordinatorRuntimeOptions<M extends StateMachine<R>, R> {
+  readonly plan: StateMachineSpec<M, R>
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly background: Lifecycle
 }
 
-export class Coordinator<M extends Machine<R>, R> {
+export class CoordinatorRuntime<M extends StateMachine<R>, R> {
   /** Notified when a shard is loaded or unloaded. */
   readonly changed = new Notifier()
-  readonly #options: CoordinatorOptions<M, R>
-  readonly #replicas = new Map<PartitionIndex, MachineReplica<M, R>>()
+  readonly #options: CoordinatorRuntimeOptions<M, R>
+  readonly #replicas = new Map<PartitionIndex, StateMachineReplica<M, R>>()
 
-  constructor(options: CoordinatorOptions<M, R>) {
+  constructor(options: CoordinatorRuntimeOptions<M, R>) {
     this.#options = options
   }
 
   /** Starts a state machine that replays the log of a new local replica. */
   host(log: ReplicaLog): void {
     const { plan, clock, telemetry, background } = this.#options
-    const replica = new MachineReplica({
+    const replica = new StateMachineReplica({
       plan,
       log,
       clock,

@@ -6,7 +6,7 @@ import {
 } from '../../core/api/transactions.ts'
 
 /** Sends AddPartitionsToTransaction to the coordinator of the transactional ID. */
-export type Enlist = (
+export type AddPartitionsToTransaction = (
   request: AddPartitionsToTransactionRequest,
   deadlineAtMs: number,
 ) => Promise<Outcome<AddPartitionsToTransactionResponse>>

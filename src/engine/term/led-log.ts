@@ -19,17 +19,17 @@ export interface Proposed {
   readonly committed: Promise<boolean>
 }
 
-export interface LedLog {
+export interface LeaderLog {
   readonly epoch: Epoch
   /** False once this node knows that it no longer leads the epoch. It never becomes true again. */
-  readonly isLed: () => boolean
+  readonly isLeader: () => boolean
   /** False while this node may have been fenced without knowing it. Its state must not be used for responses then. */
-  readonly isCertain: () => boolean
+  readonly hasValidSession: () => boolean
   /**
    * Confirms with the followers that this node still leads. Resolves to undefined if no other leader had committed
    * anything at the time of the call, or otherwise to a rejection. The metadata log does not implement this.
    */
-  readonly confirm?: (deadlineAtMs: number) => Promise<Rejection | undefined>
+  readonly confirmLeadership?: (deadlineAtMs: number) => Promise<Rejection | undefined>
   /**
    * The log end offset. Only the metadata log implements this, because the quorum also appends voter changes, which the
    * term must skip. If absent, the term is the only writer.

@@ -12,21 +12,21 @@ import { offset, type Epoch, type Offset, type PartitionIndex } from '../../base
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { forEachBatch, isControl, leaderEpoch, nextOffset } from '../../core/record/batch-header.ts'
 import { RecordCursor, type RecordView } from '../../core/record/batch-reader.ts'
-import { type KeyedRecord, type Machine } from '../../core/term/machine.ts'
+import { type KeyedRecord, type StateMachine } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { type LedLog } from './led-log.ts'
+import { type LeaderLog } from './led-log.ts'
 import { type ReplicaLog } from './replica-log.ts'
 import { Notifier } from '../runtime/bell.ts'
-import { type MachinePlan, type CoordinatorShard } from './seat.ts'
-import { Term } from './term.ts'
+import { type StateMachineSpec, type CoordinatorShard } from './seat.ts'
+import { LeaderTerm } from './term.ts'
 
 /** While an append is being replicated, the next decisions are batched for at most this long. */
-const gatherMs = 5
-const readAgainMs = 200
+const lingerMs = 5
+const readRetryMs = 200
 
-export interface MachineReplicaOptions<M extends Machine<R>, R> {
-  readonly plan: MachinePlan<M, R>
+export interface StateMachineReplicaOptions<M extends StateMachine<R>, R> {
+  readonly plan: StateMachineSpec<M, R>
   readonly log: ReplicaLog
   readonly clock: Clock
   readonly telemetry: Telemetry
@@ -34,35 +34,35 @@ export interface MachineReplicaOptions<M extends Machine<R>, R> {
   readonly changed: () => void
 }
 
-interface ActiveShard<M extends Machine<R>, R> {
-  readonly term: Term<R>
+interface ActiveShard<M extends StateMachine<R>, R> {
+  readonly term: LeaderTerm<R>
   readonly shard: CoordinatorShard<M, R>
 }
 
-export class MachineReplica<M extends Machine<R>, R> {
-  readonly #options: MachineReplicaOptions<M, R>
+export class StateMachineReplica<M extends StateMachine<R>, R> {
+  readonly #options: StateMachineReplicaOptions<M, R>
   readonly #cursor = new RecordCursor()
   #machine: M
   /** The offset after the last replayed record, and that record's leader epoch. */
   #end: Offset
   #epoch: Epoch | undefined
-  #taken: ActiveShard<M, R> | undefined
-  readonly #moved = new Notifier()
+  #active: ActiveShard<M, R> | undefined
+  readonly #logChanged = new Notifier()
   /** Whether the log has changed since the replay loop last checked it. */
-  #hasMoved = false
+  #hasLogChanged = false
 
-  constructor(options: MachineReplicaOptions<M, R>) {
+  constructor(options: StateMachineReplicaOptions<M, R>) {
     this.#options = options
-    this.#machine = options.plan.newMachine(options.log.partition)
+    this.#machine = options.plan.createStateMachine(options.log.partition)
     this.#end = options.log.startOffset()
   }
 
   /** Returns the shard if it is loaded, or the reason why it is not. */
   shard(): Outcome<CoordinatorShard<M, R>> {
     const { log, plan } = this.#options
-    if (this.#taken?.term.isOn() === true) return { ok: true, value: this.#taken.shard }
+    if (this.#active?.term.isActive() === true) return { ok: true, value: this.#active.shard }
     // A term can end without any change to the log, so wake the replay loop.
-    if (this.#taken !== undefined) this.#look()
+    if (this.#active !== undefined) this.#wake()
     if (log.leadership() === undefined) return notCoordinator(plan.topic, log.partition)
     const message = `${plan.topic}-${log.partition} is being loaded: try again shortly.`
     return reject('COORDINATOR_LOAD_IN_PROGRESS', message)
@@ -71,23 +71,23 @@ export class MachineReplica<M extends Machine<R>, R> {
   /** Replays the log until `signal` aborts or the replica is removed from this broker. */
   async run(signal: AbortSignal): Promise<void> {
     const { log, clock } = this.#options
-    log.keepFor(() => this.#end)
+    log.retainTombstonesFrom(() => this.#end)
     log.watch(() => {
-      this.#look()
+      this.#wake()
     })
     while (!signal.aborted && !log.isDropped()) {
-      this.#hasMoved = false
-      if (this.#taken?.term.isOn() === false) this.#leave()
-      const isThere = this.#taken !== undefined || (await this.#catchUp(signal))
-      const timeout = isThere ? {} : { timeout: { clock, ms: readAgainMs } }
-      await this.#moved.until(() => this.#hasMoved, { signal, ...timeout })
+      this.#hasLogChanged = false
+      if (this.#active?.term.isActive() === false) this.#deactivate()
+      const isCaughtUp = this.#active !== undefined || (await this.#catchUp(signal))
+      const timeout = isCaughtUp ? {} : { timeout: { clock, ms: readRetryMs } }
+      await this.#logChanged.until(() => this.#hasLogChanged, { signal, ...timeout })
     }
-    this.#leave()
+    this.#deactivate()
   }
 
-  #look(): void {
-    this.#hasMoved = true
-    this.#moved.notify()
+  #wake(): void {
+    this.#hasLogChanged = true
+    this.#logChanged.notify()
   }
 
   /**
@@ -97,15 +97,15 @@ export class MachineReplica<M extends Machine<R>, R> {
   async #catchUp(signal: AbortSignal): Promise<boolean> {
     const { log } = this.#options
     while (!signal.aborted) {
-      if (!log.goesOnFrom(this.#end, this.#epoch)) this.#forget()
-      const led = log.leadership()
-      const upTo = led === undefined ? log.highWatermark() : log.endOffset()
+      if (!log.canResumeFrom(this.#end, this.#epoch)) this.#reset()
+      const leaderLog = log.leadership()
+      const upTo = leaderLog === undefined ? log.highWatermark() : log.endOffset()
       if (this.#end >= upTo) {
         // Reaching the epoch's start offset is not enough: a full directory that reopens may restore records beyond it.
-        if (led !== undefined && log.highWatermark() >= upTo) this.#activate(led)
+        if (leaderLog !== undefined && log.highWatermark() >= upTo) this.#activate(leaderLog)
         return true
       }
-      if (this.#epoch === undefined) await log.isKept()
+      if (this.#epoch === undefined) await log.tombstonesRetained()
       const slices = await log.read(this.#end, upTo)
       if (slices.length === 0) return false
       for (const slice of slices) this.#replaySlice(slice)
@@ -132,52 +132,52 @@ export class MachineReplica<M extends Machine<R>, R> {
     })
   }
 
-  #activate(led: LedLog): void {
+  #activate(leaderLog: LeaderLog): void {
     const { log, plan, clock } = this.#options
-    const term = new Term<R>({
-      log: led,
+    const term = new LeaderTerm<R>({
+      log: leaderLog,
       clock,
-      gatherMs,
+      lingerMs,
       endOffset: this.#end,
       encode: plan.codec.encode,
       replay: (records, baseOffset) => {
         for (const [index, record] of records.entries())
           this.#machine.replay(record, offset(baseOffset + index))
         this.#end = offset(baseOffset + records.length)
-        this.#epoch = led.epoch
+        this.#epoch = leaderLog.epoch
       },
-      ended: () => notCoordinator(plan.topic, log.partition),
+      endedError: () => notCoordinator(plan.topic, log.partition),
     })
     const shard: CoordinatorShard<M, R> = {
       partition: log.partition,
       epoch: term.epoch,
       signal: term.signal,
-      execute: async (decide, { deadlineAtMs, mayBeOld }) =>
-        term.execute(() => decide(this.#machine), deadlineAtMs, mayBeOld),
+      execute: async (decide, { deadlineAtMs, allowsStale }) =>
+        term.execute(() => decide(this.#machine), deadlineAtMs, allowsStale),
     }
-    this.#taken = { term, shard }
+    this.#active = { term, shard }
     this.#reportChange('coordinator-active', term)
   }
 
-  #leave(): void {
-    if (this.#taken === undefined) return
-    const { term } = this.#taken
-    this.#taken = undefined
+  #deactivate(): void {
+    if (this.#active === undefined) return
+    const { term } = this.#active
+    this.#active = undefined
     // The term ended although this node still leads, so the state may not match the log. The log has more records than
     // were replayed or, after a bug, fewer.
-    if (term.signal.aborted && this.#options.log.leadership()?.epoch === term.epoch) this.#forget()
+    if (term.signal.aborted && this.#options.log.leadership()?.epoch === term.epoch) this.#reset()
     term.end()
     this.#reportChange('coordinator-inactive', term)
   }
 
-  #forget(): void {
+  #reset(): void {
     const { plan, log } = this.#options
-    this.#machine = plan.newMachine(log.partition)
+    this.#machine = plan.createStateMachine(log.partition)
     this.#end = log.startOffset()
     this.#epoch = undefined
   }
 
-  #reportChange(event: string, { epoch }: Term<R>): void {
+  #reportChange(event: string, { epoch }: LeaderTerm<R>): void {
     const { telemetry, plan, log, changed } = this.#options
     const { topic } = plan
     telemetry.log('info', event, { topic, partition: log.partition, epoch, offset: this.#end })

@@ -4,20 +4,20 @@
  */
 import { type Epoch, type PartitionIndex } from '../../base/id.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
-import { type Decision, type Machine, type RecordCodec } from '../../core/term/machine.ts'
+import { type Decision, type StateMachine, type RecordCodec } from '../../core/term/machine.ts'
 
-export interface MachinePlan<M extends Machine<R>, R> {
+export interface StateMachineSpec<M extends StateMachine<R>, R> {
   /** The internal topic, which must be compacted. */
   readonly topic: string
   /** Creates an empty state machine. */
-  readonly newMachine: (partition: PartitionIndex) => M
+  readonly createStateMachine: (partition: PartitionIndex) => M
   readonly codec: RecordCodec<R>
 }
 
 /**
  * One partition's state machine while this broker is its coordinator, from the end of loading until leadership is lost.
  */
-export interface CoordinatorShard<M extends Machine<R>, R> {
+export interface CoordinatorShard<M extends StateMachine<R>, R> {
   readonly partition: PartitionIndex
   /** The partition's leader epoch, which is greater than that of every earlier shard. */
   readonly epoch: Epoch
@@ -34,6 +34,6 @@ export interface CoordinatorShard<M extends Machine<R>, R> {
    */
   readonly execute: <T>(
     decide: (machine: M) => Decision<R, T>,
-    context: { readonly deadlineAtMs: number; readonly mayBeOld?: boolean },
+    context: { readonly deadlineAtMs: number; readonly allowsStale?: boolean },
   ) => Promise<Outcome<T>>
 }

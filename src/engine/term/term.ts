@@ -13,7 +13,7 @@ import { reject, type Outcome, type Rejection } from '../../core/api/error-code.
 import { type Decision, type KeyedRecord } from '../../core/term/machine.ts'
 import { type Clock, type Timer } from '../ports/clock.ts'
 import { TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
-import { type LedLog } from './led-log.ts'
+import { type LeaderLog } from './led-log.ts'
 
 /** The limit on pending requests. Further ones are rejected with THROTTLED. */
 const waitingCountMax = 16_384
@@ -21,8 +21,8 @@ const waitingCountMax = 16_384
 const batchBytesMin = 256 * 1024
 const wheelSlotMs = 10
 
-export interface TermOptions<R> {
-  readonly log: LedLog
+export interface LeaderTermOptions<R> {
+  readonly log: LeaderLog
   readonly clock: Clock
   /** The log end offset, up to which the state machine has been replayed. */
   readonly endOffset: Offset
@@ -34,9 +34,9 @@ export interface TermOptions<R> {
    * together. This turns 20,000 requests per second into a few hundred appends, and a lone request does not wait. With
    * 0, each decision is appended separately and synchronously.
    */
-  readonly gatherMs: number
+  readonly lingerMs: number
   /** Creates the error for requests that arrive after the term has ended. */
-  readonly ended: () => Rejection
+  readonly endedError: () => Rejection
 }
 
 /** A request whose `decide` has not been called yet. */
@@ -68,20 +68,20 @@ interface Batch {
   isComplete: boolean
 }
 
-export class Term<R> {
+export class LeaderTerm<R> {
   readonly epoch: Epoch
-  readonly #options: TermOptions<R>
+  readonly #options: LeaderTermOptions<R>
   readonly #wheel: TimerWheel
   readonly #abort = new AbortController()
   #requests: PendingDecision<R>[] = []
-  #gathering: Timer | undefined
+  #lingerTimer: Timer | undefined
   #appendedAtMs = -Infinity
   #endOffset: Offset
   // The last appended batch. Batches commit in order, so once it is committed, all are.
   #newest: Batch | undefined
   #waitingCount = 0
 
-  constructor(options: TermOptions<R>) {
+  constructor(options: LeaderTermOptions<R>) {
     this.epoch = options.log.epoch
     this.#options = options
     this.#endOffset = options.endOffset
@@ -94,8 +94,8 @@ export class Term<R> {
   }
 
   /** True while this node may make decisions. */
-  isOn(): boolean {
-    return !this.#abort.signal.aborted && this.#options.log.isLed()
+  isActive(): boolean {
+    return !this.#abort.signal.aborted && this.#options.log.isLeader()
   }
 
   /** Ends the term. Appended batches may or may not be committed later, so the state machine must not be used again. */
@@ -114,20 +114,20 @@ export class Term<R> {
   async execute<T>(
     decide: () => Decision<R, T>,
     deadlineAtMs = Infinity,
-    mayBeOld = false,
+    allowsStale = false,
   ): Promise<Outcome<T>> {
-    if (!this.isOn()) return this.#options.ended()
+    if (!this.isActive()) return this.#options.endedError()
     if (this.#waitingCount >= waitingCountMax)
       return reject('THROTTLED', 'Too many changes are waiting to be committed: try again shortly.')
     this.#waitingCount += 1
-    const { confirm } = this.#options.log
-    const made = { isRead: false }
+    const { confirmLeadership } = this.#options.log
+    const observed = { isRead: false }
     try {
       const responded = new Promise<Outcome<T>>((resolve, reject) => {
         this.#requests.push({
           decide: () => {
             const decision = decide()
-            made.isRead = !decision.ok || decision.records.length === 0
+            observed.isRead = !decision.ok || decision.records.length === 0
             if (!decision.ok)
               return {
                 records: [],
@@ -148,35 +148,35 @@ export class Term<R> {
           deadlineAtMs,
         })
       })
-      if (this.#options.gatherMs > 0) await Promise.resolve()
+      if (this.#options.lingerMs > 0) await Promise.resolve()
       this.#runSoon()
       const outcome = await responded
-      if (!made.isRead || mayBeOld || confirm === undefined) return outcome
-      return (await confirm(deadlineAtMs)) ?? outcome
+      if (!observed.isRead || allowsStale || confirmLeadership === undefined) return outcome
+      return (await confirmLeadership(deadlineAtMs)) ?? outcome
     } finally {
       this.#waitingCount -= 1
     }
   }
 
   #runSoon(): void {
-    if (this.#gathering !== undefined || this.#requests.length === 0) return
-    const { clock, gatherMs } = this.#options
-    const dueInMs = this.#appendedAtMs + gatherMs - clock.nowMs()
-    const isFree = gatherMs === 0 || this.#newest?.isComplete !== false
-    if (isFree || dueInMs <= 0) this.#run()
+    if (this.#lingerTimer !== undefined || this.#requests.length === 0) return
+    const { clock, lingerMs } = this.#options
+    const dueInMs = this.#appendedAtMs + lingerMs - clock.nowMs()
+    const canAppendNow = lingerMs === 0 || this.#newest?.isComplete !== false
+    if (canAppendNow || dueInMs <= 0) this.#run()
     else
-      this.#gathering = clock.after(dueInMs, () => {
+      this.#lingerTimer = clock.after(dueInMs, () => {
         this.#run()
       })
   }
 
   #run(): void {
-    this.#gathering?.cancel()
-    this.#gathering = undefined
+    this.#lingerTimer?.cancel()
+    this.#lingerTimer = undefined
     const requests = this.#requests
     this.#requests = []
-    if (!this.isOn() || !this.#options.log.isCertain()) {
-      for (const request of requests) request.reject(this.#options.ended())
+    if (!this.isActive() || !this.#options.log.hasValidSession()) {
+      for (const request of requests) request.reject(this.#options.endedError())
       return
     }
     try {
@@ -221,7 +221,7 @@ export class Term<R> {
       respond(offset(0))
     }
     if (this.#newest === undefined || this.#newest.isComplete) read()
-    else this.#newest.waiting.push(this.#waitingOf(request, read, true))
+    else this.#newest.waiting.push(this.#createWaiter(request, read, true))
   }
 
   #newBatch(): Batch {
@@ -249,7 +249,7 @@ export class Term<R> {
     this.#endOffset = offset(baseOffset + records.length)
     replay(records, baseOffset)
     batch.waiting.push(
-      this.#waitingOf(
+      this.#createWaiter(
         request,
         () => {
           respond(baseOffset)
@@ -259,14 +259,14 @@ export class Term<R> {
     )
   }
 
-  #waitingOf(request: PendingDecision<R>, respond: () => void, isRead: boolean): WaitingRequest {
+  #createWaiter(request: PendingDecision<R>, respond: () => void, isRead: boolean): WaitingRequest {
     const { deadlineAtMs, reject: rejectRequest } = request
-    const late = (): void => {
+    const onTimeout = (): void => {
       rejectRequest(
         reject('REQUEST_TIMED_OUT', 'The commit timed out: the change may still be applied.'),
       )
     }
-    const timer = deadlineAtMs === Infinity ? undefined : this.#wheel.at(deadlineAtMs, late)
+    const timer = deadlineAtMs === Infinity ? undefined : this.#wheel.at(deadlineAtMs, onTimeout)
     return { respond, reject: rejectRequest, isRead, timer }
   }
 
@@ -293,10 +293,10 @@ export class Term<R> {
     for (const { respond, reject: rejectRequest, isRead, timer } of batch.waiting) {
       timer?.cancel()
       if (isCommitted) respond()
-      else rejectRequest(isRead ? this.#options.ended() : unknownOutcome())
+      else rejectRequest(isRead ? this.#options.endedError() : unknownOutcome())
     }
     if (!isCommitted) this.end()
-    else if (this.#gathering !== undefined && this.#newest?.isComplete === true) this.#run()
+    else if (this.#lingerTimer !== undefined && this.#newest?.isComplete === true) this.#run()
   }
 }
 

@@ -6,7 +6,7 @@
  * Most other scenarios reuse this driver through `clusterScenario`, and add their own clients and checkers.
  */
 import { type Random } from '../../base/random.ts'
-import { isMoving } from '../../core/metadata/image/move.ts'
+import { isReassigning } from '../../core/metadata/image/move.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { HistoryChecker } from '../checker/history-checker.ts'
@@ -201,7 +201,7 @@ function pendingWorkOf(run: ClusterRun, workload: Workload): string | undefined 
     const { isr, replicas } = registration
     if (isr.length < replicas.length)
       return `${topic}-${partition} has ISR ${isr.join()} of ${replicas.join()}`
-    if (isMoving(registration)) return `${topic}-${partition} is still being reassigned`
+    if (isReassigning(registration)) return `${topic}-${partition} is still being reassigned`
   }
   for (const context of workload.partitions(image)) {
     const { topic, partition } = context

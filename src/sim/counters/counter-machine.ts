@@ -4,7 +4,12 @@
  * can name the preceding change.
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
-import { decided, type Decision, type Machine, type RecordCodec } from '../../core/term/machine.ts'
+import {
+  decided,
+  type Decision,
+  type StateMachine,
+  type RecordCodec,
+} from '../../core/term/machine.ts'
 
 /** A `counter` record without a count removes the counter. A `last` record names the newest change. */
 export type CounterRecord =
@@ -29,7 +34,7 @@ const counterPrefix = 'counter/'
 const valueBytes = 1500
 
 /** The counters of one partition. */
-export class Counters implements Machine<CounterRecord> {
+export class Counters implements StateMachine<CounterRecord> {
   readonly #counts = new Map<string, number>()
   #last = ''
 

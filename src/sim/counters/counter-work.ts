@@ -8,7 +8,7 @@ import { outcomeOf } from '../../core/api/error-code.ts'
 import { type Broker } from '../../engine/broker/broker.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
-import { type Coordinator } from '../../engine/term/coordinator.ts'
+import { type CoordinatorRuntime } from '../../engine/term/coordinator.ts'
 import { type CoordinatorShard } from '../../engine/term/seat.ts'
 import { type CounterHistory } from './counter-history.ts'
 import {
@@ -44,7 +44,7 @@ export interface CounterWorkDeps {
 export class CounterWorkload {
   readonly #deps: CounterWorkDeps
   #coordinated:
-    | { readonly broker: Broker; readonly counters: Coordinator<Counters, CounterRecord> }
+    | { readonly broker: Broker; readonly counters: CoordinatorRuntime<Counters, CounterRecord> }
     | undefined
   #count = 0
 
@@ -70,8 +70,8 @@ export class CounterWorkload {
     const broker = this.#deps.broker()
     if (broker === undefined) return undefined
     if (this.#coordinated?.broker !== broker) {
-      const newMachine = (): Counters => new Counters()
-      const plan = { topic: counterTopic, newMachine, codec: counterCodec }
+      const createStateMachine = (): Counters => new Counters()
+      const plan = { topic: counterTopic, createStateMachine, codec: counterCodec }
       this.#coordinated = { broker, counters: broker.coordinate(plan) }
     }
     const shard = this.#coordinated.counters.seat(partitionIndex(partition))

@@ -18,11 +18,11 @@ import { type RaftTimes } from '../../core/raft/patience.ts'
 import { Raft } from '../../core/raft/raft.ts'
 import {
   mergeReady,
-  nothingReady,
+  emptyReady,
   type VoterChangeResponse,
   type LogOperation,
   type OutboundResponse,
-  type RaftSend,
+  type OutboundRequest,
   type Ready,
 } from '../../core/raft/ready.ts'
 import { VoterSet } from '../../core/raft/voter-set.ts'
@@ -46,7 +46,7 @@ export interface NodeEnvironment {
   /** Draws the latency of the next write. */
   readonly syncMs: () => number
   readonly batchesPerFetchMax: () => number
-  readonly post: (node: SimRaftNode, send: RaftSend) => void
+  readonly post: (node: SimRaftNode, send: OutboundRequest) => void
   readonly reply: (node: SimRaftNode, incomingId: number, response: SimResponse) => void
   readonly nextBatchId: () => number
   readonly acknowledged: (batch: SimBatch) => void
@@ -80,7 +80,7 @@ export class SimRaftNode implements CheckedNode {
   #incarnation: number
   /** The last voter set that this node put into effect as leader, and the epoch in which it did. */
   #changed: { readonly epoch: number; readonly voters: VoterSet } | undefined
-  #ready: Ready = nothingReady
+  #ready: Ready = emptyReady
   #isPerforming = false
   #fetched = new Map<number, readonly SimBatch[]>()
   #toWrite = new Map<number, readonly SimBatch[]>()
@@ -180,7 +180,7 @@ export class SimRaftNode implements CheckedNode {
     this.#raft = undefined
     this.#snapshots.crash()
     this.#committed = offset(0)
-    this.#ready = nothingReady
+    this.#ready = emptyReady
     this.#isPerforming = false
     this.#fetched = new Map()
     this.#toWrite = new Map()
@@ -282,8 +282,8 @@ export class SimRaftNode implements CheckedNode {
 
   #perform(): void {
     const ready = this.#ready
-    if (ready === nothingReady) return
-    this.#ready = nothingReady
+    if (ready === emptyReady) return
+    this.#ready = emptyReady
     this.#isPerforming = true
     if (ready.save === undefined) {
       this.#write(ready, 0)

@@ -100,9 +100,9 @@ export class RaftOperator {
   #isIntact(voters: VoterSet): boolean {
     const present = this.#deps.members.voters(voters)
     for (const node of this.#corrupted)
-      if (node.raft()?.isShortOfMark() === false) this.#corrupted.delete(node)
+      if (node.raft()?.isBelowCommitMark() === false) this.#corrupted.delete(node)
     const isShort = present.some(
-      (node) => node.raft()?.isShortOfMark() ?? this.#corrupted.has(node),
+      (node) => node.raft()?.isBelowCommitMark() ?? this.#corrupted.has(node),
     )
     return !isShort && this.#lostVoter(voters) === undefined
   }

@@ -6,7 +6,7 @@
 import { Heap } from '../../base/heap.ts'
 import { Defect, present } from '../../base/assert.ts'
 import { seededRandom, type Random } from '../../base/random.ts'
-import { type RaftSend } from '../../core/raft/ready.ts'
+import { type OutboundRequest } from '../../core/raft/ready.ts'
 import { type SeedResult } from '../seed-result.ts'
 import { RaftChecker } from './raft-checker.ts'
 import { NetworkPartitions } from './raft-cuts.ts'
@@ -30,7 +30,7 @@ interface SimEvent {
 
 interface SimRequest {
   readonly to: SimRaftNode
-  readonly request: RaftSend['request']
+  readonly request: OutboundRequest['request']
   readonly from: SimRaftNode
   readonly senderIncarnation: number
   readonly requestId: number
@@ -256,7 +256,7 @@ class RaftSimulation {
 
   // Sends a request over the simulated network.
 
-  #post(from: SimRaftNode, send: RaftSend): void {
+  #post(from: SimRaftNode, send: OutboundRequest): void {
     const to = this.#find(send)
     const name = `${from.key.nodeId}/${from.incarnation()}/${send.requestId}`
     this.#outstanding.add(name)
@@ -316,7 +316,7 @@ class RaftSimulation {
     }
   }
 
-  #find(send: RaftSend): SimRaftNode | undefined {
+  #find(send: OutboundRequest): SimRaftNode | undefined {
     const { to } = send
     if (to.type === 'node') return this.#members.byId(to.nodeId)
     const controllers = this.#members.controllers()
@@ -481,7 +481,7 @@ class RaftSimulation {
     const before = this.#acknowledged.length
     this.#runUntil(untilMs)
     // A voter that lost batches does not count until it has recovered them.
-    const isIntact = voters.every((node) => node.raft()?.isShortOfMark() !== true)
+    const isIntact = voters.every((node) => node.raft()?.isBelowCommitMark() !== true)
     if (!isIntact || !canSpareOne) return
     if (this.#acknowledged.length === before && this.#checker.violations.length === 0) {
       this.#checker.report('liveness', 'a healed majority acknowledges nothing')

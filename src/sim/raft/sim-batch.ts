@@ -4,7 +4,7 @@
  */
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { type SnapshotId } from '../../core/api/quorum.ts'
-import { type FetchedRun } from '../../core/raft/event.ts'
+import { type FetchedRange } from '../../core/raft/event.ts'
 import { type VoterSet, type VoterSetEntry } from '../../core/raft/voter-set.ts'
 import { type EpochEntry } from '../../core/record/epoch-history.ts'
 
@@ -80,7 +80,7 @@ export function voterSetsOf(batches: readonly SimBatch[]): readonly VoterSetEntr
 }
 
 /** Summarizes fetched batches for the Raft core. */
-export function runOf(batches: readonly SimBatch[]): FetchedRun | undefined {
+export function runOf(batches: readonly SimBatch[]): FetchedRange | undefined {
   const [first] = batches
   if (first === undefined) return undefined
   return {

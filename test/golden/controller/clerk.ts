@@ -16,7 +16,7 @@ import {
   type Offset,
 } from '../../../src/base/id.ts'
 import { type MovedReplica } from '../../../src/core/api/broker-heartbeat.ts'
-import { type FollowingController } from '../../../src/core/controller/soft-facts.ts'
+import { type ControllerReplica } from '../../../src/core/controller/soft-facts.ts'
 import { type UncleanLog } from '../../../src/core/api/register-broker.ts'
 import { type Apis } from '../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../src/core/api/error-code.ts'
@@ -54,12 +54,12 @@ export interface Registration {
   readonly features?: readonly FeatureLevels[]
 }
 
-export class Clerk {
+export class ControllerHarness {
   readonly alive = new Set<NodeId>()
   readonly unstable = new Set<NodeId>()
   /** The incarnations that the controller remembers as registered. */
   readonly remembered = new Set<string>()
-  controllers: readonly FollowingController[] = []
+  controllers: readonly ControllerReplica[] = []
   readonly #controller: Controller
   readonly #incarnations = new Map<number, number>()
   #records: readonly MetadataRecord[] = []
@@ -69,7 +69,7 @@ export class Clerk {
     this.#controller = new Controller({
       image: emptyImage,
       viewer: { nodeId: 1, settings: settingsWith(changes) },
-      facts: {
+      context: {
         clusterId: clusterId(idOf('cluster')),
         isAlive: (id) => this.alive.has(id),
         wasRegistered: (_, incarnation) => this.remembered.has(incarnation),
@@ -155,7 +155,7 @@ export class Clerk {
   }
 
   /** Registers and unfences brokers. */
-  bringUp(...ids: readonly number[]): void {
+  startBrokers(...ids: readonly number[]): void {
     for (const id of ids) {
       this.register(id)
       this.heartbeat(id)
@@ -178,7 +178,7 @@ export class Clerk {
 
   /** Adds missing replicas to internal topics. */
   addReplicas(): Outcome<{ readonly addedCount: number; readonly isWaiting: boolean }> {
-    return this.perform(this.#controller.decideMoreReplicas())
+    return this.perform(this.#controller.decideAddReplicas())
   }
 
   create(
@@ -208,7 +208,7 @@ export class Clerk {
   }
 
   /** Sends AlterPartition as the partition's leader, to change the ISR or to resign. */
-  alter(
+  alterIsr(
     topic: string,
     partition: number,
     intent: {
@@ -217,8 +217,8 @@ export class Clerk {
       readonly hasAll?: true
     },
   ): Outcome<Apis['alter-partition']['response']> {
-    const present = this.partition(topic, partition)
-    const leader = present.leader ?? nodeId(0)
+    const current = this.partition(topic, partition)
+    const leader = current.leader ?? nodeId(0)
     const epochOf = (id: NodeId): Offset => offset(this.image().brokers.get(id)?.epoch ?? 0)
     return this.request('alter-partition', {
       brokerId: leader,
@@ -227,8 +227,8 @@ export class Clerk {
         {
           topicId: this.image().topicIds.get(topic) ?? topicId(idOf('none')),
           partition: partitionIndex(partition),
-          leaderEpoch: present.leaderEpoch,
-          partitionEpoch: present.partitionEpoch,
+          leaderEpoch: current.leaderEpoch,
+          partitionEpoch: current.partitionEpoch,
           newIsr: (intent.isr ?? []).map((id) => ({
             brokerId: nodeId(id),
             brokerEpoch: brokerEpoch(epochOf(nodeId(id))),
@@ -241,7 +241,7 @@ export class Clerk {
   }
 
   /** Reassigns a partition. Without `replicas`, cancels its reassignment. */
-  move(
+  reassign(
     topic: string,
     partition: number,
     replicas?: readonly number[],

@@ -7,29 +7,29 @@ import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../../src/base/id.ts'
 import { type UncleanLog } from '../../../src/core/api/register-broker.ts'
 import { type Outcome } from '../../../src/core/api/error-code.ts'
-import { Clerk } from './clerk.ts'
+import { ControllerHarness } from './clerk.ts'
 import { printPartition, printRecord } from './print.ts'
 
 const directory = new URL('.', import.meta.url)
 
 function play(script: string): string {
-  const clerk = new Clerk()
+  const harness = new ControllerHarness()
   const blocks = script.split(/\n\n+/).filter((block) => block.trim() !== '')
   const played = blocks.map((block) => {
     const [head = ''] = block.split('\n----')
     const commands = head.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
-    const lines = commands.flatMap((command) => run(clerk, command))
+    const lines = commands.flatMap((command) => run(harness, command))
     return `${head.trimEnd()}\n----\n${lines.length === 0 ? 'nothing' : lines.join('\n')}\n`
   })
   return played.join('\n')
 }
 
-function run(clerk: Clerk, command: string): readonly string[] {
+function run(harness: ControllerHarness, command: string): readonly string[] {
   const [verb = '', subject = '', ...words] = command.split(' ')
   const options = new Map(words.map((word) => word.split('=') as [string, string | undefined]))
-  if (verb === 'show') return [show(clerk, subject)]
-  const outcome = perform(clerk, { verb, subject, options })
-  const records = clerk.records().map((record) => printRecord(clerk.image(), record))
+  if (verb === 'show') return [show(harness, subject)]
+  const outcome = perform(harness, { verb, subject, options })
+  const records = harness.records().map((record) => printRecord(harness.image(), record))
   return [...records, ...printOutcome(outcome)]
 }
 
@@ -39,53 +39,56 @@ interface Command {
   readonly options: ReadonlyMap<string, string | undefined>
 }
 
-function perform(clerk: Clerk, { verb, subject, options }: Command): Outcome<unknown> {
+function perform(
+  harness: ControllerHarness,
+  { verb, subject, options }: Command,
+): Outcome<unknown> {
   const id = Number(subject)
   const [topic = '', partition = '0'] = subject.split('-')
   switch (verb) {
     case 'register': {
       const directories = options.get('directories')?.split(',')
-      return clerk.register(id, {
+      return harness.register(id, {
         ...(directories !== undefined && { directories }),
         hasUnopenedDirectory: options.has('unopened'),
         ...textOption(options, 'rack'),
-        uncleanLogs: uncleanLogs(clerk, options.get('unclean')),
+        uncleanLogs: uncleanLogs(harness, options.get('unclean')),
       })
     }
     case 'heartbeat':
-      return clerk.heartbeat(id, {
+      return harness.heartbeat(id, {
         fence: options.has('wants-fence'),
         shutdown: options.has('wants-shutdown'),
         ...(options.has('behind') && { applied: offset(0) }),
         offline: options.get('offline')?.split(',') ?? [],
       })
     case 'fence':
-      return clerk.fence(id)
+      return harness.fence(id)
     case 'up':
-      clerk.bringUp(...subject.split(',').map(Number))
+      harness.startBrokers(...subject.split(',').map(Number))
       return { ok: true, value: undefined }
     case 'create': {
       const { replicas, ...configs } = Object.fromEntries(options)
       const assignments = replicas?.split('/').map((ids) => ids.split(',').map(Number))
-      return clerk.create(topic, {
+      return harness.create(topic, {
         ...(assignments !== undefined && { assignments }),
         configs: configs as Readonly<Record<string, string>>,
       })
     }
     case 'alter':
-      return clerk.alter(topic, Number(partition), {
+      return harness.alterIsr(topic, Number(partition), {
         isr: (options.get('isr') ?? '').split(',').map(Number),
       })
     case 'resign':
-      return clerk.alter(topic, Number(partition), {
+      return harness.alterIsr(topic, Number(partition), {
         resigns: true,
         ...(options.has('full') && { hasAll: true }),
       })
     case 'rebalance':
-      return clerk.rebalance()
+      return harness.rebalance()
     case 'configure': {
       const [[key, value] = ['', undefined]] = [...options]
-      return clerk.configure({ type: 'topic', name: subject }, key, value)
+      return harness.configure({ type: 'topic', name: subject }, key, value)
     }
     default:
       throw new Error(`no such command: ${verb}`)
@@ -101,7 +104,7 @@ function textOption<K extends string>(
 }
 
 // Parses `partition:reason:lastEpoch:endOffset` entries separated by slashes, such as `t-0:interval:2:100`.
-function uncleanLogs(clerk: Clerk, text: string | undefined): readonly UncleanLog[] {
+function uncleanLogs(harness: ControllerHarness, text: string | undefined): readonly UncleanLog[] {
   return (text ?? '')
     .split('/')
     .filter((item) => item !== '')
@@ -109,7 +112,7 @@ function uncleanLogs(clerk: Clerk, text: string | undefined): readonly UncleanLo
       const [place = '', reason, lastEpoch, end] = item.split(':')
       const [name = '', partition] = place.split('-')
       return {
-        topicId: clerk.image().topicIds.get(name) ?? topicId('A'.repeat(22)),
+        topicId: harness.image().topicIds.get(name) ?? topicId('A'.repeat(22)),
         partition: partitionIndex(Number(partition)),
         reason: reason === 'corrupt' || reason === 'damaged' ? reason : 'interval',
         lastEpoch: epoch(Number(lastEpoch)),
@@ -118,9 +121,9 @@ function uncleanLogs(clerk: Clerk, text: string | undefined): readonly UncleanLo
     })
 }
 
-function show(clerk: Clerk, place: string): string {
+function show(harness: ControllerHarness, place: string): string {
   const [topic = '', partition] = place.split('-')
-  return printPartition(clerk.partition(topic, Number(partition)))
+  return printPartition(harness.partition(topic, Number(partition)))
 }
 
 function printOutcome(outcome: Outcome<unknown>): readonly string[] {

@@ -16,7 +16,7 @@ import { present } from '../../../src/base/assert.ts'
 import { nodeId, offset } from '../../../src/base/id.ts'
 import { decodeProducers, encodeProducers } from '../../../src/core/replica/producer-snapshot.ts'
 import { ProducerState, type ProducerBatch } from '../../../src/core/replica/producer-state.ts'
-import { Clerk } from '../controller/clerk.ts'
+import { ControllerHarness } from '../controller/clerk.ts'
 
 interface Replica {
   log: readonly ProducerBatch[]
@@ -26,13 +26,13 @@ interface Replica {
 
 /** The state of one script run. */
 export class ProducersScript {
-  readonly #clerk = new Clerk()
+  readonly #clerk = new ControllerHarness()
   readonly #replicas = new Map<string, Replica>()
   #leader = '1'
   #nowMs = 0
 
   constructor() {
-    this.#clerk.bringUp(1, 2, 3)
+    this.#clerk.startBrokers(1, 2, 3)
     for (const id of ['1', '2', '3'])
       this.#replicas.set(id, { log: [], producers: newState(), snapshot: undefined })
   }

@@ -32,7 +32,7 @@ export function leaveIsrs(draft: Draft, broker: BrokerRegistration): void {
 }
 
 /** Elects leaders for the leaderless partitions that have a replica on this newly unfenced broker. */
-export function fillVacancies(draft: Draft, broker: BrokerRegistration): void {
+export function electForLeaderless(draft: Draft, broker: BrokerRegistration): void {
   replan(draft, ({ leader, replicas }) => leader === undefined && replicas.includes(broker.id))
 }
 

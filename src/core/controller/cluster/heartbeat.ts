@@ -19,25 +19,25 @@ import { decided } from '../../term/machine.ts'
 import { isActive } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange } from '../replication/plan-change.ts'
-import { type SoftFacts } from '../soft-facts.ts'
-import { fence, fillVacancies, leaveIsrs } from './departure.ts'
+import { type SoftState } from '../soft-facts.ts'
+import { fence, electForLeaderless, leaveIsrs } from './departure.ts'
 
 /** Returns the records of the broker's next state transition, if any, and its state afterwards. */
 export function decideHeartbeat(
   view: ClusterView,
   request: BrokerHeartbeatRequest,
-  facts: Pick<SoftFacts, 'appliedOffsetOf'>,
+  context: Pick<SoftState, 'appliedOffsetOf'>,
 ): Decision<BrokerHeartbeatResponse> {
   const broker = view.image.brokers.get(request.brokerId)
-  const rejection = staleBroker(broker, request)
+  const rejection = rejectStaleBroker(broker, request)
   if (broker === undefined || rejection !== undefined) {
     return rejection ?? reject('BROKER_ID_NOT_REGISTERED', 'No such broker.')
   }
   const draft = new Draft(view)
   const isCaughtUp = request.metadataOffset > broker.changeOffset
-  noteMovedReplicas(draft, broker, request)
-  noteOfflineDirectories(draft, broker, request)
-  const mayShutdown = request.wantsShutdown && stepShutdown(draft, broker, facts)
+  recordMovedReplicas(draft, broker, request)
+  recordOfflineDirectories(draft, broker, request)
+  const mayShutdown = request.wantsShutdown && stepShutdown(draft, broker, context)
   if (!request.wantsShutdown) stepFence(draft, broker, { ...request, isCaughtUp })
   electByReports(draft, request)
   const after = draft.view().image.brokers.get(broker.id) ?? broker
@@ -45,7 +45,7 @@ export function decideHeartbeat(
 }
 
 /** Rejects a request that does not come from the broker's current registration. */
-export function staleBroker(
+export function rejectStaleBroker(
   broker: BrokerRegistration | undefined,
   request: Pick<BrokerHeartbeatRequest, 'brokerId' | 'brokerEpoch'>,
 ): Rejection | undefined {
@@ -63,7 +63,7 @@ export function staleBroker(
  * Records the new log directory of each moved replica. The controller needs this to know which replicas go offline, and
  * must leave the ISR, when a directory fails.
  */
-function noteMovedReplicas(
+function recordMovedReplicas(
   draft: Draft,
   broker: BrokerRegistration,
   { movedReplicas }: BrokerHeartbeatRequest,
@@ -98,7 +98,7 @@ function electByReports(draft: Draft, { leaderless }: BrokerHeartbeatRequest): v
   }
 }
 
-function noteOfflineDirectories(
+function recordOfflineDirectories(
   draft: Draft,
   broker: BrokerRegistration,
   request: BrokerHeartbeatRequest,
@@ -134,7 +134,7 @@ function stepFence(
       isFenced: false,
     },
   ])
-  fillVacancies(draft, broker)
+  electForLeaderless(draft, broker)
 }
 
 /**
@@ -144,7 +144,7 @@ function stepFence(
 function stepShutdown(
   draft: Draft,
   broker: BrokerRegistration,
-  facts: Pick<SoftFacts, 'appliedOffsetOf'>,
+  context: Pick<SoftState, 'appliedOffsetOf'>,
 ): boolean {
   if (broker.isFenced) return true
   if (!broker.inControlledShutdown) {
@@ -160,7 +160,7 @@ function stepShutdown(
     return false
   }
   const { image } = draft.view()
-  if (!haveOthersApplied(image, broker, facts)) return false
+  if (!haveOthersApplied(image, broker, context)) return false
   fence(draft, broker)
   return true
 }
@@ -168,9 +168,10 @@ function stepShutdown(
 function haveOthersApplied(
   image: MetadataImage,
   broker: BrokerRegistration,
-  facts: Pick<SoftFacts, 'appliedOffsetOf'>,
+  context: Pick<SoftState, 'appliedOffsetOf'>,
 ): boolean {
-  const hasApplied = (id: NodeId): boolean => (facts.appliedOffsetOf(id) ?? 0) > broker.changeOffset
+  const hasApplied = (id: NodeId): boolean =>
+    (context.appliedOffsetOf(id) ?? 0) > broker.changeOffset
   for (const other of image.brokers.values()) {
     if (other.id !== broker.id && isActive(other) && !hasApplied(other.id)) return false
   }

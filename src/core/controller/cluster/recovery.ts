@@ -47,23 +47,26 @@ export function recoveredImage(
     })
   }
   for (const topic of image.topics.values())
-    topics = topics.set(topic.id, { ...topic, partitions: topic.partitions.map(recovered) })
+    topics = topics.set(topic.id, {
+      ...topic,
+      partitions: topic.partitions.map(recoveredPartition),
+    })
   return { ...image, brokers, topics, nextProducerId: image.nextProducerId + producerIdStep }
 }
 
-function recovered(before: PartitionRegistration): PartitionRegistration {
+function recoveredPartition(before: PartitionRegistration): PartitionRegistration {
   const { leader: _, ...partition } = before
   const { replicas, isr, elr } = partition
   return {
     ...partition,
     isr: [],
     elr: replicas.filter((id) => isr.includes(id) || elr.includes(id)),
-    leaderEpoch: epoch(skipped(partition.leaderEpoch)),
-    partitionEpoch: partitionEpoch(skipped(partition.partitionEpoch)),
+    leaderEpoch: epoch(skipEpochs(partition.leaderEpoch)),
+    partitionEpoch: partitionEpoch(skipEpochs(partition.partitionEpoch)),
   }
 }
 
-function skipped(known: number): number {
+function skipEpochs(known: number): number {
   const next = (Math.floor(known / epochStep) + 2) * epochStep
   assert(next < epochMax, `no epochs are left after ${known}`)
   return next

@@ -16,26 +16,26 @@ import {
   type MetadataImage,
   type PartitionRegistration,
 } from '../../metadata/image/image.ts'
-import { machineOf } from '../../metadata/machines.ts'
+import { hostIdOf } from '../../metadata/machines.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { isLostLog } from '../election/log-reports.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { registrationAt, type ImagePartition } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange, type ChangeIntent } from '../replication/plan-change.ts'
-import { type SoftFacts } from '../soft-facts.ts'
+import { type SoftState } from '../soft-facts.ts'
 
 /** Registers the broker or rejects it. A retry gets the same response as the first request. */
 export function decideRegister(
   view: ClusterView,
   request: RegisterBrokerRequest,
-  facts: Pick<SoftFacts, 'isAlive' | 'wasRegistered'> & { readonly clusterId: ClusterId },
+  context: Pick<SoftState, 'isAlive' | 'wasRegistered'> & { readonly clusterId: ClusterId },
 ): Decision<RegisterBrokerResponse> {
   const before = view.image.brokers.get(request.brokerId)
   if (before?.incarnationId === request.incarnationId) {
     return { ok: true, records: [], reply: () => ({ brokerEpoch: before.epoch }) }
   }
-  const rejection = validateRegistration(view, request, facts)
+  const rejection = validateRegistration(view, request, context)
   if (rejection !== undefined) return rejection
   const draft = new Draft(view)
   const directoryIds = request.directories.map(({ directoryId }) => directoryId)
@@ -65,19 +65,19 @@ export function decideRegister(
 function validateRegistration(
   view: ClusterView,
   request: RegisterBrokerRequest,
-  facts: Pick<SoftFacts, 'isAlive' | 'wasRegistered'> & { readonly clusterId: ClusterId },
+  context: Pick<SoftState, 'isAlive' | 'wasRegistered'> & { readonly clusterId: ClusterId },
 ): Rejection | undefined {
-  const who = `Broker ${request.brokerId}`
-  if (request.clusterId !== facts.clusterId) {
+  const subject = `Broker ${request.brokerId}`
+  if (request.clusterId !== context.clusterId) {
     return reject(
       'INCONSISTENT_CLUSTER_ID',
-      `${who} belongs to cluster ${request.clusterId}, but this is cluster ${facts.clusterId}. Check its controller addresses, or reformat it.`,
+      `${subject} belongs to cluster ${request.clusterId}, but this is cluster ${context.clusterId}. Check its controller addresses, or reformat it.`,
     )
   }
   if (request.directories.length === 0 || request.endpoints.length === 0) {
     return reject(
       'INVALID_REQUEST',
-      `${who} cannot register without a log directory and a listener address.`,
+      `${subject} cannot register without a log directory and a listener address.`,
     )
   }
   for (const [name, level] of view.image.features.entries()) {
@@ -85,11 +85,11 @@ function validateRegistration(
     if (range.min <= level && level <= range.max) continue
     return reject(
       'UNSUPPORTED_VERSION',
-      `${who} does not support ${name} at level ${level}: install a version of Sluice that does.`,
+      `${subject} does not support ${name} at level ${level}: install a version of Sluice that does.`,
     )
   }
   const before = view.image.brokers.get(request.brokerId)
-  if (before !== undefined && facts.isAlive(before.id) && !isSameDisk(before, request)) {
+  if (before !== undefined && context.isAlive(before.id) && !isSameDisk(before, request)) {
     return reject(
       'DUPLICATE_BROKER_REGISTRATION',
       `Another process with node.id ${request.brokerId} is running with a different log directory. Give this node a unique node.id.`,
@@ -98,8 +98,8 @@ function validateRegistration(
   // A delayed request from an earlier incarnation would report logs as unclean that have since caught up. The check is
   // skipped while the current registration is fenced: that registration may itself be the delayed one, and the process
   // that it replaced must be able to register again.
-  if (before?.isFenced === false && facts.wasRegistered(before.id, request.incarnationId))
-    return reject('STALE_BROKER_EPOCH', `${who} is already registered by a newer process.`)
+  if (before?.isFenced === false && context.wasRegistered(before.id, request.incarnationId))
+    return reject('STALE_BROKER_EPOCH', `${subject} is already registered by a newer process.`)
   return validateHost(view.image, request)
 }
 
@@ -111,7 +111,7 @@ function validateHost(image: MetadataImage, request: RegisterBrokerRequest): Rej
     const id = machine === undefined ? 'this node' : `node ${machine}, which runs this broker,`
     return reject(
       'DUPLICATE_BROKER_REGISTRATION',
-      `Broker ${brokerId} belongs to the host of node ${machineOf(before)}. Give ${id} a different node.id.`,
+      `Broker ${brokerId} belongs to the host of node ${hostIdOf(before)}. Give ${id} a different node.id.`,
     )
   }
   return machine === undefined
@@ -132,17 +132,19 @@ function isSameDisk(before: BrokerRegistration, request: RegisterBrokerRequest):
 function uncleanLogsOf(view: ClusterView, request: RegisterBrokerRequest): readonly UncleanLog[] {
   const { brokerId, directories } = request
   const reported = directories.flatMap((directory) => directory.uncleanLogs)
-  const holed = new Set(
+  const incomplete = new Set(
     directories.flatMap(({ mayMissLogs, directoryId }) => (mayMissLogs ? [directoryId] : [])),
   )
   const known = new Set(reported.map(nameOf))
   const lost = new Set(view.image.brokers.get(brokerId)?.uncleanLogs.filter(isLostLog).map(nameOf))
   const missing = partitionsWhere(view.image, ({ replicas }) => replicas.includes(brokerId))
     .map((place) => {
-      const { replicas, directories: homes } = registrationAt(place)
-      const home = homes[replicas.indexOf(brokerId)]
+      const { replicas, directories: replicaDirectories } = registrationAt(place)
+      const replicaDirectory = replicaDirectories[replicas.indexOf(brokerId)]
       const id = { topicId: place.topic.id, partition: place.partition }
-      const isGone = home !== undefined && (holed.has(home) || isRemoved(home, request))
+      const isGone =
+        replicaDirectory !== undefined &&
+        (incomplete.has(replicaDirectory) || isRemoved(replicaDirectory, request))
       return isGone || (lost.size > 0 && lost.has(nameOf(id))) ? id : undefined
     })
     .filter((id) => id !== undefined)

@@ -7,10 +7,10 @@ import { fence } from './departure.ts'
 /** Produces no records if the broker is already fenced or has registered with another epoch. */
 export function decideFence(
   view: ClusterView,
-  silent: { readonly brokerId: NodeId; readonly brokerEpoch: BrokerEpoch },
+  target: { readonly brokerId: NodeId; readonly brokerEpoch: BrokerEpoch },
 ): Decision<{ readonly isFenced: boolean }> {
-  const broker = view.image.brokers.get(silent.brokerId)
-  if (broker === undefined || broker.epoch !== silent.brokerEpoch || broker.isFenced) {
+  const broker = view.image.brokers.get(target.brokerId)
+  if (broker === undefined || broker.epoch !== target.brokerEpoch || broker.isFenced) {
     return decided([], { isFenced: false })
   }
   const draft = new Draft(view)

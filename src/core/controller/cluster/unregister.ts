@@ -5,7 +5,7 @@ import {
 } from '../../api/register-broker.ts'
 import { reject } from '../../api/error-code.ts'
 import { brokerResource } from '../../config/effective-config.ts'
-import { knowsMoves } from '../../metadata/features.ts'
+import { supportsReassignment } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
@@ -22,7 +22,7 @@ export function decideUnregister(
   const broker = image.brokers.get(brokerId)
   if (broker === undefined)
     return reject('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered.`)
-  if (!knowsMoves(image)) {
+  if (!supportsReassignment(image)) {
     const next = 'Upgrade every node, then run: sluice features upgrade'
     return reject(
       'UNSUPPORTED_VERSION',

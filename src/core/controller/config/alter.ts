@@ -28,12 +28,12 @@ import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { checkConfig, validateScheduledTopic, validateCompactionLags, settingOf } from './check.ts'
 import { rejectGroup, rejectGroupChanges } from './group.ts'
-import { leftStoreRecords, rejectRemoteDefault, rejectRemote } from './remote.ts'
+import { tieringToggleRecords, rejectRemoteDefault, rejectRemote } from './remote.ts'
 import { rejectSchemaConfigs } from '../topics/schema-rules.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
 type Change = ResourceChange['changes'][number]
-type Altered = AlterConfigsResponse['resources'][number]
+type ResourceResult = AlterConfigsResponse['resources'][number]
 
 /** Kafka has the same limit, because user names and client IDs are strings with a 16-bit length. */
 const nameLengthMax = 32_767
@@ -46,7 +46,7 @@ export function decideAlterConfigs(
   request: AlterConfigsRequest,
 ): Decision<AlterConfigsResponse> {
   const draft = new Draft(view)
-  const resources = request.resources.map((change): Altered => {
+  const resources = request.resources.map((change): ResourceResult => {
     const rejection = alter(draft, change)
     if (rejection === undefined) return { resource: change.resource }
     const { code, message } = rejection
@@ -60,9 +60,9 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
   const unknown = rejectResource(image, resource)
   if (unknown !== undefined) return unknown
   const key = resourceKey(resource)
-  const present = (isQuotaEntity(resource) ? image.quotas : image.configs).get(key) ?? {}
+  const current = (isQuotaEntity(resource) ? image.quotas : image.configs).get(key) ?? {}
   const records: ConfigRecord[] = []
-  const after: Record<string, string | undefined> = { ...present }
+  const after: Record<string, string | undefined> = { ...current }
   for (const change of resource.type === 'topic' ? changes.map(topicChangeOf) : changes) {
     const checked =
       change.value === undefined
@@ -72,12 +72,12 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
     const value = 'value' in checked ? checked.value : undefined
     const needsExtensions =
       value !== undefined && isQuotaEntity(resource) && needsMetadataVersion4(key, change.key)
-    const early = needsExtensions
+    const versionRejection = needsExtensions
       ? requireExtensions(image, `This quota (${change.key})`)
       : undefined
-    if (early !== undefined) return early
+    if (versionRejection !== undefined) return versionRejection
     after[change.key] = value
-    if (value === present[change.key]) continue
+    if (value === current[change.key]) continue
     records.push({
       type: 'config',
       resource: key,
@@ -89,19 +89,19 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
     resource.type === 'topic'
       ? (validateCompactionLags(after) ??
         validateScheduledTopic(resource.name, after) ??
-        rejectRemote(draft.view(), { before: present, after }))
+        rejectRemote(draft.view(), { before: current, after }))
       : rejectRemoteDefault(draft.view(), records)
   if (rejection !== undefined) return rejection
-  const ofGroup = resource.type === 'group' ? rejectGroupChanges(image, records) : undefined
-  if (ofGroup !== undefined) return ofGroup
-  const ofSchemas = rejectSchemaConfigs(
+  const groupRejection = resource.type === 'group' ? rejectGroupChanges(image, records) : undefined
+  if (groupRejection !== undefined) return groupRejection
+  const schemaRejection = rejectSchemaConfigs(
     image,
     resource.type === 'topic' ? resource.name : '',
     after,
   )
-  if (ofSchemas !== undefined) return ofSchemas
+  if (schemaRejection !== undefined) return schemaRejection
   if (resource.type === 'topic')
-    records.push(...leftStoreRecords(draft.view(), { name: resource.name, after }))
+    records.push(...tieringToggleRecords(draft.view(), { name: resource.name, after }))
   draft.add(records)
   if (records.some((record) => electionKeys.includes(record.key))) replanAfter(draft, resource)
   return undefined
@@ -137,14 +137,14 @@ function rejectResource(image: MetadataImage, resource: ConfigResource): Rejecti
 
 function rejectEntity({ type, name, clientId = '' }: QuotaEntity): Rejection | undefined {
   if (type === 'ip' && name !== '' && plainAddress(name) !== name)
-    return reject('INVALID_REQUEST', notAnAddress(name))
+    return reject('INVALID_REQUEST', invalidAddressMessage(name))
   if (Math.max(name.length, clientId.length) <= nameLengthMax) return undefined
   const what = type === 'user' && name.length > nameLengthMax ? 'user' : 'client ID'
   return reject('INVALID_REQUEST', `A ${what} can have at most ${nameLengthMax} characters.`)
 }
 
 /** IP quotas are looked up by the canonical form of the address, so any other spelling is rejected. */
-function notAnAddress(name: string): string {
+function invalidAddressMessage(name: string): string {
   const plain = plainAddress(name)
   const text = JSON.stringify(name.slice(0, 100))
   return plain === undefined

@@ -39,7 +39,7 @@ const dynamicKeys = Object.keys(settings)
   .filter(isSettingKey)
   .filter((key) => settings[key].scope !== 'static')
 
-const owners = { client: 'a client', user: 'a user', ip: 'an address' }
+const entityLabels = { client: 'a client', user: 'a user', ip: 'an address' }
 
 /** Returns the setting that a resource's key refers to, or a rejection if the key cannot be set. */
 export function settingOf(
@@ -55,7 +55,8 @@ export function settingOf(
       : { ok: true, setting }
   }
   if (resource.type === 'group') return settingIn(groupSettings, key, `group ${resource.name}`)
-  if (isQuotaEntity(resource)) return settingIn(quotasOf(resource), key, owners[resource.type])
+  if (isQuotaEntity(resource))
+    return settingIn(quotasOf(resource), key, entityLabels[resource.type])
   if (isIdleAtRunTime(key)) return { ok: true, setting: idleNodeSetting }
   if (idleKafkaKey(key) !== undefined)
     return reject(
@@ -124,7 +125,7 @@ export function validateScheduledTopic(
 }
 
 function rejectUnknown(of: string, key: string, known: readonly string[]): Rejection {
-  const nearest = namesake(key, known) ?? nearestWord(key, known)
+  const nearest = synonymOf(key, known) ?? nearestWord(key, known)
   const hint =
     nearest === undefined ? `valid configs are ${known.join(', ')}.` : `did you mean ${nearest}?`
   const message = `${JSON.stringify(key.slice(0, 100))} is not a config of ${of}: ${hint}`
@@ -132,7 +133,7 @@ function rejectUnknown(of: string, key: string, known: readonly string[]): Rejec
 }
 
 /** Maps a broker config to its topic-level synonym or back, such as `message.max.bytes` and `max.message.bytes`. */
-function namesake(key: string, known: readonly string[]): string | undefined {
+function synonymOf(key: string, known: readonly string[]): string | undefined {
   const ofNode = isTopicSettingKey(key) ? topicSettings[key] : undefined
   const found = topicSettingKeys.find((each) => topicSettings[each] === key) ?? ofNode
   return found !== undefined && known.includes(found) ? found : undefined

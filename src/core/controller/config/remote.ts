@@ -12,7 +12,7 @@ import {
   isStoreRequired,
 } from '../../config/effective-config.ts'
 import { deletedTopicPrefix, generationPrefix, restoreKey } from '../../config/remote-settings.ts'
-import { knowsExtensions, requireExtensions } from '../../metadata/features.ts'
+import { supportsExtensions, requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView } from '../decision.ts'
@@ -27,14 +27,14 @@ export function rejectRemote(
   view: ClusterView,
   { before, after }: { readonly before?: Configs; readonly after: Configs },
 ): Rejection | undefined {
-  const isBegun = after[restoreKey] !== undefined && before?.[restoreKey] === undefined
-  if (isBegun && before !== undefined)
+  const startsRestore = after[restoreKey] !== undefined && before?.[restoreKey] === undefined
+  if (startsRestore && before !== undefined)
     return reject(
       'INVALID_CONFIG',
       `${restoreKey} cannot be set on an existing topic: only a new topic can be restored.`,
     )
-  const tooEarly = isBegun ? requireExtensions(view.image, 'A restore') : undefined
-  return tooEarly ?? rejectStorage(view, { before: before ?? {}, after })
+  const versionRejection = startsRestore ? requireExtensions(view.image, 'A restore') : undefined
+  return versionRejection ?? rejectStorage(view, { before: before ?? {}, after })
 }
 
 /** The controller's configuration file may lack the URL that the brokers have. */
@@ -49,7 +49,7 @@ function rejectStorage(
   const hasStore = hasObjectStore({ image, viewer })
   const wasOn = before[enable] === 'true'
   if (after[enable] !== 'true') {
-    const isUsed = wasOn && hasStore && knowsExtensions(image)
+    const isUsed = wasOn && hasStore && supportsExtensions(image)
     if (!isUsed || after[deleteOnDisable] === 'true') return undefined
     return reject(
       'INVALID_CONFIG',
@@ -83,13 +83,13 @@ export function rejectRemoteDefault(
   view: ClusterView,
   records: readonly ConfigRecord[],
 ): Rejection | undefined {
-  const raised = records.find(
+  const managed = records.find(
     ({ key, value }) => key.startsWith(generationPrefix) && value !== undefined,
   )
-  if (raised === undefined) return rejectCompactingDefault(view, records)
+  if (managed === undefined) return rejectCompactingDefault(view, records)
   return reject(
     'INVALID_CONFIG',
-    `${raised.key.slice(0, 100)} is managed by the controller and cannot be set. Omit it.`,
+    `${managed.key.slice(0, 100)} is managed by the controller and cannot be set. Omit it.`,
   )
 }
 
@@ -124,7 +124,7 @@ export function deletedTopicRecords(
   const generationKey = generationPrefix + topic.id
   const hasGeneration = generationKey in (image.configs.get(clusterResource) ?? {})
   const records: ConfigRecord[] = hasGeneration ? [{ ...record, key: generationKey }] : []
-  if (mayHaveObjects && knowsExtensions(image))
+  if (mayHaveObjects && supportsExtensions(image))
     records.push({ ...record, key: deletedTopicPrefix + topic.id, value: topic.name })
   return records
 }
@@ -134,7 +134,7 @@ export function deletedTopicRecords(
  * it is turned on again. The topic's own configs cannot hold this, because `remote.log.delete.on.disable` may be unset
  * before the objects are deleted. Turning it on again starts a new generation.
  */
-export function leftStoreRecords(
+export function tieringToggleRecords(
   { image, viewer }: ClusterView,
   { name, after }: { readonly name: string; readonly after: Configs },
 ): readonly ConfigRecord[] {
@@ -150,7 +150,7 @@ export function leftStoreRecords(
     const generation = { ...record, key: generationPrefix + id, value: String(image.offset) }
     return record.key in (image.configs.get(clusterResource) ?? {}) ? [record, generation] : []
   }
-  const isUsed = hasObjectStore({ image, viewer }) && knowsExtensions(image)
+  const isUsed = hasObjectStore({ image, viewer }) && supportsExtensions(image)
   return isUsed ? [{ ...record, value: name }] : []
 }
 

@@ -4,7 +4,7 @@
  * truncated to that log, so the election waits for replicas that may have more records.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { type Ballot } from './ballot.ts'
+import { type ElectionContext } from './ballot.ts'
 import { candidatesOf } from './unclean.ts'
 
 /** How long an out-of-sync replica waits for brokers that were declared lost, in case one of them restarts. */
@@ -19,13 +19,13 @@ const recoveryGraceMs = 15_000
  *     some on other brokers      their return or replacement, or an administrator's unclean election
  */
 export function electAfterRecovery(
-  ballot: Ballot,
+  election: ElectionContext,
 ): { readonly leader: NodeId; readonly isUnclean: boolean } | undefined {
-  const { live, offline, pending, best, isBestWiped } = candidatesOf(ballot)
+  const { live, offline, pending, best, isBestWiped } = candidatesOf(election)
   if (best === undefined || pending.length > 0 || isBestWiped) return undefined
-  if (!offline.every(ballot.isDeclaredLost)) return undefined
-  const hasElrMember = live.some((replica) => ballot.elr.includes(replica))
-  const isGraceOver = live.some((replica) => ballot.isActiveFor(replica, recoveryGraceMs))
+  if (!offline.every(election.isDeclaredLost)) return undefined
+  const hasElrMember = live.some((replica) => election.elr.includes(replica))
+  const isGraceOver = live.some((replica) => election.isActiveFor(replica, recoveryGraceMs))
   const isDue = hasElrMember || isGraceOver || offline.length === 0
   return isDue ? { leader: best, isUnclean: !hasElrMember } : undefined
 }

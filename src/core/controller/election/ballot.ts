@@ -8,7 +8,7 @@ import { isEligible, type ImagePartition } from '../replication/eligibility.ts'
 import { type LogEnd } from './log-reports.ts'
 
 /** The state of a partition that needs a leader election. */
-export interface Ballot {
+export interface ElectionContext {
   readonly replicas: readonly NodeId[]
   /** The current leader. Absent if there is none or it must step down. */
   readonly leader?: NodeId | undefined
@@ -40,7 +40,7 @@ export interface Ballot {
 /**
  * Builds the context from the partition's current state. `planChange` overrides the ISR and ELR with the planned ones.
  */
-export function ballotOf(
+export function electionContextOf(
   view: ClusterView,
   {
     place,
@@ -52,7 +52,7 @@ export function ballotOf(
     readonly mayBeUnclean?: boolean
     readonly isForced?: boolean
   },
-): Ballot {
+): ElectionContext {
   const { image, viewer, logReports } = view
   const { replicas, leader, isr, elr, lastKnownElr } = partition
   const isLive = (id: NodeId): boolean => id !== intent.leaving && isEligible(image, partition, id)

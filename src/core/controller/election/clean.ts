@@ -1,10 +1,10 @@
 /** Elects a leader from the ISR, whose members have all committed records. */
 import { type NodeId } from '../../../base/id.ts'
-import { type Ballot } from './ballot.ts'
+import { type ElectionContext } from './ballot.ts'
 
 /** Keeps the current leader if it is in the ISR. Otherwise picks the first replica that is. */
-export function electClean(ballot: Ballot): NodeId | undefined {
-  const { leader, isr, replicas } = ballot
+export function electClean(election: ElectionContext): NodeId | undefined {
+  const { leader, isr, replicas } = election
   if (leader !== undefined && isr.includes(leader)) return leader
   return replicas.find((replica) => isr.includes(replica))
 }

@@ -10,26 +10,27 @@
  */
 import { type NodeId } from '../../../base/id.ts'
 import { electAfterRecovery } from './after-recovery.ts'
-import { type Ballot } from './ballot.ts'
+import { type ElectionContext } from './ballot.ts'
 import { electClean } from './clean.ts'
 import { electEligible } from './eligible.ts'
 import { electPreferred } from './preferred.ts'
 import { electAtRisk, electUnclean } from './unclean.ts'
 
 /** The new leader, and whether electing it may lose committed records. */
-export interface Elected {
+export interface ElectionResult {
   readonly leader: NodeId
   readonly isUnclean: boolean
 }
 
 /** Returns undefined if no replica may lead yet. */
-export function elect(ballot: Ballot): Elected | undefined {
-  if (ballot.isRecovering) return electAfterRecovery(ballot) ?? asUnclean(electUnclean(ballot))
-  const safe = electPreferred(ballot) ?? electClean(ballot) ?? electEligible(ballot)
+export function elect(election: ElectionContext): ElectionResult | undefined {
+  if (election.isRecovering)
+    return electAfterRecovery(election) ?? asUnclean(electUnclean(election))
+  const safe = electPreferred(election) ?? electClean(election) ?? electEligible(election)
   if (safe !== undefined) return { leader: safe, isUnclean: false }
-  return asUnclean(electAtRisk(ballot) ?? electUnclean(ballot))
+  return asUnclean(electAtRisk(election) ?? electUnclean(election))
 }
 
-function asUnclean(leader: NodeId | undefined): Elected | undefined {
+function asUnclean(leader: NodeId | undefined): ElectionResult | undefined {
   return leader === undefined ? undefined : { leader, isUnclean: true }
 }

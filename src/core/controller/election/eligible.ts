@@ -3,10 +3,10 @@
  * high watermark could not advance, so they have every record below the high watermark.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { type Ballot } from './ballot.ts'
+import { type ElectionContext } from './ballot.ts'
 
 /** Picks the first live replica in the ELR. */
-export function electEligible(ballot: Ballot): NodeId | undefined {
-  const { elr, replicas, isEligible } = ballot
+export function electEligible(election: ElectionContext): NodeId | undefined {
+  const { elr, replicas, isEligible } = election
   return replicas.find((replica) => elr.includes(replica) && isEligible(replica))
 }

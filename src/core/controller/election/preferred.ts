@@ -1,10 +1,10 @@
 /** Elects the preferred replica, which is the first in the assignment. */
 import { type NodeId } from '../../../base/id.ts'
-import { type Ballot } from './ballot.ts'
+import { type ElectionContext } from './ballot.ts'
 
 /** Returns the preferred replica if a preferred election was requested and the replica is in the ISR. */
-export function electPreferred(ballot: Ballot): NodeId | undefined {
-  const [preferred] = ballot.replicas
-  if (!ballot.wantsPreferred || preferred === undefined) return undefined
-  return ballot.isr.includes(preferred) ? preferred : undefined
+export function electPreferred(election: ElectionContext): NodeId | undefined {
+  const [preferred] = election.replicas
+  if (!election.wantsPreferred || preferred === undefined) return undefined
+  return election.isr.includes(preferred) ? preferred : undefined
 }

@@ -12,11 +12,11 @@ import { decided } from '../../term/machine.ts'
 import { isEligible, registrationAt, type ImagePartition } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { type ChangeIntent, planChange } from '../replication/plan-change.ts'
-import { type SoftFacts } from '../soft-facts.ts'
-import { ballotOf } from './ballot.ts'
+import { type SoftState } from '../soft-facts.ts'
+import { electionContextOf } from './ballot.ts'
 import { candidatesOf, obstacleOf } from './unclean.ts'
 
-type Election = ElectLeadersResponse['partitions'][number]
+type PartitionResult = ElectLeadersResponse['partitions'][number]
 
 /** Limits the leader changes of one automatic step, to keep its batch small. */
 const movedCountMax = 1000
@@ -32,22 +32,24 @@ export function decideElectLeaders(
   const isUnclean = request.isUnclean === true
   const isForced = request.isForced === true
   const draft = new Draft(view)
-  const isLed = ({ leader, replicas }: PartitionRegistration): boolean =>
+  const hasDesiredLeader = ({ leader, replicas }: PartitionRegistration): boolean =>
     isUnclean ? leader !== undefined : leader === replicas[0]
   const requested =
     request.partitions ??
-    partitionsWhere(view.image, (partition) => !isLed(partition)).map(({ topic, partition }) => ({
-      topic: topic.name,
-      partition,
-    }))
+    partitionsWhere(view.image, (partition) => !hasDesiredLeader(partition)).map(
+      ({ topic, partition }) => ({
+        topic: topic.name,
+        partition,
+      }),
+    )
   const places: ImagePartition[] = []
-  const partitions = requested.map((one): Election => {
+  const partitions = requested.map((one): PartitionResult => {
     const id = view.image.topicIds.get(one.topic)
     const topic = id === undefined ? undefined : view.image.topics.get(id)
     const known = topic?.partitions[one.partition]
     if (topic === undefined || known === undefined)
       return failed(one, 'UNKNOWN_TOPIC_OR_PARTITION', 'There is no such partition.')
-    if (isLed(known)) {
+    if (hasDesiredLeader(known)) {
       const message = isUnclean
         ? 'The partition already has a leader.'
         : 'The preferred replica is already the leader.'
@@ -56,14 +58,14 @@ export function decideElectLeaders(
     const place = { topic, partition: partitionIndex(one.partition) }
     const obstacle = isUnclean ? describeObstacle(view, place, isForced) : undefined
     if (obstacle !== undefined) return failed(one, 'LEADER_NOT_AVAILABLE', obstacle)
-    if (!isUnclean && !canReturn(view.image, known)) {
+    if (!isUnclean && !canElectPreferred(view.image, known)) {
       const message = `The preferred replica, broker ${known.replicas[0] ?? ''}, is not in the ISR.`
       return failed(one, 'PREFERRED_LEADER_NOT_AVAILABLE', message)
     }
     places.push(place)
     return { topic: one.topic, partition: one.partition }
   })
-  move(draft, places, isUnclean ? { mayBeUnclean: true, isForced } : { wantsPreferred: true })
+  electAll(draft, places, isUnclean ? { mayBeUnclean: true, isForced } : { wantsPreferred: true })
   return decided(draft.records(), { partitions })
 }
 
@@ -73,7 +75,9 @@ function describeObstacle(
   place: ImagePartition,
   isForced: boolean,
 ): string | undefined {
-  const candidates = candidatesOf(ballotOf(view, { place, partition: registrationAt(place) }, {}))
+  const candidates = candidatesOf(
+    electionContextOf(view, { place, partition: registrationAt(place) }, {}),
+  )
   const obstacle = obstacleOf(candidates)
   const [offline, pending] = [candidates.offline.join(', '), candidates.pending.join(', ')]
   if (obstacle === 'offline') return `None of its replicas is online. Start broker ${offline}.`
@@ -83,32 +87,33 @@ function describeObstacle(
 }
 
 function failed(
-  requested: Pick<Election, 'topic' | 'partition'>,
+  requested: Pick<PartitionResult, 'topic' | 'partition'>,
   code: ErrorCode,
   message: string,
-): Election {
+): PartitionResult {
   return { topic: requested.topic, partition: requested.partition, error: { code, message } }
 }
 
 /** Runs one step of the automatic rebalance. `movedCount` is 0 once no leadership can be moved. */
 export function decideRebalance(
   view: ClusterView,
-  facts: Pick<SoftFacts, 'isStable'>,
+  context: Pick<SoftState, 'isStable'>,
 ): Decision<{ readonly movedCount: number; readonly waitingCount: number }> {
-  const away = awayFromPreferred(view.image)
-  if (away.length === 0) return decided([], { movedCount: 0, waitingCount: 0 })
+  const misplaced = notLedByPreferred(view.image)
+  if (misplaced.length === 0) return decided([], { movedCount: 0, waitingCount: 0 })
   const counts = preferredCounts(view.image)
-  const awayCounts = new Map<NodeId, number>()
-  for (const id of away.map(preferredOf)) awayCounts.set(id, (awayCounts.get(id) ?? 0) + 1)
-  const shareMax = view.viewer.settings['leader.imbalance.per.broker.percentage'] / 100
+  const misplacedCounts = new Map<NodeId, number>()
+  for (const id of misplaced.map(preferredOf))
+    misplacedCounts.set(id, (misplacedCounts.get(id) ?? 0) + 1)
+  const imbalanceMax = view.viewer.settings['leader.imbalance.per.broker.percentage'] / 100
   const isImbalanced = (id: NodeId): boolean =>
-    (awayCounts.get(id) ?? 0) / (counts.get(id) ?? 1) > shareMax
+    (misplacedCounts.get(id) ?? 0) / (counts.get(id) ?? 1) > imbalanceMax
   const imbalanced = new Set([...counts.keys()].filter(isImbalanced))
-  const due = away.filter((place) => imbalanced.has(preferredOf(place)))
-  const stable = due.filter((place) => facts.isStable(preferredOf(place)))
+  const due = misplaced.filter((place) => imbalanced.has(preferredOf(place)))
+  const stable = due.filter((place) => context.isStable(preferredOf(place)))
   const moved = stable.slice(0, movedCountMax)
   const draft = new Draft(view)
-  move(draft, moved, { wantsPreferred: true })
+  electAll(draft, moved, { wantsPreferred: true })
   return decided(draft.records(), {
     movedCount: moved.length,
     waitingCount: due.length - moved.length,
@@ -130,14 +135,15 @@ function preferredCounts(image: MetadataImage): ReadonlyMap<NodeId, number> {
   return counts
 }
 
-function awayFromPreferred(image: MetadataImage): readonly ImagePartition[] {
+function notLedByPreferred(image: MetadataImage): readonly ImagePartition[] {
   return partitionsWhere(
     image,
-    (partition) => partition.leader !== partition.replicas[0] && canReturn(image, partition),
+    (partition) =>
+      partition.leader !== partition.replicas[0] && canElectPreferred(image, partition),
   )
 }
 
-function canReturn(image: MetadataImage, partition: PartitionRegistration): boolean {
+function canElectPreferred(image: MetadataImage, partition: PartitionRegistration): boolean {
   const [preferred] = partition.replicas
   return (
     preferred !== undefined &&
@@ -146,7 +152,7 @@ function canReturn(image: MetadataImage, partition: PartitionRegistration): bool
   )
 }
 
-function move(draft: Draft, places: readonly ImagePartition[], intent: ChangeIntent): void {
+function electAll(draft: Draft, places: readonly ImagePartition[], intent: ChangeIntent): void {
   const view = draft.view()
   const changes = places.map((place) => planChange(view, place, intent))
   draft.add(changes.filter((change) => change !== undefined))

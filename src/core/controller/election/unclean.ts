@@ -4,7 +4,7 @@
  * administrator's request.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { type Ballot } from './ballot.ts'
+import { type ElectionContext } from './ballot.ts'
 import { compareLogs, isLostLog, type LogEnd } from './log-reports.ts'
 
 /**
@@ -12,24 +12,24 @@ import { compareLogs, isLostLog, type LogEnd } from './log-reports.ts'
  * unclean only because it may have lost unsynced records or has unreadable ranges, the one with the greatest (last
  * epoch, end offset) leads. Reads of a corrupt range fail; all other records are served.
  */
-export function electAtRisk(ballot: Ballot): NodeId | undefined {
-  if (ballot.isr.length > 0 || ballot.elr.length > 0) return undefined
-  const logs = ballot.lastKnownElr.map((replica) => ({
+export function electAtRisk(election: ElectionContext): NodeId | undefined {
+  if (election.isr.length > 0 || election.elr.length > 0) return undefined
+  const logs = election.lastKnownElr.map((replica) => ({
     replica,
-    log: ballot.uncleanLogOf(replica),
+    log: election.uncleanLogOf(replica),
   }))
   const areAllBack = logs.every(
     ({ replica, log }) =>
-      ballot.isEligible(replica) && log !== undefined && log.reason !== 'corrupt',
+      election.isEligible(replica) && log !== undefined && log.reason !== 'corrupt',
   )
   return areAllBack ? longest(logs)?.replica : undefined
 }
 
 /** Picks the live replica with the most complete log, unless `obstacleOf` finds a reason to wait. */
-export function electUnclean(ballot: Ballot): NodeId | undefined {
-  if (!ballot.allowsUnclean()) return undefined
-  const candidates = candidatesOf(ballot)
-  return ballot.isForced || obstacleOf(candidates) === undefined ? candidates.best : undefined
+export function electUnclean(election: ElectionContext): NodeId | undefined {
+  if (!election.allowsUnclean()) return undefined
+  const candidates = candidatesOf(election)
+  return election.isForced || obstacleOf(candidates) === undefined ? candidates.best : undefined
 }
 
 /** A partition's replicas, classified for an election by log length. */
@@ -46,24 +46,27 @@ export interface Candidates {
   readonly isBestWiped: boolean
 }
 
-export function candidatesOf(ballot: Ballot): Candidates {
+export function candidatesOf(election: ElectionContext): Candidates {
   const logs: Candidate[] = []
   const pending: NodeId[] = []
-  for (const replica of ballot.replicas.filter(ballot.isEligible)) {
-    const report = ballot.reportOf(replica)
+  for (const replica of election.replicas.filter(election.isEligible)) {
+    const report = election.reportOf(replica)
     if (report === 'offline') continue
     if (report === 'pending') pending.push(replica)
-    logs.push({ replica, log: typeof report === 'string' ? ballot.uncleanLogOf(replica) : report })
+    logs.push({
+      replica,
+      log: typeof report === 'string' ? election.uncleanLogOf(replica) : report,
+    })
   }
   const isWiped = ({ replica, log }: Candidate): boolean =>
-    (isLostLog(ballot.uncleanLogOf(replica)) || ballot.isBeingAdded(replica)) &&
+    (isLostLog(election.uncleanLogOf(replica)) || election.isBeingAdded(replica)) &&
     log?.endOffset === 0
   // A log of unknown length, on a broker of an older release, is preferred to one that is known to be wiped.
   const best = longest(logs.filter((each) => !isWiped(each))) ?? logs[0]
   const live = logs.map(({ replica }) => replica)
   return {
     live,
-    offline: ballot.replicas.filter((replica) => !live.includes(replica)),
+    offline: election.replicas.filter((replica) => !live.includes(replica)),
     pending,
     best: best?.replica,
     isBestWiped: best !== undefined && isWiped(best),

@@ -12,7 +12,7 @@ import { decided } from '../../term/machine.ts'
  */
 export function decideBootstrap(
   view: ClusterView,
-  first: readonly MetadataRecord[],
+  initialRecords: readonly MetadataRecord[],
 ): Decision<{ readonly isFirst: boolean }> {
   if (view.image.features.has(metadataVersionFeature)) return decided([], { isFirst: false })
   const level: MetadataRecord = {
@@ -24,5 +24,5 @@ export function decideBootstrap(
   const minIsr = view.viewer.settings[key]
   const configs: readonly MetadataRecord[] =
     minIsr === -1 ? [] : [{ type: 'config', resource: clusterResource, key, value: `${minIsr}` }]
-  return decided([level, ...configs, ...first], { isFirst: true })
+  return decided([level, ...configs, ...initialRecords], { isFirst: true })
 }

@@ -7,21 +7,21 @@ import { type NodeId } from '../../../base/id.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   firstLevel,
-  knowsMoves,
+  supportsReassignment,
   levelsOfBroker,
   metadataVersionFeature,
 } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ClusterView } from '../decision.ts'
-import { type FollowingController, type SoftFacts } from '../soft-facts.ts'
+import { type ControllerReplica, type SoftState } from '../soft-facts.ts'
 
-interface WantedLevel {
+interface RequestedLevel {
   readonly name: string
   readonly level: number
 }
 
 /** A node that blocks the change, with the reason and, unless it is an observer, the command that removes it. */
-interface Hindrance {
+interface BlockingNode {
   readonly id: NodeId
   readonly why: string
   readonly command?: string
@@ -31,23 +31,23 @@ interface Hindrance {
 const firstFetchMsMax = 5000
 
 /** Returns a rejection that names every node that does not support the level, or undefined if all do. */
-export function findHindrance(
+export function rejectUnsupportedLevel(
   { image, viewer }: ClusterView,
-  requested: WantedLevel,
-  facts: Pick<SoftFacts, 'controllers'>,
+  requested: RequestedLevel,
+  context: Pick<SoftState, 'controllers'>,
 ): Rejection | undefined {
-  const brokers = brokersInTheWay(image, requested)
+  const brokers = blockingBrokers(image, requested)
   // Only `metadata.version` affects controllers.
   const others =
     requested.name === metadataVersionFeature
-      ? facts.controllers().filter(({ nodeId }) => nodeId !== viewer.nodeId)
+      ? context.controllers().filter(({ nodeId }) => nodeId !== viewer.nodeId)
       : []
   const controllers = others
-    .flatMap((controller) => controllerInTheWay(image, requested, controller))
+    .flatMap((controller) => blockingController(image, requested, controller))
     .filter(({ id }) => !brokers.some((broker) => broker.id === id))
   const all = [...brokers, ...controllers]
   if (all.length === 0) return undefined
-  const isNew = others.some((one) => isSilent(one) && one.lastFetchMs < firstFetchMsMax)
+  const isNew = others.some((one) => hasNotFetched(one) && one.lastFetchMs < firstFetchMsMax)
   const commands = all.flatMap(({ command = [] }) => command)
   const otherwise = ', or remove the nodes that will not return:'
   return reject(
@@ -60,7 +60,10 @@ export function findHindrance(
   )
 }
 
-function brokersInTheWay(image: MetadataImage, { name, level }: WantedLevel): readonly Hindrance[] {
+function blockingBrokers(
+  image: MetadataImage,
+  { name, level }: RequestedLevel,
+): readonly BlockingNode[] {
   return [...image.brokers.values()].flatMap((broker) => {
     const { min, max } = levelsOfBroker(broker, name)
     if (level >= min && level <= max) return []
@@ -68,27 +71,33 @@ function brokersInTheWay(image: MetadataImage, { name, level }: WantedLevel): re
     const limit = level > max ? `level ${max} at most` : `level ${min} at least`
     const why = `broker ${id}${isFenced ? ', which is down,' : ''} supports ${limit}`
     // Below `reassignmentLevel` a broker cannot be decommissioned: the command would only ask for this upgrade.
-    return [{ id, why, ...(knowsMoves(image) && { command: `sluice broker decommission ${id}` }) }]
+    return [
+      {
+        id,
+        why,
+        ...(supportsReassignment(image) && { command: `sluice broker decommission ${id}` }),
+      },
+    ]
   })
 }
 
-function controllerInTheWay(
+function blockingController(
   image: MetadataImage,
-  { name, level }: WantedLevel,
-  controller: FollowingController,
-): readonly Hindrance[] {
+  { name, level }: RequestedLevel,
+  controller: ControllerReplica,
+): readonly BlockingNode[] {
   const { nodeId: id } = controller
-  const way = controller.isVoter ? { id, command: `sluice quorum remove-voter ${id}` } : { id }
+  const node = controller.isVoter ? { id, command: `sluice quorum remove-voter ${id}` } : { id }
   const broker = image.brokers.get(id)
   const reportedMax = controller.metadataVersionMax ?? (broker && levelsOfBroker(broker, name).max)
-  if (reportedMax === undefined && isSilent(controller))
-    return [{ ...way, why: `controller ${id} is not responding` }]
+  if (reportedMax === undefined && hasNotFetched(controller))
+    return [{ ...node, why: `controller ${id} is not responding` }]
   // A build that does not report a version can read at least the current level.
   const max = reportedMax ?? image.features.get(name) ?? firstLevel.min
-  return level <= max ? [] : [{ ...way, why: `controller ${id} supports level ${max} at most` }]
+  return level <= max ? [] : [{ ...node, why: `controller ${id} supports level ${max} at most` }]
 }
 
 /** Whether the controller has not fetched from this leader yet, in which case its log end offset is reported as 0. */
-function isSilent({ logEndOffset }: FollowingController): boolean {
+function hasNotFetched({ logEndOffset }: ControllerReplica): boolean {
   return logEndOffset === 0
 }

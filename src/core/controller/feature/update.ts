@@ -12,14 +12,14 @@ import {
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
-import { type SoftFacts } from '../soft-facts.ts'
-import { findHindrance } from './hindrance.ts'
+import { type SoftState } from '../soft-facts.ts'
+import { rejectUnsupportedLevel } from './hindrance.ts'
 import { findUseAbove } from './uses.ts'
 
 export function decideUpdateFeatures(
   view: ClusterView,
   { updates, validateOnly }: UpdateFeaturesRequest,
-  facts: Pick<SoftFacts, 'controllers'>,
+  context: Pick<SoftState, 'controllers'>,
 ): Decision<UpdateFeaturesResponse> {
   const { image } = view
   const known = describeFeatures(image)
@@ -35,17 +35,18 @@ export function decideUpdateFeatures(
     const { min, max } = feature
     if (level < min || level > max)
       return invalidRequest(`This version has ${name} at levels ${min} to ${max}, not at ${level}.`)
-    const present = image.features.get(name) ?? firstLevel.min
-    const hindrance = level === present ? undefined : findHindrance(view, { name, level }, facts)
-    if (hindrance !== undefined) return hindrance
-    if (level < present && !mayLower)
+    const current = image.features.get(name) ?? firstLevel.min
+    const unsupported =
+      level === current ? undefined : rejectUnsupportedLevel(view, { name, level }, context)
+    if (unsupported !== undefined) return unsupported
+    if (level < current && !mayLower)
       return invalidRequest(
-        `${name} is at level ${present}: only a downgrade can lower it to ${level}.`,
+        `${name} is at level ${current}: only a downgrade can lower it to ${level}.`,
       )
-    const isLowered = name === metadataVersionFeature && level < present
+    const isLowered = name === metadataVersionFeature && level < current
     const use = isLowered ? findUseAbove(image, level) : undefined
     if (use !== undefined) return invalidRequest(use)
-    if (level !== present) records.push({ type: 'feature-level', name, level })
+    if (level !== current) records.push({ type: 'feature-level', name, level })
   }
   return decided(validateOnly ? [] : records, { changedCount: records.length })
 }

@@ -2,60 +2,60 @@
 import { scheduledTopic, shareStateTopic } from '../../api/internal-topics.ts'
 import { needsMetadataVersion4 } from '../../config/client-quotas.ts'
 import { groupResourcePrefix } from '../../config/group-settings.ts'
-import { extensionsLevel, movesLevel, securityLevel } from '../../metadata/features.ts'
+import { extensionsLevel, reassignmentLevel, securityLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
-import { isMoving } from '../../metadata/image/move.ts'
+import { isReassigning } from '../../metadata/image/move.ts'
 import { usesObjectStore } from '../config/remote.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'
 
-interface Use {
+interface FeatureUse {
   /** The lowest level that supports the feature. */
   readonly level: number
-  readonly isIn: (image: MetadataImage) => boolean
+  readonly isUsedIn: (image: MetadataImage) => boolean
   /** Says what is in use, and how to stop using it. */
   readonly message: string
 }
 
-const uses: readonly Use[] = [
+const uses: readonly FeatureUse[] = [
   {
     level: extensionsLevel,
-    isIn: ({ topicIds }) => topicIds.has(scheduledTopic),
+    isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
     message: `The level cannot be lowered: scheduled records have been used, and older nodes do not support their topic ${scheduledTopic}.`,
   },
   {
     level: extensionsLevel,
-    isIn: ({ brokers }) => [...brokers.values()].some(({ machine }) => machine !== undefined),
+    isUsedIn: ({ brokers }) => [...brokers.values()].some(({ machine }) => machine !== undefined),
     message:
       'Older nodes do not support several brokers on one host. Decommission the additional brokers first.',
   },
   {
     // Older replicas of a promoted topic would not forget the source's producers.
     level: extensionsLevel,
-    isIn: ({ mirrors }) => mirrors.sources.size > 0,
+    isUsedIn: ({ mirrors }) => mirrors.sources.size > 0,
     message:
       'Older nodes do not support mirrors. Delete the mirror topics, including promoted ones, and stop the mirror first.',
   },
   {
     level: extensionsLevel,
-    isIn: usesSchemas,
+    isUsedIn: usesSchemas,
     message:
       'Older nodes do not support the schema registry. Turn sluice.schema.validation off, then run: sluice schema takeover --undo',
   },
   {
-    level: movesLevel,
-    isIn: (image) => partitionsWhere(image, isMoving).length > 0,
+    level: reassignmentLevel,
+    isUsedIn: (image) => partitionsWhere(image, isReassigning).length > 0,
     message:
       'Older nodes do not support partition reassignment. Wait for the reassignments in progress, or cancel them.',
   },
   {
     level: securityLevel,
-    isIn: ({ acls, users }) => acls.size + users.size > 0,
+    isUsedIn: ({ acls, users }) => acls.size + users.size > 0,
     message: 'Older nodes do not support users or ACLs. Remove them first.',
   },
   {
     level: extensionsLevel,
-    isIn: ({ quotas }) =>
+    isUsedIn: ({ quotas }) =>
       [...quotas.entries()].some(([resource, values]) =>
         Object.keys(values).some((key) => needsMetadataVersion4(resource, key)),
       ),
@@ -64,13 +64,13 @@ const uses: readonly Use[] = [
   },
   {
     level: extensionsLevel,
-    isIn: usesObjectStore,
+    isUsedIn: usesObjectStore,
     message:
       'Older nodes would treat records in tiered storage as deleted. Turn remote.storage.enable off first.',
   },
   {
     level: extensionsLevel,
-    isIn: ({ topicIds, configs }) =>
+    isUsedIn: ({ topicIds, configs }) =>
       topicIds.has(shareStateTopic) ||
       [...configs.keys()].some((resource) => resource.startsWith(groupResourcePrefix)),
     message:
@@ -80,5 +80,5 @@ const uses: readonly Use[] = [
 
 /** Explains why the cluster cannot downgrade to `level`, or returns undefined if it uses nothing newer. */
 export function findUseAbove(image: MetadataImage, level: number): string | undefined {
-  return uses.find((use) => use.level > level && use.isIn(image))?.message
+  return uses.find((use) => use.level > level && use.isUsedIn(image))?.message
 }

@@ -27,7 +27,7 @@ import { deletedTopicRecords } from '../config/remote.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { rejectSchemasTopic } from '../topics/schema-rules.ts'
 import { applyFinalScan } from './final-survey.ts'
-import { mirroredNamed, rejectUnknownMirror } from './sync.ts'
+import { findMirrorTopic, rejectUnknownMirror } from './sync.ts'
 
 export function decideAlterMirror(
   view: ClusterView,
@@ -37,7 +37,7 @@ export function decideAlterMirror(
   const { sourceId, action, topics: names } = request
   const mirror = image.mirrors.sources.get(sourceId)
   if (mirror === undefined) return rejectUnknownMirror(sourceId)
-  const foreign = names.find((name) => mirroredNamed(image, name)?.sourceId !== sourceId)
+  const foreign = names.find((name) => findMirrorTopic(image, name)?.sourceId !== sourceId)
   if (foreign !== undefined)
     return reject('INVALID_REQUEST', `${foreign} is not mirrored from ${mirror.settings.from}.`)
   const chosen = topicsOfMirror(image.mirrors, sourceId).filter(
@@ -108,14 +108,18 @@ export function isSealed(image: MetadataImage, { topicId, phase }: MirroredTopic
 }
 
 /** The topic names in a request, and the mirror topics that they select. No names selects all. */
-interface Choice {
+interface TopicSelection {
   readonly names: readonly string[]
   readonly chosen: readonly MirroredTopicRecord[]
 }
 
 type Plan = readonly MetadataRecord[] | Rejection
 
-function planStop(image: MetadataImage, mirror: MirrorRecord, { names, chosen }: Choice): Plan {
+function planStop(
+  image: MetadataImage,
+  mirror: MirrorRecord,
+  { names, chosen }: TopicSelection,
+): Plan {
   if (names.length > 0)
     return reject(
       'INVALID_REQUEST',
@@ -130,38 +134,46 @@ function planStop(image: MetadataImage, mirror: MirrorRecord, { names, chosen }:
   ]
 }
 
-function planRestart(image: MetadataImage, mirror: MirrorRecord, { names, chosen }: Choice): Plan {
+function planRestart(
+  image: MetadataImage,
+  mirror: MirrorRecord,
+  { names, chosen }: TopicSelection,
+): Plan {
   if (names.length === 0)
     return reject('INVALID_REQUEST', 'Specify the topics to mirror again from the beginning.')
-  const own = chosen.find(({ phase }) => phase !== 'copying')
-  if (own !== undefined)
+  const notMirroring = chosen.find(({ phase }) => phase !== 'copying')
+  if (notMirroring !== undefined)
     return reject(
       'INVALID_REQUEST',
-      `${nameOf(image, own)} is ${own.phase} and is no longer a mirror topic.`,
+      `${nameOf(image, notMirroring)} is ${notMirroring.phase} and is no longer a mirror topic.`,
     )
   if (mirror.phase !== 'running') return rejectStopped(mirror, 'start it again first')
   // The takeover mark would be deleted with the topic, which would silently turn the schema registry off.
   const what = 'be mirrored again until you run: sluice schema takeover --undo'
-  const [ofSchemas] = names.flatMap((name) => rejectSchemasTopic(image, name, what) ?? [])
-  if (ofSchemas !== undefined) return ofSchemas
+  const [schemaRejection] = names.flatMap((name) => rejectSchemasTopic(image, name, what) ?? [])
+  if (schemaRejection !== undefined) return schemaRejection
   return chosen.flatMap((topic) => [
     ...deletedTopicRecords(image, { id: topic.topicId, name: nameOf(image, topic) }),
     { type: 'remove-topic', topicId: topic.topicId } as const,
   ])
 }
 
-function planPromotion(mirror: MirrorRecord, { names, chosen }: Choice, isNow: boolean): Plan {
-  const left = chosen.filter(({ phase }) => phase !== 'promoted')
-  if (mirror.phase === 'stopped' && !isNow && left.length > 0)
+function planPromotion(
+  mirror: MirrorRecord,
+  { names, chosen }: TopicSelection,
+  isNow: boolean,
+): Plan {
+  const remaining = chosen.filter(({ phase }) => phase !== 'promoted')
+  if (mirror.phase === 'stopped' && !isNow && remaining.length > 0)
     return rejectStopped(
       mirror,
       'start it again, or use --now to promote the records mirrored so far',
     )
-  const topics = left
+  const topics = remaining
     .filter((topic) => topic.phase === 'copying' || (isNow && !topic.isNow))
     .map((topic) => ({ ...topic, phase: 'promoting', isNow }) as const)
   if (names.length > 0 || mirror.phase !== 'running') return topics
-  return [...topics, left.length === 0 ? stopped(mirror) : { ...mirror, phase: 'ending' }]
+  return [...topics, remaining.length === 0 ? stopped(mirror) : { ...mirror, phase: 'ending' }]
 }
 
 function stopped(mirror: MirrorRecord): MirrorRecord {

@@ -18,7 +18,7 @@ import { limitedReport } from '../../metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord } from '../../metadata/records/mirror.ts'
 import { type Acl, aclKey, covers } from '../../security/acl.ts'
 import { type ClusterView, type Draft } from '../decision.ts'
-import { isSameTopic, noteMissingTopics, syncAccess, syncConfigs } from './sync.ts'
+import { isSameTopic, recordMissingTopics, syncAccess, syncConfigs } from './sync.ts'
 
 /** A sealed topic, with the differences that the broker found. */
 interface SealedTopic {
@@ -35,7 +35,7 @@ export function applyFinalScan(
   const reports = new Map<TopicId, PromotionReport>()
   const mirror = survey && draft.view().image.mirrors.sources.get(survey.sourceId)
   if (survey === undefined || mirror === undefined || sealed.length === 0) return reports
-  noteMissingTopics(draft, mirror, survey)
+  recordMissingTopics(draft, mirror, survey)
   const aclProblems = syncAccess(draft, mirror, survey)
   for (const { topic, report } of sealed) {
     if (report === undefined || topic.sourceId !== survey.sourceId) continue
@@ -87,14 +87,14 @@ function aclDifferences(
   }
   const sourceKeys = new Set(source.map(aclKey))
   const copiedKeys = new Set(image.mirrors.sources.get(sourceId)?.aclKeys)
-  const onlyHere = [...image.acls.entries()].flatMap(([key, acl]) => {
+  const onlyLocal = [...image.acls.entries()].flatMap(([key, acl]) => {
     const isCompared = acl.resourceType === 'topic' ? coversTopic(acl) : copiedKeys.has(key)
     return isCompared && !sourceKeys.has(key) ? [acl] : []
   })
-  const onlyThere = source.filter((acl) => !image.acls.has(aclKey(acl)))
+  const onlySource = source.filter((acl) => !image.acls.has(aclKey(acl)))
   return [
-    ...onlyThere.map((acl) => aclDifference(acl, 'at the source')),
-    ...onlyHere.map((acl) => aclDifference(acl, 'here')),
+    ...onlySource.map((acl) => aclDifference(acl, 'at the source')),
+    ...onlyLocal.map((acl) => aclDifference(acl, 'here')),
   ]
 }
 

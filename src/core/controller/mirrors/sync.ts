@@ -16,7 +16,7 @@ import { decided } from '../../term/machine.ts'
 import { decideAlterConfigs } from '../config/alter.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { validateAcl } from '../security/check-entry.ts'
-import { type SoftFacts } from '../soft-facts.ts'
+import { type SoftState } from '../soft-facts.ts'
 import { growTopic } from '../topics/change.ts'
 import { decideCreateTopics } from '../topics/create.ts'
 import { validateRequestSize } from '../topics/limits.ts'
@@ -26,22 +26,23 @@ import { rejectSchemasTopic } from '../topics/schema-rules.ts'
 export function decideSyncMirror(
   view: ClusterView,
   request: SyncMirrorRequest,
-  facts: Pick<SoftFacts, 'newTopicId'>,
+  context: Pick<SoftState, 'newTopicId'>,
 ): Decision<SyncMirrorResponse> {
   const mirror = mirrorOf(view.image, request)
   if ('ok' in mirror) return mirror
   if (mirror.phase !== 'running') return decided([], { problems: [] })
   const draft = new Draft(view)
   if (request.settings !== undefined) draft.add([mirror])
-  const wanted = request.topics.filter(({ name }) => !mirror.promotedNames.includes(name))
-  const taken = wanted.filter(({ name }) => isOthers(view.image, name, mirror.sourceId))
-  const problems = taken.length === 0 ? [] : [takenSentence(taken.map(({ name }) => name))]
-  if (request.settings !== undefined && taken.length > 0)
+  const requested = request.topics.filter(({ name }) => !mirror.promotedNames.includes(name))
+  const conflicting = requested.filter(({ name }) => isNameTaken(view.image, name, mirror.sourceId))
+  const problems =
+    conflicting.length === 0 ? [] : [nameConflictMessage(conflicting.map(({ name }) => name))]
+  if (request.settings !== undefined && conflicting.length > 0)
     return reject('TOPIC_ALREADY_EXISTS', problems.join())
   const reasons = new Map<string, string>()
   let addedCount = 0
-  for (const topic of wanted.filter((each) => !taken.includes(each))) {
-    const mirrored = mirroredNamed(view.image, topic.name)
+  for (const topic of requested.filter((each) => !conflicting.includes(each))) {
+    const mirrored = findMirrorTopic(view.image, topic.name)
     if (mirrored !== undefined) {
       problems.push(...update(draft, mirrored, topic))
       continue
@@ -49,12 +50,12 @@ export function decideSyncMirror(
     // One decision can create a limited number of partitions. The next sync creates the remaining topics.
     if (addedCount > 0 && validateRequestSize(addedCount + topic.partitionCount)) continue
     addedCount += topic.partitionCount
-    const [problem] = create(draft, topic, { ...facts, sourceId: mirror.sourceId })
+    const [problem] = create(draft, topic, { ...context, sourceId: mirror.sourceId })
     if (problem === undefined) continue
     problems.push(problem)
     reasons.set(topic.name, problem)
   }
-  noteMissingTopics(draft, mirror, request, reasons)
+  recordMissingTopics(draft, mirror, request, reasons)
   return decided(draft.records(), {
     problems: [...problems, ...syncAccess(draft, mirror, request)],
   })
@@ -66,8 +67,8 @@ export function syncAccess(
   mirror: MirrorRecord,
   request: SyncMirrorRequest,
 ): readonly string[] {
-  const wanted = request.topics.filter(({ name }) => !mirror.promotedNames.includes(name))
-  const rights = request.rights && syncAcls(draft, mirror, { ...request.rights, topics: wanted })
+  const requested = request.topics.filter(({ name }) => !mirror.promotedNames.includes(name))
+  const rights = request.rights && syncAcls(draft, mirror, { ...request.rights, topics: requested })
   const { aclKeys = mirror.aclKeys, problems: aclProblems = [] } = rights ?? {}
   const users = request.logins?.users ?? mirror.users
   if (!isSame(aclKeys, mirror.aclKeys) || !isSame(users, mirror.users))
@@ -76,7 +77,7 @@ export function syncAccess(
 }
 
 /** Stores which of the source's topics have no mirror topic, so that a promotion can name them when the source is gone. */
-export function noteMissingTopics(
+export function recordMissingTopics(
   draft: Draft,
   { sourceId, promotedNames }: MirrorRecord,
   { topics, skipped = [] }: SyncMirrorRequest,
@@ -84,17 +85,20 @@ export function noteMissingTopics(
 ): void {
   const { image } = draft.view()
   const isMissing = ({ name }: { readonly name: string }): boolean =>
-    mirroredNamed(image, name)?.sourceId !== sourceId && !promotedNames.includes(name)
+    findMirrorTopic(image, name)?.sourceId !== sourceId && !promotedNames.includes(name)
   const uncreated = topics.filter(isMissing).map(({ name }): MissingTopic => {
     const otherwise = image.topicIds.has(name)
-      ? takenSentence([name])
+      ? nameConflictMessage([name])
       : `The mirror has not created ${name}.`
     return { name, reason: reasons.get(name) ?? otherwise }
   })
   draft.add(missingTopicRecords(image, sourceId, [...skipped.filter(isMissing), ...uncreated]))
 }
 
-export function mirroredNamed(image: MetadataImage, name: string): MirroredTopicRecord | undefined {
+export function findMirrorTopic(
+  image: MetadataImage,
+  name: string,
+): MirroredTopicRecord | undefined {
   const id = image.topicIds.get(name)
   return id === undefined ? undefined : image.mirrors.topics.get(id)
 }
@@ -117,18 +121,18 @@ function mirrorOf(
       sourceId,
       phase: 'running',
       settings,
-      promotedNames: promotedNames.filter((name) => mirroredNamed(image, name) !== undefined),
+      promotedNames: promotedNames.filter((name) => findMirrorTopic(image, name) !== undefined),
       aclKeys,
       users,
     }
   )
 }
 
-function isOthers(image: MetadataImage, name: string, sourceId: string): boolean {
-  return image.topicIds.has(name) && mirroredNamed(image, name)?.sourceId !== sourceId
+function isNameTaken(image: MetadataImage, name: string, sourceId: string): boolean {
+  return image.topicIds.has(name) && findMirrorTopic(image, name)?.sourceId !== sourceId
 }
 
-function takenSentence(names: readonly string[]): string {
+function nameConflictMessage(names: readonly string[]): string {
   const what = names.length === 1 ? 'already exists' : 'already exist'
   return `${names.join(', ')} ${what} in this cluster and cannot be mirrored. Delete the local topic, or exclude it with --except.`
 }
@@ -136,11 +140,11 @@ function takenSentence(names: readonly string[]): string {
 function create(
   draft: Draft,
   { name, partitionCount, configs, sourceTopicId }: ScannedTopic,
-  facts: Pick<SoftFacts, 'newTopicId'> & { readonly sourceId: string },
+  context: Pick<SoftState, 'newTopicId'> & { readonly sourceId: string },
 ): readonly string[] {
-  const texts = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
-  const request = { topics: [{ name, partitionCount, configs: texts }], validateOnly: false }
-  const decision = decideCreateTopics(draft.view(), request, facts)
+  const values = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
+  const request = { topics: [{ name, partitionCount, configs: values }], validateOnly: false }
+  const decision = decideCreateTopics(draft.view(), request, context)
   if (!decision.ok) return [`${name} is not mirrored: ${decision.message}`]
   const { error, topicId } = present(
     decision.reply(draft.view().image.offset).topics[0],
@@ -152,7 +156,7 @@ function create(
     {
       type: 'mirrored-topic',
       topicId: present(topicId, 'the id of a new topic'),
-      sourceId: facts.sourceId,
+      sourceId: context.sourceId,
       ...(sourceTopicId !== undefined && { sourceTopicId }),
       configs,
       phase: 'copying',
@@ -237,26 +241,26 @@ function syncAcls(
   }
   const scanned = new Set(topics.map(({ name }) => name))
   const followed: string[] = []
-  const left: string[] = []
+  const detached: string[] = []
   for (const { topicId } of topicsOfMirror(image.mirrors, mirror.sourceId)) {
     const { name } = present(image.topics.get(topicId), `topic ${topicId}`)
     if (scanned.has(name)) followed.push(name)
-    else left.push(name)
+    else detached.push(name)
   }
-  const hasMovedIn = movedIn(image, mirror)
+  const isMigrated = appliesToMigratedUser(image, mirror)
   const problems: string[] = []
-  const wanted = new Map<string, Acl>()
+  const requested = new Map<string, Acl>()
   for (const acl of acls) {
-    if (acl.resourceType === 'topic' ? !isAbout(acl, followed) : hasMovedIn(acl)) continue
+    if (acl.resourceType === 'topic' ? !coversAnyTopic(acl, followed) : isMigrated(acl)) continue
     const wrong = validateAcl(acl)
-    if (wrong === undefined) wanted.set(aclKey(acl), acl)
+    if (wrong === undefined) requested.set(aclKey(acl), acl)
     else problems.push(`An ACL for ${acl.name} is not copied: ${wrong.message}`)
   }
-  const added = [...wanted].filter(([key]) => !image.acls.has(key))
-  const unwanted = mirror.aclKeys.flatMap((key) =>
-    wanted.has(key) ? [] : (image.acls.get(key) ?? []),
+  const added = [...requested].filter(([key]) => !image.acls.has(key))
+  const withdrawn = mirror.aclKeys.flatMap((key) =>
+    requested.has(key) ? [] : (image.acls.get(key) ?? []),
   )
-  const gone = unwanted.filter((acl) => !isAbout(acl, left) && !hasMovedIn(acl))
+  const gone = withdrawn.filter((acl) => !coversAnyTopic(acl, detached) && !isMigrated(acl))
   draft.add([
     ...added.map(([, acl]) => ({ type: 'access-control-entry', ...acl }) as const),
     ...gone.map((acl) => ({ type: 'remove-access-control-entry', ...acl }) as const),
@@ -269,20 +273,23 @@ function syncAcls(
  * Returns a predicate for group and transactional ID ACLs. It is true if the ACL applies to a user who has a permission
  * on a promoted topic, and whose applications may therefore run in this cluster.
  */
-function movedIn(image: MetadataImage, { promotedNames }: MirrorRecord): (acl: Acl) => boolean {
+function appliesToMigratedUser(
+  image: MetadataImage,
+  { promotedNames }: MirrorRecord,
+): (acl: Acl) => boolean {
   const users = new Set<string>()
   for (const acl of image.acls.values())
-    if (acl.permission === 'allow' && isAbout(acl, promotedNames)) users.add(acl.principal)
+    if (acl.permission === 'allow' && coversAnyTopic(acl, promotedNames)) users.add(acl.principal)
   if (users.size === 0) return () => false
   return ({ resourceType, principal }) =>
     resourceType !== 'topic' &&
     (users.has(principal) || principal === everybody || users.has(everybody))
 }
 
-function isAbout(acl: Acl, topics: readonly string[]): boolean {
+function coversAnyTopic(acl: Acl, topics: readonly string[]): boolean {
   return acl.resourceType === 'topic' && topics.some((name) => covers(acl, name))
 }
 
-function isSame(left: readonly string[], right: readonly string[]): boolean {
-  return left.length === right.length && left.every((each, index) => each === right[index])
+function isSame(detached: readonly string[], right: readonly string[]): boolean {
+  return detached.length === right.length && detached.every((each, index) => each === right[index])
 }

@@ -14,9 +14,9 @@ import {
   type NamedPartition,
 } from '../../api/reassignments.ts'
 import { isCordoned } from '../../config/effective-config.ts'
-import { knowsMoves } from '../../metadata/features.ts'
+import { supportsReassignment } from '../../metadata/features.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
-import { isMoving, originalReplicas } from '../../metadata/image/move.ts'
+import { isReassigning, originalReplicas } from '../../metadata/image/move.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
@@ -27,7 +27,7 @@ import { planChange } from '../replication/plan-change.ts'
 import { type Assignment } from './completion.ts'
 
 type RequestedReassignment = AlterReassignmentsRequest['partitions'][number]
-type AlteredMove = AlterReassignmentsResponse['partitions'][number]
+type ReassignmentResult = AlterReassignmentsResponse['partitions'][number]
 
 /** Limits the partitions of one request, because they become one batch of the metadata log. */
 const requestPartitionCountMax = 10_000
@@ -42,7 +42,7 @@ export function decideAlterReassignments(
   const directories = new DirectoryPlacement(view.image)
   const seen = new Set<string>()
   const records: PartitionChangeRecord[] = []
-  const partitions = reassignments.map((reassignment): AlteredMove => {
+  const partitions = reassignments.map((reassignment): ReassignmentResult => {
     const { topic, partition } = reassignment
     const name = `${topic}-${partition}`
     const outcome = seen.has(name)
@@ -65,11 +65,11 @@ export function decideListReassignments(
 ): Decision<ListReassignmentsResponse> {
   const places =
     requested === undefined
-      ? partitionsWhere(image, isMoving)
+      ? partitionsWhere(image, isReassigning)
       : requested.flatMap((one) => findPartition(image, one) ?? [])
   const partitions = places.flatMap((place) => {
     const registration = registrationAt(place)
-    if (!isMoving(registration)) return []
+    if (!isReassigning(registration)) return []
     const { replicas, addingReplicas, removingReplicas } = registration
     const name = { topic: place.topic.name, partition: place.partition }
     return [{ ...name, replicas, addingReplicas, removingReplicas }]
@@ -78,7 +78,7 @@ export function decideListReassignments(
 }
 
 function validateRequest(image: MetadataImage, count: number): Rejection | undefined {
-  if (!knowsMoves(image))
+  if (!supportsReassignment(image))
     return reject(
       'UNSUPPORTED_VERSION',
       'The current metadata.version does not support partition reassignment. Upgrade every node, then run: sluice features upgrade',
@@ -98,7 +98,7 @@ function findPartition(
   return { topic, partition: partitionIndex(partition) }
 }
 
-interface Planned {
+interface PlannedAssignment {
   readonly place: ImagePartition
   readonly assignment: Assignment
 }
@@ -106,27 +106,27 @@ interface Planned {
 function assignmentFor(
   image: MetadataImage,
   reassignment: RequestedReassignment,
-  by: { readonly directories: DirectoryPlacement; readonly keepsReplicaCount: boolean },
-): Planned | Rejection {
+  options: { readonly directories: DirectoryPlacement; readonly keepsReplicaCount: boolean },
+): PlannedAssignment | Rejection {
   const name = `${reassignment.topic}-${reassignment.partition}`
   const place = findPartition(image, reassignment)
   if (place === undefined)
     return reject('UNKNOWN_TOPIC_OR_PARTITION', `There is no partition ${name}.`)
   const partition = registrationAt(place)
-  if (reassignment.replicas === undefined && !isMoving(partition))
+  if (reassignment.replicas === undefined && !isReassigning(partition))
     return reject(
       'NO_REASSIGNMENT_IN_PROGRESS',
       `${name} has no reassignment in progress to cancel.`,
     )
   const original = originalReplicas(partition)
   const target = reassignment.replicas ?? original
-  if (by.keepsReplicaCount && target.length !== original.length)
+  if (options.keepsReplicaCount && target.length !== original.length)
     return reject(
       'INVALID_REPLICATION_FACTOR',
       `${name} has ${original.length} replicas, not ${target.length}, and the request does not allow changing the replication factor.`,
     )
   const rejection = rejectTarget(image, { name, partition, target })
-  return rejection ?? { place, assignment: assignmentTo(target, partition, by.directories) }
+  return rejection ?? { place, assignment: assignmentTo(target, partition, options.directories) }
 }
 
 function rejectTarget(
@@ -138,20 +138,20 @@ function rejectTarget(
   },
 ): Rejection | undefined {
   const { name, partition, target } = reassignment
-  const wrong = (why: string): Rejection =>
+  const invalid = (why: string): Rejection =>
     reject(
       'INVALID_REPLICA_ASSIGNMENT',
       `${name} cannot be reassigned to [${target.join(', ')}]: ${why}.`,
     )
-  if (target.length === 0) return wrong('specify at least one broker')
-  if (new Set(target).size < target.length) return wrong('a broker is listed twice')
+  if (target.length === 0) return invalid('specify at least one broker')
+  if (new Set(target).size < target.length) return invalid('a broker is listed twice')
   for (const id of target) {
     if (partition.replicas.includes(id)) continue
     const broker = image.brokers.get(id)
-    if (broker === undefined) return wrong(`broker ${id} is not registered`)
-    if (broker.directoryIds.length === 0) return wrong(`broker ${id} has no usable log directory`)
+    if (broker === undefined) return invalid(`broker ${id} is not registered`)
+    if (broker.directoryIds.length === 0) return invalid(`broker ${id} has no usable log directory`)
     if (isCordoned(image, id))
-      return wrong(
+      return invalid(
         `broker ${id} is being drained. To stop draining it, run: sluice broker undrain ${id}`,
       )
   }

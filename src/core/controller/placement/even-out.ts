@@ -9,10 +9,10 @@
  * `sluice reassign` and `sluice broker drain`.
  */
 import { present } from '../../../base/assert.ts'
-import { machineOf, type OnMachine, ranksOf } from '../../metadata/machines.ts'
+import { hostIdOf, type HostedBroker, ranksOf } from '../../metadata/machines.ts'
 
 /** A broker that may host replicas. */
-export interface EvenBroker extends OnMachine {
+export interface BalanceBroker extends HostedBroker {
   readonly rack?: string
 }
 
@@ -24,60 +24,60 @@ export interface PlacedReplicas {
 }
 
 /** The cluster to balance. Replicas on brokers that are in neither list are moved away. */
-export interface EvenOut {
+export interface BalanceInput {
   /** Brokers that may gain and lose replicas. */
-  readonly brokers: readonly EvenBroker[]
+  readonly brokers: readonly BalanceBroker[]
   /** Brokers that keep their current replicas, such as one that is temporarily down. */
-  readonly resting?: readonly EvenBroker[]
+  readonly resting?: readonly BalanceBroker[]
   readonly partitions: readonly PlacedReplicas[]
 }
 
 /** Returns the partitions whose assignment changes, or undefined if there are too few brokers for some partition. */
-export function planEvenOut(input: EvenOut): readonly PlacedReplicas[] | undefined {
+export function planEvenOut(input: BalanceInput): readonly PlacedReplicas[] | undefined {
   const layout = new Layout(input)
-  if (!layout.leaveOthers()) return undefined
-  layout.leaveNeighbours()
-  layout.evenReplicas()
-  layout.evenLeaders()
+  if (!layout.drainUnlisted()) return undefined
+  layout.spreadAcrossHosts()
+  layout.balanceReplicas()
+  layout.balanceLeaders()
   return layout.changed()
 }
 
 /** Like `planBalance`, but only moves the replicas of unlisted brokers. */
-export function planLeave(input: EvenOut): readonly PlacedReplicas[] | undefined {
+export function planLeave(input: BalanceInput): readonly PlacedReplicas[] | undefined {
   const layout = new Layout(input)
-  return layout.leaveOthers() ? layout.changed() : undefined
+  return layout.drainUnlisted() ? layout.changed() : undefined
 }
 
-interface PartitionToEven {
+interface PlannedPartition {
   readonly topic: string
   readonly before: PlacedReplicas
   replicas: readonly number[]
 }
 
 /** A possible transfer of one partition's leadership between two of its replicas. */
-interface Take {
+interface LeaderTransfer {
   readonly giver: number
   readonly taker: number
-  readonly placed: PartitionToEven
+  readonly placed: PlannedPartition
 }
 
 class Layout {
-  readonly #brokers: readonly EvenBroker[]
+  readonly #brokers: readonly BalanceBroker[]
   readonly #staying: ReadonlySet<number>
   readonly #racks: ReadonlyMap<number, string | undefined>
-  readonly #machines: ReadonlyMap<number, number>
+  readonly #hosts: ReadonlyMap<number, number>
   readonly #ranks: ReadonlyMap<number, string>
-  readonly #placed: readonly PartitionToEven[]
-  readonly #on = new Map<number, Set<PartitionToEven>>()
+  readonly #placed: readonly PlannedPartition[]
+  readonly #partitionsByBroker = new Map<number, Set<PlannedPartition>>()
   readonly #leaderCounts = new Map<number, number>()
   readonly #topicCounts = new Map<string, number>()
 
-  constructor({ brokers, resting = [], partitions }: EvenOut) {
+  constructor({ brokers, resting = [], partitions }: BalanceInput) {
     this.#brokers = brokers.toSorted((left, right) => left.id - right.id)
     const staying = [...brokers, ...resting]
     this.#staying = new Set(staying.map(({ id }) => id))
     this.#racks = new Map(staying.map(({ id, rack }) => [id, rack]))
-    this.#machines = new Map(staying.map((broker) => [broker.id, machineOf(broker)]))
+    this.#hosts = new Map(staying.map((broker) => [broker.id, hostIdOf(broker)]))
     this.#ranks = ranksOf(staying)
     this.#placed = partitions.map((before) => {
       return { topic: before.topic, before, replicas: before.replicas }
@@ -89,7 +89,7 @@ class Layout {
   }
 
   /** Moves all replicas off unlisted brokers. Returns false if a replica has no broker to go to. */
-  leaveOthers(): boolean {
+  drainUnlisted(): boolean {
     for (const placed of this.#placed)
       for (const from of placed.replicas) {
         if (this.#staying.has(from)) continue
@@ -102,7 +102,7 @@ class Layout {
   }
 
   /** Moves replicas off hosts that have another replica of the same partition, while other hosts are available. */
-  leaveNeighbours(): void {
+  spreadAcrossHosts(): void {
     for (const placed of this.#placed)
       for (const from of placed.replicas.toReversed()) {
         if (this.#isFree(placed, from, from)) continue
@@ -111,11 +111,11 @@ class Layout {
       }
   }
 
-  evenReplicas(): void {
+  balanceReplicas(): void {
     while (this.#moveOne());
   }
 
-  evenLeaders(): void {
+  balanceLeaders(): void {
     const isOver = (): boolean => {
       const byCount = this.#brokers.toSorted(
         (left, right) => this.#leaderCountOf(right.id) - this.#leaderCountOf(left.id),
@@ -149,9 +149,9 @@ class Layout {
    * Picks a partition of the topic that is least evenly spread between the two brokers. Among those, prefers one with a
    * replica at the rank of `to`, then one that `from` does not lead.
    */
-  #bestToMove(from: number, to: number): PartitionToEven | undefined {
-    let best: { readonly placed: PartitionToEven; readonly gain: number } | undefined
-    for (const placed of this.#on.get(from) ?? []) {
+  #bestToMove(from: number, to: number): PlannedPartition | undefined {
+    let best: { readonly placed: PlannedPartition; readonly gain: number } | undefined
+    for (const placed of this.#partitionsByBroker.get(from) ?? []) {
       if (!this.#mayMove(placed, from, to, false)) continue
       const spread = this.#topicCountOf(placed, from) - this.#topicCountOf(placed, to)
       const rank = this.#ranks.get(to)
@@ -165,13 +165,13 @@ class Layout {
   }
 
   /** Whether the host of `to` has no replica of the partition, ignoring the one on `from`. */
-  #isFree({ replicas }: PartitionToEven, from: number, to: number): boolean {
-    const machine = this.#machines.get(to)
-    return replicas.every((id) => id === from || this.#machines.get(id) !== machine)
+  #isFree({ replicas }: PlannedPartition, from: number, to: number): boolean {
+    const hostId = this.#hosts.get(to)
+    return replicas.every((id) => id === from || this.#hosts.get(id) !== hostId)
   }
 
   /** Whether the move keeps host and rack diversity. `isForced`: the replica must leave `from`. */
-  #mayMove(placed: PartitionToEven, from: number, to: number, isForced: boolean): boolean {
+  #mayMove(placed: PlannedPartition, from: number, to: number, isForced: boolean): boolean {
     if (to === from || !this.#isFree(placed, from, to)) return false
     const racksWith = (ids: readonly number[]): number =>
       new Set(ids.map((id) => this.#racks.get(id) ?? '')).size
@@ -180,9 +180,9 @@ class Layout {
     return racksWith([...others, to]) >= racksWith(before)
   }
 
-  #move(placed: PartitionToEven, from: number, to: number): void {
+  #move(placed: PlannedPartition, from: number, to: number): void {
     this.#countLeader(placed.replicas[0], -1)
-    this.#on.get(from)?.delete(placed)
+    this.#partitionsByBroker.get(from)?.delete(placed)
     this.#countTopic(placed, from, -1)
     placed.replicas = placed.replicas.map((id) => (id === from ? to : id))
     this.#put(placed, to)
@@ -194,24 +194,24 @@ class Layout {
    * through other brokers if necessary; each broker on the path gains one leadership and loses one.
    */
   #giveLeaderFrom(from: number): boolean {
-    const takes = new Map<number, Take>()
+    const transfers = new Map<number, LeaderTransfer>()
     const queue = [from]
     for (const giver of queue)
-      for (const take of this.#takesFrom(giver)) {
-        const { taker } = take
-        if (taker === from || takes.has(taker)) continue
-        takes.set(taker, take)
+      for (const transfer of this.#transfersFrom(giver)) {
+        const { taker } = transfer
+        if (taker === from || transfers.has(taker)) continue
+        transfers.set(taker, transfer)
         queue.push(taker)
         if (this.#leaderCountOf(from) - this.#leaderCountOf(taker) < 2) continue
-        this.#carryOut(takes, { from, to: taker })
+        this.#applyTransfers(transfers, { from, to: taker })
         return true
       }
     return false
   }
 
   /** The leaderships that a broker could transfer. */
-  #takesFrom(giver: number): readonly Take[] {
-    return [...(this.#on.get(giver) ?? [])]
+  #transfersFrom(giver: number): readonly LeaderTransfer[] {
+    return [...(this.#partitionsByBroker.get(giver) ?? [])]
       .filter(({ replicas }) => replicas[0] === giver)
       .flatMap((placed) =>
         placed.replicas
@@ -220,35 +220,35 @@ class Layout {
       )
   }
 
-  #carryOut(
-    takes: ReadonlyMap<number, Take>,
-    way: { readonly from: number; readonly to: number },
+  #applyTransfers(
+    transfers: ReadonlyMap<number, LeaderTransfer>,
+    path: { readonly from: number; readonly to: number },
   ): void {
-    for (let at = way.to; at !== way.from;) {
-      const { placed, giver } = present(takes.get(at), 'a transfer on the leadership path')
-      this.#lead(placed, at)
+    for (let at = path.to; at !== path.from;) {
+      const { placed, giver } = present(transfers.get(at), 'a transfer on the leadership path')
+      this.#setLeader(placed, at)
       at = giver
     }
   }
 
-  #lead(placed: PartitionToEven, leader: number): void {
+  #setLeader(placed: PlannedPartition, leader: number): void {
     this.#countLeader(placed.replicas[0], -1)
     placed.replicas = [leader, ...placed.replicas.filter((id) => id !== leader)]
     this.#countLeader(leader, 1)
   }
 
-  #put(placed: PartitionToEven, id: number): void {
-    const there = this.#on.get(id) ?? new Set()
-    this.#on.set(id, there.add(placed))
+  #put(placed: PlannedPartition, id: number): void {
+    const there = this.#partitionsByBroker.get(id) ?? new Set()
+    this.#partitionsByBroker.set(id, there.add(placed))
     this.#countTopic(placed, id, 1)
   }
 
-  #byLoad(): readonly EvenBroker[] {
+  #byLoad(): readonly BalanceBroker[] {
     return this.#brokers.toSorted((left, right) => this.#loadOf(left.id) - this.#loadOf(right.id))
   }
 
   #loadOf(id: number): number {
-    return this.#on.get(id)?.size ?? 0
+    return this.#partitionsByBroker.get(id)?.size ?? 0
   }
 
   #leaderCountOf(id: number): number {
@@ -259,11 +259,11 @@ class Layout {
     if (id !== undefined) this.#leaderCounts.set(id, this.#leaderCountOf(id) + by)
   }
 
-  #topicCountOf({ topic }: PartitionToEven, id: number): number {
+  #topicCountOf({ topic }: PlannedPartition, id: number): number {
     return this.#topicCounts.get(`${topic}@${id}`) ?? 0
   }
 
-  #countTopic(placed: PartitionToEven, id: number, by: number): void {
+  #countTopic(placed: PlannedPartition, id: number, by: number): void {
     this.#topicCounts.set(`${placed.topic}@${id}`, this.#topicCountOf(placed, id) + by)
   }
 }

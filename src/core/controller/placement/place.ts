@@ -12,10 +12,10 @@
 import { assert } from '../../../base/assert.ts'
 import { type NodeId } from '../../../base/id.ts'
 import { seededRandom } from '../../../base/random.ts'
-import { countMachines, machineOf, type OnMachine, ranksOf } from '../../metadata/machines.ts'
+import { countHosts, hostIdOf, type HostedBroker, ranksOf } from '../../metadata/machines.ts'
 
 /** A broker that may receive replicas. */
-export interface PlacementBroker extends OnMachine<NodeId> {
+export interface PlacementBroker extends HostedBroker<NodeId> {
   readonly rack?: string
   readonly isActive: boolean
 }
@@ -37,7 +37,7 @@ export function placeReplicas(
   brokers: readonly PlacementBroker[],
   spec: PlacementSpec,
 ): readonly (readonly NodeId[])[] {
-  assert(spec.replicationFactor <= countMachines(brokers), 'more replicas than hosts')
+  assert(spec.replicationFactor <= countHosts(brokers), 'more replicas than hosts')
   const order = shuffled(brokers, spec.seed)
   const loads = new Map(order.map(({ id }) => [id, new Load()]))
   const loadOf = (id: NodeId): Load => {
@@ -46,16 +46,16 @@ export function placeReplicas(
     return load
   }
   const ranks = ranksOf(brokers)
-  const note = (replicas: readonly NodeId[]): void => {
+  const count = (replicas: readonly NodeId[]): void => {
     const [leader] = replicas
     replicas.forEach((id) => {
       loadOf(id).add(id === leader ? undefined : leader)
     })
   }
-  spec.existing.forEach(note)
+  spec.existing.forEach(count)
   return Array.from({ length: spec.partitionCount }, () => {
     const replicas = placeOne(order, spec.replicationFactor, { loadOf, ranks })
-    note(replicas)
+    count(replicas)
     return replicas
   })
 }
@@ -68,10 +68,10 @@ class Load {
   add(leader: NodeId | undefined): void {
     this.replicaCount += 1
     if (leader === undefined) this.leaderCount += 1
-    else this.#followed.set(leader, this.behind(leader) + 1)
+    else this.#followed.set(leader, this.followerCountOf(leader) + 1)
   }
 
-  behind(leader: NodeId): number {
+  followerCountOf(leader: NodeId): number {
     return this.#followed.get(leader) ?? 0
   }
 }
@@ -82,33 +82,33 @@ function placeOne(
   known: { readonly loadOf: (id: NodeId) => Load; readonly ranks: ReadonlyMap<number, string> },
 ): readonly NodeId[] {
   const { loadOf, ranks } = known
-  const ledOn = new Map<NodeId, number>()
+  const leadersByHost = new Map<NodeId, number>()
   for (const broker of order) {
-    const machine = machineOf(broker)
-    ledOn.set(machine, (ledOn.get(machine) ?? 0) + loadOf(broker.id).leaderCount)
+    const hostId = hostIdOf(broker)
+    leadersByHost.set(hostId, (leadersByHost.get(hostId) ?? 0) + loadOf(broker.id).leaderCount)
   }
   const active = order.filter(({ isActive }) => isActive)
   const leader = least(active, (broker) => {
     const { leaderCount, replicaCount } = loadOf(broker.id)
-    return [leaderCount, ledOn.get(machineOf(broker)) ?? 0, replicaCount]
+    return [leaderCount, leadersByHost.get(hostIdOf(broker)) ?? 0, replicaCount]
   })
   const rank = ranks.get(leader.id)
   const ofRank = order.filter(({ id }) => rank !== undefined && ranks.get(id) === rank)
   // A host with a different number of brokers has none of the leader's rank, so all of its brokers are equally good.
-  const alike = new Set(ofRank.map(machineOf))
-  const isAside = (broker: PlacementBroker): boolean =>
-    alike.has(machineOf(broker)) && !ofRank.includes(broker)
+  const hostsWithRank = new Set(ofRank.map(hostIdOf))
+  const hasOtherRank = (broker: PlacementBroker): boolean =>
+    hostsWithRank.has(hostIdOf(broker)) && !ofRank.includes(broker)
   const chosen = [leader]
   while (chosen.length < replicationFactor) {
     const racks = new Set(chosen.map(({ rack }) => rack ?? ''))
-    const machines = new Set(chosen.map(machineOf))
-    const others = order.filter((broker) => !machines.has(machineOf(broker)))
+    const hosts = new Set(chosen.map(hostIdOf))
+    const others = order.filter((broker) => !hosts.has(hostIdOf(broker)))
     const next = least(others, (broker) => [
       broker.isActive ? 0 : 1,
       racks.has(broker.rack ?? '') ? 1 : 0,
-      isAside(broker) ? 1 : 0,
+      hasOtherRank(broker) ? 1 : 0,
       loadOf(broker.id).replicaCount,
-      loadOf(broker.id).behind(leader.id),
+      loadOf(broker.id).followerCountOf(leader.id),
     ])
     chosen.push(next)
   }

@@ -12,20 +12,20 @@ import {
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { changedPartition } from '../../metadata/delta/apply.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
-import { staleBroker } from '../cluster/heartbeat.ts'
+import { rejectStaleBroker } from '../cluster/heartbeat.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { isEligible, type ImagePartition } from './eligibility.ts'
 import { planChange } from './plan-change.ts'
 
-type AlteredIsr = AlterPartitionResponse['partitions'][number]
+type PartitionResult = AlterPartitionResponse['partitions'][number]
 
 /** Decides on each partition independently. A rejected partition's result has the error and the current state. */
 export function decideAlterPartition(
   view: ClusterView,
   request: AlterPartitionRequest,
 ): Decision<AlterPartitionResponse> {
-  const rejection = staleBroker(view.image.brokers.get(request.brokerId), request)
+  const rejection = rejectStaleBroker(view.image.brokers.get(request.brokerId), request)
   if (rejection !== undefined) return rejection
   const draft = new Draft(view)
   const seen = new Set<string>()
@@ -44,7 +44,7 @@ function alter(
   draft: Draft,
   from: NodeId,
   alteration: PartitionAlteration,
-): AlteredIsr {
+): PartitionResult {
   const topic = view.image.topics.get(alteration.topicId)
   const before = topic?.partitions[alteration.partition]
   if (topic === undefined || before === undefined) {
@@ -82,8 +82,8 @@ function alter(
 function resultOf(
   place: ImagePartition,
   partition: PartitionRegistration,
-  error: Pick<AlteredIsr, 'error'>,
-): AlteredIsr {
+  error: Pick<PartitionResult, 'error'>,
+): PartitionResult {
   return {
     topicId: place.topic.id,
     partition: place.partition,
@@ -106,20 +106,20 @@ function validateAlteration(
   view: ClusterView,
   requested: RequestedAlteration,
 ): Rejection | undefined {
-  return staleLeader(requested) ?? unfitIsr(view, requested)
+  return rejectStaleLeader(requested) ?? rejectInvalidIsr(view, requested)
 }
 
-function staleLeader({
+function rejectStaleLeader({
   place,
   before,
   alteration,
   from,
 }: RequestedAlteration): Rejection | undefined {
-  const what = `${place.topic.name}-${place.partition}`
+  const name = `${place.topic.name}-${place.partition}`
   if (alteration.leaderEpoch < before.leaderEpoch) {
     return reject(
       'FENCED_LEADER_EPOCH',
-      `${what} is at leader epoch ${before.leaderEpoch}, but the request has ${alteration.leaderEpoch}.`,
+      `${name} is at leader epoch ${before.leaderEpoch}, but the request has ${alteration.leaderEpoch}.`,
     )
   }
   // The leader knows a newer state than this node, so another controller must be active.
@@ -127,26 +127,26 @@ function staleLeader({
     alteration.leaderEpoch > before.leaderEpoch ||
     alteration.partitionEpoch > before.partitionEpoch
   ) {
-    return reject('NOT_CONTROLLER', `The controller does not know ${what} at that epoch yet.`)
+    return reject('NOT_CONTROLLER', `The controller does not know ${name} at that epoch yet.`)
   }
   if (before.leader !== from) {
-    return reject('INVALID_REQUEST', `Broker ${from} is not the leader of ${what}.`)
+    return reject('INVALID_REQUEST', `Broker ${from} is not the leader of ${name}.`)
   }
   if (alteration.partitionEpoch < before.partitionEpoch) {
     return reject(
       'INVALID_UPDATE_VERSION',
-      `${what} is at partition epoch ${before.partitionEpoch}, but the request has ${alteration.partitionEpoch}.`,
+      `${name} is at partition epoch ${before.partitionEpoch}, but the request has ${alteration.partitionEpoch}.`,
     )
   }
   return undefined
 }
 
-function unfitIsr(
+function rejectInvalidIsr(
   { image }: ClusterView,
   { place, before, alteration, from }: RequestedAlteration,
 ): Rejection | undefined {
   if (alteration.resigns) return undefined
-  const what = `${place.topic.name}-${place.partition}`
+  const name = `${place.topic.name}-${place.partition}`
   const ids = alteration.newIsr.map(({ brokerId }) => brokerId)
   if (
     !ids.includes(from) ||
@@ -155,16 +155,16 @@ function unfitIsr(
   ) {
     return reject(
       'INVALID_REQUEST',
-      `[${ids.join(', ')}] is not a valid ISR for ${what}: it must contain the leader, only replicas, and no duplicates.`,
+      `[${ids.join(', ')}] is not a valid ISR for ${name}: it must contain the leader, only replicas, and no duplicates.`,
     )
   }
-  const unfit = alteration.newIsr.find(
+  const ineligible = alteration.newIsr.find(
     ({ brokerId, brokerEpoch }) =>
       !isEligible(image, before, brokerId) || image.brokers.get(brokerId)?.epoch !== brokerEpoch,
   )
-  if (unfit === undefined) return undefined
+  if (ineligible === undefined) return undefined
   return reject(
     'INELIGIBLE_REPLICA',
-    `Broker ${unfit.brokerId} at epoch ${unfit.brokerEpoch} cannot join the ISR of ${what}: it is fenced, is shutting down, or has registered again.`,
+    `Broker ${ineligible.brokerId} at epoch ${ineligible.brokerEpoch} cannot join the ISR of ${name}: it is fenced, is shutting down, or has registered again.`,
   )
 }

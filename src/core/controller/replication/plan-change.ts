@@ -17,9 +17,9 @@ import { type PartitionRegistration } from '../../metadata/image/image.ts'
 import { originalReplicas } from '../../metadata/image/move.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { type ClusterView } from '../decision.ts'
-import { ballotOf } from '../election/ballot.ts'
-import { elect, type Elected } from '../election/election.ts'
-import { completedMove, type Assignment } from '../moves/completion.ts'
+import { electionContextOf } from '../election/ballot.ts'
+import { elect, type ElectionResult } from '../election/election.ts'
+import { completeReassignment, type Assignment } from '../moves/completion.ts'
 import { isEligible, registrationAt, type ImagePartition } from './eligibility.ts'
 
 /** What the caller wants changed. An absent field requests nothing. */
@@ -70,7 +70,7 @@ export function planChange(
 }
 
 /** A partition with the requested assignment applied. */
-interface Subject {
+interface ChangeTarget {
   readonly place: ImagePartition
   readonly partition: PartitionRegistration
 }
@@ -80,22 +80,22 @@ interface ChangeOutcome {
   readonly isr: readonly NodeId[]
   readonly elr: readonly NodeId[]
   readonly lastKnownElr: readonly NodeId[]
-  readonly elected: Elected | undefined
+  readonly elected: ElectionResult | undefined
 }
 
-function outcomeOf(view: ClusterView, subject: Subject, intent: ChangeIntent): ChangeOutcome {
-  const outcome = membersOf(view, subject, intent)
-  const { place, partition } = subject
-  const moved = completedMove(partition, outcome.isr, (replicaCount) =>
+function outcomeOf(view: ClusterView, target: ChangeTarget, intent: ChangeIntent): ChangeOutcome {
+  const outcome = membersOf(view, target, intent)
+  const { place, partition } = target
+  const completed = completeReassignment(partition, outcome.isr, (replicaCount) =>
     minInsyncReplicas(view.image, { name: place.topic.name, replicaCount }),
   )
-  if (moved === undefined) return outcome
-  return membersOf(view, { place, partition: { ...partition, ...moved } }, intent)
+  if (completed === undefined) return outcome
+  return membersOf(view, { place, partition: { ...partition, ...completed } }, intent)
 }
 
 function membersOf(
   view: ClusterView,
-  { place, partition }: Subject,
+  { place, partition }: ChangeTarget,
   intent: ChangeIntent,
 ): ChangeOutcome {
   const { replicas } = partition
@@ -105,8 +105,8 @@ function membersOf(
   })
   const mayStay = (id: NodeId): boolean =>
     id !== intent.unclean && id !== intent.leaving && isEligible(view.image, partition, id)
-  const wanted = intent.newIsr ?? partition.isr
-  const isr = replicas.filter((id) => wanted.includes(id) && mayStay(id))
+  const proposed = intent.newIsr ?? partition.isr
+  const isr = replicas.filter((id) => proposed.includes(id) && mayStay(id))
   const members = replicas.filter((id) => partition.isr.includes(id) || partition.elr.includes(id))
   const elrOf = (withIsr: readonly NodeId[]): readonly NodeId[] =>
     withIsr.length >= minIsr
@@ -117,7 +117,7 @@ function membersOf(
     (id) => partition.lastKnownElr.includes(id) || (id === intent.unclean && members.includes(id)),
   )
   const elected = elect({
-    ...ballotOf(view, { place, partition }, intent),
+    ...electionContextOf(view, { place, partition }, intent),
     isr,
     elr,
     lastKnownElr: lost,
@@ -129,9 +129,9 @@ function membersOf(
   const nextElr = elected?.isUnclean === true ? [] : elrOf(nextIsr)
   // Only a leader's own proposal proves that the ISR members are really in sync. After a power loss the brokers return
   // one by one, and until the last is back the ISR lists members that are down.
-  const isOver =
+  const clearsLastKnownElr =
     elected?.isUnclean === true || (intent.newIsr !== undefined && nextIsr.length >= minIsr)
-  const lastKnownElr = isOver
+  const lastKnownElr = clearsLastKnownElr
     ? []
     : lost.filter((id) => !nextIsr.includes(id) && !nextElr.includes(id))
   return { assignment: partition, isr: nextIsr, elr: nextElr, lastKnownElr, elected }
@@ -150,7 +150,7 @@ function recordOf(
 ): PartitionChangeRecord | undefined {
   const { assignment } = outcome
   const leader = outcome.elected?.leader
-  const isLeft = before.replicas.some((id) => !assignment.replicas.includes(id))
+  const isReplicaRemoved = before.replicas.some((id) => !assignment.replicas.includes(id))
   const changes: Partial<PartitionChangeRecord> = {
     ...changedLists(before, assignment),
     ...(!areSame(before.isr, outcome.isr) && { isr: outcome.isr }),
@@ -158,7 +158,7 @@ function recordOf(
     ...(!areSame(before.lastKnownElr, outcome.lastKnownElr) && {
       lastKnownElr: outcome.lastKnownElr,
     }),
-    ...((leader !== before.leader || isLeft) && { leader: leader ?? 'none' }),
+    ...((leader !== before.leader || isReplicaRemoved) && { leader: leader ?? 'none' }),
     ...(outcome.elected?.isUnclean === true && { isUnclean: true }),
   }
   return Object.keys(changes).length === 0 ? undefined : { ...emptyChange(place), ...changes }

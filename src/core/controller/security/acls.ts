@@ -8,7 +8,7 @@ import {
   type DescribeAclsRequest,
   type DescribeAclsResponse,
 } from '../../api/security.ts'
-import { knowsSecurity } from '../../metadata/features.ts'
+import { supportsSecurity } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { aclKey, selects } from '../../security/acl.ts'
 import { decided } from '../../term/machine.ts'
@@ -34,8 +34,8 @@ export function decideCreateAcls(
   if (rejection !== undefined) return rejection
   const draft = new Draft(view)
   const results = acls.map((acl) => {
-    const wrong = validateAcl(takesAnyOperation ? { ...acl, operation: 'all' } : acl)
-    if (wrong !== undefined) return { error: { code: wrong.code, message: wrong.message } }
+    const invalid = validateAcl(takesAnyOperation ? { ...acl, operation: 'all' } : acl)
+    if (invalid !== undefined) return { error: { code: invalid.code, message: invalid.message } }
     const isNew = !draft.view().image.acls.has(aclKey(acl))
     if (isNew) draft.add([{ type: 'access-control-entry', ...acl }])
     return {}
@@ -49,12 +49,12 @@ export function decideDeleteAcls(
 ): Decision<DeleteAclsResponse> {
   const disabled = requireAuthorizer(view)
   if (disabled !== undefined) return disabled
-  const left = new Set(view.image.acls.values())
+  const remaining = new Set(view.image.acls.values())
   const records: MetadataRecord[] = []
   const results = filters.map((filter) => {
-    const deleted = [...left].filter((acl) => selects(filter, acl))
+    const deleted = [...remaining].filter((acl) => selects(filter, acl))
     for (const acl of deleted) {
-      left.delete(acl)
+      remaining.delete(acl)
       records.push({ type: 'remove-access-control-entry', ...acl })
     }
     return { deleted }
@@ -64,7 +64,7 @@ export function decideDeleteAcls(
 
 /** Users and ACLs are stored in records that older nodes cannot read. */
 export function requireSecurityLevel({ image }: ClusterView): Rejection | undefined {
-  if (knowsSecurity(image)) return undefined
+  if (supportsSecurity(image)) return undefined
   return reject(
     'UNSUPPORTED_VERSION',
     'Users and ACLs require metadata.version 3. Upgrade all nodes, then run: sluice features upgrade',

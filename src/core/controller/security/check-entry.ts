@@ -31,14 +31,17 @@ const operations: Readonly<Record<ResourceType, readonly AclOperation[]>> = {
 
 /** Returns a rejection, or undefined if the ACL is valid. */
 export function validateAcl(acl: Acl): Rejection | undefined {
-  const wrong = [acl.name, acl.principal, acl.host].some((text) => !fitsKafkaString(text))
+  const problem = [acl.name, acl.principal, acl.host].some((text) => !fitsKafkaString(text))
     ? `Names in an ACL have at most ${stringBytesMax} bytes.`
-    : (wrongPrincipal(acl.principal) ?? wrongHost(acl) ?? wrongName(acl) ?? wrongOperation(acl))
-  return wrong === undefined ? undefined : reject('INVALID_REQUEST', wrong)
+    : (principalProblem(acl.principal) ??
+      hostProblem(acl) ??
+      nameProblem(acl) ??
+      operationProblem(acl))
+  return problem === undefined ? undefined : reject('INVALID_REQUEST', problem)
 }
 
 /** Explains why no client can have this principal, or returns undefined if one can. */
-function wrongPrincipal(principal: string): string | undefined {
+function principalProblem(principal: string): string | undefined {
   const shown = principal.slice(0, 100)
   const [, type = '', name = ''] = /^([^:]+):([^]*)$/.exec(principal) ?? []
   if (name === '') return `A principal must have the form User:NAME, not '${shown}'.`
@@ -53,7 +56,7 @@ function wrongPrincipal(principal: string): string | undefined {
 }
 
 /** An entry of `super.users` that no principal can match. */
-export interface IdleSuperUser {
+export interface UnmatchableSuperUser {
   readonly name: string
   readonly reason: string
 }
@@ -68,31 +71,31 @@ export function superUsersOf(setting: string): ReadonlySet<string> {
  * These entries are reported instead of rejected, because a node works with them as long as the other entries are
  * valid.
  */
-export function idleSuperUsers(setting: string): readonly IdleSuperUser[] {
+export function unmatchableSuperUsers(setting: string): readonly UnmatchableSuperUser[] {
   return [...superUsersOf(setting)].flatMap((name) => {
     const reason = /^[^=]*\*$/.test(name)
       ? 'List each user by name: * is not a wildcard here.'
       : name.includes(',User:')
         ? 'Names are separated by semicolons.'
-        : wrongPrincipal(name)
+        : principalProblem(name)
     return reason === undefined ? [] : { name, reason }
   })
 }
 
 /** Formats `unmatchableSuperUsers` as warnings. */
-export function remarksOnSuperUsers(setting: string): readonly string[] {
-  return idleSuperUsers(setting).map(
+export function superUserWarnings(setting: string): readonly string[] {
+  return unmatchableSuperUsers(setting).map(
     ({ name, reason }) => `No principal can match ${name} in super.users. ${reason}`,
   )
 }
 
-function wrongHost({ host }: Acl): string | undefined {
+function hostProblem({ host }: Acl): string | undefined {
   if (host === '') return 'The host of the ACL is empty. Use * for all hosts.'
   if (host === wildcard || plainAddress(host) !== undefined) return undefined
   return `The host of an ACL must be one IP address, or * for all hosts, not '${host.slice(0, 100)}'.`
 }
 
-function wrongName({ resourceType, patternType, name }: Acl): string | undefined {
+function nameProblem({ resourceType, patternType, name }: Acl): string | undefined {
   if (name === '') return `The ${resourceType} name of the ACL is empty. Use * to match any name.`
   if (resourceType === 'cluster')
     return patternType === 'literal' && [clusterName, wildcard].includes(name)
@@ -110,7 +113,7 @@ function wrongName({ resourceType, patternType, name }: Acl): string | undefined
   return validateTopicName(possible) && `'${shown}' is not a valid topic name.`
 }
 
-function wrongOperation({ resourceType, operation }: Acl): string | undefined {
+function operationProblem({ resourceType, operation }: Acl): string | undefined {
   const known = operations[resourceType]
   if (operation === 'all' || known.includes(operation)) return undefined
   return `The operation ${operation} does not apply to a ${resourceType}. Valid operations: ${known.join(', ')}.`

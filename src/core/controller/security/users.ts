@@ -42,20 +42,20 @@ export function decideAlterUsers(
   view: ClusterView,
   { changes }: AlterUsersRequest,
 ): Decision<AlterUsersResponse> {
-  const old = requireSecurityLevel(view)
-  if (old !== undefined) return old
+  const versionRejection = requireSecurityLevel(view)
+  if (versionRejection !== undefined) return versionRejection
   const records: MetadataRecord[] = []
   const byName = new Map<string, UserChange[]>()
   for (const change of changes) {
-    const own = byName.get(change.name) ?? []
-    own.push(change)
-    byName.set(change.name, own)
+    const userChanges = byName.get(change.name) ?? []
+    userChanges.push(change)
+    byName.set(change.name, userChanges)
   }
-  const users = Array.from(byName, ([name, own]) => {
-    let wrong: UserDescription['error']
-    for (const change of own) wrong ??= wrongIn(view, change, own)
-    if (wrong !== undefined) return { name, error: wrong }
-    for (const { mechanism, credential } of own) {
+  const users = Array.from(byName, ([name, userChanges]) => {
+    let error: UserDescription['error']
+    for (const change of userChanges) error ??= validateChange(view, change, userChanges)
+    if (error !== undefined) return { name, error }
+    for (const { mechanism, credential } of userChanges) {
       records.push(
         credential === undefined
           ? { type: 'remove-user-scram-credential', name, mechanism }
@@ -67,10 +67,10 @@ export function decideAlterUsers(
   return decided(records, { users })
 }
 
-function wrongIn(
+function validateChange(
   { image }: ClusterView,
   { name, mechanism, credential }: UserChange,
-  own: readonly UserChange[],
+  userChanges: readonly UserChange[],
 ): UserDescription['error'] {
   // Earlier versions stored longer names, which can still be deleted.
   const isStorable = fitsKafkaString(name) && name.isWellFormed()
@@ -79,7 +79,7 @@ function wrongIn(
       code: 'UNACCEPTABLE_CREDENTIAL',
       message: `a user name must have 1 to ${stringBytesMax} bytes of UTF-8`,
     }
-  if (own.filter((change) => change.mechanism === mechanism).length > 1)
+  if (userChanges.filter((change) => change.mechanism === mechanism).length > 1)
     return {
       code: 'DUPLICATE_RESOURCE',
       message: `the request changes ${mechanism} of ${name} twice`,

@@ -7,7 +7,7 @@ import { present } from '../../../base/assert.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { isCordoned, minInsyncReplicas } from '../../config/effective-config.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
-import { countMachines } from '../../metadata/machines.ts'
+import { countHosts } from '../../metadata/machines.ts'
 import { type PartitionRecord } from '../../metadata/records/partition.ts'
 import { type DirectoryPlacement } from '../placement/directories.ts'
 import { placeReplicas } from '../placement/place.ts'
@@ -32,7 +32,7 @@ export type AssignmentPlan =
 export function planAssignment(image: MetadataImage, spec: AssignmentSpec): AssignmentPlan {
   return spec.assignments === undefined
     ? placeAutomatically(image, spec)
-    : checked(image, spec, spec.assignments)
+    : validateManual(image, spec, spec.assignments)
 }
 
 function placeAutomatically(image: MetadataImage, spec: AssignmentSpec): AssignmentPlan {
@@ -42,11 +42,11 @@ function placeAutomatically(image: MetadataImage, spec: AssignmentSpec): Assignm
   if (
     !Number.isSafeInteger(replicationFactor) ||
     replicationFactor < 1 ||
-    replicationFactor > countMachines(brokers)
+    replicationFactor > countHosts(brokers)
   ) {
     return reject(
       'INVALID_REPLICATION_FACTOR',
-      `Replication factor ${replicationFactor} of topic ${spec.topicName} is not possible: ${counted(brokers.length)} registered${isDraining ? ' and not being drained' : ''}${onMachines(brokers)}.`,
+      `Replication factor ${replicationFactor} of topic ${spec.topicName} is not possible: ${describeBrokerCount(brokers.length)} registered${isDraining ? ' and not being drained' : ''}${describeHosts(brokers)}.`,
     )
   }
   if (!brokers.some(isActive)) {
@@ -73,12 +73,12 @@ export function brokersToPlaceOn(image: MetadataImage): readonly BrokerRegistrat
   )
 }
 
-function counted(brokerCount: number): string {
+function describeBrokerCount(brokerCount: number): string {
   return brokerCount === 1 ? '1 broker is' : `${brokerCount} brokers are`
 }
 
-function onMachines(brokers: readonly BrokerRegistration[]): string {
-  const count = countMachines(brokers)
+function describeHosts(brokers: readonly BrokerRegistration[]): string {
+  const count = countHosts(brokers)
   if (count === brokers.length) return ''
   return `, on ${count === 1 ? 'one host' : `${count} hosts`}, and each replica needs a separate host`
 }
@@ -87,31 +87,31 @@ function canStore(broker: BrokerRegistration): boolean {
   return broker.directoryIds.length > 0
 }
 
-function checked(
+function validateManual(
   image: MetadataImage,
   spec: AssignmentSpec,
   assignments: readonly (readonly NodeId[])[],
 ): AssignmentPlan {
-  const wrong = (why: string): Rejection =>
+  const invalid = (why: string): Rejection =>
     reject('INVALID_REPLICA_ASSIGNMENT', `The assignment of topic ${spec.topicName} ${why}.`)
   if (assignments.length !== spec.partitionCount) {
-    return wrong(
+    return invalid(
       `lists ${assignments.length} partitions, but ${spec.partitionCount} are being created`,
     )
   }
   for (const [index, replicas] of assignments.entries()) {
     const which = `for its new partition ${index}`
     if (replicas.length !== spec.replicationFactor || replicas.length === 0) {
-      return wrong(`lists ${replicas.length} replicas ${which}, not ${spec.replicationFactor}`)
+      return invalid(`lists ${replicas.length} replicas ${which}, not ${spec.replicationFactor}`)
     }
-    if (new Set(replicas).size < replicas.length) return wrong(`lists a broker twice ${which}`)
+    if (new Set(replicas).size < replicas.length) return invalid(`lists a broker twice ${which}`)
     const brokers = replicas.map((id) => image.brokers.get(id))
     if (!brokers.every((broker) => broker !== undefined && canStore(broker))) {
-      return wrong(`lists a broker that is not registered ${which}`)
+      return invalid(`lists a broker that is not registered ${which}`)
     }
     if (replicas.some((id) => isCordoned(image, id)))
-      return wrong(`lists a broker that is being drained ${which}`)
-    if (!brokers.some(isActive)) return wrong(`lists no unfenced broker ${which}`)
+      return invalid(`lists a broker that is being drained ${which}`)
+    if (!brokers.some(isActive)) return invalid(`lists no unfenced broker ${which}`)
   }
   return { ok: true, replicas: assignments }
 }

@@ -18,8 +18,8 @@ import { newPartition, planAssignment } from './assignment.ts'
 import { validatePartitionCount, validateRequestSize } from './limits.ts'
 import { rejectSchemasTopic } from './schema-rules.ts'
 
-type Growth = CreatePartitionsRequest['topics'][number]
-type Grown = CreatePartitionsResponse['topics'][number]
+type PartitionIncrease = CreatePartitionsRequest['topics'][number]
+type IncreaseResult = CreatePartitionsResponse['topics'][number]
 
 const deletionDisabled = {
   code: 'TOPIC_DELETION_DISABLED',
@@ -37,7 +37,7 @@ export function decideDeleteTopics(
     if (!mayDelete) return { name, error: deletionDisabled }
     const topic = isInternalTopic(name)
       ? rejectInternal(name, 'it cannot be deleted')
-      : (rejectSchemasTopic(view.image, name, 'be deleted') ?? topicNamed(draft, name))
+      : (rejectSchemasTopic(view.image, name, 'be deleted') ?? findTopic(draft, name))
     if ('code' in topic) return { name, error: { code: topic.code, message: topic.message } }
     draft.add(deletedTopicRecords(view.image, topic))
     draft.add([{ type: 'remove-topic', topicId: topic.id }])
@@ -56,11 +56,11 @@ export function decideCreatePartitions(
 ): Decision<CreatePartitionsResponse> {
   const draft = new Draft(view)
   let addedCount = 0
-  const topics = request.topics.map((growth): Grown => {
+  const topics = request.topics.map((growth): IncreaseResult => {
     const topic = isInternalTopic(growth.name)
       ? rejectInternal(growth.name, 'adding partitions would make its existing state unreachable')
       : (rejectSchemasTopic(view.image, growth.name, 'have more than one partition') ??
-        topicNamed(draft, growth.name))
+        findTopic(draft, growth.name))
     const outcome =
       'code' in topic
         ? topic
@@ -79,7 +79,7 @@ function rejectInternal(name: string, why: string): Rejection {
   return reject('INVALID_TOPIC_EXCEPTION', `Topic ${name} is an internal topic: ${why}.`)
 }
 
-function topicNamed(draft: Draft, name: string): TopicImage | Rejection {
+function findTopic(draft: Draft, name: string): TopicImage | Rejection {
   const { image } = draft.view()
   const id = image.topicIds.get(name)
   const topic = id === undefined ? undefined : image.topics.get(id)
@@ -90,16 +90,16 @@ function topicNamed(draft: Draft, name: string): TopicImage | Rejection {
 export function growTopic(
   draft: Draft,
   topic: TopicImage,
-  { growth, addedCount }: { readonly growth: Growth; readonly addedCount: number },
+  { growth, addedCount }: { readonly growth: PartitionIncrease; readonly addedCount: number },
 ): number | Rejection {
-  const presentCount = topic.partitions.length
-  const newCount = growth.partitionCount - presentCount
+  const currentCount = topic.partitions.length
+  const newCount = growth.partitionCount - currentCount
   const rejection = validatePartitionCount(growth.partitionCount)
   if (rejection !== undefined) return rejection
   if (newCount < 1) {
     return reject(
       'INVALID_PARTITIONS',
-      `Topic ${topic.name} has ${presentCount} partition${presentCount === 1 ? '' : 's'}. The new partition count must be higher, not ${growth.partitionCount}.`,
+      `Topic ${topic.name} has ${currentCount} partition${currentCount === 1 ? '' : 's'}. The new partition count must be higher, not ${growth.partitionCount}.`,
     )
   }
   const tooMany = validateRequestSize(addedCount + newCount)
@@ -119,7 +119,7 @@ export function growTopic(
   const place = { topicId: topic.id, topicName: topic.name, directories }
   draft.add(
     plan.replicas.map((replicas, index) =>
-      newPartition(image, { ...place, index: presentCount + index }, replicas),
+      newPartition(image, { ...place, index: currentCount + index }, replicas),
     ),
   )
   return newCount

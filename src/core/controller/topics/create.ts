@@ -8,29 +8,29 @@ import { reject, type Rejection } from '../../api/error-code.ts'
 import { dynamicSetting, isCordoned, topicResource } from '../../config/effective-config.ts'
 import { topicConfigOf } from '../../config/kafka-names.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
-import { countMachines } from '../../metadata/machines.ts'
+import { countHosts } from '../../metadata/machines.ts'
 import { checkConfig, validateScheduledTopic, validateCompactionLags } from '../config/check.ts'
 import { rejectRemote } from '../config/remote.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
-import { type SoftFacts } from '../soft-facts.ts'
+import { type SoftState } from '../soft-facts.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
 import { validateTopicName, validatePartitionCount, validateRequestSize } from './limits.ts'
 import { rejectSchemaConfigs } from './schema-rules.ts'
 
-type Created = CreateTopicsResponse['topics'][number]
+type TopicResult = CreateTopicsResponse['topics'][number]
 
 /** Decides on each topic independently. With `validateOnly`, runs every check but produces no records. */
 export function decideCreateTopics(
   view: ClusterView,
   request: CreateTopicsRequest,
-  facts: Pick<SoftFacts, 'newTopicId'>,
+  context: Pick<SoftState, 'newTopicId'>,
 ): Decision<CreateTopicsResponse> {
   const draft = new Draft(view)
   let addedCount = 0
-  const topics = request.topics.map((topic): Created => {
-    const outcome = create(draft, topic, { ...facts, addedCount })
+  const topics = request.topics.map((topic): TopicResult => {
+    const outcome = create(draft, topic, { ...context, addedCount })
     if ('code' in outcome) {
       return { name: topic.name, error: { code: outcome.code, message: outcome.message } }
     }
@@ -40,12 +40,12 @@ export function decideCreateTopics(
   return decided(request.validateOnly ? [] : draft.records(), { topics })
 }
 
-interface CreateFacts extends Pick<SoftFacts, 'newTopicId'> {
+interface CreateContext extends Pick<SoftState, 'newTopicId'> {
   /** The number of partitions that this request has already created. */
   readonly addedCount: number
 }
 
-function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Rejection {
+function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicResult | Rejection {
   const view = draft.view()
   const { partitionCount, replicationFactor } = sizeOf(view, topic)
   const rejection =
@@ -55,7 +55,7 @@ function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Re
     validateScheduledTopic(topic.name, topic.configs) ??
     rejectSchemaConfigs(view.image, topic.name, topic.configs) ??
     validatePartitionCount(partitionCount) ??
-    validateRequestSize(facts.addedCount + partitionCount)
+    validateRequestSize(context.addedCount + partitionCount)
   if (rejection !== undefined) return rejection
   const configs: ConfigRecord[] = []
   const given = Object.entries(topic.configs).map(([key, text]) => topicConfigOf(key, text))
@@ -72,7 +72,7 @@ function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Re
   const after = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
   const conflict = validateCompactionLags(topic.configs) ?? rejectRemote(view, { after })
   if (conflict !== undefined) return conflict
-  const topicId = facts.newTopicId()
+  const topicId = context.newTopicId()
   const plan = planAssignment(view.image, {
     topicName: topic.name,
     partitionCount,
@@ -109,7 +109,7 @@ function sizeOf(
     topic.replicationFactor ?? dynamicSetting(view.image, view.viewer, 'default.replication.factor')
   const takesDefault = topic.replicationFactor === undefined && factor === -1
   const brokers = [...view.image.brokers.values()]
-  const machineCount = countMachines(brokers.filter(({ id }) => !isCordoned(view.image, id)))
+  const machineCount = countHosts(brokers.filter(({ id }) => !isCordoned(view.image, id)))
   return {
     partitionCount,
     replicationFactor: takesDefault ? Math.max(1, Math.min(3, machineCount)) : factor,

@@ -14,20 +14,20 @@ import {
   transactionsTopic,
 } from '../../api/internal-topics.ts'
 import { type Settings } from '../../config/settings.ts'
-import { knowsMoves } from '../../metadata/features.ts'
+import { supportsReassignment } from '../../metadata/features.ts'
 import {
   type BrokerRegistration,
   type MetadataImage,
   type TopicImage,
 } from '../../metadata/image/image.ts'
-import { isMoving } from '../../metadata/image/move.ts'
-import { machineOf } from '../../metadata/machines.ts'
+import { isReassigning } from '../../metadata/image/move.ts'
+import { hostIdOf } from '../../metadata/machines.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { isActive } from '../replication/eligibility.ts'
-import { type SoftFacts } from '../soft-facts.ts'
+import { type SoftState } from '../soft-facts.ts'
 import { brokersToPlaceOn } from './assignment.ts'
 import { schemasTopic } from '../../api/schemas.ts'
 import { takeoverOf } from '../../metadata/schemas-topic.ts'
@@ -41,9 +41,9 @@ const factorKeys = {
 } as const satisfies Readonly<Record<string, keyof Settings>>
 
 /** Adds missing replicas. `isWaiting` means that a broker has only just joined and may receive replicas soon. */
-export function decideMoreReplicas(
+export function decideAddReplicas(
   view: ClusterView,
-  { isStable }: Pick<SoftFacts, 'isStable'>,
+  { isStable }: Pick<SoftState, 'isStable'>,
 ): Decision<{ readonly addedCount: number; readonly isWaiting: boolean }> {
   const { image, viewer } = view
   const directories = new DirectoryPlacement(image)
@@ -61,7 +61,7 @@ export function decideMoreReplicas(
       brokers,
       directories,
       replicationFactor,
-      isMove: knowsMoves(image),
+      isReassignment: supportsReassignment(image),
     })
   })
   const isWaiting = active.some(({ id }) => !isStable(id))
@@ -76,20 +76,20 @@ function grow(
     readonly directories: DirectoryPlacement
     readonly replicationFactor: number
     /** Whether a new replica is listed in `addingReplicas` until it is in sync. */
-    readonly isMove: boolean
+    readonly isReassignment: boolean
   },
 ): readonly PartitionChangeRecord[] {
-  const { image, brokers, directories, replicationFactor, isMove } = by
+  const { image, brokers, directories, replicationFactor, isReassignment } = by
   const load = new Load(topic)
   const records: PartitionChangeRecord[] = []
   for (const [index, partition] of topic.partitions.entries()) {
     const { replicas, isr } = partition
     if (replicas.length >= replicationFactor || isr.length < replicas.length) continue
-    if (isMoving(partition)) continue
-    const machines = new Set(replicas.map((id) => machineOf(image.brokers.get(id) ?? { id })))
-    const isNoNeighbour = (broker: BrokerRegistration): boolean =>
-      replicas.includes(broker.id) || !machines.has(machineOf(broker))
-    const added = load.leastUsed(brokers.filter(isNoNeighbour), replicas)
+    if (isReassigning(partition)) continue
+    const hosts = new Set(replicas.map((id) => hostIdOf(image.brokers.get(id) ?? { id })))
+    const isHostAvailable = (broker: BrokerRegistration): boolean =>
+      replicas.includes(broker.id) || !hosts.has(hostIdOf(broker))
+    const added = load.leastUsed(brokers.filter(isHostAvailable), replicas)
     const directoryId = added && directories.take(added.id)
     if (added === undefined || directoryId === undefined) continue
     const isFirst = load.shouldLead(added.id, replicas[0])
@@ -102,7 +102,7 @@ function grow(
       partition: partitionIndex(index),
       replicas: put(replicas, added.id),
       directories: put(partition.directories, directoryId),
-      ...(isMove && { addingReplicas: [added.id] }),
+      ...(isReassignment && { addingReplicas: [added.id] }),
     })
   }
   return records
@@ -110,14 +110,14 @@ function grow(
 
 /** Counts each broker's replicas and preferred leaderships in one topic. */
 class Load {
-  readonly #kept = new Map<NodeId, number>()
-  readonly #led = new Map<NodeId, number>()
+  readonly #replicaCounts = new Map<NodeId, number>()
+  readonly #leaderCounts = new Map<NodeId, number>()
 
   constructor({ partitions }: TopicImage) {
     for (const { replicas } of partitions) {
-      for (const id of replicas) count(this.#kept, id, 1)
+      for (const id of replicas) count(this.#replicaCounts, id, 1)
       const [preferred] = replicas
-      if (preferred !== undefined) count(this.#led, preferred, 1)
+      if (preferred !== undefined) count(this.#leaderCounts, preferred, 1)
     }
   }
 
@@ -128,7 +128,7 @@ class Load {
   ): BrokerRegistration | undefined {
     const racks = new Set(brokers.filter(({ id }) => replicas.includes(id)).map(({ rack }) => rack))
     const costOf = ({ id, rack }: BrokerRegistration): number =>
-      (rack !== undefined && racks.has(rack) ? 1_000_000 : 0) + (this.#kept.get(id) ?? 0)
+      (rack !== undefined && racks.has(rack) ? 1_000_000 : 0) + (this.#replicaCounts.get(id) ?? 0)
     const others = brokers.filter(({ id }) => !replicas.includes(id))
     return others.toSorted((left, right) => costOf(left) - costOf(right))[0]
   }
@@ -136,16 +136,17 @@ class Load {
   /** Whether leaders are better balanced if this broker replaces the current preferred leader. */
   shouldLead(id: NodeId, preferred: NodeId | undefined): boolean {
     return (
-      (this.#led.get(id) ?? 0) + 1 < (preferred === undefined ? 0 : (this.#led.get(preferred) ?? 0))
+      (this.#leaderCounts.get(id) ?? 0) + 1 <
+      (preferred === undefined ? 0 : (this.#leaderCounts.get(preferred) ?? 0))
     )
   }
 
   /** Counts one more replica on a broker, and its leadership if it replaces `before` as preferred leader. */
   add(id: NodeId, before: NodeId | undefined): void {
-    count(this.#kept, id, 1)
+    count(this.#replicaCounts, id, 1)
     if (before === undefined) return
-    count(this.#led, id, 1)
-    count(this.#led, before, -1)
+    count(this.#leaderCounts, id, 1)
+    count(this.#leaderCounts, before, -1)
   }
 }
 

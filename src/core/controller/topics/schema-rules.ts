@@ -6,7 +6,7 @@ import { reject, type Rejection } from '../../api/error-code.ts'
 import { validationKeys } from '../../config/schema-settings.ts'
 import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
-import { keepsSchemas, takeoverOf } from '../../metadata/schemas-topic.ts'
+import { isRegistryTopic, takeoverOf } from '../../metadata/schemas-topic.ts'
 
 /** Retention would delete schemas after a week. */
 export const compacted = { key: 'cleanup.policy', value: 'compact' }
@@ -20,7 +20,7 @@ export function rejectSchemasTopic(
   name: string,
   what: string,
 ): Rejection | undefined {
-  if (!keepsSchemas(image, name)) return undefined
+  if (!isRegistryTopic(image, name)) return undefined
   return reject(
     'INVALID_TOPIC_EXCEPTION',
     `Topic ${name} stores the schemas of the registry: it cannot ${what}.`,
@@ -36,7 +36,7 @@ export function rejectSchemaConfigs(
   topic: string,
   configs: Readonly<Record<string, string | undefined>>,
 ): Rejection | undefined {
-  if (keepsSchemas(image, topic) && configs[compacted.key] !== compacted.value)
+  if (isRegistryTopic(image, topic) && configs[compacted.key] !== compacted.value)
     return rejectSchemasTopic(image, topic, 'have a cleanup.policy other than compact')
   const key = Object.values(validationKeys).find((one) => /true/i.test(configs[one] ?? ''))
   return key === undefined ? undefined : requireExtensions(image, `The setting ${key}`)

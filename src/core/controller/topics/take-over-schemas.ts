@@ -8,10 +8,10 @@ import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { schemasTopicOf, takeoverKey, takeoverOf } from '../../metadata/schemas-topic.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
-import { type SoftFacts } from '../soft-facts.ts'
+import { type SoftState } from '../soft-facts.ts'
 import { decideCreateTopics } from './create.ts'
 import { compacted } from './schema-rules.ts'
-import { countMachines } from '../../metadata/machines.ts'
+import { countHosts } from '../../metadata/machines.ts'
 
 const resource = topicResource(schemasTopic)
 
@@ -19,7 +19,7 @@ const resource = topicResource(schemasTopic)
 export function decideTakeOverSchemas(
   view: ClusterView,
   { isUndone }: Apis['take-over-schemas']['request'],
-  facts: Pick<SoftFacts, 'newTopicId'>,
+  context: Pick<SoftState, 'newTopicId'>,
 ): Decision<Apis['take-over-schemas']['response']> {
   const { image } = view
   const reply = { isOn: !isUndone }
@@ -37,12 +37,12 @@ export function decideTakeOverSchemas(
     const message = `Topic ${schemasTopic} has ${partitionCount} partitions, but the schema registry requires exactly one. Copy its records to a topic with one partition.`
     return reject('INVALID_PARTITIONS', message)
   }
-  const wanted = view.viewer.settings['offsets.topic.replication.factor']
-  const replicationFactor = Math.min(wanted, countMachines(image.brokers.values()))
+  const configured = view.viewer.settings['offsets.topic.replication.factor']
+  const replicationFactor = Math.min(configured, countHosts(image.brokers.values()))
   const topic = { name: schemasTopic, partitionCount: 1, replicationFactor, configs: {} }
-  const made = decideCreateTopics(view, { topics: [topic], validateOnly: false }, facts)
-  if (!made.ok) return made
-  const error = made.reply(image.offset).topics[0]?.error
-  if (error === undefined) return decided([...made.records, ...marks], reply)
+  const creation = decideCreateTopics(view, { topics: [topic], validateOnly: false }, context)
+  if (!creation.ok) return creation
+  const error = creation.reply(image.offset).topics[0]?.error
+  if (error === undefined) return decided([...creation.records, ...marks], reply)
   return reject(error.code, `The topic ${schemasTopic} cannot be created: ${error.message}`)
 }

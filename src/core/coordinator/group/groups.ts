@@ -4,7 +4,7 @@
  * starts without them.
  */
 import { type PartitionIndex } from '../../../base/id.ts'
-import { type Machine } from '../../term/machine.ts'
+import { type StateMachine } from '../../term/machine.ts'
 import { type ConsumerGroup, newConsumerGroup, replayConsumer } from './consumer-group.ts'
 import { isStreamsRecord } from '../streams/records.ts'
 import { newStreamsGroup, replayStreams, type StreamsGroup } from '../streams/streams-group.ts'
@@ -33,7 +33,7 @@ export interface PartitionOffset extends StoredOffset {
 
 type OffsetsOfGroup = Map<string, Map<PartitionIndex, StoredOffset>>
 
-export class Groups implements Machine<GroupRecord> {
+export class Groups implements StateMachine<GroupRecord> {
   readonly #groups = new Map<string, Group>()
   readonly #offsets = new Map<string, OffsetsOfGroup>()
   /** Offsets that open transactions will commit, by producer ID. */

@@ -30,7 +30,7 @@ import {
 } from '../../api/share-groups.ts'
 import { partitionKey } from '../../replica/fetch-plan.ts'
 import { decodeShare, encodeShare, shareFrom } from '../../replica/share/saved-share.ts'
-import { decided, type Decision, type Machine, type RecordCodec } from '../../term/machine.ts'
+import { decided, type Decision, type StateMachine, type RecordCodec } from '../../term/machine.ts'
 
 interface StoredState {
   readonly leaderEpoch: Epoch
@@ -58,7 +58,7 @@ const fenced: ItemError = {
   message: 'The partition leader has changed, or the offsets of the group were reset.',
 }
 
-export class ShareStates implements Machine<ShareStateRecord> {
+export class ShareStates implements StateMachine<ShareStateRecord> {
   readonly #groups = new Map<string, Map<string, Stored>>()
   readonly #revisions = new Map<string, number>()
   #replayedCount = 0

@@ -27,7 +27,7 @@ import {
   type EndTransactionResponse,
   type TransactionOf,
 } from '../../api/transactions.ts'
-import { decided, type Decision, type Machine } from '../../term/machine.ts'
+import { decided, type Decision, type StateMachine } from '../../term/machine.ts'
 import { isAbortedByCoordinator, isCurrentInstance, isSame, rejectFenced } from './fencing.ts'
 import {
   isEnding,
@@ -72,7 +72,7 @@ export type NextTransaction =
 type TransactionDecision<T> = Decision<TransactionRecord, T>
 
 /** The state of all transactional IDs that map to one partition. */
-export class Transactions implements Machine<TransactionRecord> {
+export class Transactions implements StateMachine<TransactionRecord> {
   readonly #transactions = new Map<string, Transaction>()
 
   replay({ transactionalId, value }: TransactionRecord): void {

@@ -63,19 +63,19 @@ export function applyRecords(
     at.offset >= image.offset,
     `records at offset ${at.offset} precede the image at ${image.offset}`,
   )
-  const draft = new Draft(image)
+  const builder = new ImageBuilder(image)
   records.forEach((record, index) => {
-    draft.apply(record, offsetOf(at.offset + index))
+    builder.apply(record, offsetOf(at.offset + index))
   })
-  return draft.finish({ offset: offsetOf(at.offset + records.length), epoch: at.epoch })
+  return builder.finish({ offset: offsetOf(at.offset + records.length), epoch: at.epoch })
 }
 
-class Draft {
+class ImageBuilder {
   #image: MetadataImage
   // The partitions of changed topics. Each list is copied once, however many records change it.
   readonly #partitions = new Map<TopicId, PartitionRegistration[]>()
   // Partitions whose new ISR contains a broker with unclean logs. Each broker's list is pruned once, at the end.
-  readonly #trusted = new Map<NodeId, Map<TopicId, Set<number>>>()
+  readonly #rejoinedIsr = new Map<NodeId, Map<TopicId, Set<number>>>()
   readonly #topicIdsRemoved = new Set<TopicId>()
   readonly #brokersChanged = new Set<NodeId>()
   readonly #configsChanged = new Set<string>()
@@ -88,7 +88,7 @@ class Draft {
   apply(record: MetadataRecord, at: Offset): void {
     switch (record.type) {
       case 'register-broker':
-        this.#trusted.delete(record.brokerId)
+        this.#rejoinedIsr.delete(record.brokerId)
         this.#setBroker(registrationOf(record, at))
         return
       case 'broker-registration-change':
@@ -120,7 +120,7 @@ class Draft {
         }
         return
       case 'producer-ids':
-        this.#takeProducerIds(record)
+        this.#allocateProducerIds(record)
         return
       case 'access-control-entry': {
         const { type: _, ...acl } = record
@@ -156,7 +156,7 @@ class Draft {
   }
 
   finish(end: LogPosition): { readonly image: MetadataImage; readonly delta: MetadataDelta } {
-    this.#shortenUncleanLogs()
+    this.#pruneUncleanLogs()
     let { topics } = this.#image
     for (const [id, partitions] of this.#partitions) {
       topics = topics.set(id, { ...present(topics.get(id), `topic ${id}`), partitions })
@@ -234,7 +234,7 @@ class Draft {
   }
 
   #addPartition(record: PartitionRecord): void {
-    const partitions = this.#draftOf(record.topicId)
+    const partitions = this.#mutablePartitions(record.topicId)
     assert(
       partitions.length === record.partition,
       `partition ${record.partition} of ${record.topicId}, which has ${partitions.length}`,
@@ -253,21 +253,21 @@ class Draft {
       partitionEpoch: partitionEpoch(0),
       uncleanElectionCount: 0,
     }
-    assertSound(added)
+    assertValidPartition(added)
     partitions.push(added)
   }
 
   #changePartition(record: PartitionChangeRecord): void {
-    const partitions = this.#draftOf(record.topicId)
+    const partitions = this.#mutablePartitions(record.topicId)
     const name = `partition ${record.partition} of ${record.topicId}`
     const changed = changedPartition(present(partitions[record.partition], name), record)
-    assertSound(changed)
+    assertValidPartition(changed)
     partitions[record.partition] = changed
-    for (const id of record.isr ?? []) this.#trustAgain(id, record)
+    for (const id of record.isr ?? []) this.#noteRejoinedIsr(id, record)
   }
 
   #restorePartition(record: PartitionStateRecord): void {
-    const partitions = this.#draftOf(record.topicId)
+    const partitions = this.#mutablePartitions(record.topicId)
     const partition = present(partitions[record.partition], `partition ${record.partition}`)
     const { leaderEpoch, partitionEpoch: epoch, uncleanElectionCount } = record
     const state = { leaderEpoch, partitionEpoch: epoch, uncleanElectionCount }
@@ -275,16 +275,16 @@ class Draft {
   }
 
   // A replica in the ISR has caught up, so its log is no longer unclean.
-  #trustAgain(id: NodeId, record: PartitionChangeRecord): void {
+  #noteRejoinedIsr(id: NodeId, record: PartitionChangeRecord): void {
     const broker = this.#image.brokers.get(id)
     if (broker === undefined || broker.uncleanLogs.length === 0) return
-    const topics = this.#trusted.get(id) ?? new Map<TopicId, Set<number>>()
+    const topics = this.#rejoinedIsr.get(id) ?? new Map<TopicId, Set<number>>()
     const partitions = topics.get(record.topicId) ?? new Set<number>()
-    this.#trusted.set(id, topics.set(record.topicId, partitions.add(record.partition)))
+    this.#rejoinedIsr.set(id, topics.set(record.topicId, partitions.add(record.partition)))
   }
 
-  #shortenUncleanLogs(): void {
-    for (const [id, topics] of this.#trusted) {
+  #pruneUncleanLogs(): void {
+    for (const [id, topics] of this.#rejoinedIsr) {
       const broker = this.#image.brokers.get(id)
       if (broker === undefined) continue
       const uncleanLogs = broker.uncleanLogs.filter(
@@ -295,7 +295,7 @@ class Draft {
     }
   }
 
-  #draftOf(id: TopicId): PartitionRegistration[] {
+  #mutablePartitions(id: TopicId): PartitionRegistration[] {
     const open = this.#partitions.get(id)
     if (open !== undefined) return open
     const copy = [...present(this.#image.topics.get(id), `topic ${id}`).partitions]
@@ -303,7 +303,7 @@ class Draft {
     return copy
   }
 
-  #takeProducerIds({ nextProducerId }: ProducerIdsRecord): void {
+  #allocateProducerIds({ nextProducerId }: ProducerIdsRecord): void {
     const before = this.#image.nextProducerId
     assert(
       nextProducerId >= before,
@@ -390,7 +390,7 @@ export function changedPartition(
   return changed
 }
 
-function assertSound(partition: PartitionRegistration): void {
+function assertValidPartition(partition: PartitionRegistration): void {
   const { replicas, directories, isr, elr, leader } = partition
   assert(replicas.length > 0, 'a partition without replicas')
   assert(directories.length === replicas.length, 'each replica needs exactly one directory')

@@ -16,7 +16,7 @@ export class BrokerCauses {
   }
 
   /** Observes a record. If it is about a broker, returns a description of the event. */
-  hear(record: MetadataRecord): string | undefined {
+  observe(record: MetadataRecord): string | undefined {
     const text = this.#textOf(record)
     if (text !== undefined && 'brokerId' in record)
       this.#latest = { brokerId: record.brokerId, text: `broker ${record.brokerId} ${text}` }

@@ -25,7 +25,7 @@ export class BrokerHistorian implements Historian {
     const before = { led: this.#led.size, inSync: this.#inSync.size }
     let why: string | undefined
     for (const record of records) {
-      const text = causes.hear(record)
+      const text = causes.observe(record)
       if ('brokerId' in record && record.brokerId === this.#id && text !== undefined)
         events.push({ atMs, what: `broker ${this.#id} ${text}` })
       if (record.type === 'config' && record.resource === `broker/${this.#id}`)
@@ -42,8 +42,8 @@ export class BrokerHistorian implements Historian {
         why = causes.ofOther(this.#id) ?? why
     }
     const what = [
-      changed(this.#led.size - before.led, 'leads'),
-      changed(this.#inSync.size - before.inSync, 'is in sync on'),
+      describeCountChange(this.#led.size - before.led, 'leads'),
+      describeCountChange(this.#inSync.size - before.inSync, 'is in sync on'),
     ].filter((each) => each !== undefined)
     if (what.length > 0)
       events.push({
@@ -77,7 +77,7 @@ export class BrokerHistorian implements Historian {
   }
 }
 
-function changed(count: number, verb: string): string | undefined {
+function describeCountChange(count: number, verb: string): string | undefined {
   if (count === 0) return undefined
   const partitions = Math.abs(count) === 1 ? 'partition' : 'partitions'
   return `${verb} ${Math.abs(count)} ${count > 0 ? 'more' : 'fewer'} ${partitions}`

@@ -4,12 +4,12 @@
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type PastEvent } from '../../api/explain.ts'
-import { isAfterLoss } from '../../raft/recovery.ts'
+import { isRecoveryEpoch } from '../../raft/recovery.ts'
 import { BrokerCauses } from './broker-causes.ts'
 import { type Historian, type LogEntry } from './entry.ts'
 
 /** If the previous controller's process is gone, the new controller fences its broker within this time. */
-const aftermathMs = 15_000
+const fencingWindowMs = 15_000
 
 export class ControllerHistorian implements Historian {
   readonly #stopping = new Set<NodeId>()
@@ -20,9 +20,10 @@ export class ControllerHistorian implements Historian {
     const causes = new BrokerCauses(this.#stopping)
     const events: PastEvent[] = []
     for (const record of records) {
-      const text = causes.hear(record)
+      const text = causes.observe(record)
       const isOfLost = 'brokerId' in record && record.brokerId === this.#lost?.id
-      if (!isOfLost || text === undefined || atMs - (this.#lost?.atMs ?? 0) > aftermathMs) continue
+      if (!isOfLost || text === undefined || atMs - (this.#lost?.atMs ?? 0) > fencingWindowMs)
+        continue
       events.push({ atMs, what: `broker ${record.brokerId}, the previous controller, ${text}` })
       this.#lost = undefined
     }
@@ -31,16 +32,18 @@ export class ControllerHistorian implements Historian {
     this.#leaderId = leaderId
     if (before !== undefined && before !== leaderId) this.#lost = { id: before, atMs }
     const what = `node ${leaderId} is the active controller, in epoch ${epoch}`
-    const why = isAfterLoss(epoch) ? recovered : whyOf(before, leaderId, this.#stopping)
+    const why = isRecoveryEpoch(epoch)
+      ? recoveryReason
+      : electionReason(before, leaderId, this.#stopping)
     events.push({ atMs, what, why })
     return events
   }
 }
 
-const recovered =
+const recoveryReason =
   'most voters were lost, and the quorum was recovered from this node alone: later metadata changes are gone'
 
-function whyOf(
+function electionReason(
   before: NodeId | undefined,
   leaderId: NodeId,
   stopping: ReadonlySet<NodeId>,

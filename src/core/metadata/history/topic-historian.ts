@@ -34,26 +34,26 @@ export class TopicHistorian implements Historian {
 
   read({ atMs, records }: LogEntry): readonly PastEvent[] {
     const causes = new BrokerCauses(this.#stopping)
-    const whole: PastEvent[] = []
+    const topicEvents: PastEvent[] = []
     /** Groups partitions by event, so that a broker failure is one line instead of fifty. */
-    const together = new Map<string, DescribedChange & { readonly partitions: number[] }>()
+    const grouped = new Map<string, DescribedChange & { readonly partitions: number[] }>()
     for (const record of records) {
-      causes.hear(record)
+      causes.observe(record)
       const what = this.#readTopic(record)
-      if (what !== undefined) whole.push({ atMs, what })
+      if (what !== undefined) topicEvents.push({ atMs, what })
       if (record.type !== 'partition-change' || record.topicId !== this.#topicId) continue
       for (const change of this.#readChange(record, causes)) {
         const key = `${change.what}\n${change.why ?? ''}`
-        const same = together.get(key) ?? { ...change, partitions: [] }
+        const same = grouped.get(key) ?? { ...change, partitions: [] }
         same.partitions.push(record.partition)
-        together.set(key, same)
+        grouped.set(key, same)
       }
     }
-    const changes = [...together.values()].map(({ what, why, partitions }) => {
+    const changes = [...grouped.values()].map(({ what, why, partitions }) => {
       const place = `${this.#name}-${partitions.join(',')}`
       return { atMs, what: `${place}: ${what}`, ...(why !== undefined && { why }) }
     })
-    return [...whole, ...changes]
+    return [...topicEvents, ...changes]
   }
 
   #readTopic(record: MetadataRecord): string | undefined {

@@ -7,9 +7,9 @@
 import { type NodeId } from '../../../base/id.ts'
 import { type PartitionRegistration } from './image.ts'
 
-type Lists = Pick<PartitionRegistration, 'replicas' | 'addingReplicas' | 'removingReplicas'>
+type ReplicaLists = Pick<PartitionRegistration, 'replicas' | 'addingReplicas' | 'removingReplicas'>
 
-export function isMoving({ addingReplicas, removingReplicas }: Lists): boolean {
+export function isReassigning({ addingReplicas, removingReplicas }: ReplicaLists): boolean {
   return addingReplicas.length > 0 || removingReplicas.length > 0
 }
 
@@ -17,12 +17,12 @@ export function isMoving({ addingReplicas, removingReplicas }: Lists): boolean {
  * The replicas from before the reassignment. The effective `min.insync.replicas` depends only on their number, so that
  * replicas that are still catching up do not block writes.
  */
-export function originalReplicas({ replicas, addingReplicas }: Lists): readonly NodeId[] {
+export function originalReplicas({ replicas, addingReplicas }: ReplicaLists): readonly NodeId[] {
   return without(replicas, addingReplicas)
 }
 
 /** The replicas after the reassignment, with the preferred leader first. */
-export function targetReplicas({ replicas, removingReplicas }: Lists): readonly NodeId[] {
+export function targetReplicas({ replicas, removingReplicas }: ReplicaLists): readonly NodeId[] {
   return without(replicas, removingReplicas)
 }
 

@@ -51,7 +51,7 @@ export interface RecordType<R = unknown> extends Pick<Layout, 'write' | 'read'> 
 
 type RecordValue<T extends string, F extends Fields> = Value<Shape<F & { readonly type: Kind<T> }>>
 
-interface NumberedWords {
+interface NumberedEnum {
   readonly numbers: Readonly<Record<string, number>>
 }
 
@@ -72,7 +72,7 @@ export const times = number('a count', 0, int32Max)
 /** A string enum that is stored as a number. */
 export function numbered<W extends string>(
   numbers: Readonly<Record<W, number>>,
-): Kind<W> & NumberedWords {
+): Kind<W> & NumberedEnum {
   return { is: 'word', words: Object.keys(numbers), numbers }
 }
 
@@ -113,12 +113,12 @@ export function changes<const T extends string, const F extends Fields, const C 
     write: (writer, value) => {
       head.write(writer, value)
       const parts = value as Readonly<Record<string, unknown>>
-      const there = bits.map(({ key, isThere }) => isThere(parts[key]))
-      const mask = there.reduce((sum, isThere, bit) => sum + (isThere ? 1 << bit : 0), 0)
+      const presence = bits.map(({ key, isThere: isPresent }) => isPresent(parts[key]))
+      const mask = presence.reduce((sum, isPresent, bit) => sum + (isPresent ? 1 << bit : 0), 0)
       if (isShort) writer.uint8(mask)
       else writer.uint16(mask)
       bits.forEach(({ key, layout }, bit) => {
-        if (there[bit] === true) layout.write(writer, parts[key])
+        if (presence[bit] === true) layout.write(writer, parts[key])
       })
     },
     read: (reader) => {
@@ -189,7 +189,7 @@ function layoutOf(kind: Kind): Layout {
       return numberLayout(kind)
     case 'word':
       assert('numbers' in kind, 'a stored enum needs numbers')
-      return wordLayout((kind as Kind & NumberedWords).numbers)
+      return enumLayout((kind as Kind & NumberedEnum).numbers)
     case 'list':
       return listLayout(layoutOf(kind.of))
     case 'shape':
@@ -278,7 +278,7 @@ function numberLayout(kind: Kind & { readonly is: 'number' }): Layout {
   }
 }
 
-function wordLayout(numbers: NumberedWords['numbers']): Layout {
+function enumLayout(numbers: NumberedEnum['numbers']): Layout {
   return {
     bytesMin: 1,
     write: (writer, value) => writer.uint8(present(numbers[value as string], value as string)),

@@ -40,14 +40,14 @@ const writers: {
   },
   *nextProducerId({ nextProducerId }) {
     // A snapshot does not need to know which broker got the last block.
-    const nobody = { brokerId: nodeId(0), brokerEpoch: brokerEpoch(0) }
-    yield { type: 'producer-ids', ...nobody, nextProducerId }
+    const placeholder = { brokerId: nodeId(0), brokerEpoch: brokerEpoch(0) }
+    yield { type: 'producer-ids', ...placeholder, nextProducerId }
   },
 }
 
 /** Yields the records lazily. The image is immutable, so the caller may pause between them. */
 export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
-  for (const part of Object.values(writers)) yield* part(image)
+  for (const writer of Object.values(writers)) yield* writer(image)
 }
 
 function* configRecords(configs: MetadataImage['configs']): Generator<MetadataRecord> {

@@ -94,8 +94,8 @@ export class SnapshotReader {
    */
   *add(bytes: Uint8Array): Generator<undefined, void> {
     for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
-      const wrong = verifyBatch(bytes, at)
-      if (wrong !== undefined) throw new MalformedBytesError(wrong)
+      const problem = verifyBatch(bytes, at)
+      if (problem !== undefined) throw new MalformedBytesError(problem)
       if (baseOffset(bytes, at) !== this.#end || this.#hasFooter) {
         throw new MalformedBytesError(`a batch at ${baseOffset(bytes, at)} after ${this.#end}`)
       }

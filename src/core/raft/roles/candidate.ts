@@ -6,7 +6,7 @@ import { epoch as epochOf } from '../../../base/id.ts'
 import { type RaftResponse } from '../event.ts'
 import { type QuorumState } from '../quorum-state.ts'
 import { VoteRound } from '../vote-round.ts'
-import { type Next, type Role } from './role.ts'
+import { type Transition, type Role } from './role.ts'
 
 export class Candidate implements Role {
   readonly name = 'candidate'
@@ -27,9 +27,9 @@ export class Candidate implements Role {
     return this.#isLost ? this.#endsAtMs : Math.min(this.#endsAtMs, this.#round.nextDeadlineMs())
   }
 
-  act(nowMs: number): Next {
+  poll(nowMs: number): Transition {
     const outcome = this.#round.outcome()
-    if (outcome === 'won') return { to: 'leader', grantingVoters: this.#round.granting() }
+    if (outcome === 'won') return { to: 'leader', grantingVoters: this.#round.grantingVoters() }
     if (outcome === 'lost' && !this.#isLost) {
       // The vote was split. A short random backoff decides which node goes first next time.
       this.#isLost = true
@@ -37,19 +37,19 @@ export class Candidate implements Role {
       this.#endsAtMs = Math.min(this.#endsAtMs, nowMs + pauseMs)
     }
     if (nowMs >= this.#endsAtMs) {
-      this.#state.timeouts.grow()
+      this.#state.timeouts.backOff()
       return { to: 'prospective' }
     }
     if (!this.#isLost) this.#round.sendRequests(nowMs)
     return undefined
   }
 
-  onResponse(requestId: number, response: RaftResponse): Next {
+  onResponse(requestId: number, response: RaftResponse): Transition {
     if (response.api === 'vote') this.#round.onResponse(requestId, response)
     return undefined
   }
 
-  onNoResponse(requestId: number, _isRejected: boolean, nowMs: number): Next {
+  onNoResponse(requestId: number, _isRejected: boolean, nowMs: number): Transition {
     this.#round.onNoResponse(requestId, nowMs)
     return undefined
   }

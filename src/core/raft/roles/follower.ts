@@ -11,7 +11,7 @@ import { type ErrorCode } from '../../api/error-code.ts'
 import { type SnapshotId } from '../../api/quorum.ts'
 import { type QuorumFetchResult, type RaftResponse, type FetchSnapshotResult } from '../event.ts'
 import { type KnownLeader, type QuorumState } from '../quorum-state.ts'
-import { type Next, type Role } from './role.ts'
+import { type Transition, type Role } from './role.ts'
 
 /** This many refused connections, this far apart, are evidence that the leader's process is gone. */
 const connectFailureCountMax = 2
@@ -21,9 +21,9 @@ export class Follower implements Role {
   readonly name = 'follower'
   readonly #state: QuorumState
   /** Jitter factor in [1, 1.25) for the fetch timeout, so that followers do not all start an election at once. */
-  readonly #spread: number
+  readonly #jitterFactor: number
   readonly #sinceMs: number
-  #silentAtMs: number
+  #fetchDeadlineAtMs: number
   #requestId: number | undefined
   #fetchOffset: Offset | undefined
   /** The snapshot that is being downloaded. */
@@ -36,19 +36,19 @@ export class Follower implements Role {
   constructor(state: QuorumState, nowMs: number, leader: KnownLeader) {
     this.#state = state
     state.followLeader(leader)
-    this.#spread = state.jitterMs(1, 0.25)
+    this.#jitterFactor = state.jitterMs(1, 0.25)
     this.#sinceMs = nowMs
-    this.#silentAtMs = nowMs + this.#timeoutMs()
+    this.#fetchDeadlineAtMs = nowMs + this.#timeoutMs()
   }
 
   nextDeadlineMs(): number {
     const mayFetch = this.#requestId === undefined && this.#state.isSynced()
-    return Math.min(this.#silentAtMs, mayFetch ? this.#fetchAtMs : Infinity)
+    return Math.min(this.#fetchDeadlineAtMs, mayFetch ? this.#fetchAtMs : Infinity)
   }
 
-  act(nowMs: number): Next {
-    if (nowMs >= this.#silentAtMs) {
-      return this.#state.mayStand()
+  poll(nowMs: number): Transition {
+    if (nowMs >= this.#fetchDeadlineAtMs) {
+      return this.#state.mayCampaign()
         ? { to: 'prospective' }
         : { to: 'unattached', electionAtMs: nowMs }
     }
@@ -59,22 +59,22 @@ export class Follower implements Role {
     return undefined
   }
 
-  onResponse(requestId: number, response: RaftResponse, nowMs: number): Next {
+  onResponse(requestId: number, response: RaftResponse, nowMs: number): Transition {
     if (requestId !== this.#requestId) return undefined
     if (response.api !== 'quorum-fetch' && response.api !== 'fetch-snapshot') return undefined
     this.#requestId = undefined
-    if (response.api === 'fetch-snapshot') this.#takePiece(response)
+    if (response.api === 'fetch-snapshot') this.#handleSnapshotChunk(response)
     if (response.error !== undefined) return this.#handleError(response.error, nowMs)
-    if (response.api === 'quorum-fetch') this.#take(response)
-    this.#state.timeouts.heldFor(nowMs - this.#sinceMs)
-    this.#silentAtMs = nowMs + this.#timeoutMs()
+    if (response.api === 'quorum-fetch') this.#handleFetchResult(response)
+    this.#state.timeouts.noteStableFor(nowMs - this.#sinceMs)
+    this.#fetchDeadlineAtMs = nowMs + this.#timeoutMs()
     this.#failureCount = 0
     this.#connectFailureCount = 0
     this.#hasFetched = true
     return undefined
   }
 
-  onNoResponse(requestId: number, isRejected: boolean, nowMs: number): Next {
+  onNoResponse(requestId: number, isRejected: boolean, nowMs: number): Transition {
     if (requestId !== this.#requestId) return undefined
     this.#requestId = undefined
     this.#failureCount += 1
@@ -86,7 +86,7 @@ export class Follower implements Role {
     this.#connectFailureCount += 1
     this.#fetchAtMs = nowMs + reconnectPauseMs
     if (this.#connectFailureCount < connectFailureCountMax) return undefined
-    this.#state.leaderIsGone()
+    this.#state.markLeaderGone()
     const spreadMs = this.#state.times().electionTimeoutMs / 5
     return { to: 'unattached', electionAtMs: nowMs + this.#state.jitterMs(0, spreadMs) }
   }
@@ -105,12 +105,12 @@ export class Follower implements Role {
   }
 
   /** Cancels the retry backoff. Called when the leader sends BeginQuorumEpoch. */
-  hurry(nowMs: number): void {
+  fetchNow(nowMs: number): void {
     this.#fetchAtMs = Math.min(this.#fetchAtMs, nowMs)
   }
 
   #timeoutMs(): number {
-    return this.#state.times().fetchTimeoutMs * this.#spread
+    return this.#state.times().fetchTimeoutMs * this.#jitterFactor
   }
 
   #fetch(): void {
@@ -131,9 +131,9 @@ export class Follower implements Role {
     }
     const snapshot = this.#snapshot
     if (snapshot !== undefined) {
-      const position = this.#state.snapshots().positionIn(snapshot)
-      const piece = { api: 'fetch-snapshot', ...common, snapshot, position } as const
-      this.#requestId = this.#state.send(to, piece)
+      const position = this.#state.snapshots().downloadPositionOf(snapshot)
+      const request = { api: 'fetch-snapshot', ...common, snapshot, position } as const
+      this.#requestId = this.#state.send(to, request)
       return
     }
     this.#fetchOffset = this.#state.logEnd()
@@ -148,7 +148,7 @@ export class Follower implements Role {
     })
   }
 
-  #take(response: QuorumFetchResult): void {
+  #handleFetchResult(response: QuorumFetchResult): void {
     if (response.diverging !== undefined) {
       // Ignore this response's high watermark, because the logs may still diverge below it.
       this.#state.truncateTo(response.diverging)
@@ -158,24 +158,26 @@ export class Follower implements Role {
       this.#snapshot = response.snapshot
       return
     }
-    const run = response.run
-    if (run !== undefined && run.baseOffset === this.#fetchOffset) this.#state.appendFetched(run)
+    const range = response.run
+    if (range !== undefined && range.baseOffset === this.#fetchOffset)
+      this.#state.appendFetched(range)
     this.#state.raiseHighWatermark(response.highWatermark)
   }
 
-  #takePiece({ position, loaded }: FetchSnapshotResult): void {
-    if (this.#snapshot !== undefined) this.#state.snapshots().noteLoaded(this.#snapshot, position)
+  #handleSnapshotChunk({ position, loaded }: FetchSnapshotResult): void {
+    if (this.#snapshot !== undefined)
+      this.#state.snapshots().setDownloadPosition(this.#snapshot, position)
     if (loaded === undefined) return
     this.#snapshot = undefined
     this.#state.install(loaded)
   }
 
-  #handleError(error: ErrorCode, nowMs: number): Next {
+  #handleError(error: ErrorCode, nowMs: number): Transition {
     // The next fetch response will name the snapshot to download, if one is still needed.
     this.#snapshot = undefined
     if (error === 'NOT_LEADER_OR_FOLLOWER') {
       // The leader has resigned or restarted within this epoch, so the epoch no longer has a leader.
-      this.#state.leaderIsGone()
+      this.#state.markLeaderGone()
       const { electionTimeoutMs } = this.#state.times()
       const pauseMs = this.#state.jitterMs(electionTimeoutMs / 10, electionTimeoutMs / 2)
       return { to: 'unattached', electionAtMs: nowMs + pauseMs }

@@ -22,25 +22,25 @@ import {
 } from '../../api/quorum.ts'
 import { type VoterChange } from '../event.ts'
 import { planHighWatermark } from '../high-watermark.ts'
-import { ParkedFetches } from '../parked-fetch.ts'
+import { FetchPurgatory } from '../parked-fetch.ts'
 import { type QuorumState } from '../quorum-state.ts'
 import { planVoterChange } from '../voter-change.ts'
 import { isSameReplica, type VoterSet } from '../voter-set.ts'
-import { type Next, type Role } from './role.ts'
+import { type Transition, type Role } from './role.ts'
 
-interface VoterProgress {
+interface ReplicaProgress {
   readonly key: ReplicaKey
   endOffset: Offset
   readonly firstFetchAtMs: number
   lastFetchAtMs: number
   /** The leader's log end offset at this replica's last fetch. Undefined before its first fetch. */
-  endThen: Offset | undefined
+  leaderEndAtLastFetch: Offset | undefined
   caughtUpAtMs: number
   hasCaughtUp: boolean
   /** The controller endpoint that the replica reports in its fetches. */
   endpoint: Endpoint | undefined
   /** The snapshot that the replica is downloading. Undefined while it fetches records. */
-  loading: SnapshotId | undefined
+  downloading: SnapshotId | undefined
   /** The highest `metadata.version` that the replica supports. Undefined until it has reported one. */
   metadataVersionMax: number | undefined
 }
@@ -52,7 +52,7 @@ interface Announcement {
 }
 
 /** A voter change that is not committed yet. */
-interface OpenChange {
+interface PendingChange {
   readonly requestId: number
   readonly endOffset: Offset
 }
@@ -60,7 +60,7 @@ interface OpenChange {
 /** Observers that have not fetched for this long are forgotten. */
 const observerExpiryMs = 60_000
 /** The leader resigns after this many fetch timeouts without fetches from a majority. */
-const silentTimeoutCount = 1.5
+const checkQuorumFactor = 1.5
 
 export class Leader implements Role {
   readonly name = 'leader'
@@ -68,10 +68,10 @@ export class Leader implements Role {
   readonly epochStartOffset: Offset
   readonly #state: QuorumState
   readonly #electedAtMs: number
-  readonly #parked = new ParkedFetches()
+  readonly #purgatory = new FetchPurgatory()
   #announcements: readonly Announcement[] = []
-  #replicas: readonly VoterProgress[] = []
-  #change: OpenChange | undefined
+  #replicas: readonly ReplicaProgress[] = []
+  #change: PendingChange | undefined
 
   constructor(state: QuorumState, nowMs: number, grantingVoters: readonly ReplicaKey[]) {
     this.#state = state
@@ -87,35 +87,35 @@ export class Leader implements Role {
   nextDeadlineMs(): number {
     const idle = this.#announcements.filter((one) => one.requestId === undefined)
     return Math.min(
-      this.#quorumUntilMs(),
-      this.#parked.nextDeadlineMs(),
+      this.#checkQuorumDeadlineMs(),
+      this.#purgatory.nextDeadlineMs(),
       ...idle.map((one) => this.#announceAtMs(one)),
     )
   }
 
-  act(nowMs: number): Next {
-    if (nowMs >= this.#quorumUntilMs()) {
-      if (this.#state.highWatermark() <= this.epochStartOffset) this.#state.timeouts.grow()
+  poll(nowMs: number): Transition {
+    if (nowMs >= this.#checkQuorumDeadlineMs()) {
+      if (this.#state.highWatermark() <= this.epochStartOffset) this.#state.timeouts.backOff()
       return this.resign()
     }
-    this.#state.timeouts.heldFor(nowMs - this.#electedAtMs)
+    this.#state.timeouts.noteStableFor(nowMs - this.#electedAtMs)
     this.#commit()
     this.#completeChange()
-    const isOutside = !this.#state.isVoter() && this.#state.isVoterSetCommitted()
-    if (isOutside) return this.resign()
-    const news = { logEndOffset: this.#state.logEnd(), highWatermark: this.#state.highWatermark() }
-    for (const fetch of this.#parked.takeNews(news)) this.#completeFetch(fetch)
-    for (const fetch of this.#parked.takeLate(nowMs)) this.#completeFetch(fetch)
+    const isRemoved = !this.#state.isVoter() && this.#state.isVoterSetCommitted()
+    if (isRemoved) return this.resign()
+    const log = { logEndOffset: this.#state.logEnd(), highWatermark: this.#state.highWatermark() }
+    for (const fetch of this.#purgatory.takeSatisfied(log)) this.#completeFetch(fetch)
+    for (const fetch of this.#purgatory.takeExpired(nowMs)) this.#completeFetch(fetch)
     for (const one of this.#announcements) this.#announce(one, nowMs)
     return undefined
   }
 
-  onResponse(requestId: number, _response: unknown, nowMs: number): Next {
+  onResponse(requestId: number, _response: unknown, nowMs: number): Transition {
     return this.onNoResponse(requestId, false, nowMs)
   }
 
   /** BeginQuorumEpoch is resent, whether or not it got a response, unless the voter fetches in the meantime. */
-  onNoResponse(requestId: number, _isRejected: boolean, nowMs: number): Next {
+  onNoResponse(requestId: number, _isRejected: boolean, nowMs: number): Transition {
     const one = this.#announcements.find((candidate) => candidate.requestId === requestId)
     if (one === undefined) return undefined
     one.requestId = undefined
@@ -156,18 +156,18 @@ export class Leader implements Role {
       this.#reply(requestId, { diverging })
       return
     }
-    this.#note(this.#progressOf(replica, nowMs), request, nowMs)
+    this.#updateProgress(this.#progressOf(replica, nowMs), request, nowMs)
     this.#commit()
-    const hasNews =
+    const hasNewData =
       fetchOffset < this.#state.logEnd() || request.highWatermark < this.#state.highWatermark()
-    if (hasNews || request.waitMsMax <= 0) {
+    if (hasNewData || request.waitMsMax <= 0) {
       this.#reply(requestId, { from: fetchOffset, bytesMax: request.bytesMax })
       return
     }
     const deadlineAtMs = nowMs + Math.min(request.waitMsMax, this.#state.times().fetchTimeoutMs)
     const { highWatermark, bytesMax } = request
     const waiting = { requestId, replica, fetchOffset, highWatermark, bytesMax, deadlineAtMs }
-    for (const earlier of this.#parked.park(waiting)) this.#completeFetch(earlier)
+    for (const earlier of this.#purgatory.add(waiting)) this.#completeFetch(earlier)
   }
 
   /** Responds with a chunk of a snapshot. Like a fetch, the request counts toward check quorum. */
@@ -177,7 +177,7 @@ export class Leader implements Role {
     progress.lastFetchAtMs = nowMs
     const leader = this.#state.currentLeader()
     const isKept = this.#state.snapshots().has(snapshot)
-    progress.loading = isKept ? snapshot : undefined
+    progress.downloading = isKept ? snapshot : undefined
     this.#state.respond({
       api: 'fetch-snapshot',
       requestId,
@@ -188,14 +188,17 @@ export class Leader implements Role {
 
   /** The end offset of the oldest snapshot that a follower is downloading, or `Infinity` if there is none. */
   snapshotNeededFrom(nowMs: number): number {
-    const sinceMs = nowMs - this.#silentMsMax()
+    const sinceMs = nowMs - this.#checkQuorumTimeoutMs()
     return this.#replicas
       .filter((one) => one.lastFetchAtMs >= sinceMs)
-      .reduce((least, { loading }) => Math.min(least, loading?.endOffset ?? Infinity), Infinity)
+      .reduce(
+        (least, { downloading }) => Math.min(least, downloading?.endOffset ?? Infinity),
+        Infinity,
+      )
   }
 
   /** Steps down, listing the voters with the longest logs first as preferred successors. */
-  resign(): Next {
+  resign(): Transition {
     const voters = this.#voterProgress().filter((one) => !isSameReplica(one.key, this.#state.local))
     const successors = [...voters]
       .sort((left, right) => right.endOffset - left.endOffset)
@@ -204,13 +207,13 @@ export class Leader implements Role {
   }
 
   /** Fails the pending voter change and all delayed fetches. Called after the role has ended. */
-  release(): void {
+  failPending(): void {
     if (this.#change !== undefined) {
       const message =
         'The leader changed before the voter change was committed, so its outcome is unknown. To check, run: sluice quorum status'
       this.#state.respondToChange(this.#change.requestId, reject('UNKNOWN_OUTCOME', message))
     }
-    for (const { requestId } of this.#parked.takeAll()) {
+    for (const { requestId } of this.#purgatory.takeAll()) {
       this.#state.respond({
         api: 'quorum-fetch',
         requestId,
@@ -228,7 +231,7 @@ export class Leader implements Role {
     readonly observers: readonly QuorumReplica[]
   } {
     const voterSet = this.#state.voters()
-    const show = (one: VoterProgress): QuorumReplica => {
+    const show = (one: ReplicaProgress): QuorumReplica => {
       const isLocal = isSameReplica(one.key, this.#state.local)
       const endpoint = voterSet.has(one.key) ? voterSet.endpointOf(one.key.nodeId) : one.endpoint
       return {
@@ -255,21 +258,21 @@ export class Leader implements Role {
       return reject('OPERATION_NOT_ATTEMPTED', message)
     }
     const { local } = this.#state
-    const sinceMs = nowMs - this.#silentMsMax()
+    const sinceMs = nowMs - this.#checkQuorumTimeoutMs()
     // A live replica fetches again after one long poll plus a round trip and a sync, which must fit in an election
     // timeout.
     const { fetchWaitMsMax, electionTimeoutMs } = this.#state.times()
     const others = this.#replicas.map((one) => ({
       key: one.key,
       ...(one.endpoint && { endpoint: one.endpoint }),
-      keepsUp: one.hasCaughtUp && one.caughtUpAtMs >= sinceMs,
+      isCaughtUp: one.hasCaughtUp && one.caughtUpAtMs >= sinceMs,
       fetches: {
         firstAtMs: one.firstFetchAtMs,
         lastAtMs: one.lastFetchAtMs,
         isOverdue: nowMs - one.lastFetchAtMs > fetchWaitMsMax + electionTimeoutMs,
       },
     }))
-    const replicas = [{ key: local, keepsUp: true }, ...others]
+    const replicas = [{ key: local, isCaughtUp: true }, ...others]
     return planVoterChange(change, { voters: this.#state.voters(), replicas })
   }
 
@@ -282,22 +285,23 @@ export class Leader implements Role {
     this.#state.respondToChange(change.requestId, { ok: true, value: { voters: keys } })
   }
 
-  #note(progress: VoterProgress, request: QuorumFetchRequest, nowMs: number): void {
+  #updateProgress(progress: ReplicaProgress, request: QuorumFetchRequest, nowMs: number): void {
     const { fetchOffset, endpoint } = request
     const logEnd = this.#state.logEnd()
     // On a busy log a replica always lags a little. It is caught up if it has reached the log end as of its previous
     // fetch.
-    const hadAllThen = progress.endThen !== undefined && fetchOffset >= progress.endThen
-    if (fetchOffset === logEnd || hadAllThen) {
+    const reachedPreviousEnd =
+      progress.leaderEndAtLastFetch !== undefined && fetchOffset >= progress.leaderEndAtLastFetch
+    if (fetchOffset === logEnd || reachedPreviousEnd) {
       progress.caughtUpAtMs = fetchOffset === logEnd ? nowMs : progress.lastFetchAtMs
       progress.hasCaughtUp = true
     }
     progress.lastFetchAtMs = nowMs
-    progress.endThen = logEnd
+    progress.leaderEndAtLastFetch = logEnd
     // Accept the offset even if it is lower than before. A duplicated message can only make the replica look slower.
     progress.endOffset = fetchOffset
     progress.endpoint = endpoint
-    progress.loading = undefined
+    progress.downloading = undefined
   }
 
   #commit(): void {
@@ -311,35 +315,35 @@ export class Leader implements Role {
   }
 
   /** The progress of every voter, including the leader. Voters that have not fetched in this epoch are at offset 0. */
-  #voterProgress(): readonly VoterProgress[] {
+  #voterProgress(): readonly ReplicaProgress[] {
     return this.#state.voters().voters.map((voter) => {
       const key = { nodeId: voter.nodeId, directoryId: voter.directoryId }
       if (isSameReplica(key, this.#state.local)) {
-        return { ...this.#unheard(key), endOffset: this.#state.durableEnd() }
+        return { ...this.#initialProgress(key), endOffset: this.#state.durableEnd() }
       }
-      return this.#replicas.find((one) => isSameReplica(one.key, key)) ?? this.#unheard(key)
+      return this.#replicas.find((one) => isSameReplica(one.key, key)) ?? this.#initialProgress(key)
     })
   }
 
-  #unheard(key: ReplicaKey): VoterProgress {
+  #initialProgress(key: ReplicaKey): ReplicaProgress {
     return {
       key,
       endOffset: offset(0),
       firstFetchAtMs: this.#electedAtMs,
       lastFetchAtMs: this.#electedAtMs,
-      endThen: undefined,
+      leaderEndAtLastFetch: undefined,
       caughtUpAtMs: this.#electedAtMs,
       hasCaughtUp: false,
       endpoint: undefined,
-      loading: undefined,
+      downloading: undefined,
       metadataVersionMax: undefined,
     }
   }
 
-  #progressOf(key: ReplicaKey, nowMs: number): VoterProgress {
+  #progressOf(key: ReplicaKey, nowMs: number): ReplicaProgress {
     const known = this.#replicas.find((one) => isSameReplica(one.key, key))
     if (known !== undefined) return known
-    const added = { ...this.#unheard(key), firstFetchAtMs: nowMs }
+    const added = { ...this.#initialProgress(key), firstFetchAtMs: nowMs }
     const kept = this.#replicas.filter(
       (one) => this.#state.voters().has(one.key) || nowMs - one.lastFetchAtMs < observerExpiryMs,
     )
@@ -348,16 +352,16 @@ export class Leader implements Role {
   }
 
   /** When the leader must resign unless more fetches arrive (KIP-595). A single voter never times out (KAFKA-16144). */
-  #quorumUntilMs(): number {
+  #checkQuorumDeadlineMs(): number {
     const others = this.#voterProgress().filter((one) => !isSameReplica(one.key, this.#state.local))
     const needed = this.#state.voters().majorityCount() - (this.#state.isVoter() ? 1 : 0)
     if (needed === 0) return Infinity
     const latestFirst = others.map((one) => one.lastFetchAtMs).sort((left, right) => right - left)
-    return (latestFirst[needed - 1] ?? this.#electedAtMs) + this.#silentMsMax()
+    return (latestFirst[needed - 1] ?? this.#electedAtMs) + this.#checkQuorumTimeoutMs()
   }
 
-  #silentMsMax(): number {
-    return this.#state.times().fetchTimeoutMs * silentTimeoutCount
+  #checkQuorumTimeoutMs(): number {
+    return this.#state.times().fetchTimeoutMs * checkQuorumFactor
   }
 
   /** Returns the BeginQuorumEpoch state of each other voter, keeping any existing state. */

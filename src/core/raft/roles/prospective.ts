@@ -8,7 +8,7 @@ import { type ReplicaKey } from '../../api/quorum.ts'
 import { type RaftResponse } from '../event.ts'
 import { type KnownLeader, type QuorumState } from '../quorum-state.ts'
 import { VoteRound } from '../vote-round.ts'
-import { type Next, type Role } from './role.ts'
+import { type Transition, type Role } from './role.ts'
 
 export class Prospective implements Role {
   readonly name = 'prospective'
@@ -23,27 +23,27 @@ export class Prospective implements Role {
     this.#round = new VoteRound(state, true)
     this.#endsAtMs = nowMs + state.electionMs()
     this.#formerLeader = formerLeader
-    state.loseLeader()
+    state.clearLeader()
   }
 
   nextDeadlineMs(): number {
     return Math.min(this.#endsAtMs, this.#round.nextDeadlineMs())
   }
 
-  act(nowMs: number): Next {
+  poll(nowMs: number): Transition {
     const outcome = this.#round.outcome()
     if (outcome === 'won') return { to: 'candidate' }
-    if (outcome === 'lost' || nowMs >= this.#endsAtMs) return this.#giveUp(nowMs)
+    if (outcome === 'lost' || nowMs >= this.#endsAtMs) return this.#abandonRound(nowMs)
     this.#round.sendRequests(nowMs)
     return undefined
   }
 
-  onResponse(requestId: number, response: RaftResponse): Next {
+  onResponse(requestId: number, response: RaftResponse): Transition {
     if (response.api === 'vote') this.#round.onResponse(requestId, response)
     return undefined
   }
 
-  onNoResponse(requestId: number, _isRejected: boolean, nowMs: number): Next {
+  onNoResponse(requestId: number, _isRejected: boolean, nowMs: number): Transition {
     this.#round.onNoResponse(requestId, nowMs)
     return undefined
   }
@@ -64,13 +64,13 @@ export class Prospective implements Role {
    * Whether this is the leader that the node timed out on. Reports that others still follow it are ignored; only their
    * votes matter.
    */
-  gaveUp(leaderId: NodeId): boolean {
+  isFormerLeader(leaderId: NodeId): boolean {
     return this.#formerLeader?.leaderId === leaderId
   }
 
-  #giveUp(nowMs: number): Next {
+  #abandonRound(nowMs: number): Transition {
     if (this.#formerLeader !== undefined) {
-      this.#state.timeouts.grow()
+      this.#state.timeouts.backOff()
       return { to: 'follower', leader: this.#formerLeader }
     }
     const electionMs = this.#state.times().electionTimeoutMs

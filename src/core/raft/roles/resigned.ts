@@ -5,43 +5,43 @@
  */
 import { type ReplicaKey } from '../../api/quorum.ts'
 import { type QuorumState } from '../quorum-state.ts'
-import { type Next, type Role } from './role.ts'
+import { type Transition, type Role } from './role.ts'
 
 export class Resigned implements Role {
   readonly name = 'resigned'
   readonly #state: QuorumState
-  readonly #standsAtMs: number
-  readonly #waiting = new Set<number>()
+  readonly #electionAtMs: number
+  readonly #inFlight = new Set<number>()
 
   constructor(state: QuorumState, nowMs: number, successors: readonly ReplicaKey[]) {
     this.#state = state
     // Wait one extra election timeout, so that the preferred successors go first.
-    this.#standsAtMs = nowMs + state.times().electionTimeoutMs + state.electionMs()
-    state.loseLeader()
+    this.#electionAtMs = nowMs + state.times().electionTimeoutMs + state.electionMs()
+    state.clearLeader()
     for (const voter of state.voters().others(state.local))
       this.#sendEndQuorumEpoch(voter.nodeId, successors)
   }
 
   nextDeadlineMs(): number {
-    return this.#state.isHalted() ? Infinity : this.#standsAtMs
+    return this.#state.isHalted() ? Infinity : this.#electionAtMs
   }
 
-  act(nowMs: number): Next {
+  poll(nowMs: number): Transition {
     if (this.#state.isHalted()) return undefined
     // A removed voter will not run again, so it looks for the next leader as soon as the others have been notified.
-    const isDone = !this.#state.isNeeded() && !this.isNotifying()
-    return isDone || nowMs >= this.#standsAtMs
+    const isDone = !this.#state.mayBeVoter() && !this.isNotifying()
+    return isDone || nowMs >= this.#electionAtMs
       ? { to: 'unattached', electionAtMs: nowMs }
       : undefined
   }
 
-  onResponse(requestId: number): Next {
-    this.#waiting.delete(requestId)
+  onResponse(requestId: number): Transition {
+    this.#inFlight.delete(requestId)
     return undefined
   }
 
-  onNoResponse(requestId: number): Next {
-    this.#waiting.delete(requestId)
+  onNoResponse(requestId: number): Transition {
+    this.#inFlight.delete(requestId)
     return undefined
   }
 
@@ -51,7 +51,7 @@ export class Resigned implements Role {
 
   /** Whether any EndQuorumEpoch request is still in flight. */
   isNotifying(): boolean {
-    return this.#waiting.size > 0
+    return this.#inFlight.size > 0
   }
 
   #sendEndQuorumEpoch(nodeId: ReplicaKey['nodeId'], successors: readonly ReplicaKey[]): void {
@@ -67,6 +67,6 @@ export class Resigned implements Role {
         preferredSuccessors: successors,
       },
     )
-    this.#waiting.add(requestId)
+    this.#inFlight.add(requestId)
   }
 }

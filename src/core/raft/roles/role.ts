@@ -28,7 +28,7 @@ export type RoleName =
   | 'resigned'
 
 /** The role to change to, or undefined to stay in the current one. */
-export type Next =
+export type Transition =
   | { readonly to: 'unattached'; readonly electionAtMs: number }
   | { readonly to: 'prospective' }
   | { readonly to: 'candidate' }
@@ -42,11 +42,11 @@ export interface Role {
   /** When the role's next timer expires, or `Infinity` if it has none. */
   readonly nextDeadlineMs: () => number
   /** Performs any work that is due. Called after every event. Returning a transition ends the role. */
-  readonly act: (nowMs: number) => Next
+  readonly poll: (nowMs: number) => Transition
   /** Handles the response to one of the role's own requests, and ignores any other. */
-  readonly onResponse: (requestId: number, response: RaftResponse, nowMs: number) => Next
+  readonly onResponse: (requestId: number, response: RaftResponse, nowMs: number) => Transition
   /** Handles a request that failed without a response. */
-  readonly onNoResponse: (requestId: number, isRejected: boolean, nowMs: number) => Next
+  readonly onNoResponse: (requestId: number, isRejected: boolean, nowMs: number) => Transition
   /** Whether to grant a pre-vote to an up-to-date candidate. False while the node believes that a leader is alive. */
   readonly grantsPreVote: () => boolean
 }

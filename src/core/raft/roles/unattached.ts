@@ -4,7 +4,7 @@
  */
 import { offset } from '../../../base/id.ts'
 import { type QuorumState } from '../quorum-state.ts'
-import { type Next, type Role } from './role.ts'
+import { type Transition, type Role } from './role.ts'
 
 export class Unattached implements Role {
   readonly name = 'unattached'
@@ -16,18 +16,18 @@ export class Unattached implements Role {
   constructor(state: QuorumState, electionAtMs: number) {
     this.#state = state
     this.electionAtMs = electionAtMs
-    state.loseLeader()
+    state.clearLeader()
   }
 
   nextDeadlineMs(): number {
     if (this.#state.isHalted()) return Infinity
-    if (this.#state.mayStand()) return this.electionAtMs
+    if (this.#state.mayCampaign()) return this.electionAtMs
     return this.#requestId === undefined ? this.#discoverAtMs : Infinity
   }
 
-  act(nowMs: number): Next {
+  poll(nowMs: number): Transition {
     if (this.#state.isHalted()) return undefined
-    if (this.#state.mayStand()) {
+    if (this.#state.mayCampaign()) {
       return nowMs >= this.electionAtMs ? { to: 'prospective' } : undefined
     }
     if (this.#requestId === undefined && nowMs >= this.#discoverAtMs) this.#discover(nowMs)
@@ -35,12 +35,12 @@ export class Unattached implements Role {
   }
 
   /** `raft.ts` reads the leader from every response, so this only allows the next attempt. */
-  onResponse(requestId: number): Next {
+  onResponse(requestId: number): Transition {
     if (requestId === this.#requestId) this.#requestId = undefined
     return undefined
   }
 
-  onNoResponse(requestId: number): Next {
+  onNoResponse(requestId: number): Transition {
     if (requestId === this.#requestId) this.#requestId = undefined
     return undefined
   }

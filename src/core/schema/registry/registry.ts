@@ -9,13 +9,13 @@
  */
 import { type Offset } from '../../../base/id.ts'
 import { type SchemaMode, type SchemaSettings } from '../../api/schemas.ts'
-import { type Machine } from '../../term/machine.ts'
+import { type StateMachine } from '../../term/machine.ts'
 import { keyOf, type RegistryRecord, type StoredVersion } from './records.ts'
 
 type Subject = string | undefined
 type LeftOutReason = Extract<RegistryRecord, { type: 'left-out' }>['why']
 
-export class Registry implements Machine<RegistryRecord> {
+export class Registry implements StateMachine<RegistryRecord> {
   readonly #subjects = new Map<string, Map<number, StoredVersion>>()
   readonly #byId = new Map<number, Set<StoredVersion>>()
   readonly #configs = new Map<Subject, Omit<SchemaSettings, 'mode'>>()

@@ -10,8 +10,8 @@ import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { type MetadataRequest } from '../../../core/api/metadata.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
-import { knowsExtensions } from '../../../core/metadata/features.ts'
-import { countMachines } from '../../../core/metadata/machines.ts'
+import { supportsExtensions } from '../../../core/metadata/features.ts'
+import { countHosts } from '../../../core/metadata/machines.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
@@ -28,7 +28,7 @@ export function topicsToCreate(
   const image = deps.metadata.current()
   const missing = topics.filter((name) => !image.topicIds.has(name))
   const isOn = (): boolean => dynamicSetting(image, deps.viewer, 'auto.create.topics.enable')
-  const isWanted = missing.includes(scheduledTopic) && knowsExtensions(image)
+  const isWanted = missing.includes(scheduledTopic) && supportsExtensions(image)
   const own = isWanted ? [newScheduledTopic(deps)] : []
   if (missing.length === 0 || !isOn()) return own
   const names = [...new Set(missing)].filter((name) => !name.startsWith(internalPrefix))
@@ -36,7 +36,7 @@ export function topicsToCreate(
 }
 
 function newScheduledTopic({ viewer: { settings }, metadata }: BrokerDeps): NewTopic {
-  const machineCount = countMachines(metadata.current().brokers.values())
+  const machineCount = countHosts(metadata.current().brokers.values())
   return {
     name: scheduledTopic,
     partitionCount: settings['scheduled.topic.num.partitions'],

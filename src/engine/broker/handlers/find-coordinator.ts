@@ -18,7 +18,7 @@ import {
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { type TopicImage } from '../../../core/metadata/image/image.ts'
-import { countMachines } from '../../../core/metadata/machines.ts'
+import { countHosts } from '../../../core/metadata/machines.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
@@ -100,7 +100,7 @@ export async function createCoordinatorTopic(
         partitionCount,
         replicationFactor: Math.min(
           replicationFactor,
-          countMachines(metadata.current().brokers.values()),
+          countHosts(metadata.current().brokers.values()),
         ),
         configs: { 'cleanup.policy': 'compact', 'segment.bytes': '104857600' },
       },

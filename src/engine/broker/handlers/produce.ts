@@ -33,7 +33,7 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type AppendEnd } from '../../partitions/purgatory.ts'
 import { claimLimitsOf, type RepackFor } from '../../partitions/repacker.ts'
 import { notHosted } from './not-hosted.ts'
-import { keepsSchemas } from '../../../core/metadata/schemas-topic.ts'
+import { isRegistryTopic } from '../../../core/metadata/schemas-topic.ts'
 
 interface Appended {
   readonly hosted: HostedPartition
@@ -208,7 +208,7 @@ function appendEntry(
   if (hosted === undefined) return notHosted(deps, entry)
   if (hosted.isInternal && !isScheduled(hosted))
     return itemError('INVALID_TOPIC_EXCEPTION', `${nameOf(hosted)} is written by coordinators only`)
-  if (keepsSchemas(deps.metadata.current(), hosted.topicName))
+  if (isRegistryTopic(deps.metadata.current(), hosted.topicName))
     return itemError(
       'INVALID_TOPIC_EXCEPTION',
       `${nameOf(hosted)} is written by the cluster's schema registry only`,

@@ -20,15 +20,15 @@ import {
 } from '../../../core/coordinator/share/share-states.ts'
 import { type Decision } from '../../../core/term/machine.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type Coordinator } from '../../term/coordinator.ts'
-import { type MachinePlan } from '../../term/seat.ts'
+import { type CoordinatorRuntime } from '../../term/coordinator.ts'
+import { type StateMachineSpec } from '../../term/seat.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { coordinatorTopic } from '../handlers/find-coordinator.ts'
 
 /** The state machine that runs on each partition of `__share_group_state`. */
-export const shareStatePlan: MachinePlan<ShareStates, ShareStateRecord> = {
+export const shareStatePlan: StateMachineSpec<ShareStates, ShareStateRecord> = {
   topic: shareStateTopic,
-  newMachine: () => new ShareStates(),
+  createStateMachine: () => new ShareStates(),
   codec: shareStateCodec,
 }
 
@@ -39,13 +39,13 @@ const tokenTtlMs = 5000
 
 export class ShareCoordinator {
   readonly #deps: BrokerDeps
-  readonly #coordinator: Coordinator<ShareStates, ShareStateRecord>
+  readonly #coordinator: CoordinatorRuntime<ShareStates, ShareStateRecord>
   /** The IDs of the most recently committed resets. */
   readonly #changes = new RecentMap<string, true>(changeCountMax)
   /** Revisions of different state machine instances are not comparable, so a token identifies its instance. */
   readonly #machineIds = new WeakMap<ShareStates, string>()
 
-  constructor(deps: BrokerDeps, coordinator: Coordinator<ShareStates, ShareStateRecord>) {
+  constructor(deps: BrokerDeps, coordinator: CoordinatorRuntime<ShareStates, ShareStateRecord>) {
     this.#deps = deps
     this.#coordinator = coordinator
   }
@@ -110,7 +110,7 @@ export class ShareCoordinator {
         const deadlineAtMs = ports.clock.nowMs() + sweepTimeoutMs
         await shard.execute((states) => states.decideSweep(isGone), {
           deadlineAtMs,
-          mayBeOld: true,
+          allowsStale: true,
         })
       }
       missedBefore = missed

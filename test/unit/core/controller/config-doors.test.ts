@@ -8,7 +8,7 @@ import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
 import { isList, typeOf } from '../../../../src/core/wire/apis/config-names.ts'
 import { createTopics } from '../../../../src/core/wire/apis/topics.ts'
-import { Clerk } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/clerk.ts'
 import { planned } from '../wire/planned.ts'
 
 const protocols = ['the SDK', 'the Kafka protocol'] as const
@@ -25,15 +25,20 @@ const names: Readonly<Record<ConfigResource['type'], string>> = {
 }
 const types = Object.keys(names) as ConfigResource['type'][]
 
-function withTopic(): Clerk {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  clerk.create('t')
-  return clerk
+function withTopic(): ControllerHarness {
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  harness.create('t')
+  return harness
 }
 
 /** Creates the topic `new` with one config, and returns the error code or `ok`. */
-function create(clerk: Clerk, protocol: Protocol, name: string, value: string): string {
+function create(
+  harness: ControllerHarness,
+  protocol: Protocol,
+  name: string,
+  value: string,
+): string {
   const topic = { name: 'new', numPartitions: 1, replicationFactor: 1, assignments: [] }
   const requested = { topics: [{ ...topic, configs: [{ name, value }] }], validateOnly: false }
   const [request] = planned(createTopics, requested, {
@@ -42,18 +47,18 @@ function create(clerk: Clerk, protocol: Protocol, name: string, value: string): 
   })
   const configs =
     protocol === 'the SDK' ? { [name]: value } : (request as CreateTopicsRequest).topics[0]?.configs
-  const outcome = clerk.create('new', { configs: configs ?? {} })
+  const outcome = harness.create('new', { configs: configs ?? {} })
   return outcome.ok ? (outcome.value.topics[0]?.error?.code ?? 'ok') : outcome.code
 }
 
 function alter(
-  clerk: Clerk,
+  harness: ControllerHarness,
   protocol: Protocol,
   type: ConfigResource['type'],
   config: { readonly name: string; readonly value: string | null },
 ): string {
   const { name, value } = protocol === 'the SDK' ? config : fromKafka(type, config)
-  const outcome = clerk.configure({ type, name: names[type] }, name, value ?? undefined)
+  const outcome = harness.configure({ type, name: names[type] }, name, value ?? undefined)
   return outcome.ok ? (outcome.value.resources[0]?.error?.code ?? 'ok') : outcome.code
 }
 
@@ -62,12 +67,12 @@ const inherited = ['constructor', '__proto__', 'toString', 'hasOwnProperty']
 test.each(protocols)(
   'Object.prototype members are not valid config keys through %s',
   (protocol) => {
-    const clerk = withTopic()
+    const harness = withTopic()
     for (const name of [...inherited, 'listener.name.client.constructor']) {
-      expect(create(clerk, protocol, name, '1'), name).toBe('INVALID_CONFIG')
+      expect(create(harness, protocol, name, '1'), name).toBe('INVALID_CONFIG')
       for (const type of types) {
         for (const value of ['1', null])
-          expect(alter(clerk, protocol, type, { name, value }), `${type} ${name}`).toBe(
+          expect(alter(harness, protocol, type, { name, value }), `${type} ${name}`).toBe(
             'INVALID_CONFIG',
           )
         expect([typeOf(type, name), isList(type, name)]).toEqual([0, false])
@@ -77,9 +82,9 @@ test.each(protocols)(
 )
 
 test.each(inherited)('a topic may be named %s', (name) => {
-  const clerk = withTopic()
-  clerk.create(name, { configs: { 'retention.ms': '5' } })
-  expect(clerk.image().configs.get(`topic/${name}`)).toEqual({ 'retention.ms': '5' })
+  const harness = withTopic()
+  harness.create(name, { configs: { 'retention.ms': '5' } })
+  expect(harness.image().configs.get(`topic/${name}`)).toEqual({ 'retention.ms': '5' })
 })
 
 test.each([
@@ -95,13 +100,13 @@ test.each([
   ],
 ])('a topic accepts %s=%s through every protocol', (name, value, stored) => {
   for (const protocol of protocols) {
-    const clerk = withTopic()
-    expect(create(clerk, protocol, name, value)).toBe('ok')
-    expect(alter(clerk, protocol, 'topic', { name, value })).toBe('ok')
-    expect(clerk.image().configs.get('topic/new')).toEqual(stored)
-    expect(clerk.image().configs.get('topic/t')).toEqual(stored)
-    expect(alter(clerk, protocol, 'topic', { name, value: null })).toBe('ok')
-    expect(clerk.image().configs.get('topic/t') ?? {}).toEqual({})
+    const harness = withTopic()
+    expect(create(harness, protocol, name, value)).toBe('ok')
+    expect(alter(harness, protocol, 'topic', { name, value })).toBe('ok')
+    expect(harness.image().configs.get('topic/new')).toEqual(stored)
+    expect(harness.image().configs.get('topic/t')).toEqual(stored)
+    expect(alter(harness, protocol, 'topic', { name, value: null })).toBe('ok')
+    expect(harness.image().configs.get('topic/t') ?? {}).toEqual({})
   }
 })
 

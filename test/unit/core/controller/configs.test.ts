@@ -3,100 +3,105 @@ import { expect, test } from 'vitest'
 import { type ConfigResource } from '../../../../src/core/api/cluster-admin.ts'
 import { describeQuotas, quotaInForce } from '../../../../src/core/config/client-quotas.ts'
 import { describeTopicConfig, topicConfig } from '../../../../src/core/config/effective-config.ts'
-import { Clerk, settingsWith } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, settingsWith } from '../../../golden/controller/clerk.ts'
 
 const topic: ConfigResource = { type: 'topic', name: 't' }
 const broker: ConfigResource = { type: 'broker', name: '1' }
 const cluster: ConfigResource = { type: 'cluster', name: '' }
 
-function withTopic(): Clerk {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  clerk.create('t')
-  return clerk
+function withTopic(): ControllerHarness {
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  harness.create('t')
+  return harness
 }
 
-function codeOf(clerk: Clerk, resource: ConfigResource, key: string, value?: string): string {
-  const outcome = clerk.configure(resource, key, value)
+function codeOf(
+  harness: ControllerHarness,
+  resource: ConfigResource,
+  key: string,
+  value?: string,
+): string {
+  const outcome = harness.configure(resource, key, value)
   return outcome.ok ? (outcome.value.resources[0]?.error?.code ?? 'ok') : outcome.code
 }
 
 test('config precedence is topic, then broker, then cluster, then the configuration file', () => {
-  const clerk = withTopic()
+  const harness = withTopic()
   const viewer = { nodeId: 1, settings: settingsWith({ 'message.max.bytes': 2000 }) }
-  const value = (): number => topicConfig(clerk.image(), viewer, 't')['max.message.bytes']
+  const value = (): number => topicConfig(harness.image(), viewer, 't')['max.message.bytes']
   expect(value()).toBe(2000)
-  clerk.configure(cluster, 'message.max.bytes', '3000')
+  harness.configure(cluster, 'message.max.bytes', '3000')
   expect(value()).toBe(3000)
-  clerk.configure(broker, 'message.max.bytes', '4000')
+  harness.configure(broker, 'message.max.bytes', '4000')
   expect(value()).toBe(4000)
-  clerk.configure(topic, 'max.message.bytes', '5000')
+  harness.configure(topic, 'max.message.bytes', '5000')
   expect(value()).toBe(5000)
-  const described = describeTopicConfig(clerk.image(), viewer, { name: 't', replicaCount: 1 })
+  const described = describeTopicConfig(harness.image(), viewer, { name: 't', replicaCount: 1 })
   expect(described.find(({ key }) => key === 'max.message.bytes')).toMatchObject({
     value: '5000',
     source: 'topic',
   })
-  clerk.configure(topic, 'max.message.bytes')
+  harness.configure(topic, 'max.message.bytes')
   expect(value()).toBe(4000)
 })
 
 test('a client uses its own quotas and falls back to the default client quotas', () => {
-  const clerk = withTopic()
+  const harness = withTopic()
   const client: ConfigResource = { type: 'client', name: 'billing/eu' }
-  expect(codeOf(clerk, client, 'producer_byte_rate', '1000')).toBe('ok')
-  expect(codeOf(clerk, { type: 'client', name: '' }, 'producer_byte_rate', '50')).toBe('ok')
-  expect(codeOf(clerk, { type: 'client', name: '' }, 'consumer_byte_rate', '70')).toBe('ok')
-  expect(codeOf(clerk, client, 'consumer_byte_rate', '0')).toBe('INVALID_CONFIG')
-  expect(codeOf(clerk, client, 'connection_creation_rate', '10')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, client, 'producer_byte_rate', '1000')).toBe('ok')
+  expect(codeOf(harness, { type: 'client', name: '' }, 'producer_byte_rate', '50')).toBe('ok')
+  expect(codeOf(harness, { type: 'client', name: '' }, 'consumer_byte_rate', '70')).toBe('ok')
+  expect(codeOf(harness, client, 'consumer_byte_rate', '0')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, client, 'connection_creation_rate', '10')).toBe('INVALID_CONFIG')
   const rateOf = (clientId: string): number | undefined =>
-    quotaInForce(clerk.image(), { user: 'ann', clientId }, 'producer_byte_rate')?.value
+    quotaInForce(harness.image(), { user: 'ann', clientId }, 'producer_byte_rate')?.value
   expect(rateOf('billing/eu')).toBe(1000)
   expect(rateOf('other')).toBe(50)
-  expect(describeQuotas(clerk.image(), { type: 'client', name: 'billing/eu' })).toMatchObject([
+  expect(describeQuotas(harness.image(), { type: 'client', name: 'billing/eu' })).toMatchObject([
     { key: 'producer_byte_rate', value: '1000', source: 'client' },
     { key: 'consumer_byte_rate', value: '70', source: 'cluster' },
   ])
 })
 
 test('users, user and client ID pairs, and IP addresses accept the same quotas as in Kafka', () => {
-  const clerk = withTopic()
+  const harness = withTopic()
   const ann: ConfigResource = { type: 'user', name: 'ann' }
   const address: ConfigResource = { type: 'ip', name: '10.0.0.1' }
-  expect(codeOf(clerk, ann, 'request_percentage', '12.5')).toBe('ok')
-  expect(codeOf(clerk, { ...ann, clientId: '' }, 'controller_mutation_rate', '0.5')).toBe('ok')
-  expect(codeOf(clerk, address, 'connection_creation_rate', '10')).toBe('ok')
-  expect(codeOf(clerk, address, 'connection_creation_rate', '0.5')).toBe('INVALID_CONFIG')
-  expect(codeOf(clerk, address, 'producer_byte_rate', '10')).toBe('INVALID_CONFIG')
-  const wrong: readonly ConfigResource[] = [
+  expect(codeOf(harness, ann, 'request_percentage', '12.5')).toBe('ok')
+  expect(codeOf(harness, { ...ann, clientId: '' }, 'controller_mutation_rate', '0.5')).toBe('ok')
+  expect(codeOf(harness, address, 'connection_creation_rate', '10')).toBe('ok')
+  expect(codeOf(harness, address, 'connection_creation_rate', '0.5')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, address, 'producer_byte_rate', '10')).toBe('INVALID_CONFIG')
+  const invalid: readonly ConfigResource[] = [
     { type: 'ip', name: 'example.org' },
     { type: 'ip', name: '0:0:0:0:0:0:0:1' },
     { type: 'client', name: 'a', clientId: 'b' },
     { type: 'topic', name: 't', clientId: 'b' },
     { type: 'user', name: 'a'.repeat(40_000) },
   ]
-  for (const resource of wrong)
-    expect(codeOf(clerk, resource, 'producer_byte_rate', '10')).toBe('INVALID_REQUEST')
-  expect(describeQuotas(clerk.image(), { type: 'user', name: 'ann' })).toMatchObject([
+  for (const resource of invalid)
+    expect(codeOf(harness, resource, 'producer_byte_rate', '10')).toBe('INVALID_REQUEST')
+  expect(describeQuotas(harness.image(), { type: 'user', name: 'ann' })).toMatchObject([
     { key: 'request_percentage', value: '12.5', source: 'user' },
   ])
-  expect([...clerk.image().quotas.keys()].toSorted()).toEqual([
+  expect([...harness.image().quotas.keys()].toSorted()).toEqual([
     'ip/10.0.0.1',
     'user/ann',
     'user/ann/client/',
   ])
-  expect(codeOf(clerk, address, 'connection_creation_rate')).toBe('ok')
-  expect(clerk.image().quotas.has('ip/10.0.0.1')).toBe(false)
+  expect(codeOf(harness, address, 'connection_creation_rate')).toBe('ok')
+  expect(harness.image().quotas.has('ip/10.0.0.1')).toBe(false)
 })
 
 test('replication throttles are accepted in the format of Kafka’s tools', () => {
-  const clerk = withTopic()
+  const harness = withTopic()
   for (const end of ['leader', 'follower']) {
     const [rate, replicas] = ['rate', 'replicas'].map(
       (one) => `${end}.replication.throttled.${one}`,
     )
     const of = (resource: ConfigResource, key = '', value?: string): string =>
-      codeOf(clerk, resource, key, value)
+      codeOf(harness, resource, key, value)
     expect(of(broker, rate)).toBe('ok')
     expect(of(broker, rate, '9223372036854775807')).toBe('ok')
     expect(of(cluster, rate, '50000000')).toBe('ok')
@@ -110,57 +115,57 @@ test('replication throttles are accepted in the format of Kafka’s tools', () =
 })
 
 test('an unknown key, an invalid value, a static key and an unknown resource are rejected', () => {
-  const clerk = withTopic()
-  expect(codeOf(clerk, topic, 'nonsense', '1')).toBe('INVALID_CONFIG')
-  expect(codeOf(clerk, topic, 'nonsense')).toBe('INVALID_CONFIG')
-  expect(codeOf(clerk, topic, 'flush', 'never')).toBe('INVALID_CONFIG')
-  expect(codeOf(clerk, topic, 'segment.bytes', '12')).toBe('INVALID_CONFIG')
-  expect(codeOf(clerk, broker, 'node.id', '7')).toBe('INVALID_CONFIG')
-  expect(codeOf(clerk, broker, 'min.insync.replicas', '1')).toBe('INVALID_CONFIG')
-  expect(codeOf(clerk, { type: 'topic', name: 'x' }, 'flush', 'ack')).toBe(
+  const harness = withTopic()
+  expect(codeOf(harness, topic, 'nonsense', '1')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, topic, 'nonsense')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, topic, 'flush', 'never')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, topic, 'segment.bytes', '12')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, broker, 'node.id', '7')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, broker, 'min.insync.replicas', '1')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, { type: 'topic', name: 'x' }, 'flush', 'ack')).toBe(
     'UNKNOWN_TOPIC_OR_PARTITION',
   )
-  expect(codeOf(clerk, { type: 'broker', name: '9' }, 'fetch.max.bytes', '4096')).toBe(
+  expect(codeOf(harness, { type: 'broker', name: '9' }, 'fetch.max.bytes', '4096')).toBe(
     'BROKER_ID_NOT_REGISTERED',
   )
-  expect(codeOf(clerk, { type: 'cluster', name: 'x' }, 'fetch.max.bytes', '4096')).toBe(
+  expect(codeOf(harness, { type: 'cluster', name: 'x' }, 'fetch.max.bytes', '4096')).toBe(
     'INVALID_REQUEST',
   )
-  expect(clerk.image().configs.size).toBe(0)
+  expect(harness.image().configs.size).toBe(0)
 })
 
 test('a minimum compaction lag above the maximum is rejected on create and on alter', () => {
-  const clerk = withTopic()
-  const created = clerk.create('lags', {
+  const harness = withTopic()
+  const created = harness.create('lags', {
     configs: { 'min.compaction.lag.ms': '10', 'max.compaction.lag.ms': '5' },
   })
   expect(JSON.stringify(created)).toContain('min.compaction.lag.ms (10) must not exceed')
-  expect(clerk.image().topicIds.has('lags')).toBe(false)
-  expect(codeOf(clerk, topic, 'max.compaction.lag.ms', '5')).toBe('ok')
-  expect(codeOf(clerk, topic, 'min.compaction.lag.ms', '6')).toBe('INVALID_CONFIG')
-  expect(codeOf(clerk, topic, 'max.compaction.lag.ms')).toBe('ok')
-  expect(codeOf(clerk, topic, 'min.compaction.lag.ms', '6')).toBe('ok')
+  expect(harness.image().topicIds.has('lags')).toBe(false)
+  expect(codeOf(harness, topic, 'max.compaction.lag.ms', '5')).toBe('ok')
+  expect(codeOf(harness, topic, 'min.compaction.lag.ms', '6')).toBe('INVALID_CONFIG')
+  expect(codeOf(harness, topic, 'max.compaction.lag.ms')).toBe('ok')
+  expect(codeOf(harness, topic, 'min.compaction.lag.ms', '6')).toBe('ok')
 })
 
 test('a config set at the wrong level gets its synonym as a suggestion', () => {
-  const clerk = withTopic()
+  const harness = withTopic()
   const responseOf = (resource: ConfigResource, key: string): string =>
-    JSON.stringify(clerk.configure(resource, key, '5000'))
+    JSON.stringify(harness.configure(resource, key, '5000'))
   expect(responseOf(topic, 'message.max.bytes')).toContain('did you mean max.message.bytes?')
   expect(responseOf(cluster, 'max.message.bytes')).toContain('did you mean message.max.bytes?')
   expect(responseOf(cluster, 'segment.ms')).toContain('did you mean log.roll.ms?')
 })
 
 test('an unchanged value writes no record', () => {
-  const clerk = withTopic()
-  expect(codeOf(clerk, topic, 'flush', 'interval')).toBe('ok')
-  expect(codeOf(clerk, topic, 'flush', ' interval ')).toBe('ok')
-  expect(clerk.records()).toEqual([])
+  const harness = withTopic()
+  expect(codeOf(harness, topic, 'flush', 'interval')).toBe('ok')
+  expect(codeOf(harness, topic, 'flush', ' interval ')).toBe('ok')
+  expect(harness.records()).toEqual([])
 })
 
 test('one invalid key rejects all changes to the resource', () => {
-  const clerk = withTopic()
-  clerk.request('alter-configs', {
+  const harness = withTopic()
+  harness.request('alter-configs', {
     validateOnly: false,
     resources: [
       {
@@ -172,5 +177,5 @@ test('one invalid key rejects all changes to the resource', () => {
       },
     ],
   })
-  expect(clerk.image().configs.size).toBe(0)
+  expect(harness.image().configs.size).toBe(0)
 })

@@ -3,11 +3,11 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   planEvenOut,
-  type EvenBroker,
+  type BalanceBroker,
   type PlacedReplicas,
 } from '../../../../src/core/controller/placement/even-out.ts'
 
-function brokers(...ids: readonly number[]): readonly EvenBroker[] {
+function brokers(...ids: readonly number[]): readonly BalanceBroker[] {
   return ids.map((id) => ({ id }))
 }
 

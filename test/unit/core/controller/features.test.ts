@@ -3,55 +3,55 @@ import { expect, test } from 'vitest'
 import { directoryId, nodeId, offset } from '../../../../src/base/id.ts'
 import { type UpdateFeaturesRequest } from '../../../../src/core/api/features.ts'
 import { validateDowngradeAgainstLog } from '../../../../src/core/controller/feature/update.ts'
-import { type FollowingController } from '../../../../src/core/controller/soft-facts.ts'
+import { type ControllerReplica } from '../../../../src/core/controller/soft-facts.ts'
 import {
   describeFeatures,
-  knowsExtensions,
+  supportsExtensions,
   requireExtensions,
   supportedFeatures,
 } from '../../../../src/core/metadata/features.ts'
 import { type FeatureLevels } from '../../../../src/core/metadata/image/image.ts'
-import { Clerk, idOf } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, idOf } from '../../../golden/controller/clerk.ts'
 
-function update(clerk: Clerk, name: string, level: number, mayLower = false): string {
+function update(harness: ControllerHarness, name: string, level: number, mayLower = false): string {
   const updates = [{ name, level, mayLower }]
-  const outcome = clerk.request('update-features', { updates, validateOnly: false })
+  const outcome = harness.request('update-features', { updates, validateOnly: false })
   return outcome.ok ? 'ok' : outcome.message
 }
 
-function levelOf(clerk: Clerk, name: string): number | undefined {
-  return describeFeatures(clerk.image()).find((feature) => feature.name === name)?.level
+function levelOf(harness: ControllerHarness, name: string): number | undefined {
+  return describeFeatures(harness.image()).find((feature) => feature.name === name)?.level
 }
 
 test('a feature starts at its first level, and only an explicit downgrade lowers it', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  expect(levelOf(clerk, 'transaction.version')).toBe(1)
-  expect(update(clerk, 'transaction.version', 2)).toBe('ok')
-  expect(update(clerk, 'transaction.version', 1)).toMatch(/is at level 2: only a downgrade/)
-  expect(update(clerk, 'transaction.version', 1, true)).toBe('ok')
-  expect(levelOf(clerk, 'transaction.version')).toBe(1)
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  expect(levelOf(harness, 'transaction.version')).toBe(1)
+  expect(update(harness, 'transaction.version', 2)).toBe('ok')
+  expect(update(harness, 'transaction.version', 1)).toMatch(/is at level 2: only a downgrade/)
+  expect(update(harness, 'transaction.version', 1, true)).toBe('ok')
+  expect(levelOf(harness, 'transaction.version')).toBe(1)
 })
 
 test('a broker that does not support a finalized level cannot register', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  update(clerk, 'transaction.version', 2)
-  expect(clerk.register(2, { features: [] })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  update(harness, 'transaction.version', 2)
+  expect(harness.register(2, { features: [] })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
 })
 
 test('an unsupported level and an unknown feature are rejected', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  expect(update(clerk, 'transaction.version', 3)).toMatch(/at levels 1 to 2, not at 3/)
-  expect(update(clerk, 'metadata.version', 5)).toMatch(/at levels 1 to 4, not at 5/)
-  expect(update(clerk, 'nonsense', 1)).toMatch(
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  expect(update(harness, 'transaction.version', 3)).toMatch(/at levels 1 to 2, not at 3/)
+  expect(update(harness, 'metadata.version', 5)).toMatch(/at levels 1 to 4, not at 5/)
+  expect(update(harness, 'nonsense', 1)).toMatch(
     /no feature "nonsense". Known features: metadata.version/,
   )
 })
 
 /** A voter that has fetched from the leader. It reports no `metadata.version` unless overridden. */
-function controller(id: number, overrides: Partial<FollowingController> = {}): FollowingController {
+function controller(id: number, overrides: Partial<ControllerReplica> = {}): ControllerReplica {
   const progress = { logEndOffset: offset(9), lagMs: 0, lastFetchMs: 0 }
   return {
     nodeId: nodeId(id),
@@ -63,12 +63,12 @@ function controller(id: number, overrides: Partial<FollowingController> = {}): F
 }
 
 const older = [{ name: 'metadata.version', min: 1, max: 2 }]
-const silent = { logEndOffset: offset(0), lastFetchMs: 60_000 }
+const unresponsive = { logEndOffset: offset(0), lastFetchMs: 60_000 }
 
 test.each<{
   readonly who: string
   readonly brokers?: readonly [number, readonly FeatureLevels[]][]
-  readonly controllers?: readonly FollowingController[]
+  readonly controllers?: readonly ControllerReplica[]
   readonly expected: RegExp
 }>([
   {
@@ -97,7 +97,7 @@ test.each<{
   },
   {
     who: 'a controller that is down',
-    controllers: [controller(8, silent)],
+    controllers: [controller(8, unresponsive)],
     expected: /: controller 8 is not responding\./,
   },
   {
@@ -113,55 +113,55 @@ test.each<{
       /: broker 4, which is down, supports level 2 at most, controller 8 supports level 2 at most\.[^]*^ {2}sluice broker decommission 4$/m,
   },
 ])('a metadata.version upgrade checks every node: $who', (given) => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  update(clerk, 'metadata.version', 2, true)
-  for (const [id, features] of given.brokers ?? []) clerk.register(id, { features })
-  clerk.controllers = given.controllers ?? []
-  expect(update(clerk, 'metadata.version', 3)).toMatch(given.expected)
-  expect(levelOf(clerk, 'metadata.version')).toBe(given.expected.test('ok') ? 3 : 2)
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  update(harness, 'metadata.version', 2, true)
+  for (const [id, features] of given.brokers ?? []) harness.register(id, { features })
+  harness.controllers = given.controllers ?? []
+  expect(update(harness, 'metadata.version', 3)).toMatch(given.expected)
+  expect(levelOf(harness, 'metadata.version')).toBe(given.expected.test('ok') ? 3 : 2)
 })
 
 test('at level 1 the error does not suggest decommissioning an old broker, which is unsupported', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  update(clerk, 'metadata.version', 1, true)
-  clerk.register(4, { features: [] })
-  expect(update(clerk, 'metadata.version', 2)).toMatch(
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  update(harness, 'metadata.version', 1, true)
+  harness.register(4, { features: [] })
+  expect(update(harness, 'metadata.version', 2)).toMatch(
     /broker 4, .*\nRun the same version .* on those nodes\.$/,
   )
 })
 
 test('an upgrade is retriable while a controller may still send its first fetch', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  update(clerk, 'metadata.version', 2, true)
-  clerk.controllers = [controller(8, { ...silent, lastFetchMs: 100 })]
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  update(harness, 'metadata.version', 2, true)
+  harness.controllers = [controller(8, { ...unresponsive, lastFetchMs: 100 })]
   const updates = [{ name: 'metadata.version', level: 3, mayLower: false }]
-  const outcome = clerk.request('update-features', { updates, validateOnly: false })
+  const outcome = harness.request('update-features', { updates, validateOnly: false })
   expect(outcome).toMatchObject({ ok: false, code: 'NOT_READY' })
 })
 
 test('reassignment requires level 2, and blocks a downgrade while it is in progress', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1, 2)
-  clerk.create('t', { assignments: [[1]] })
-  expect(update(clerk, 'metadata.version', 1, true)).toBe('ok')
-  expect(clerk.move('t', 0, [2])).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
-  update(clerk, 'metadata.version', 3)
-  expect(clerk.move('t', 0, [2])).toMatchObject({ ok: true })
-  expect(update(clerk, 'metadata.version', 1, true)).toMatch(
+  const harness = new ControllerHarness()
+  harness.startBrokers(1, 2)
+  harness.create('t', { assignments: [[1]] })
+  expect(update(harness, 'metadata.version', 1, true)).toBe('ok')
+  expect(harness.reassign('t', 0, [2])).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
+  update(harness, 'metadata.version', 3)
+  expect(harness.reassign('t', 0, [2])).toMatchObject({ ok: true })
+  expect(update(harness, 'metadata.version', 1, true)).toMatch(
     /^Older nodes do not support partition reassignment/,
   )
 })
 
 test('a new cluster supports the extensions, and at level 3 the error says how to upgrade', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  expect(requireExtensions(clerk.image(), 'A share group')).toBeUndefined()
-  update(clerk, 'metadata.version', 3, true)
-  expect(knowsExtensions(clerk.image())).toBe(false)
-  expect(requireExtensions(clerk.image(), 'A share group')).toEqual({
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  expect(requireExtensions(harness.image(), 'A share group')).toBeUndefined()
+  update(harness, 'metadata.version', 3, true)
+  expect(supportsExtensions(harness.image())).toBe(false)
+  expect(requireExtensions(harness.image(), 'A share group')).toEqual({
     ok: false,
     code: 'UNSUPPORTED_VERSION',
     message:
@@ -170,21 +170,21 @@ test('a new cluster supports the extensions, and at level 3 the error says how t
 })
 
 test('a quota that older nodes would ignore requires level 4 and blocks a downgrade', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
   const set = (type: 'user' | 'client', key: string, value?: string): string | undefined => {
     const changes = [{ key, ...(value !== undefined && { value }) }]
     const resources = [{ resource: { type, name: 'ann' }, changes }]
-    const outcome = clerk.request('alter-configs', { resources, validateOnly: false })
+    const outcome = harness.request('alter-configs', { resources, validateOnly: false })
     return outcome.ok ? outcome.value.resources[0]?.error?.code : outcome.code
   }
   expect(set('user', 'producer_byte_rate', '10')).toBeUndefined()
-  expect(update(clerk, 'metadata.version', 3, true)).toMatch(
+  expect(update(harness, 'metadata.version', 3, true)).toMatch(
     /^Older nodes would ignore some quotas/,
   )
   set('user', 'producer_byte_rate')
   expect(set('client', 'producer_byte_rate', '10')).toBeUndefined()
-  expect(update(clerk, 'metadata.version', 3, true)).toBe('ok')
+  expect(update(harness, 'metadata.version', 3, true)).toBe('ok')
   expect(set('user', 'producer_byte_rate', '10')).toBe('UNSUPPORTED_VERSION')
   expect(set('client', 'request_percentage', '10')).toBe('UNSUPPORTED_VERSION')
 })

@@ -10,7 +10,7 @@ import {
 import { applyRecords } from '../../../../src/core/metadata/delta/apply.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
 import { imageRecords } from '../../../../src/core/metadata/snapshot/image-records.ts'
-import { Clerk } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/clerk.ts'
 
 /** Host m has the brokers m, 1000 + m, 2000 + m, and so on. */
 function brokersOf(counts: readonly number[]): readonly PlacementBroker[] {
@@ -23,17 +23,17 @@ function brokersOf(counts: readonly number[]): readonly PlacementBroker[] {
   )
 }
 
-function clusterOf(counts: readonly number[]): Clerk {
-  const clerk = new Clerk()
+function clusterOf(counts: readonly number[]): ControllerHarness {
+  const harness = new ControllerHarness()
   for (const { id, machine } of brokersOf(counts)) {
-    clerk.register(id, machine === undefined ? {} : { machine })
-    clerk.heartbeat(id)
-    clerk.alive.add(id)
+    harness.register(id, machine === undefined ? {} : { machine })
+    harness.heartbeat(id)
+    harness.alive.add(id)
   }
-  return clerk
+  return harness
 }
 
-const machinesOf = (replicas: readonly number[]): number =>
+const hostCountOf = (replicas: readonly number[]): number =>
   new Set(replicas.map((id) => id % 1000)).size
 const ranksOf = (replicas: readonly number[]): number =>
   new Set(replicas.map((id) => Math.floor(id / 1000))).size
@@ -47,15 +47,15 @@ test('placement, balancing and draining never put two replicas on one host', () 
     fc.property(counts, fc.string(), (each, seed) => {
       const brokers = brokersOf(each)
       const placed = placeReplicas(brokers, { ...spec, seed })
-      const onFirsts = named(placeReplicas(brokersOf(each.map(() => 1)), { ...spec, seed }))
-      const evened = planEvenOut({ brokers, partitions: onFirsts })
-      const left = planLeave({
+      const onFirstBrokers = named(placeReplicas(brokersOf(each.map(() => 1)), { ...spec, seed }))
+      const balanced = planEvenOut({ brokers, partitions: onFirstBrokers })
+      const drained = planLeave({
         brokers: brokers.filter(({ id }) => id % 1000 !== 1),
         partitions: named(placed),
       })
-      expect(left?.length).toBeGreaterThan(0)
-      const moved = [...(evened ?? []), ...(left ?? [])].map(({ replicas }) => replicas)
-      expect(new Set([...placed, ...moved].map(machinesOf))).toEqual(new Set([3]))
+      expect(drained?.length).toBeGreaterThan(0)
+      const moved = [...(balanced ?? []), ...(drained ?? [])].map(({ replicas }) => replicas)
+      expect(new Set([...placed, ...moved].map(hostCountOf))).toEqual(new Set([3]))
     }),
     { numRuns: 40 },
   )
@@ -73,7 +73,7 @@ test('on identical hosts all brokers get equal load, and each partition stays at
 test('the leaders of a small topic are on different hosts', () => {
   for (const seed of ['a', 'b', 'c', 'd']) {
     const placed = placeReplicas(brokersOf([4, 4, 4]), { ...spec, partitionCount: 3, seed })
-    expect(machinesOf(placed.flatMap(([leader]) => leader ?? []))).toBe(3)
+    expect(hostCountOf(placed.flatMap(([leader]) => leader ?? []))).toBe(3)
   }
 })
 
@@ -91,23 +91,23 @@ test('balancing separates two replicas on one host, and draining never creates s
 })
 
 test('the number of hosts sets the default and the maximum replication factor', () => {
-  const clerk = clusterOf([3, 1])
-  clerk.create('usual', {})
-  expect(clerk.partition('usual', 0).replicas).toHaveLength(2)
+  const harness = clusterOf([3, 1])
+  harness.create('usual', {})
+  expect(harness.partition('usual', 0).replicas).toHaveLength(2)
   const message = expect.stringContaining('4 brokers are registered, on 2 hosts') as unknown
-  expect(clerk.create('three', { replication: 3 })).toMatchObject({
+  expect(harness.create('three', { replication: 3 })).toMatchObject({
     value: { topics: [{ error: { code: 'INVALID_REPLICATION_FACTOR', message } }] },
   })
 })
 
 test('an additional broker and a node cannot take each other’s ID, even while one is down', () => {
-  const clerk = clusterOf([2])
-  clerk.bringUp(2001)
-  for (const id of [1001, 2001]) clerk.fence(id)
+  const harness = clusterOf([2])
+  harness.startBrokers(2001)
+  for (const id of [1001, 2001]) harness.fence(id)
   const rejected = { ok: false, code: 'DUPLICATE_BROKER_REGISTRATION' }
-  expect(clerk.register(2001, { machine: 1, directories: ['other'] })).toMatchObject(rejected)
-  expect(clerk.register(1001, { directories: ['other'] })).toMatchObject(rejected)
-  expect(clerk.register(1001, { machine: 1, directories: ['other'] })).toMatchObject({ ok: true })
+  expect(harness.register(2001, { machine: 1, directories: ['other'] })).toMatchObject(rejected)
+  expect(harness.register(1001, { directories: ['other'] })).toMatchObject(rejected)
+  expect(harness.register(1001, { machine: 1, directories: ['other'] })).toMatchObject({ ok: true })
 })
 
 test('a snapshot preserves the host of each broker', () => {

@@ -39,8 +39,8 @@ test('the followers of one leader are spread, so that failover load is shared', 
     seed: 's',
   })
   for (const leader of [1, 2, 3, 4]) {
-    const behind = placed.filter(([first]) => first === leader).map(([, second]) => second)
-    expect(counts(behind as NodeId[])).toEqual([2, 2, 2])
+    const followers = placed.filter(([first]) => first === leader).map(([, second]) => second)
+    expect(counts(followers as NodeId[])).toEqual([2, 2, 2])
   }
 })
 

@@ -2,15 +2,15 @@
 import { expect, test } from 'vitest'
 import { brokerEpoch, nodeId } from '../../../../src/base/id.ts'
 import { present } from '../../../../src/base/assert.ts'
-import { Clerk } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/clerk.ts'
 
 test('each block of producer IDs is allocated once', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1, 2)
+  const harness = new ControllerHarness()
+  harness.startBrokers(1, 2)
   const firsts = [1, 2, 1].map((id) => {
-    const broker = present(clerk.image().brokers.get(nodeId(id)), 'a broker')
+    const broker = present(harness.image().brokers.get(nodeId(id)), 'a broker')
     const request = { brokerId: broker.id, brokerEpoch: broker.epoch }
-    const outcome = clerk.request('allocate-producer-ids', request)
+    const outcome = harness.request('allocate-producer-ids', request)
     return outcome.ok ? outcome.value : outcome.code
   })
   expect(firsts).toEqual([
@@ -18,14 +18,17 @@ test('each block of producer IDs is allocated once', () => {
     { firstProducerId: 1000, producerIdCount: 1000 },
     { firstProducerId: 2000, producerIdCount: 1000 },
   ])
-  expect(clerk.image().nextProducerId).toBe(3000)
+  expect(harness.image().nextProducerId).toBe(3000)
 })
 
 test('an unregistered broker or a stale broker epoch gets no producer IDs', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
   const ask = (id: number): unknown =>
-    clerk.request('allocate-producer-ids', { brokerId: nodeId(id), brokerEpoch: brokerEpoch(9999) })
+    harness.request('allocate-producer-ids', {
+      brokerId: nodeId(id),
+      brokerEpoch: brokerEpoch(9999),
+    })
   expect(ask(1)).toMatchObject({ code: 'STALE_BROKER_EPOCH' })
   expect(ask(7)).toMatchObject({ code: 'BROKER_ID_NOT_REGISTERED' })
 })

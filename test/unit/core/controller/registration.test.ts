@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { clusterId, incarnationId, nodeId, offset, topicId } from '../../../../src/base/id.ts'
 import { partitionIndex, epoch } from '../../../../src/base/id.ts'
 import { type RegisterBrokerRequest } from '../../../../src/core/api/register-broker.ts'
-import { Clerk, idOf } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, idOf } from '../../../golden/controller/clerk.ts'
 
 function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerRequest {
   return {
@@ -26,18 +26,18 @@ function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerReque
 }
 
 test('the broker epoch is the offset of the registration, and a retry gets the same epoch', () => {
-  const clerk = new Clerk()
-  const first = clerk.request('register-broker', requestOf({}))
+  const harness = new ControllerHarness()
+  const first = harness.request('register-broker', requestOf({}))
   expect(first).toEqual({ ok: true, value: { brokerEpoch: 1 } })
-  const retry = clerk.request('register-broker', requestOf({}))
+  const retry = harness.request('register-broker', requestOf({}))
   expect(retry).toEqual(first)
-  expect(clerk.records()).toEqual([])
+  expect(harness.records()).toEqual([])
 })
 
 test('a wrong cluster ID, missing directories or listeners, and an unsupported version are rejected', () => {
-  const clerk = new Clerk()
+  const harness = new ControllerHarness()
   const codeOf = (changes: Partial<RegisterBrokerRequest>): string => {
-    const outcome = clerk.request('register-broker', requestOf(changes))
+    const outcome = harness.request('register-broker', requestOf(changes))
     return outcome.ok ? 'ok' : outcome.code
   }
   expect(codeOf({ clusterId: clusterId(idOf('other')) })).toBe('INCONSISTENT_CLUSTER_ID')
@@ -49,14 +49,14 @@ test('a wrong cluster ID, missing directories or listeners, and an unsupported v
 })
 
 test('a heartbeat with a stale broker epoch is rejected', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  const before = clerk.image().brokers.get(nodeId(1))
-  clerk.register(1)
-  const heartbeat = clerk.request('broker-heartbeat', {
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  const before = harness.image().brokers.get(nodeId(1))
+  harness.register(1)
+  const heartbeat = harness.request('broker-heartbeat', {
     brokerId: nodeId(1),
     brokerEpoch: before?.epoch ?? (0 as never),
-    metadataOffset: clerk.image().offset,
+    metadataOffset: harness.image().offset,
     wantsFence: false,
     wantsShutdown: false,
     waitMsMax: 0,
@@ -64,46 +64,46 @@ test('a heartbeat with a stale broker epoch is rejected', () => {
     movedReplicas: [],
   })
   expect(heartbeat).toMatchObject({ ok: false, code: 'STALE_BROKER_EPOCH' })
-  expect(clerk.heartbeat(7)).toMatchObject({ ok: false, code: 'BROKER_ID_NOT_REGISTERED' })
+  expect(harness.heartbeat(7)).toMatchObject({ ok: false, code: 'BROKER_ID_NOT_REGISTERED' })
 })
 
 test('a heartbeat that changes nothing writes nothing', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  expect(clerk.heartbeat(1)).toEqual({
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  expect(harness.heartbeat(1)).toEqual({
     ok: true,
     value: { isCaughtUp: true, isFenced: false, mayShutdown: false },
   })
-  expect(clerk.records()).toEqual([])
+  expect(harness.records()).toEqual([])
 })
 
 test('a fenced broker is unfenced only when it has applied its own fencing', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  const { offset: before } = clerk.image()
-  clerk.fence(1)
-  expect(clerk.heartbeat(1, { applied: before })).toMatchObject({ value: { isFenced: true } })
-  expect(clerk.heartbeat(1)).toMatchObject({ value: { isFenced: false } })
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  const { offset: before } = harness.image()
+  harness.fence(1)
+  expect(harness.heartbeat(1, { applied: before })).toMatchObject({ value: { isFenced: true } })
+  expect(harness.heartbeat(1)).toMatchObject({ value: { isFenced: false } })
 })
 
 test('fencing an already fenced broker writes nothing', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
-  clerk.fence(1)
-  expect(clerk.fence(1)).toEqual({ ok: true, value: { isFenced: false } })
-  expect(clerk.records()).toEqual([])
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  harness.fence(1)
+  expect(harness.fence(1)).toEqual({ ok: true, value: { isFenced: false } })
+  expect(harness.records()).toEqual([])
 })
 
 test('an unclean log leaves the ISR and ELR in the same batch as the registration', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1, 2, 3)
-  clerk.create('t', { assignments: [[1, 2, 3]] })
-  clerk.alter('t', 0, { isr: [1] })
-  expect(clerk.partition('t', 0)).toMatchObject({ isr: [1], elr: [2, 3] })
-  clerk.register(2, {
+  const harness = new ControllerHarness()
+  harness.startBrokers(1, 2, 3)
+  harness.create('t', { assignments: [[1, 2, 3]] })
+  harness.alterIsr('t', 0, { isr: [1] })
+  expect(harness.partition('t', 0)).toMatchObject({ isr: [1], elr: [2, 3] })
+  harness.register(2, {
     uncleanLogs: [
       {
-        topicId: clerk.image().topicIds.get('t') ?? topicId(idOf('none')),
+        topicId: harness.image().topicIds.get('t') ?? topicId(idOf('none')),
         partition: partitionIndex(0),
         reason: 'corrupt',
         lastEpoch: epoch(0),
@@ -111,28 +111,28 @@ test('an unclean log leaves the ISR and ELR in the same batch as the registratio
       },
     ],
   })
-  expect(clerk.partition('t', 0)).toMatchObject({ isr: [1], elr: [3], lastKnownElr: [2] })
+  expect(harness.partition('t', 0)).toMatchObject({ isr: [1], elr: [3], lastKnownElr: [2] })
 })
 
 test('a broker without an online directory gets no replicas', () => {
-  const clerk = new Clerk()
-  clerk.bringUp(1, 2)
-  clerk.heartbeat(2, { offline: ['dir2'] })
-  expect(clerk.create('t', { partitions: 1, replication: 2 })).toMatchObject({
+  const harness = new ControllerHarness()
+  harness.startBrokers(1, 2)
+  harness.heartbeat(2, { offline: ['dir2'] })
+  expect(harness.create('t', { partitions: 1, replication: 2 })).toMatchObject({
     value: { topics: [{ error: { code: 'INVALID_REPLICATION_FACTOR' } }] },
   })
 })
 
 // A process exits on DUPLICATE_BROKER_REGISTRATION. On STALE_BROKER_EPOCH it would register again indefinitely.
 test('a replaced process gets a duplicate ID error, and a delayed request from the same directory is stale', () => {
-  const clerk = new Clerk()
+  const harness = new ControllerHarness()
   const earlier = { incarnation: 'earlier', directories: ['first'] }
-  clerk.register(1, earlier)
-  clerk.remembered.add(idOf(earlier.incarnation))
-  clerk.register(1, { directories: ['second'] })
-  clerk.heartbeat(1)
-  clerk.alive.add(nodeId(1))
-  expect(clerk.register(1, earlier)).toMatchObject({ code: 'DUPLICATE_BROKER_REGISTRATION' })
+  harness.register(1, earlier)
+  harness.remembered.add(idOf(earlier.incarnation))
+  harness.register(1, { directories: ['second'] })
+  harness.heartbeat(1)
+  harness.alive.add(nodeId(1))
+  expect(harness.register(1, earlier)).toMatchObject({ code: 'DUPLICATE_BROKER_REGISTRATION' })
   const late = { ...earlier, directories: ['second'] }
-  expect(clerk.register(1, late)).toMatchObject({ code: 'STALE_BROKER_EPOCH' })
+  expect(harness.register(1, late)).toMatchObject({ code: 'STALE_BROKER_EPOCH' })
 })

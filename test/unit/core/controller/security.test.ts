@@ -1,9 +1,9 @@
 /** Tests the controller's handling of ACLs and SCRAM credentials. */
 import { expect, test } from 'vitest'
 import { type Acl } from '../../../../src/core/security/acl.ts'
-import { Clerk } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/clerk.ts'
 
-const guarded = {
+const withAuthorizer = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
 } as const
 const acl: Acl = {
@@ -18,74 +18,76 @@ const acl: Acl = {
 const bytes = Uint8Array.of(1)
 const credential = { salt: bytes, storedKey: bytes, serverKey: bytes, iterations: 4096 }
 
-function levelTo(clerk: Clerk, level: number): unknown {
+function levelTo(harness: ControllerHarness, level: number): unknown {
   const updates = [{ name: 'metadata.version', level, mayLower: true }]
-  return clerk.request('update-features', { updates, validateOnly: false })
+  return harness.request('update-features', { updates, validateOnly: false })
 }
 
 test('ACLs are stored once, and are described and deleted by filter', () => {
-  const clerk = new Clerk(guarded)
+  const harness = new ControllerHarness(withAuthorizer)
   const write: Acl = { ...acl, operation: 'write' }
-  const wrong: Acl = { ...acl, principal: 'ann' }
-  const made = clerk.request('create-acls', { acls: [acl, acl, wrong, write] })
-  expect(made).toMatchObject({ value: { results: [{}, {}, { error: {} }, {}] } })
-  expect(clerk.records()).toHaveLength(2)
-  expect(clerk.request('create-acls', { acls: [acl] })).toMatchObject({ ok: true })
-  expect(clerk.records()).toHaveLength(0)
+  const invalid: Acl = { ...acl, principal: 'ann' }
+  const created = harness.request('create-acls', { acls: [acl, acl, invalid, write] })
+  expect(created).toMatchObject({ value: { results: [{}, {}, { error: {} }, {}] } })
+  expect(harness.records()).toHaveLength(2)
+  expect(harness.request('create-acls', { acls: [acl] })).toMatchObject({ ok: true })
+  expect(harness.records()).toHaveLength(0)
   const filter = { resourceType: 'topic', patternType: 'match', name: 'orders' } as const
-  const found = clerk.request('describe-acls', { filter })
+  const found = harness.request('describe-acls', { filter })
   expect(found).toMatchObject({ value: { acls: { length: 2 } } })
   const removal = { filters: [{ operation: 'read' }, { principal: 'User:ann' }] } as const
-  const removed = clerk.request('delete-acls', removal)
+  const removed = harness.request('delete-acls', removal)
   expect(removed).toMatchObject({ value: { results: [{ deleted: [acl] }, { deleted: [write] }] } })
-  expect(clerk.image().acls.size).toBe(0)
+  expect(harness.image().acls.size).toBe(0)
 })
 
 test('ACL requests are rejected while authorization is disabled', () => {
-  const clerk = new Clerk()
-  expect(clerk.request('create-acls', { acls: [acl] })).toMatchObject({ code: 'SECURITY_DISABLED' })
-  expect(clerk.request('describe-acls', { filter: {} })).toMatchObject({
+  const harness = new ControllerHarness()
+  expect(harness.request('create-acls', { acls: [acl] })).toMatchObject({
+    code: 'SECURITY_DISABLED',
+  })
+  expect(harness.request('describe-acls', { filter: {} })).toMatchObject({
     code: 'SECURITY_DISABLED',
   })
 })
 
 test('the credential changes of one user are atomic', () => {
-  const clerk = new Clerk()
+  const harness = new ControllerHarness()
   const ann = { name: 'ann', mechanism: 'SCRAM-SHA-256' } as const
   const other = { name: 'ann', mechanism: 'SCRAM-SHA-512' } as const
   const alter = (...changes: readonly object[]): unknown =>
-    clerk.request('alter-users', { changes: changes as never })
+    harness.request('alter-users', { changes: changes as never })
   const weak = { ...other, credential: { ...credential, iterations: 1 } }
   expect(alter({ ...ann, credential }, weak)).toMatchObject({
     value: { users: [{ name: 'ann', error: { code: 'UNACCEPTABLE_CREDENTIAL' } }] },
   })
-  expect(clerk.image().users.size).toBe(0)
+  expect(harness.image().users.size).toBe(0)
   alter({ ...ann, credential }, { ...other, credential })
-  expect(clerk.request('describe-users', {})).toMatchObject({
+  expect(harness.request('describe-users', {})).toMatchObject({
     value: { users: [{ name: 'ann', mechanisms: { length: 2 } }] },
   })
   expect(alter(ann, ann)).toMatchObject({
     value: { users: [{ error: { code: 'DUPLICATE_RESOURCE' } }] },
   })
   alter(ann, other)
-  expect(clerk.image().users.size).toBe(0)
+  expect(harness.image().users.size).toBe(0)
   expect(alter(ann)).toMatchObject({
     value: { users: [{ error: { code: 'RESOURCE_NOT_FOUND' } }] },
   })
 })
 
 test('users and ACLs require metadata.version 3 and block a downgrade', () => {
-  const clerk = new Clerk(guarded)
-  clerk.bringUp(1)
-  levelTo(clerk, 2)
-  expect(clerk.request('create-acls', { acls: [acl] })).toMatchObject({
+  const harness = new ControllerHarness(withAuthorizer)
+  harness.startBrokers(1)
+  levelTo(harness, 2)
+  expect(harness.request('create-acls', { acls: [acl] })).toMatchObject({
     code: 'UNSUPPORTED_VERSION',
   })
   const changes = [{ name: 'ann', mechanism: 'SCRAM-SHA-256', credential }] as const
-  expect(clerk.request('alter-users', { changes })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
-  levelTo(clerk, 3)
-  expect(clerk.request('alter-users', { changes })).toMatchObject({ ok: true })
-  expect(levelTo(clerk, 2)).toMatchObject({
+  expect(harness.request('alter-users', { changes })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
+  levelTo(harness, 3)
+  expect(harness.request('alter-users', { changes })).toMatchObject({ ok: true })
+  expect(levelTo(harness, 2)).toMatchObject({
     message: expect.stringMatching(/^Older nodes do not support users/) as unknown,
   })
 })

@@ -65,9 +65,9 @@ const start = after(
 test('an image has the offset after its last record and the epoch of that batch', () => {
   expect(start.offset).toBe(5)
   expect(start.epoch).toBe(3)
-  const behindControl = applyRecords(start, [], { offset: offset(6), epoch: epoch(4) }).image
-  expect(behindControl.offset).toBe(6)
-  expect(behindControl.epoch).toBe(4)
+  const afterControl = applyRecords(start, [], { offset: offset(6), epoch: epoch(4) }).image
+  expect(afterControl.offset).toBe(6)
+  expect(afterControl.epoch).toBe(4)
 })
 
 test('unchanged topics and partitions are shared with the previous image', () => {

@@ -1,19 +1,19 @@
 /** Tests the tree view of the metadata image. */
 import { expect, test } from 'vitest'
 import { describeImage, findNode } from '../../../../src/core/metadata/describe.ts'
-import { Clerk } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/clerk.ts'
 
 function tree(): ReturnType<typeof describeImage> {
-  const clerk = new Clerk()
-  clerk.bringUp(2, 1, 10)
-  clerk.create('orders', {
+  const harness = new ControllerHarness()
+  harness.startBrokers(2, 1, 10)
+  harness.create('orders', {
     assignments: [
       [1, 2],
       [2, 1],
     ],
     configs: { flush: 'interval' },
   })
-  return describeImage(clerk.image())
+  return describeImage(harness.image())
 }
 
 test('an image is a tree of brokers, topics, partitions, configs and features', () => {

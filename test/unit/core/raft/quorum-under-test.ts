@@ -16,7 +16,7 @@ import { type QuorumFetchRequest, type ReplicaKey } from '../../../../src/core/a
 import { type RaftRequest } from '../../../../src/core/raft/event.ts'
 import { Raft } from '../../../../src/core/raft/raft.ts'
 import { type RaftStart } from '../../../../src/core/raft/raft-start.ts'
-import { mergeReady, nothingReady, type Ready } from '../../../../src/core/raft/ready.ts'
+import { mergeReady, emptyReady, type Ready } from '../../../../src/core/raft/ready.ts'
 import { VoterSet } from '../../../../src/core/raft/voter-set.ts'
 
 const cluster = clusterId('unitunitunitunitunitun')
@@ -37,7 +37,12 @@ export function votersUpTo(count: number): VoterSet {
 }
 
 /** Always returns 0.5, so the election timeout is 750 ms and the first election starts at 125 ms. */
-const middle: Random = { next: () => 0.5, below: () => 0, chance: () => false, fork: () => middle }
+const fixedRandom: Random = {
+  next: () => 0.5,
+  below: () => 0,
+  chance: () => false,
+  fork: () => fixedRandom,
+}
 
 /** A node that starts at time 0 with only the bootstrap record in its log. */
 export function startNode(
@@ -61,7 +66,7 @@ export function startNode(
         retryMs: 50,
         fetchBytesMax: 1000,
       },
-      random: middle,
+      random: fixedRandom,
       ...start,
     },
     0,
@@ -123,7 +128,7 @@ export function elect(raft: Raft): void {
     const granted = requested.sends.map(({ requestId }) =>
       raft.step({ type: 'response', requestId, response }, nowMs),
     )
-    return granted.reduce(mergeReady, nothingReady)
+    return granted.reduce(mergeReady, emptyReady)
   }
   const votes = grantAll(raft.step({ type: 'tick' }, 125), 0, 126)
   grantAll(votes, 1, 127)
@@ -146,7 +151,7 @@ export function beginRequest(what: {
 }
 
 /** A fetched range with a single epoch. */
-export function runOf(
+export function rangeOf(
   epochNumber: number,
   from: number,
   to: number,

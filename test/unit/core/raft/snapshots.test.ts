@@ -15,15 +15,15 @@ function id(last: number, end: number): SnapshotId {
   return { epoch: epoch(last), endOffset: offset(end) }
 }
 
-const free = { mayTrim: true, neededFrom: Infinity }
+const unrestricted = { mayTrim: true, neededFrom: Infinity }
 
 test('the log is trimmed at the older of two snapshots', () => {
   const snapshots = new Snapshots(logBeginning, [])
-  snapshots.add(id(1, 10), free)
+  snapshots.add(id(1, 10), unrestricted)
   expect(snapshots.start()).toEqual(logBeginning)
-  snapshots.add(id(1, 20), free)
+  snapshots.add(id(1, 20), unrestricted)
   expect(snapshots.start()).toEqual(id(1, 10))
-  snapshots.add(id(2, 30), free)
+  snapshots.add(id(2, 30), unrestricted)
   expect([snapshots.start(), snapshots.oldestEnd(), snapshots.newest()]).toEqual([
     id(1, 20),
     20,
@@ -35,23 +35,23 @@ test('a snapshot that a follower is downloading is kept, along with the log afte
   const snapshots = new Snapshots(id(1, 10), [id(1, 10), id(1, 20)])
   for (const end of [30, 40, 50]) snapshots.add(id(1, end), { mayTrim: true, neededFrom: 20 })
   expect([snapshots.start(), snapshots.has(id(1, 20))]).toEqual([id(1, 20), true])
-  snapshots.add(id(1, 60), free)
+  snapshots.add(id(1, 60), unrestricted)
   expect([snapshots.start(), snapshots.has(id(1, 20))]).toEqual([id(1, 50), false])
 })
 
 test('a local snapshot is ignored if a newer one was installed from the leader', () => {
   const snapshots = new Snapshots(logBeginning, [id(1, 10)])
   snapshots.replaceBy(id(3, 40))
-  snapshots.add(id(1, 20), free)
+  snapshots.add(id(1, 20), unrestricted)
   expect([snapshots.start(), snapshots.newest()]).toEqual([id(3, 40), id(3, 40)])
 })
 
 test('a download resumes only for the same snapshot', () => {
   const snapshots = new Snapshots(logBeginning, [])
-  snapshots.noteLoaded(id(1, 10), 500)
-  expect([id(1, 10), id(2, 10), id(1, 11)].map((one) => snapshots.positionIn(one))).toEqual([
-    500, 0, 0,
-  ])
+  snapshots.setDownloadPosition(id(1, 10), 500)
+  expect([id(1, 10), id(2, 10), id(1, 11)].map((one) => snapshots.downloadPositionOf(one))).toEqual(
+    [500, 0, 0],
+  )
 })
 
 /** Plans the start of a log that ends at 30, with epoch 1 from offset 0 and epoch 2 from offset 20. */

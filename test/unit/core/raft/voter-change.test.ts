@@ -2,15 +2,15 @@
 import { expect, test } from 'vitest'
 import { directoryId } from '../../../../src/base/id.ts'
 import { type VoterChange } from '../../../../src/core/raft/event.ts'
-import { planVoterChange, type SeenReplica } from '../../../../src/core/raft/voter-change.ts'
+import { planVoterChange, type ReplicaView } from '../../../../src/core/raft/voter-change.ts'
 import { key, votersUpTo } from './quorum-under-test.ts'
 
 const newDisk = directoryId('newnewnewnewnewnewnewA')
 const endpoint = { listener: 'CONTROLLER', host: 'here', port: 1 }
-const three: readonly SeenReplica[] = [1, 2, 3].map((id) => ({ key: key(id), keepsUp: true }))
-const replaced = { key: { ...key(3), directoryId: newDisk }, endpoint, keepsUp: true }
+const three: readonly ReplicaView[] = [1, 2, 3].map((id) => ({ key: key(id), isCaughtUp: true }))
+const replaced = { key: { ...key(3), directoryId: newDisk }, endpoint, isCaughtUp: true }
 
-function plan(change: VoterChange, replicas: readonly SeenReplica[], count = 3): string {
+function plan(change: VoterChange, replicas: readonly ReplicaView[], count = 3): string {
   const outcome = planVoterChange(change, { voters: votersUpTo(count), replicas })
   if (!outcome.ok) return outcome.message
   return outcome.value.voters.map((one) => `${one.nodeId}/${one.directoryId.slice(-3)}`).join(' ')
@@ -26,9 +26,9 @@ test('a node’s old directory must be removed before its new one is added', () 
 
 test('add-voter picks the live directory of a node, and needs a directory ID if two are live', () => {
   const add = { api: 'add-voter', nodeId: key(3).nodeId } as const
-  const old = { key: key(3), endpoint, keepsUp: false }
+  const old = { key: key(3), endpoint, isCaughtUp: false }
   expect(plan(add, [...three.slice(0, 2), old, replaced], 2)).toBe('1/001 2/002 3/ewA')
-  const both = [...three.slice(0, 2), { ...old, keepsUp: true }, replaced]
+  const both = [...three.slice(0, 2), { ...old, isCaughtUp: true }, replaced]
   expect(plan(add, both, 2)).toMatch(`${old.key.directoryId} and ${newDisk}`)
   expect(plan({ ...add, directoryId: newDisk }, both, 2)).toBe('1/001 2/002 3/ewA')
 })

@@ -17,7 +17,7 @@ interface Pending {
   readonly settle: (isCommitted: boolean) => void
 }
 
-export class SoloLog implements ControllerLog {
+export class InMemoryLog implements ControllerLog {
   readonly leadershipChanged = new Notifier()
   /** While set, batches are appended but not committed. */
   isHeld = false
@@ -45,7 +45,7 @@ export class SoloLog implements ControllerLog {
     this.#since === undefined ? undefined : { epoch: this.#epoch, offset: this.#since }
 
   readonly resign = async (): Promise<void> => {
-    this.lose()
+    this.loseLeadership()
     return Promise.resolve()
   }
 
@@ -79,7 +79,7 @@ export class SoloLog implements ControllerLog {
   }
 
   /** Becomes leader of the next epoch, and commits its LeaderChange record immediately. */
-  lead(): void {
+  becomeLeader(): void {
     this.#epoch = epoch(this.#epoch + 1)
     this.#end = offset(this.#end + 1)
     this.#since = this.#end
@@ -93,7 +93,7 @@ export class SoloLog implements ControllerLog {
   }
 
   /** Loses leadership and truncates the uncommitted batches. */
-  lose(): void {
+  loseLeadership(): void {
     this.#since = undefined
     const lost = this.#pending
     this.#pending = []

@@ -25,16 +25,16 @@ import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { SimNetwork } from '../../../../src/sim/sim-network.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 import { idOf, settingsWith } from '../../../golden/controller/clerk.ts'
-import { SoloLog } from './solo-log.ts'
+import { InMemoryLog } from './solo-log.ts'
 
 const host = openSimHost()
 const cluster = clusterId(idOf('cluster'))
 
-export class Stage {
+export class ControllerFixture {
   readonly sim: SimScheduler
   readonly network: SimNetwork
   readonly machine: SimMachine
-  readonly log: SoloLog
+  readonly log: InMemoryLog
   readonly metadata = new MetadataPublisher()
   readonly controller: ControllerRuntime
   readonly clock: Clock
@@ -46,7 +46,7 @@ export class Stage {
     this.machine = new SimMachine(this.sim, 'controller')
     const { ports, process } = this.machine.start()
     this.clock = ports.clock
-    this.log = new SoloLog(ports.clock, this.metadata)
+    this.log = new InMemoryLog(ports.clock, this.metadata)
     this.controller = new ControllerRuntime({
       ports: { ...ports, ...this.network.portsOf('controller', process) },
       settings: settingsWith(changes),
@@ -60,15 +60,15 @@ export class Stage {
   }
 
   /** Runs a test inside the simulation. The controller is active unless `isActive` is false. */
-  async play(
+  async run(
     work: () => Promise<void>,
     options: { readonly isActive?: boolean } = {},
   ): Promise<void> {
     await this.sim.run(async () => {
       this.controller.start()
       if (options.isActive !== false) {
-        this.log.lead()
-        await this.pause(10)
+        this.log.becomeLeader()
+        await this.sleep(10)
       }
       await work()
       await this.controller.close()
@@ -78,7 +78,7 @@ export class Stage {
   }
 
   /** Advances virtual time. */
-  async pause(ms: number): Promise<void> {
+  async sleep(ms: number): Promise<void> {
     await sleep(this.clock, ms)
   }
 
@@ -92,8 +92,8 @@ export class Stage {
   }
 
   /** Starts a broker that listens and sends heartbeats until it is killed. */
-  async broker(id: number): Promise<StageBroker> {
-    const broker = new StageBroker(this, id)
+  async broker(id: number): Promise<StubBroker> {
+    const broker = new StubBroker(this, id)
     await broker.start()
     return broker
   }
@@ -123,25 +123,25 @@ export class Stage {
 }
 
 /** A broker on its own host. Each `start` begins a new incarnation. */
-export class StageBroker {
+export class StubBroker {
   readonly id: number
   readonly machine: SimMachine
-  readonly #stage: Stage
+  readonly #fixture: ControllerFixture
   #incarnationCount = 0
   #epoch: BrokerEpoch = brokerEpoch(0)
 
-  constructor(stage: Stage, id: number) {
-    this.#stage = stage
+  constructor(fixture: ControllerFixture, id: number) {
+    this.#fixture = fixture
     this.id = id
-    this.machine = new SimMachine(stage.sim, `broker${id}`)
+    this.machine = new SimMachine(fixture.sim, `broker${id}`)
   }
 
   /** Listens, registers, sends a heartbeat every 100 ms, and waits until it is unfenced. */
   async start(): Promise<void> {
-    const stage = this.#stage
+    const fixture = this.#fixture
     const { process } = this.machine.start()
     this.#incarnationCount += 1
-    await stage.network.portsOf(`broker${this.id}`, process).listeners.listen({
+    await fixture.network.portsOf(`broker${this.id}`, process).listeners.listen({
       endpoint: { listener: 'CLIENT', host: `broker${this.id}`, port: 9 },
       clusterId: cluster,
       nodeId: nodeId(this.id),
@@ -150,7 +150,7 @@ export class StageBroker {
         handle: async () => Promise.reject(new Error('nothing is served here')),
       },
     })
-    const registered = await stage.request('register-broker', {
+    const registered = await fixture.request('register-broker', {
       brokerId: nodeId(this.id),
       clusterId: cluster,
       incarnationId: incarnationId(idOf(`life${this.id}x${this.#incarnationCount}`)),
@@ -169,20 +169,20 @@ export class StageBroker {
     if (!registered.ok) throw new Error(registered.message)
     this.#epoch = registered.value.brokerEpoch
     const beat = (): void => {
-      this.beat().then(
+      this.heartbeat().then(
         () => process.after(100, beat),
-        (cause: unknown) => stage.failures.push(cause),
+        (cause: unknown) => fixture.failures.push(cause),
       )
     }
     beat()
-    await stage.pause(20)
+    await fixture.sleep(20)
   }
 
-  async beat(wantsShutdown = false): Promise<Outcome<Apis['broker-heartbeat']['response']>> {
-    return this.#stage.request('broker-heartbeat', {
+  async heartbeat(wantsShutdown = false): Promise<Outcome<Apis['broker-heartbeat']['response']>> {
+    return this.#fixture.request('broker-heartbeat', {
       brokerId: nodeId(this.id),
       brokerEpoch: this.#epoch,
-      metadataOffset: this.#stage.metadata.current().offset,
+      metadataOffset: this.#fixture.metadata.current().offset,
       wantsFence: false,
       wantsShutdown,
       waitMsMax: 0,

@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import { CatchUp } from '../../../../src/engine/node/catch-up.ts'
-import { Clerk } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/clerk.ts'
 
 test('a restarted broker is ready once it is in the ISR of every partition that has a leader, or after ten minutes', () => {
   let nowMs = 0
   const clock = { nowMs: () => nowMs } as ConstructorParameters<typeof CatchUp>[0]
-  const clerk = new Clerk()
-  clerk.bringUp(1, 2, 3)
+  const clerk = new ControllerHarness()
+  clerk.startBrokers(1, 2, 3)
   clerk.create('both', { assignments: [[1, 2]] })
   clerk.create('alone', { assignments: [[3]] })
   const fresh = new CatchUp(clock)

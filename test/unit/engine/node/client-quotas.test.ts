@@ -6,7 +6,7 @@ import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { type ConfigResource } from '../../../../src/core/api/cluster-admin.ts'
 import { ClientQuotas } from '../../../../src/engine/node/client-quotas.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
-import { Clerk, settingsWith } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, settingsWith } from '../../../golden/controller/clerk.ts'
 
 const second = 1000
 const user = (name: string, clientId?: string): ConfigResource => ({
@@ -22,10 +22,10 @@ type RequestOverrides = Partial<RequestContext> & { readonly costMs?: number }
  * Sets up a node with client quotas. `pauses` records both the throttle times sent to clients and the response delays.
  */
 function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) {
-  const clerk = new Clerk()
-  clerk.bringUp(1)
+  const clerk = new ControllerHarness()
+  clerk.startBrokers(1)
   clerk.create('old', { partitions: 5, replication: 1 })
-  const change = (...[resource, key, value]: Parameters<Clerk['configure']>): void => {
+  const change = (...[resource, key, value]: Parameters<ControllerHarness['configure']>): void => {
     const outcome = clerk.configure(resource, key, value)
     expect(outcome.ok && outcome.value.resources[0]?.error).toBeUndefined()
   }

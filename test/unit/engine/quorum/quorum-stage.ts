@@ -33,7 +33,7 @@ const cluster = clusterId(idOf('cluster'))
 const path = '/metadata'
 
 /** One host, and its quorum node while that is running. */
-export interface StagedNode {
+export interface FixtureNode {
   readonly id: number
   /** Whether the node is in the initial voter set. */
   readonly isVoter: boolean
@@ -48,10 +48,10 @@ export interface StagedNode {
 }
 
 /** Nodes are numbered in this order: voters, spare controllers, broker-only observers. */
-export class QuorumStage {
+export class QuorumFixture {
   readonly sim: SimScheduler
   readonly network: SimNetwork
-  readonly nodes: readonly StagedNode[]
+  readonly nodes: readonly FixtureNode[]
   readonly defects: unknown[] = []
   /** The number of requests served so far, by API. */
   readonly served = new Map<string, number>()
@@ -92,7 +92,7 @@ export class QuorumStage {
   }
 
   /** Formats and starts all nodes, then runs `work` inside the simulation. */
-  async play(work: () => Promise<void>): Promise<void> {
+  async run(work: () => Promise<void>): Promise<void> {
     await this.sim.run(
       async () => {
         for (const node of this.nodes) await this.#format(node)
@@ -105,7 +105,7 @@ export class QuorumStage {
   }
 
   /** Starts a node's process. */
-  async start(node: StagedNode): Promise<void> {
+  async start(node: FixtureNode): Promise<void> {
     const ports = this.#portsOf(node)
     const identity = { clusterId: cluster, nodeId: nodeId(node.id) }
     const directory = await LogDirectory.open({
@@ -146,7 +146,7 @@ export class QuorumStage {
   }
 
   /** Kills a node's process like `kill -9`, or cuts the power to its host. */
-  stop(node: StagedNode, how: 'kill' | 'power-loss' = 'kill'): void {
+  stop(node: FixtureNode, how: 'kill' | 'power-loss' = 'kill'): void {
     node.quorum = undefined
     if (how === 'kill') {
       node.machine.kill()
@@ -157,7 +157,7 @@ export class QuorumStage {
   }
 
   /** Flips a bit in the middle of a running node's snapshot. */
-  async corruptSnapshot(node: StagedNode, id: SnapshotId): Promise<void> {
+  async corruptSnapshot(node: FixtureNode, id: SnapshotId): Promise<void> {
     const name = present(node.snapshots, 'the snapshots').pathOf(id)
     const file = await present(node.files, 'the files').open(name, { mode: 'write' })
     const at = Math.floor((await file.size()) / 2)
@@ -168,7 +168,7 @@ export class QuorumStage {
   }
 
   /** Advances virtual time. */
-  async pass(ms: number): Promise<void> {
+  async sleep(ms: number): Promise<void> {
     await sleep(this.#clock(), ms)
   }
 
@@ -177,18 +177,18 @@ export class QuorumStage {
     const fromMs = this.sim.nowMs()
     while (!holds()) {
       if (this.sim.nowMs() - fromMs > limitMs) throw new Error(`not within ${limitMs} ms`)
-      await this.pass(1)
+      await this.sleep(1)
     }
     return this.sim.nowMs() - fromMs
   }
 
   /** The leader, once its LeaderChange record is committed. */
-  active(): StagedNode | undefined {
+  active(): FixtureNode | undefined {
     return this.nodes.find((node) => node.quorum?.activeSince() !== undefined)
   }
 
   /** Waits for an active leader. */
-  async elected(): Promise<StagedNode> {
+  async elected(): Promise<FixtureNode> {
     await this.until(() => this.active() !== undefined)
     return present(this.active(), 'the active node')
   }
@@ -200,7 +200,7 @@ export class QuorumStage {
   }
 
   /** The records that a node knows to be committed. */
-  async committedAt(node: StagedNode): Promise<readonly string[]> {
+  async committedAt(node: FixtureNode): Promise<readonly string[]> {
     const quorum = present(node.quorum, `node ${node.id}`)
     const found: string[] = []
     for (let from = offset(0); from < quorum.highWatermark();) {
@@ -219,7 +219,7 @@ export class QuorumStage {
    * Waits until all running nodes have committed the leader's whole log, checks that they agree, and returns the
    * records.
    */
-  async agreed(): Promise<readonly string[]> {
+  async converged(): Promise<readonly string[]> {
     const running = this.nodes.filter((node) => node.quorum !== undefined)
     const upTo = (): number => this.active()?.log?.endOffset() ?? Infinity
     await this.until(() => running.every((node) => node.quorum?.highWatermark() === upTo()))
@@ -237,12 +237,12 @@ export class QuorumStage {
 
   #outsideClock: Ports['clock'] | undefined
 
-  #portsOf({ machine }: StagedNode): Ports {
+  #portsOf({ machine }: FixtureNode): Ports {
     const { process, ports } = machine.start()
     return { ...ports, ...this.network.portsOf(machine.name, process), compressor: simCompressor() }
   }
 
-  async #format(node: StagedNode): Promise<void> {
+  async #format(node: FixtureNode): Promise<void> {
     const { ports } = node.machine.start()
     const identity = { clusterId: cluster, nodeId: nodeId(node.id) }
     const own = directoryId(idOf(`node${node.id}`))

@@ -7,10 +7,10 @@ import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
 import { encodeSnapshot } from '../../../../src/core/metadata/snapshot/snapshot-bytes.ts'
 import { SnapshotReceiver } from '../../../../src/engine/quorum/snapshot-receiver.ts'
 import { SimMachine } from '../../../../src/sim/sim-machine.ts'
-import { QuorumStage, type StagedNode } from './quorum-stage.ts'
+import { QuorumFixture, type FixtureNode } from './quorum-stage.ts'
 
 /** Writes a snapshot at a node's high watermark, as `SnapshotGenerator` would. */
-async function snapshot(node: StagedNode): Promise<SnapshotId> {
+async function snapshot(node: FixtureNode): Promise<SnapshotId> {
   const quorum = present(node.quorum, `node ${node.id}`)
   const { epoch } = quorum.leadership()
   const id = { endOffset: quorum.highWatermark(), epoch }
@@ -23,112 +23,112 @@ async function snapshot(node: StagedNode): Promise<SnapshotId> {
   return id
 }
 
-async function commit(stage: QuorumStage, ...texts: readonly string[]): Promise<void> {
-  for (const text of texts) expect(await stage.propose(text)?.committed).toBe(true)
+async function commit(fixture: QuorumFixture, ...texts: readonly string[]): Promise<void> {
+  for (const text of texts) expect(await fixture.propose(text)?.committed).toBe(true)
 }
 
 /** Takes two snapshots on the leader, with records before, between and after them. Its log then starts at the first. */
-async function trimLeaderLog(stage: QuorumStage): Promise<{
-  readonly leader: StagedNode
+async function trimLeaderLog(fixture: QuorumFixture): Promise<{
+  readonly leader: FixtureNode
   readonly taken: readonly [SnapshotId, SnapshotId]
 }> {
-  const leader = await stage.elected()
-  await commit(stage, 'a', 'b')
+  const leader = await fixture.elected()
+  await commit(fixture, 'a', 'b')
   const first = await snapshot(leader)
-  await commit(stage, 'c')
+  await commit(fixture, 'c')
   const second = await snapshot(leader)
-  await commit(stage, 'd')
-  await stage.until(() => leader.log?.startOffset() === first.endOffset)
+  await commit(fixture, 'd')
+  await fixture.until(() => leader.log?.startOffset() === first.endOffset)
   return { leader, taken: [first, second] }
 }
 
-function stateOf(node: StagedNode): readonly (Offset | undefined)[] {
+function stateOf(node: FixtureNode): readonly (Offset | undefined)[] {
   return [node.log?.startOffset(), node.quorum?.committed.takeSnapshot(0 as Offset)?.offset]
 }
 
 test('a node behind the leader’s log start offset downloads the newest snapshot and resumes there', async () => {
-  const stage = new QuorumStage({ voters: 3, observers: 1 })
-  await stage.play(async () => {
-    await stage.elected()
-    await commit(stage, 'first')
-    await stage.agreed()
-    const observer = present(stage.nodes.at(-1), 'the observer')
+  const fixture = new QuorumFixture({ voters: 3, observers: 1 })
+  await fixture.run(async () => {
+    await fixture.elected()
+    await commit(fixture, 'first')
+    await fixture.converged()
+    const observer = present(fixture.nodes.at(-1), 'the observer')
     const voter = present(
-      stage.nodes.find((node) => node.isVoter && node !== stage.active()),
+      fixture.nodes.find((node) => node.isVoter && node !== fixture.active()),
       'a follower',
     )
-    stage.stop(observer)
-    stage.stop(voter, 'power-loss')
-    const { leader, taken } = await trimLeaderLog(stage)
+    fixture.stop(observer)
+    fixture.stop(voter, 'power-loss')
+    const { leader, taken } = await trimLeaderLog(fixture)
     for (const node of [observer, voter]) {
-      await stage.start(node)
-      await stage.until(() => node.quorum?.highWatermark() === leader.log?.endOffset())
+      await fixture.start(node)
+      await fixture.until(() => node.quorum?.highWatermark() === leader.log?.endOffset())
       expect(stateOf(node)).toEqual([taken[1].endOffset, taken[1].endOffset])
-      expect(await stage.committedAt(node)).toEqual(['d'])
+      expect(await fixture.committedAt(node)).toEqual(['d'])
     }
     // The restored voter stays healthy as the quorum commits more records.
-    await commit(stage, 'e')
+    await commit(fixture, 'e')
     expect(voter.failure).toBeUndefined()
   })
 })
 
 test('a node starts from the newest snapshot, or from the previous one if that is corrupt', async () => {
-  const stage = new QuorumStage({ voters: 1 })
-  await stage.play(async () => {
-    const { leader, taken } = await trimLeaderLog(stage)
-    stage.stop(leader)
-    await stage.start(leader)
+  const fixture = new QuorumFixture({ voters: 1 })
+  await fixture.run(async () => {
+    const { leader, taken } = await trimLeaderLog(fixture)
+    fixture.stop(leader)
+    await fixture.start(leader)
     expect(stateOf(leader)).toEqual([taken[0].endOffset, taken[1].endOffset])
-    await stage.corruptSnapshot(leader, taken[1])
-    stage.stop(leader)
-    await stage.start(leader)
+    await fixture.corruptSnapshot(leader, taken[1])
+    fixture.stop(leader)
+    await fixture.start(leader)
     expect(stateOf(leader)).toEqual([taken[0].endOffset, taken[0].endOffset])
-    await stage.elected()
-    await commit(stage, 'e')
-    expect(await stage.committedAt(leader)).toEqual(['c', 'd', 'e'])
+    await fixture.elected()
+    await commit(fixture, 'e')
+    expect(await fixture.committedAt(leader)).toEqual(['c', 'd', 'e'])
   })
 })
 
 test('a sole voter whose snapshots are all corrupt fails to start and says why', async () => {
-  const stage = new QuorumStage({ voters: 1 })
-  await stage.play(async () => {
-    const { leader, taken } = await trimLeaderLog(stage)
-    for (const id of taken) await stage.corruptSnapshot(leader, id)
-    stage.stop(leader)
-    await expect(stage.start(leader)).rejects.toThrow('the metadata log has no intact snapshot')
+  const fixture = new QuorumFixture({ voters: 1 })
+  await fixture.run(async () => {
+    const { leader, taken } = await trimLeaderLog(fixture)
+    for (const id of taken) await fixture.corruptSnapshot(leader, id)
+    fixture.stop(leader)
+    await expect(fixture.start(leader)).rejects.toThrow('the metadata log has no intact snapshot')
   })
 })
 
 test('a voter whose snapshots are all corrupt fetches its state from the leader', async () => {
-  const stage = new QuorumStage({ voters: 3 })
-  await stage.play(async () => {
-    const { leader, taken } = await trimLeaderLog(stage)
-    for (const id of taken) await stage.corruptSnapshot(leader, id)
-    stage.stop(leader)
-    const next = await stage.elected()
+  const fixture = new QuorumFixture({ voters: 3 })
+  await fixture.run(async () => {
+    const { leader, taken } = await trimLeaderLog(fixture)
+    for (const id of taken) await fixture.corruptSnapshot(leader, id)
+    fixture.stop(leader)
+    const next = await fixture.elected()
     expect(next).not.toBe(leader)
-    await stage.start(leader)
-    await stage.until(() => leader.quorum?.highWatermark() === next.log?.endOffset())
+    await fixture.start(leader)
+    await fixture.until(() => leader.quorum?.highWatermark() === next.log?.endOffset())
     expect(leader.log?.startOffset()).toBe(0)
-    expect(await stage.committedAt(leader)).toEqual(['a', 'b', 'c', 'd'])
+    expect(await fixture.committedAt(leader)).toEqual(['a', 'b', 'c', 'd'])
   })
 })
 
 test('the requested snapshot is installed even if a late response completed another one', async () => {
-  const stage = new QuorumStage({ voters: 3 })
-  await stage.play(async () => {
-    const { leader, taken } = await trimLeaderLog(stage)
+  const fixture = new QuorumFixture({ voters: 3 })
+  await fixture.run(async () => {
+    const { leader, taken } = await trimLeaderLog(fixture)
     const follower = present(
-      stage.nodes.find((node) => node !== leader),
+      fixture.nodes.find((node) => node !== leader),
       'a follower',
     )
-    const { clock, telemetry } = new SimMachine(stage.sim, 'receiver').start().ports
+    const { clock, telemetry } = new SimMachine(fixture.sim, 'receiver').start().ports
     const files = present(follower.snapshots, 'its snapshots')
     const receiver = new SnapshotReceiver({ files, clock, telemetry })
     for (const id of taken.toReversed()) {
-      const piece = await leader.snapshots?.piece(id, { position: 0, bytesMax: 100_000 })
+      const chunk = await leader.snapshots?.readChunk(id, { position: 0, bytesMax: 100_000 })
       const request = { snapshot: id, position: 0 }
-      const response = await receiver.receive(request as never, piece as never)
+      const response = await receiver.receive(request as never, chunk as never)
       expect(response.loaded?.snapshot).toEqual(id)
     }
     expect((await receiver.takeImage(taken[1])).offset).toBe(taken[1].endOffset)

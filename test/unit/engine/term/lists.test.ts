@@ -16,20 +16,20 @@ test.each([
 ] as const)('$api responds immediately while a follower hangs', async ({ api, type, topic }) => {
   await onBrokers(
     3,
-    async (stage) => {
-      await stage.request(1, 'find-coordinator', { type, keys: ['any'] })
-      await stage.sleep(2000)
-      const leader = await stage.leaderOf(topic)
-      const { isr } = await stage.describe(topic)
-      expect(await stage.request(leader, api, {})).toMatchObject({ ok: true })
+    async (fixture) => {
+      await fixture.request(1, 'find-coordinator', { type, keys: ['any'] })
+      await fixture.sleep(2000)
+      const leader = await fixture.leaderOf(topic)
+      const { isr } = await fixture.describe(topic)
+      expect(await fixture.request(leader, api, {})).toMatchObject({ ok: true })
       const follower = present(
         isr.find((id) => id !== leader),
         'a follower in sync',
       )
-      present(stage.node(follower).machine.process(), 'its process').pause()
-      const fromMs = stage.nowMs()
-      const outcome = await stage.request(leader, api, {})
-      expect(stage.nowMs() - fromMs).toBeLessThan(100)
+      present(fixture.node(follower).machine.process(), 'its process').pause()
+      const fromMs = fixture.nowMs()
+      const outcome = await fixture.request(leader, api, {})
+      expect(fixture.nowMs() - fromMs).toBeLessThan(100)
       expect(outcome).toMatchObject({ ok: true })
     },
     settings,

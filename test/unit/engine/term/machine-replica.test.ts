@@ -4,8 +4,8 @@ import { epoch, offset, partitionIndex, type Offset } from '../../../../src/base
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
-import { type LedLog } from '../../../../src/engine/term/led-log.ts'
-import { MachineReplica } from '../../../../src/engine/term/machine-replica.ts'
+import { type LeaderLog } from '../../../../src/engine/term/led-log.ts'
+import { StateMachineReplica } from '../../../../src/engine/term/machine-replica.ts'
 import { type ReplicaLog } from '../../../../src/engine/term/replica-log.ts'
 import {
   counterCodec,
@@ -16,27 +16,27 @@ import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 
 /** A log with one record per batch. The test controls its commits, leadership and truncation. */
-class HandReplica implements ReplicaLog {
+class ScriptedReplica implements ReplicaLog {
   readonly partition = partitionIndex(0)
   readonly counts: number[] = []
   committed = 0
-  led: LedLog | undefined
+  leaderLog: LeaderLog | undefined
   #lowestTruncation = Infinity
-  #look = (): void => undefined
+  #listener = (): void => undefined
 
   readonly isDropped = (): boolean => false
   readonly startOffset = (): Offset => offset(0)
   readonly endOffset = (): Offset => offset(this.counts.length)
   readonly highWatermark = (): Offset => offset(this.committed)
-  readonly leadership = (): LedLog | undefined => this.led
-  readonly keepFor = (): void => undefined
-  readonly isKept = async (): Promise<void> => Promise.resolve()
+  readonly leadership = (): LeaderLog | undefined => this.leaderLog
+  readonly retainTombstonesFrom = (): void => undefined
+  readonly tombstonesRetained = async (): Promise<void> => Promise.resolve()
 
-  readonly watch = (look: () => void): void => {
-    this.#look = look
+  readonly watch = (listener: () => void): void => {
+    this.#listener = listener
   }
 
-  readonly goesOnFrom = (end: Offset): boolean => {
+  readonly canResumeFrom = (end: Offset): boolean => {
     const lowest = this.#lowestTruncation
     this.#lowestTruncation = Infinity
     return end <= lowest && end <= this.counts.length
@@ -62,10 +62,10 @@ class HandReplica implements ReplicaLog {
 
   /** Makes this node the leader from the current log end. */
   lead(): void {
-    this.led = {
+    this.leaderLog = {
       epoch: epoch(2),
-      isLed: () => this.led !== undefined,
-      isCertain: () => true,
+      isLeader: () => this.leaderLog !== undefined,
+      hasValidSession: () => true,
       rejection: () => undefined,
       propose: () => {
         throw new Error('nothing is appended here')
@@ -73,24 +73,24 @@ class HandReplica implements ReplicaLog {
     }
   }
 
-  moved(): void {
-    this.#look()
+  notifyChange(): void {
+    this.#listener()
   }
 }
 
 test('a new leader is loading until its whole log is committed, then serves the latest state', async () => {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const { clock, telemetry } = new SimMachine(sim, 'node').start().ports
-  const log = new HandReplica()
-  const replica = new MachineReplica<Counters, CounterRecord>({
+  const log = new ScriptedReplica()
+  const replica = new StateMachineReplica<Counters, CounterRecord>({
     log,
     clock,
     telemetry,
-    plan: { topic: 'counters', newMachine: () => new Counters(), codec: counterCodec },
+    plan: { topic: 'counters', createStateMachine: () => new Counters(), codec: counterCodec },
     changed: () => undefined,
   })
   const countNow = async (): Promise<unknown> => {
-    log.moved()
+    log.notifyChange()
     await sleep(clock, 10)
     const shard = replica.shard()
     if (!shard.ok) return shard.code
@@ -101,8 +101,8 @@ test('a new leader is loading until its whole log is committed, then serves the 
     return outcome.ok ? outcome.value.count : outcome.code
   }
   await sim.run(async () => {
-    const over = new AbortController()
-    const running = replica.run(over.signal)
+    const stop = new AbortController()
+    const running = replica.run(stop.signal)
     log.counts.push(1, 2, 3)
     log.committed = 2
     expect(await countNow()).toBe('NOT_COORDINATOR')
@@ -111,13 +111,13 @@ test('a new leader is loading until its whole log is committed, then serves the 
     log.committed = 3
     expect(await countNow()).toBe(3)
     // Another leader truncates the log and writes different records in their place.
-    log.led = undefined
+    log.leaderLog = undefined
     log.truncateTo(1)
     log.counts.push(7, 8)
     expect(await countNow()).toBe('NOT_COORDINATOR')
     log.lead()
     expect(await countNow()).toBe(8)
-    over.abort()
+    stop.abort()
     await running
   })
 })

@@ -13,7 +13,7 @@ import { type BrokerStage, onBrokers } from '../broker/stage.ts'
 
 const partition = partitionIndex(0)
 
-interface Play {
+interface Scenario {
   readonly stage: BrokerStage
   /** The replicas, leader first. None of them is the active controller. */
   readonly ids: readonly [number, number, number]
@@ -24,7 +24,7 @@ interface Play {
 }
 
 /** Runs a test on five nodes, three of which replicate a counter that starts at 1. */
-async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
+async function onCounter(work: (scenario: Scenario) => Promise<void>): Promise<void> {
   const settings = {
     'replica.lag.time.max.ms': '1000',
     'min.insync.replicas': '2',
@@ -33,22 +33,26 @@ async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
   }
   await onBrokers(
     5,
-    async (stage) => {
-      const described = await stage.request(1, 'describe-quorum', {})
+    async (fixture) => {
+      const described = await fixture.request(1, 'describe-quorum', {})
       const controller = present(
         described.ok ? described.value.leaderId : undefined,
         'a controller',
       )
       const [first = 0, second = 0, third = 0] = [1, 2, 3, 4].filter((id) => id !== controller)
       const ids = [first, second, third] as const
-      await stage.topic('counters', ids, { 'cleanup.policy': 'compact' })
-      const plan = { topic: 'counters', newMachine: () => new Counters(), codec: counterCodec }
-      const machines = new Map(
-        ids.map((id) => [id, stage.node(id).node?.internals().broker()?.coordinate(plan)]),
+      await fixture.topic('counters', ids, { 'cleanup.policy': 'compact' })
+      const plan = {
+        topic: 'counters',
+        createStateMachine: () => new Counters(),
+        codec: counterCodec,
+      }
+      const coordinators = new Map(
+        ids.map((id) => [id, fixture.node(id).node?.internals().broker()?.coordinate(plan)]),
       )
-      const request: Play['ask'] = async (id, type) => {
-        const shardOf = () => present(machines.get(id), 'a coordinator').seat(partition)
-        if (type === 'add') await stage.until(() => shardOf().ok)
+      const request: Scenario['ask'] = async (id, type) => {
+        const shardOf = () => present(coordinators.get(id), 'a coordinator').seat(partition)
+        if (type === 'add') await fixture.until(() => shardOf().ok)
         const shard = shardOf()
         const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
         const outcome = shard.ok
@@ -56,34 +60,40 @@ async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
           : shard
         return outcome.ok ? outcome.value.count : outcome.code
       }
-      const setLinks: Play['cut'] = (id, others, how = 'cut') => {
+      const setLinks: Scenario['cut'] = (id, others, how = 'cut') => {
         for (const other of others) {
-          stage.cluster.network.links[how](stage.node(id).host, stage.node(other).host)
-          stage.cluster.network.links[how](stage.node(other).host, stage.node(id).host)
+          fixture.cluster.network.links[how](fixture.node(id).host, fixture.node(other).host)
+          fixture.cluster.network.links[how](fixture.node(other).host, fixture.node(id).host)
         }
       }
       expect(await request(first, 'add')).toBe(1)
-      await work({ stage, ids, controller, ask: request, cut: setLinks })
+      await work({ stage: fixture, ids, controller, ask: request, cut: setLinks })
     },
     settings,
   )
 }
 
 test('a read takes one round trip to the followers, without waiting out their long polls', async () => {
-  await onCounter(async ({ stage, ids: [leader], ask: request }) => {
-    await stage.sleep(100)
-    const fromMs = stage.nowMs()
+  await onCounter(async ({ stage: fixture, ids: [leader], ask: request }) => {
+    await fixture.sleep(100)
+    const fromMs = fixture.nowMs()
     for (let count = 0; count < 5; count++) expect(await request(leader, 'read')).toBe(1)
-    expect(stage.nowMs() - fromMs).toBeLessThan(10)
+    expect(fixture.nowMs() - fromMs).toBeLessThan(10)
   })
 })
 
 test('a leader that was replaced without its knowledge serves no read, even within its session', async () => {
   await onCounter(
-    async ({ stage, ids: [old, next, third], controller, ask: request, cut: setLinks }) => {
+    async ({
+      stage: fixture,
+      ids: [old, next, third],
+      controller,
+      ask: request,
+      cut: setLinks,
+    }) => {
       setLinks(old, [controller])
-      const replicas = [next, third].map((id) => stage.node(id).planned.id) as never
-      await stage.request(controller, 'alter-reassignments', {
+      const replicas = [next, third].map((id) => fixture.node(id).planned.id) as never
+      await fixture.request(controller, 'alter-reassignments', {
         partitions: [{ topic: 'counters', partition, replicas }],
       })
       expect(await request(next, 'add')).toBe(2)
@@ -93,51 +103,57 @@ test('a leader that was replaced without its knowledge serves no read, even with
 })
 
 test('a follower that stops confirming leaves the ISR despite having every record, and rejoins later', async () => {
-  await onCounter(async ({ stage, ids: [leader, follower], ask: request, cut: setLinks }) => {
-    const isrCount = () => stage.replica(leader, 'counters')?.state.registration()?.isr.length
-    setLinks(follower, [leader])
-    expect(await request(leader, 'read')).toBe(1)
-    expect(isrCount()).toBe(2)
-    setLinks(follower, [leader], 'heal')
-    await stage.until(() => isrCount() === 3)
-  })
+  await onCounter(
+    async ({ stage: fixture, ids: [leader, follower], ask: request, cut: setLinks }) => {
+      const isrCount = () => fixture.replica(leader, 'counters')?.state.registration()?.isr.length
+      setLinks(follower, [leader])
+      expect(await request(leader, 'read')).toBe(1)
+      expect(isrCount()).toBe(2)
+      setLinks(follower, [leader], 'heal')
+      await fixture.until(() => isrCount() === 3)
+    },
+  )
 })
 
 test('a leader alone in the ISR serves no read after a pause longer than its session', async () => {
-  await onCounter(async ({ stage, ids: [old, ...others], ask: request, cut: setLinks }) => {
-    setLinks(old, others)
-    expect(await request(old, 'read')).toBe(1)
-    const process = present(stage.node(old).machine.process(), 'its process')
-    process.pause()
-    const next = () =>
-      others.find((id) => stage.replica(id, 'counters')?.state.leader()?.hasEnoughInSync() === true)
-    await stage.until(() => next() !== undefined)
-    expect(await request(next() ?? 0, 'add')).toBe(2)
-    process.resume()
-    expect(await request(old, 'read')).toBe('NOT_COORDINATOR')
-  })
+  await onCounter(
+    async ({ stage: fixture, ids: [old, ...others], ask: request, cut: setLinks }) => {
+      setLinks(old, others)
+      expect(await request(old, 'read')).toBe(1)
+      const process = present(fixture.node(old).machine.process(), 'its process')
+      process.pause()
+      const next = () =>
+        others.find(
+          (id) => fixture.replica(id, 'counters')?.state.leader()?.hasEnoughInSync() === true,
+        )
+      await fixture.until(() => next() !== undefined)
+      expect(await request(next() ?? 0, 'add')).toBe(2)
+      process.resume()
+      expect(await request(old, 'read')).toBe('NOT_COORDINATOR')
+    },
+  )
 })
 
 test.each([
   ['one follower', 1],
   ['all replicas', 3],
 ])('reads continue without shrinking the ISR while the disk is full on %s', async (_, count) => {
-  await onCounter(async ({ stage, ids, ask: request }) => {
+  await onCounter(async ({ stage: fixture, ids, ask: request }) => {
     const [leader] = ids
-    const nodes = ids.slice(-count).map((id) => stage.node(id))
+    const nodes = ids.slice(-count).map((id) => fixture.node(id))
     const areAll = (state: string): boolean =>
       nodes.every(({ node }) => node?.status().broker?.directories[0]?.state === state)
     for (const { machine } of nodes) machine.disk.capacityBytes = machine.disk.usedBytes() + 500_000
-    await stage.until(() => areAll('full'))
+    await fixture.until(() => areAll('full'))
     for (let round = 0; round < 5; round++) {
-      const fromMs = stage.nowMs()
+      const fromMs = fixture.nowMs()
       expect(await request(leader, 'read')).toBe(1)
-      expect(stage.nowMs() - fromMs).toBeLessThan(500)
-      await stage.sleep(round * 300)
+      expect(fixture.nowMs() - fromMs).toBeLessThan(500)
+      await fixture.sleep(round * 300)
     }
-    expect(stage.replica(leader, 'counters')?.state.registration()?.isr.length).toBe(3)
+    expect(fixture.replica(leader, 'counters')?.state.registration()?.isr.length).toBe(3)
     for (const { machine } of nodes) machine.disk.capacityBytes = Infinity
-    await stage.until(() => areAll('online'))
+    await fixture.until(() => areAll('online'))
     expect(await request(leader, 'add')).toBe(2)
   })
 })

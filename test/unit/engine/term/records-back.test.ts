@@ -20,62 +20,63 @@ const settings = { 'log.dir.reserve.bytes': '0', 'log.dir.ballast.bytes': '0' }
  * Replicates a counter on these brokers. Reads allow stale results, like the maintenance reads that send transaction
  * markers.
  */
-async function counterOn(stage: BrokerStage, ids: readonly number[]) {
-  await stage.topic('counters', ids, { 'cleanup.policy': 'compact' })
-  const plan = { topic: 'counters', newMachine: () => new Counters(), codec: counterCodec }
-  const machines = new Map(
-    ids.map((id) => [id, stage.node(id).node?.internals().broker()?.coordinate(plan)]),
+async function counterOn(fixture: BrokerStage, ids: readonly number[]) {
+  await fixture.topic('counters', ids, { 'cleanup.policy': 'compact' })
+  const plan = { topic: 'counters', createStateMachine: () => new Counters(), codec: counterCodec }
+  const coordinators = new Map(
+    ids.map((id) => [id, fixture.node(id).node?.internals().broker()?.coordinate(plan)]),
   )
-  const replica = (id: number) => present(stage.replica(id, 'counters'), 'a replica')
-  const shardOf = (id: number) => present(machines.get(id), 'a coordinator').seat(partitionIndex(0))
+  const replica = (id: number) => present(fixture.replica(id, 'counters'), 'a replica')
+  const shardOf = (id: number) =>
+    present(coordinators.get(id), 'a coordinator').seat(partitionIndex(0))
   const request = async (id: number, type: CounterOperation['type']): Promise<number | string> => {
     const shard = shardOf(id)
     const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
-    const how = { deadlineAtMs: stage.nowMs() + 1000, mayBeOld: true } as const
+    const how = { deadlineAtMs: fixture.nowMs() + 1000, allowsStale: true } as const
     const outcome = shard.ok ? await shard.value.execute(decide, how) : shard
     return outcome.ok ? outcome.value.count : outcome.code
   }
   /** Makes another write in the directory hit a full disk while the next append is being synced. */
   const fillDuringAppend = async (id: number): Promise<void> => {
     const { log } = replica(id)
-    const { disk } = stage.node(id).machine
+    const { disk } = fixture.node(id).machine
     const home = log.directory()
     assert(home instanceof LogDirectory, 'a log lives in a directory')
     disk.latencyFactor = 2000
-    await stage.until(() => log.endOffset() > log.durableOffset())
-    await stage.sleep(1)
+    await fixture.until(() => log.endOffset() > log.durableOffset())
+    await fixture.sleep(1)
     home.copyOf(log)?.deps.guard.fail(new StorageFault('no-space', 'the disk is full'))
     disk.capacityBytes = disk.usedBytes()
     disk.latencyFactor = 1
   }
   const freeSpace = async (id: number): Promise<void> => {
-    stage.node(id).machine.disk.capacityBytes = Infinity
-    await stage.until(() => replica(id).isWritable())
+    fixture.node(id).machine.disk.capacityBytes = Infinity
+    await fixture.until(() => replica(id).isWritable())
   }
   const first = present(ids[0], 'a leader')
-  await stage.until(() => shardOf(first).ok)
+  await fixture.until(() => shardOf(first).ok)
   expect(await request(first, 'add')).toBe(1)
-  await stage.sleep(1000)
+  await fixture.sleep(1000)
   return { replica, seatOf: shardOf, ask: request, fillDuringAppend, makeRoom: freeSpace }
 }
 
 test('a coordinator serves nothing from restored records until they are committed', async () => {
   await onBrokers(
     5,
-    async (stage) => {
-      const described = await stage.request(1, 'describe-quorum', {})
+    async (fixture) => {
+      const described = await fixture.request(1, 'describe-quorum', {})
       const controller = described.ok ? described.value.leaderId : undefined
       const [old = 0, next = 0, third = 0] = [1, 2, 3, 4].filter((id) => id !== controller)
-      const counter = await counterOn(stage, [old, next, third])
+      const counter = await counterOn(fixture, [old, next, third])
       const setLinks = (id: number, how: 'cut' | 'heal'): void => {
-        stage.cluster.network.links[how](stage.node(id).host, stage.node(third).host)
-        stage.cluster.network.links[how](stage.node(third).host, stage.node(id).host)
+        fixture.cluster.network.links[how](fixture.node(id).host, fixture.node(third).host)
+        fixture.cluster.network.links[how](fixture.node(third).host, fixture.node(id).host)
       }
       setLinks(old, 'cut')
       const filled = [old, next].map(counter.fillDuringAppend)
       await Promise.all([...filled, counter.ask(old, 'add')])
-      await stage.until(() => counter.seatOf(next).ok)
-      await stage.sleep(500)
+      await fixture.until(() => counter.seatOf(next).ok)
+      await fixture.sleep(500)
       const { state, log } = counter.replica(next)
       const leader = state.leader()
       const endBefore = log.endOffset()
@@ -84,11 +85,11 @@ test('a coordinator serves nothing from restored records until they are committe
       expect(state.leader()).toBe(leader)
       expect(log.endOffset()).toBeGreaterThan(endBefore)
       await counter.ask(next, 'read')
-      await stage.sleep(100)
+      await fixture.sleep(100)
       expect(state.highWatermark()).toBe(endBefore)
       expect(await counter.ask(next, 'read')).toBe('COORDINATOR_LOAD_IN_PROGRESS')
       setLinks(next, 'heal')
-      await stage.sleep(3000)
+      await fixture.sleep(3000)
       expect(await counter.ask(next, 'read')).toBe(2)
     },
     settings,
@@ -98,16 +99,16 @@ test('a coordinator serves nothing from restored records until they are committe
 test('a sole replica becomes the coordinator again after records are restored', async () => {
   await onBrokers(
     3,
-    async (stage) => {
-      const counter = await counterOn(stage, [1])
+    async (fixture) => {
+      const counter = await counterOn(fixture, [1])
       await Promise.all([counter.fillDuringAppend(1), counter.ask(1, 'add')])
-      await stage.until(() => counter.seatOf(1).ok)
+      await fixture.until(() => counter.seatOf(1).ok)
       const { log } = counter.replica(1)
       const endBefore = log.endOffset()
       await counter.makeRoom(1)
       expect(log.endOffset()).toBeGreaterThan(endBefore)
       await counter.ask(1, 'read')
-      await stage.sleep(100)
+      await fixture.sleep(100)
       expect(await counter.ask(1, 'read')).toBe(2)
     },
     settings,

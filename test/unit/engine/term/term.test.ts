@@ -6,25 +6,25 @@ import { decided, type KeyedRecord } from '../../../../src/core/term/machine.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
-import { type LedLog } from '../../../../src/engine/term/led-log.ts'
-import { Term } from '../../../../src/engine/term/term.ts'
+import { type LeaderLog } from '../../../../src/engine/term/led-log.ts'
+import { LeaderTerm } from '../../../../src/engine/term/term.ts'
 import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 
 /** An in-memory log whose batches commit only when the test says so. */
-class HandLog implements LedLog {
+class ScriptedLog implements LeaderLog {
   readonly epoch = epoch(1)
   readonly batches: (readonly KeyedRecord[])[] = []
   isRejecting = false
   #end = 0
   readonly #settle: ((isCommitted: boolean) => void)[] = []
 
-  readonly isLed = (): boolean => true
-  readonly isCertain = (): boolean => true
-  readonly rejection = (): ReturnType<LedLog['rejection']> =>
+  readonly isLeader = (): boolean => true
+  readonly hasValidSession = (): boolean => true
+  readonly rejection = (): ReturnType<LeaderLog['rejection']> =>
     this.isRejecting ? reject('COORDINATOR_NOT_AVAILABLE', 'too few replicas') : undefined
 
-  readonly propose: LedLog['propose'] = ({ records }) => {
+  readonly propose: LeaderLog['propose'] = ({ records }) => {
     const baseOffset = offset(this.#end)
     this.#end += records.length
     this.batches.push([...records])
@@ -39,28 +39,28 @@ class HandLog implements LedLog {
 }
 
 /** A state machine that sums numbers. */
-interface Stage {
-  readonly log: HandLog
+interface Fixture {
+  readonly log: ScriptedLog
   readonly clock: Clock
   readonly add: (number: number, deadlineAtMs?: number) => Promise<Outcome<number>>
   readonly read: () => Promise<Outcome<number>>
 }
 
-async function onStage(work: (stage: Stage) => Promise<void>): Promise<void> {
+async function withFixture(work: (fixture: Fixture) => Promise<void>): Promise<void> {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const { clock } = new SimMachine(sim, 'node').start().ports
-  const log = new HandLog()
+  const log = new ScriptedLog()
   let sum = 0
-  const term = new Term<number>({
+  const term = new LeaderTerm<number>({
     log,
     clock,
-    gatherMs: 5,
+    lingerMs: 5,
     endOffset: offset(0),
     encode: (number) => ({ value: new Uint8Array([number]) }),
     replay: (numbers) => {
       for (const number of numbers) sum += number
     },
-    ended: () => reject('NOT_COORDINATOR', 'over'),
+    endedError: () => reject('NOT_COORDINATOR', 'over'),
   })
   await sim.run(async () =>
     work({
@@ -74,7 +74,7 @@ async function onStage(work: (stage: Stage) => Promise<void>): Promise<void> {
 }
 
 test('concurrent requests share a batch, and later ones wait for its commit or 5 ms', async () => {
-  await onStage(async ({ log, clock, add }) => {
+  await withFixture(async ({ log, clock, add }) => {
     const lengths = async (): Promise<readonly number[]> => {
       await sleep(clock, 1)
       return log.batches.map(({ length }) => length)
@@ -96,7 +96,7 @@ test('concurrent requests share a batch, and later ones wait for its commit or 5
 })
 
 test('a read waits until the records that it depends on are committed', async () => {
-  await onStage(async ({ log, clock, add, read }) => {
+  await withFixture(async ({ log, clock, add, read }) => {
     const added = add(7)
     let result: Outcome<number> | undefined
     const reading = read().then((outcome) => (result = outcome))
@@ -109,7 +109,7 @@ test('a read waits until the records that it depends on are committed', async ()
 })
 
 test('with too few in-sync replicas, writes are rejected without effect and reads continue', async () => {
-  await onStage(async ({ log, add, read }) => {
+  await withFixture(async ({ log, add, read }) => {
     log.isRejecting = true
     expect(await add(7)).toMatchObject({ ok: false, code: 'COORDINATOR_NOT_AVAILABLE' })
     expect(await read()).toEqual({ ok: true, value: 0 })
@@ -118,7 +118,7 @@ test('with too few in-sync replicas, writes are rejected without effect and read
 })
 
 test('a write times out at its deadline but may still commit, and the term continues', async () => {
-  await onStage(async ({ log, clock, add, read }) => {
+  await withFixture(async ({ log, clock, add, read }) => {
     expect(await add(7, clock.nowMs() + 100)).toMatchObject({ code: 'REQUEST_TIMED_OUT' })
     log.settle(true)
     await sleep(clock, 10)
@@ -127,7 +127,7 @@ test('a write times out at its deadline but may still commit, and the term conti
 })
 
 test('a batch with an unknown outcome fails its requests and ends the term', async () => {
-  await onStage(async ({ log, clock, add, read }) => {
+  await withFixture(async ({ log, clock, add, read }) => {
     const [added, seen] = [add(7), read()]
     await sleep(clock, 10)
     log.settle(false)

@@ -4,7 +4,11 @@
  */
 import { type Command } from 'commander'
 import { type MetadataResponse } from '../../../../core/api/metadata.ts'
-import { brokersMeant, type OnMachine, processIndexOf } from '../../../../core/metadata/machines.ts'
+import {
+  brokersSelectedBy,
+  type HostedBroker,
+  processIndexOf,
+} from '../../../../core/metadata/machines.ts'
 import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { noteAwaitedBrokers } from '../../unavailable-nodes.ts'
@@ -60,7 +64,7 @@ async function undrain(id: string, _: object, command: Command): Promise<void> {
   const broker = wholeNumber(id, { what: 'sluice broker undrain' })
   await withClient(shell, async (client) => {
     const { brokers } = await client.admin.describeCluster()
-    await mark(client, brokersMeant(brokers, broker), undefined)
+    await mark(client, brokersSelectedBy(brokers, broker), undefined)
   })
   shell.printResult({ broker }, `Broker ${broker} accepts replicas again.`)
   shell.note('To move existing partitions onto it: sluice reassign apply')
@@ -79,7 +83,7 @@ async function decommission(
     await empty(shell, client, { broker, wait: true, rate })
     const sinceMs = performance.now()
     const { brokers } = await client.admin.describeCluster()
-    const meant = brokersMeant(brokers, broker)
+    const meant = brokersSelectedBy(brokers, broker)
     let isNotified = false
     while (isInService(await client.admin.describeCluster(), meant)) {
       if (!isNotified) shell.note(`Broker ${broker} is empty. ${stop}. Waiting for it to stop.`)
@@ -105,7 +109,7 @@ async function decommission(
  * process that is not the last of its node: lowering `broker.processes` would stop the last one, which still hosts
  * partitions.
  */
-export function howToStop(brokers: readonly OnMachine[], id: number): string {
+export function howToStop(brokers: readonly HostedBroker[], id: number): string {
   const broker = brokers.find((one) => one.id === id) ?? { id }
   const index = processIndexOf(broker)
   if (broker.machine === undefined || index === 0) {
@@ -147,7 +151,7 @@ async function empty(
       'FAILED',
       `Broker ${broker} does not exist. Registered brokers: ${ids.join(', ')}.`,
     )
-  const meant = brokersMeant(before.brokers, broker)
+  const meant = brokersSelectedBy(before.brokers, broker)
   // This throws if the replicas have no possible target, before any broker is cordoned.
   const planned = planAway(before, meant)
   noteAwaitedBrokers(shell, before, [...planned, ...leavingAlready(before, meant)])

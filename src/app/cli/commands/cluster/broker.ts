@@ -5,7 +5,7 @@
 import { type Command } from 'commander'
 import { type BrokerDescription, type MetadataResponse } from '../../../../core/api/metadata.ts'
 import { addressText } from '../../../../core/client/address.ts'
-import { machineOf } from '../../../../core/metadata/machines.ts'
+import { hostIdOf } from '../../../../core/metadata/machines.ts'
 import { checkStop } from '../../../doctor/check-stop.ts'
 import { gatherStop } from '../../../doctor/gather-stop.ts'
 import { addDrainCommands } from './broker-drain.ts'
@@ -133,7 +133,7 @@ function print(broker: BrokerDescription, cluster: MetadataResponse): PrintedBro
     state: brokerStateOf(broker),
     epoch: broker.epoch,
     rack: broker.rack ?? null,
-    machine: machineOf(broker),
+    machine: hostIdOf(broker),
     endpoints: broker.endpoints,
     isController: cluster.controllerId === broker.id,
     leads: partitions.filter((one) => one.leader === broker.id).map((one) => one.name),

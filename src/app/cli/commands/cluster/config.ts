@@ -6,7 +6,7 @@ import { type Command } from 'commander'
 import { type ConfigResource } from '../../../../core/api/cluster-admin.ts'
 import { declarationOf } from '../../../../core/config/parse.ts'
 import { hidden, isSecret, shownSettingValue } from '../../../../core/config/value.ts'
-import { remarksOnSuperUsers } from '../../../../core/controller/security/check-entry.ts'
+import { superUserWarnings } from '../../../../core/controller/security/check-entry.ts'
 import { pairOf, readConfig } from '../../../config/read-config.ts'
 import { areDown, brokersDown, withState } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
@@ -68,7 +68,7 @@ async function show(
   })
   const withSource = options.source === true
   const shell = Shell.of(command)
-  for (const remark of [...remarks, ...remarksOnSuperUsers(settings['super.users'])])
+  for (const remark of [...remarks, ...superUserWarnings(settings['super.users'])])
     shell.note(remark)
   await shell.printTable(
     sourced.map(({ key, value, source, where }) => ({

@@ -7,7 +7,7 @@ import {
   planLeave,
   type PlacedReplicas,
 } from '../../../../core/controller/placement/even-out.ts'
-import { countMachines } from '../../../../core/metadata/machines.ts'
+import { countHosts } from '../../../../core/metadata/machines.ts'
 import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
 import { decodeLoosely, decodeText } from '../../../../base/encoding.ts'
 import { type Client } from '../../../sdk/client.ts'
@@ -106,7 +106,7 @@ function tooFew(
     left.replicas.length >= right.replicas.length ? left : right,
   )
   const count = most.replicas.length
-  const machineCount = countMachines(brokers)
+  const machineCount = countHosts(brokers)
   const unit = machineCount < brokers.length ? 'host' : 'broker'
   const need = `${nameOf(most)} has ${count} replicas, which need ${count} ${unit}s`
   const advice = down.length > 0 ? `. ${areDown(down)}: restart the stopped brokers, or` : ':'

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { epoch, nodeId, offset } from '../../../../../src/base/id.ts'
 import { type QuorumFetchResult } from '../../../../../src/core/raft/event.ts'
-import { deliver, beginRequest, runOf, startNode, votersUpTo } from '../quorum-under-test.ts'
+import { deliver, beginRequest, rangeOf, startNode, votersUpTo } from '../quorum-under-test.ts'
 
 const endpoint = { listener: 'CONTROLLER', host: 'node1', port: 7093 }
 
@@ -26,17 +26,17 @@ function fetchResponse(
 
 test('the high watermark is capped at the log end offset', () => {
   const node = follower()
-  const response = fetchResponse({ run: runOf(1, 1, 5), highWatermark: offset(9) })
+  const response = fetchResponse({ run: rangeOf(1, 1, 5), highWatermark: offset(9) })
   expect(node.step({ type: 'response', requestId: 1, response }, 10).highWatermark).toBe(5)
 })
 
 test('a batch that does not continue the log is not appended', () => {
-  const response = fetchResponse({ run: runOf(1, 3, 5) })
+  const response = fetchResponse({ run: rangeOf(1, 3, 5) })
   expect(follower().step({ type: 'response', requestId: 1, response }, 10).log).toEqual([])
 })
 
 test('a response to a stale fetch is ignored', () => {
-  const response = fetchResponse({ run: runOf(1, 1, 5) })
+  const response = fetchResponse({ run: rangeOf(1, 1, 5) })
   expect(follower().step({ type: 'response', requestId: 77, response }, 10).log).toEqual([])
 })
 
@@ -87,7 +87,7 @@ test('a voter set takes effect when it is appended and is reverted by truncation
   const leader = { epoch: epoch(1), leaderId: nodeId(1), leaderEndpoint: endpoint }
   observer.step({ type: 'response', requestId: 1, response: fetchResponse({ leader }) }, 1)
   const voterSets = [{ offset: offset(0), voters: votersUpTo(3) }]
-  const run = { ...runOf(0, 0, 1), voterSets }
+  const run = { ...rangeOf(0, 0, 1), voterSets }
   observer.step({ type: 'response', requestId: 2, response: fetchResponse({ leader, run }) }, 2)
   expect(observer.status().isVoter).toBe(true)
   observer.step({ type: 'synced', number: 1 }, 3)

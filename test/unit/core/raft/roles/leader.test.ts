@@ -112,8 +112,8 @@ test('snapshot requests count toward check quorum like fetches', () => {
   const { clusterId } = fetchRequest({ from: 2, at: 2, epoch: 1 })
   for (let nowMs = 500; nowMs <= 5000; nowMs += 500) {
     const snapshot = { endOffset: offset(1), epoch: epoch(0) }
-    const piece = { api: 'fetch-snapshot' as const, snapshot, position: 0, bytesMax: 1000 }
-    deliver(node, { ...piece, clusterId, replica: key(2), currentEpoch: epoch(1) }, nowMs)
+    const request = { api: 'fetch-snapshot' as const, snapshot, position: 0, bytesMax: 1000 }
+    deliver(node, { ...request, clusterId, replica: key(2), currentEpoch: epoch(1) }, nowMs)
     node.step({ type: 'tick' }, nowMs)
   }
   expect(node.status().role).toBe('leader')

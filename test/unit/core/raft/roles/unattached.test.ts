@@ -19,8 +19,8 @@ test('a request for another cluster or voter changes nothing', () => {
   const requested = voteRequest({ from: 2, to: 1, epoch: 7, last: [0, 1] })
   const foreign = { ...requested, clusterId: clusterId('otherotherotherotherot') }
   expect(deliver(node, foreign, 1)?.error).toBe('INCONSISTENT_CLUSTER_ID')
-  const misled = voteRequest({ from: 2, to: 3, epoch: 7, last: [0, 1] })
-  expect(deliver(node, misled, 1)?.error).toBe('INCONSISTENT_VOTER_SET')
+  const misdirected = voteRequest({ from: 2, to: 3, epoch: 7, last: [0, 1] })
+  expect(deliver(node, misdirected, 1)?.error).toBe('INCONSISTENT_VOTER_SET')
   expect(node.status().leader.epoch).toBe(0)
 })
 
