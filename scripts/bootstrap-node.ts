@@ -232,12 +232,12 @@ interface NodeClient {
 /** Throws when the certificates cannot be used. */
 function createNodeClient(settings: Settings, id: number): NodeClient {
   const { clock, telemetry } = storagePorts()
-  const callerTls = openNodeTls(settings, { clock, telemetry }).caller
+  const tlsFor = openNodeTls(settings, { clock, telemetry }).client
   const authenticatorFor = nodeAuthenticator(settings)
   return {
     id,
     settings,
-    transport: new GrpcTransport({ clock, telemetry, callerTls, authenticatorFor }),
+    transport: new GrpcTransport({ clock, telemetry, tlsFor, authenticatorFor }),
   }
 }
 

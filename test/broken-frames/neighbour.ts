@@ -7,7 +7,7 @@ import { epoch, offset } from '../../src/base/id.ts'
 import { encodeBatch } from '../../src/core/record/batch-writer.ts'
 import { createTopicsApi } from '../../src/core/wire/schemas/topics.ts'
 import { fetchApi, produceApi } from '../../src/core/wire/schemas/log.ts'
-import { KafkaPeer } from '../unit/edge/kafka/kafka-peer.ts'
+import { TestKafkaClient } from '../unit/edge/kafka/kafka-peer.ts'
 
 /** No malformed frame refers to this topic. */
 const name = 'kept'
@@ -15,10 +15,10 @@ const noId = 'A'.repeat(22)
 const waitMsMax = 60_000
 
 export class Neighbour implements AsyncDisposable {
-  readonly #peer: KafkaPeer
+  readonly #peer: TestKafkaClient
   #count = 0
 
-  private constructor(peer: KafkaPeer) {
+  private constructor(peer: TestKafkaClient) {
     this.#peer = peer
   }
 
@@ -28,7 +28,7 @@ export class Neighbour implements AsyncDisposable {
   }
 
   static async open(port: number): Promise<Neighbour> {
-    const neighbour = new Neighbour(await KafkaPeer.connect(port))
+    const neighbour = new Neighbour(await TestKafkaClient.connect(port))
     await neighbour.createTopics([name])
     return neighbour
   }

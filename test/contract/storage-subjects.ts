@@ -11,7 +11,7 @@ import { SimMachine } from '../../src/sim/sim-machine.ts'
 import { SimScheduler } from '../../src/sim/sim-scheduler.ts'
 
 /** Both storage ports, and an existing empty directory for the test. */
-export interface StorageSubject {
+export interface StorageFixture {
   readonly files: FileStore
   readonly stores: KeyValueStores
   readonly root: string
@@ -20,13 +20,13 @@ export interface StorageSubject {
 /** Runs one test on one implementation, and cleans up after it. */
 export interface StorageImplementation {
   readonly name: string
-  readonly use: (work: (subject: StorageSubject) => Promise<void>) => Promise<void>
+  readonly use: (work: (fixture: StorageFixture) => Promise<void>) => Promise<void>
 }
 
 function hostWith(name: string, files: () => FileStore): StorageImplementation {
   return {
     name,
-    use: async (work: (subject: StorageSubject) => Promise<void>): Promise<void> => {
+    use: async (work: (fixture: StorageFixture) => Promise<void>): Promise<void> => {
       const root = await mkdtemp(path.join(os.tmpdir(), 'sluice-contract-'))
       try {
         await work({ files: files(), stores: levelStores(), root })
@@ -43,7 +43,7 @@ export const storageImplementations: readonly StorageImplementation[] = [
   hostWith('a host without O_DSYNC', () => systemFileStore({ hasDurableOpen: false })),
   {
     name: 'the simulator',
-    use: async (work: (subject: StorageSubject) => Promise<void>): Promise<void> => {
+    use: async (work: (fixture: StorageFixture) => Promise<void>): Promise<void> => {
       const sim = new SimScheduler({ seed: 1, host: openSimHost() })
       const { ports } = new SimMachine(sim, 'one').start()
       await sim.run(async () => {

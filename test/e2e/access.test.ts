@@ -9,7 +9,7 @@ import { utf8 } from '../../src/base/bytes.ts'
 import { noTopicId } from '../../src/core/wire/apis/step.ts'
 import { listOffsetsApi } from '../../src/core/wire/schemas/log.ts'
 import { saslAuthenticateApi, saslHandshakeApi } from '../../src/core/wire/schemas/security.ts'
-import { KafkaPeer } from '../unit/edge/kafka/kafka-peer.ts'
+import { TestKafkaClient } from '../unit/edge/kafka/kafka-peer.ts'
 import { untilBrokersKnow } from '../processes/brokers-know.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
@@ -391,7 +391,7 @@ test('clients re-authenticate under load until their user is removed', async () 
 })
 
 test('a Kafka client is denied a topic that it may not describe, whether or not the topic exists', async () => {
-  await using peer = await KafkaPeer.connect(Number(/:(\d+)/.exec(running.bootstrap)?.[1]))
+  await using peer = await TestKafkaClient.connect(Number(/:(\d+)/.exec(running.bootstrap)?.[1]))
   peer.send(saslHandshakeApi, 1, 1, { mechanism: 'PLAIN' })
   await peer.next()
   peer.send(saslAuthenticateApi, 2, 2, { authBytes: utf8(`\0ann\0${passwords.ann}`) })

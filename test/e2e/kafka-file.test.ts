@@ -9,7 +9,7 @@ import { planNodes } from '../../src/app/local-cluster/plan.ts'
 import { metadataApi } from '../../src/core/wire/schemas/cluster.ts'
 import { command } from '../processes/bundled.ts'
 import { sluice } from '../processes/command.ts'
-import { KafkaPeer } from '../unit/edge/kafka/kafka-peer.ts'
+import { TestKafkaClient } from '../unit/edge/kafka/kafka-peer.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-kafka-file-'))
 
@@ -69,7 +69,7 @@ http.listener=127.0.0.1:${http}
   expect((await sluice(['consume', 'made-by-use', ...bootstrap])).stdout).toBe('a\n')
   const rejected = await sluice(['consume', 'bad/name', ...bootstrap])
   expect(rejected).toMatchObject({ status: 1, stdout: '' })
-  await using peer = await KafkaPeer.connect(grpc)
+  await using peer = await TestKafkaClient.connect(grpc)
   const topics = [{ name: 'looked-at', topicId: 'A'.repeat(22) }]
   const allowAutoTopicCreation = false
   peer.send(metadataApi, 9, 1, {

@@ -11,7 +11,7 @@ import { listGroupsApi } from '../../src/core/wire/schemas/groups.ts'
 import { grpcCall, kafkaFrame, varint } from '../limits/large-requests.ts'
 import { itemCountMax, sendHttp, type SmallNode, startSmallNode } from '../limits/small-node.ts'
 import { grpcCase } from '../limits/sweep.ts'
-import { KafkaPeer } from '../unit/edge/kafka/kafka-peer.ts'
+import { TestKafkaClient } from '../unit/edge/kafka/kafka-peer.ts'
 
 const tooMany = `more than ${itemCountMax}`
 
@@ -49,7 +49,7 @@ test('oversized requests get a clear error, and a huge record is truncated', asy
     tooMany,
   )
 
-  await using peer = await KafkaPeer.connect(port)
+  await using peer = await TestKafkaClient.connect(port)
   const head = kafkaFrame({ api: listGroupsApi, version: 4 }, {}).subarray(0, -2)
   const frame = Buffer.concat([
     Buffer.alloc(4),

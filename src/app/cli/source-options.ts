@@ -15,8 +15,8 @@ import { unquoted } from '../../core/config/value.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
 import { readJaasOptions } from '../../core/security/node-login.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
-import { Certificates, type Store } from '../../edge/tls/certificates.ts'
-import { CertificateProblem } from '../../edge/tls/store.ts'
+import { Certificates, type CertificateSource } from '../../edge/tls/certificates.ts'
+import { CertificateError } from '../../edge/tls/store.ts'
 import { decodeText } from '../../base/encoding.ts'
 import { CommandError } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
@@ -182,8 +182,8 @@ function tlsOf(properties: Properties): SourceTls {
 }
 
 function openedTlsOf(properties: Properties): SourceTls {
-  const storesOf = (keys: Readonly<Record<string, string>>): readonly Store[] =>
-    Object.entries(keys).flatMap(([key, passwordKey]): readonly Store[] => {
+  const storesOf = (keys: Readonly<Record<string, string>>): readonly CertificateSource[] =>
+    Object.entries(keys).flatMap(([key, passwordKey]): readonly CertificateSource[] => {
       const value = properties[`ssl.${key}`] ?? ''
       if (value === '') return []
       if (!key.endsWith('.location')) return [{ text: value, name: `ssl.${key}` }]
@@ -205,14 +205,14 @@ function openedTlsOf(properties: Properties): SourceTls {
   try {
     const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
     const options = { own, trusted, keyPassword: properties['ssl.key.password'] }
-    const { ca, ...mine } = new Certificates(options, surroundings).newest().pem
+    const { ca, ...mine } = new Certificates(options, surroundings).current().pem
     return {
       ...mine,
       ...(ca && { ca: ca.join('') }),
       checksHost: !/^(none)?$/i.test(identification.trim()),
     }
   } catch (cause) {
-    if (cause instanceof CertificateProblem) throw usage(cause.message)
+    if (cause instanceof CertificateError) throw usage(cause.message)
     throw cause
   }
 }

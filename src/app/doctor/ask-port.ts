@@ -5,7 +5,7 @@
 import { lookup } from 'node:dns/promises'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { type CallerTls, encrypt } from '../../edge/tls/caller.ts'
+import { type ClientTls, encrypt } from '../../edge/tls/caller.ts'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { int32At } from '../../base/fields.ts'
 import { type Address } from '../../core/client/address.ts'
@@ -68,7 +68,7 @@ const responseBytesMax = 1 << 20
 export async function probePort(
   address: Address,
   timeoutMs: number,
-  tls?: CallerTls,
+  tls?: ClientTls,
 ): Promise<FoundServer> {
   if (address.host === '') return { type: 'unresolved', text: 'empty host name' }
   try {
@@ -92,7 +92,7 @@ export async function probePort(
 
 interface How {
   readonly timeoutMs: number
-  readonly tls: CallerTls | undefined
+  readonly tls: ClientTls | undefined
 }
 
 interface Heard {
@@ -129,7 +129,7 @@ async function exchange(
       })
       to.write(request)
     }
-    const failed = (sentence: string): void => {
+    const onFailure = (sentence: string): void => {
       distrust ??= sentence
     }
     const timer = setTimeout(() => {
@@ -140,7 +140,7 @@ async function exchange(
       isConnected = true
       if (tls === undefined) send(socket)
       else
-        encrypt(socket, { ...tls, host, port, failed, isKafka: true }).then(send, () => {
+        encrypt(socket, { ...tls, host, port, onFailure, isKafka: true }).then(send, () => {
           end({ bytes, isEnded: true })
         })
     })

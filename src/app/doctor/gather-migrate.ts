@@ -3,7 +3,7 @@ import { type SourceAccess } from '../../core/api/mirrors.ts'
 import { type Chosen } from '../../core/mirror/names.ts'
 import { planAcls } from '../../core/mirror/rights.ts'
 import { describeLogDirsApi } from '../../core/wire/schemas/topics.ts'
-import { kafkaLines } from '../../edge/kafka/lines.ts'
+import { kafkaConnector } from '../../edge/kafka/lines.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
 import { systemSecrets } from '../../edge/system/system-secrets.ts'
@@ -33,7 +33,7 @@ export async function gatherSource(
     'mirror.secrets.allowlist.pattern': '.*',
   })
   const source = new SourceCluster(
-    { clock, kafka: kafkaLines(clock), passwords: systemPasswords, secrets },
+    { clock, kafka: kafkaConnector(clock), passwords: systemPasswords, secrets },
     access,
   )
   try {

@@ -1,7 +1,7 @@
 /** The `tls` option of the SDK client, and its conversion to the transport's TLS settings. */
-import type { CallerTls } from '../../edge/tls/caller.ts'
-import { Certificates, type Store } from '../../edge/tls/certificates.ts'
-import { CertificateProblem } from '../../edge/tls/store.ts'
+import type { ClientTls } from '../../edge/tls/caller.ts'
+import { Certificates, type CertificateSource } from '../../edge/tls/certificates.ts'
+import { CertificateError } from '../../edge/tls/store.ts'
 import { withDefaults } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
@@ -39,11 +39,11 @@ const defaults: Required<TlsOptions> = {
 export function callerTlsOf(
   tls: boolean | TlsOptions | undefined,
   surroundings: { readonly clock: Clock; readonly telemetry: Telemetry },
-): CallerTls | undefined {
+): ClientTls | undefined {
   if (tls === undefined || tls === false) return undefined
   const options = withDefaults<TlsOptions>(defaults, tls === true ? {} : tls)
-  const { passphrase, serverName, checksHost } = options
-  const storeOf = (name: 'ca' | 'cert' | 'key'): readonly Store[] => {
+  const { passphrase, serverName, checksHost: verifiesHostname } = options
+  const storeOf = (name: 'ca' | 'cert' | 'key'): readonly CertificateSource[] => {
     const text = Buffer.from(options[name]).toString()
     return text === '' ? [] : [{ text, name: `tls.${name}` }]
   }
@@ -56,9 +56,9 @@ export function callerTlsOf(
       },
       surroundings,
     )
-    return { certificates, checksHost, ...(serverName !== '' && { serverName }) }
+    return { certificates, verifiesHostname, ...(serverName !== '' && { serverName }) }
   } catch (cause) {
-    if (!(cause instanceof CertificateProblem)) throw cause
+    if (!(cause instanceof CertificateError)) throw cause
     const isPath = cause.message.startsWith('There is no')
     const hint = isPath
       ? ": these options take the contents of a PEM file, such as readFileSync('ca.pem')"

@@ -14,7 +14,7 @@ import { systemClock } from '../../edge/system/system-clock.ts'
 import { systemEntropy } from '../../edge/system/system-entropy.ts'
 import { workerThreads } from '../../edge/system/worker-threads.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
-import { noteReceived } from '../../edge/system/young-garbage.ts'
+import { countReceivedBytes } from '../../edge/system/young-garbage.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Admin } from '../../engine/client/admin.ts'
 import { ClusterClient, type ClientOptions } from '../../engine/client/client.ts'
@@ -185,9 +185,9 @@ function hostPorts(
     transport: new GrpcTransport({
       clock,
       telemetry,
-      callerTls: () => tls,
+      tlsFor: () => tls,
       authenticatorFor: () => credentials,
-      ...(options.forceGarbageCollection === true && { onResponse: noteReceived }),
+      ...(options.forceGarbageCollection === true && { onResponse: countReceivedBytes }),
     }),
     compressor: nativeCompressor(),
     stores: lazyStores,

@@ -7,7 +7,7 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { type Settings } from '../../core/config/settings.ts'
 import { anonymousRules } from '../../core/web/admission.ts'
-import { type HealthServer, openHealthServer } from '../../edge/http/health-server.ts'
+import { type HttpListener, openHttpListener } from '../../edge/http/health-server.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Web } from '../web/web.ts'
 import { type FurtherBrokers } from './further-brokers.ts'
@@ -23,7 +23,7 @@ export class HttpPort {
   readonly #host: string
   readonly #closed = new AbortController()
   #secretInHeap = (): string | undefined => 'secrets'
-  #server: HealthServer | undefined
+  #server: HttpListener | undefined
   #started: SystemNode | undefined
   #web: Promise<Web> | undefined
   #timer: NodeJS.Timeout | undefined
@@ -45,7 +45,7 @@ export class HttpPort {
       )
     const http = new HttpPort(listener.replace(/:\d+$/, ''))
     try {
-      http.#server = await openHealthServer({
+      http.#server = await openHttpListener({
         host,
         port: Number(port),
         whyNotReady: () =>

@@ -2,7 +2,7 @@
 import { destination, type DestinationStream } from 'pino'
 import { nodeId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { CertificateProblem } from '../../edge/tls/store.ts'
+import { CertificateError } from '../../edge/tls/store.ts'
 import { systemTelemetry } from '../../edge/system/system-telemetry.ts'
 import { Node } from '../../engine/node/node.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
@@ -40,7 +40,7 @@ function portsOf(
   try {
     return systemPorts(settings, telemetry, (listener) => listeners.push(listener), isServing)
   } catch (cause) {
-    if (!(cause instanceof CertificateProblem)) throw cause
+    if (!(cause instanceof CertificateError)) throw cause
     throw new StartFailure('INVALID_CONFIG', cause.message, { cause })
   }
 }

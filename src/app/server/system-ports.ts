@@ -7,13 +7,13 @@ import { memoryLimits } from '../../edge/system/memory-limits.ts'
 import { nodeAuthenticator } from '../../edge/grpc/login/node-caller.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
-import { kafkaLines } from '../../edge/kafka/lines.ts'
+import { kafkaConnector } from '../../edge/kafka/lines.ts'
 import { levelStores } from '../../edge/leveldb/level-stores.ts'
 import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
 import { type ServerTls } from '../../edge/tls/entrance.ts'
 import { openNodeTls } from '../../edge/tls/node-tls.ts'
-import { AccessTokens } from '../../edge/system/access-tokens.ts'
+import { JwtValidator } from '../../edge/system/access-tokens.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
 import { systemSecrets } from '../../edge/system/system-secrets.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
@@ -54,7 +54,7 @@ export function systemPorts(
   const transport = new GrpcTransport({
     clock,
     telemetry,
-    callerTls: tls.caller,
+    tlsFor: tls.client,
     authenticatorFor: nodeAuthenticator(own),
   })
   const compressor = limitedCompressor(nativeCompressor())
@@ -88,12 +88,12 @@ export function systemPorts(
       },
     },
     compressor,
-    kafka: kafkaLines(clock),
+    kafka: kafkaConnector(clock),
     secrets: systemSecrets(own),
     passwords: systemPasswords,
     openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
     schemaChecker: threadSchemaChecker(schemaProgram),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),
-    tokens: new AccessTokens(own, { clock, telemetry }),
+    tokens: new JwtValidator(own, { clock, telemetry }),
   }
 }

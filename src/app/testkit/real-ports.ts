@@ -5,7 +5,7 @@
 import { settings } from '../../core/config/settings.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
-import { kafkaLines } from '../../edge/kafka/lines.ts'
+import { kafkaConnector } from '../../edge/kafka/lines.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
 import { systemSecrets } from '../../edge/system/system-secrets.ts'
 import { partitionLeaders } from '../../engine/client/door-client.ts'
@@ -75,7 +75,7 @@ export class RealPorts {
 
 /** Connections to a mirror's source cluster, which are closed when the broker is killed. */
 function linesOf(process: SimProcess, { clock }: Ports): KafkaLines {
-  const lines = kafkaLines(clock)
+  const lines = kafkaConnector(clock)
   return {
     ...lines,
     open: (target) => {

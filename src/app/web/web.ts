@@ -23,10 +23,13 @@ interface WebOptions extends Pick<NodeReach, 'secretInHeap'> {
   readonly takeKey: (key: string) => boolean
 }
 
-export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptions): Web {
+export function openWeb(
+  started: SystemNode,
+  { takeKey: consumeKey, secretInHeap }: WebOptions,
+): Web {
   const { clock, telemetry } = started.ports
   const protection = httpProtection(started)
-  const logins = new WebAuthenticator({ clock, logins: protection.logins, takeKey })
+  const logins = new WebAuthenticator({ clock, logins: protection.logins, consumeKey })
   const shared = new NodeReach(started, { logins, rules: protection.rules, secretInHeap })
   if (shared.listen.topics !== undefined) shared.part(StatusPoller)
   const server = new WebServer({
@@ -35,7 +38,7 @@ export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptio
     telemetry,
     bodyBudget: new ItemBudget(clock, itemLimitsOf(memoryLimits().heapBytes)),
     familyOf,
-    reachOf: (request) => new Reach(shared, request),
+    contextOf: (request) => new Reach(shared, request),
     rejectionOf,
     onDenied: shared.listen.onHttpDenied,
   })

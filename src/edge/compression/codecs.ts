@@ -23,7 +23,7 @@ import { StorageFault } from '../../engine/ports/fault.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
 import { optionalModule } from '../system/optional-module.ts'
 import { lz4FrameLength } from './lz4-length.ts'
-import { plainBytesBound } from './plain-bound.ts'
+import { uncompressedSizeBound } from './plain-bound.ts'
 import {
   isXerial,
   joinXerial,
@@ -34,44 +34,44 @@ import {
 } from './xerial.ts'
 
 interface Codec {
-  readonly compress: (plain: Uint8Array) => Promise<Uint8Array>
-  readonly decompress: (packed: Uint8Array, plainBytesMax: number) => Promise<Uint8Array>
+  readonly compress: (uncompressed: Uint8Array) => Promise<Uint8Array>
+  readonly decompress: (compressed: Uint8Array, plainBytesMax: number) => Promise<Uint8Array>
 }
 
 /** More concurrent blocks would only fill the queue of the thread pool, which also serves disk I/O. */
-const snappyBlocksAtOnce = 32
+const snappyConcurrencyMax = 32
 
 const gzipAsync = promisify<InputType, ZlibOptions, Buffer>(gzip)
 const gunzipAsync = promisify<InputType, ZlibOptions, Buffer>(gunzip)
-const zstdAsync = ofNewerNode(zstdCompress)
-const unzstdAsync = ofNewerNode(zstdDecompress)
+const zstdAsync = promisifyZstd(zstdCompress)
+const unzstdAsync = promisifyZstd(zstdDecompress)
 
 const codecs: Readonly<Record<CompressionName, Codec>> = {
   none: {
-    compress: async (plain) => Promise.resolve(plain),
-    decompress: async (packed, plainBytesMax) => {
-      checkLength(packed.length, plainBytesMax)
-      return Promise.resolve(packed)
+    compress: async (uncompressed) => Promise.resolve(uncompressed),
+    decompress: async (compressed, plainBytesMax) => {
+      checkLength(compressed.length, plainBytesMax)
+      return Promise.resolve(compressed)
     },
   },
   gzip: {
-    compress: async (plain) => gzipAsync(plain, {}),
-    decompress: async (packed, maxOutputLength) => gunzipAsync(packed, { maxOutputLength }),
+    compress: async (uncompressed) => gzipAsync(uncompressed, {}),
+    decompress: async (compressed, maxOutputLength) => gunzipAsync(compressed, { maxOutputLength }),
   },
   zstd: {
-    compress: async (plain) => zstdAsync(plain, {}),
-    decompress: async (packed, maxOutputLength) => unzstdAsync(packed, { maxOutputLength }),
+    compress: async (uncompressed) => zstdAsync(uncompressed, {}),
+    decompress: async (compressed, maxOutputLength) => unzstdAsync(compressed, { maxOutputLength }),
   },
   snappy: { compress: compressSnappy, decompress: decompressSnappy },
   lz4: {
-    compress: async (plain) => {
+    compress: async (uncompressed) => {
       const { compressFrame } = await lz4Package()
-      return compressFrame(plain)
+      return compressFrame(uncompressed)
     },
-    decompress: async (packed, plainBytesMax) => {
-      checkLength(lz4FrameLength(packed, plainBytesMax), plainBytesMax)
+    decompress: async (compressed, plainBytesMax) => {
+      checkLength(lz4FrameLength(compressed, plainBytesMax), plainBytesMax)
       const { decompressFrame } = await lz4Package()
-      return decompressFrame(packed)
+      return decompressFrame(compressed)
     },
   },
 }
@@ -79,18 +79,18 @@ const codecs: Readonly<Record<CompressionName, Codec>> = {
 /** Creates the compressor. It is stateless, so one instance per process is enough. */
 export function nativeCompressor(): Compressor {
   return {
-    compress: async (codec, plain) => codecs[codec].compress(plain),
-    decompress: async (codec, packed, plainBytesMax) => {
+    compress: async (codec, uncompressed) => codecs[codec].compress(uncompressed),
+    decompress: async (codec, compressed, plainBytesMax) => {
       try {
-        return await codecs[codec].decompress(packed, plainBytesMax)
+        return await codecs[codec].decompress(compressed, plainBytesMax)
       } catch (cause) {
         if (cause instanceof StorageFault) throw cause
-        if (isTooLong(cause)) throw tooLarge(plainBytesMax, cause)
-        const why = cause instanceof Error ? cause.message : String(cause)
-        throw new StorageFault('corrupt', `not ${codec}: ${why}`, { cause })
+        if (isBufferTooLarge(cause)) throw tooLarge(plainBytesMax, cause)
+        const reason = cause instanceof Error ? cause.message : String(cause)
+        throw new StorageFault('corrupt', `not ${codec}: ${reason}`, { cause })
       }
     },
-    boundOf: plainBytesBound,
+    boundOf: uncompressedSizeBound,
   }
 }
 
@@ -101,12 +101,12 @@ type ZstdFunction = (
 ) => void
 
 /** Promisifies a zstd function. On a Node version without zstd, every call rejects with `no-codec`. */
-function ofNewerNode(
+function promisifyZstd(
   zstd: ZstdFunction | undefined,
 ): (bytes: Uint8Array, options: ZstdOptions) => Promise<Buffer> {
   if (zstd !== undefined) return promisify<InputType, ZstdOptions, Buffer>(zstd)
-  const sentence = `the codec zstd needs Node 22.15 or later, and this is ${process.versions.node}`
-  return async () => Promise.reject(new StorageFault('no-codec', sentence))
+  const message = `the codec zstd needs Node 22.15 or later, and this is ${process.versions.node}`
+  return async () => Promise.reject(new StorageFault('no-codec', message))
 }
 
 async function lz4Package(): Promise<typeof Lz4> {
@@ -120,21 +120,24 @@ async function snappyPackage(): Promise<typeof Snappy> {
 async function codecPackage(codec: CompressionName, name: string): Promise<unknown> {
   const found = await optionalModule(name)
   if (found !== undefined) return found
-  const sentence = `the codec ${codec} needs the package ${name}, which is not installed here`
-  throw new StorageFault('no-codec', `${sentence}: npm install ${name}`)
+  const message = `the codec ${codec} needs the package ${name}, which is not installed here`
+  throw new StorageFault('no-codec', `${message}: npm install ${name}`)
 }
 
-async function compressSnappy(plain: Uint8Array): Promise<Uint8Array> {
+async function compressSnappy(uncompressed: Uint8Array): Promise<Uint8Array> {
   const { compress } = await snappyPackage()
   const blocks: Promise<Buffer>[] = []
-  for (let at = 0; at < plain.length; at += xerialBlockBytes) {
-    blocks.push(compress(Buffer.from(plain.subarray(at, at + xerialBlockBytes))))
+  for (let at = 0; at < uncompressed.length; at += xerialBlockBytes) {
+    blocks.push(compress(Buffer.from(uncompressed.subarray(at, at + xerialBlockBytes))))
   }
   return joinXerial(await Promise.all(blocks))
 }
 
-async function decompressSnappy(packed: Uint8Array, plainBytesMax: number): Promise<Uint8Array> {
-  const blocks = isXerial(packed) ? splitXerial(packed) : [packed]
+async function decompressSnappy(
+  compressed: Uint8Array,
+  plainBytesMax: number,
+): Promise<Uint8Array> {
+  const blocks = isXerial(compressed) ? splitXerial(compressed) : [compressed]
   if (blocks === undefined)
     throw new StorageFault(
       'corrupt',
@@ -147,10 +150,12 @@ async function decompressSnappy(packed: Uint8Array, plainBytesMax: number): Prom
   }
   checkLength(length, plainBytesMax)
   const { uncompress } = await snappyPackage()
-  const plain = await mapBounded(snappyBlocksAtOnce, blocks, async (block) =>
+  const uncompressed = await mapBounded(snappyConcurrencyMax, blocks, async (block) =>
     uncompress(Buffer.from(block), { asBuffer: true }),
   )
-  return Buffer.concat(plain.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)))
+  return Buffer.concat(
+    uncompressed.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)),
+  )
 }
 
 function checkLength(length: number | undefined, plainBytesMax: number): void {
@@ -159,11 +164,11 @@ function checkLength(length: number | undefined, plainBytesMax: number): void {
 }
 
 /** Returns true if zlib stopped at `maxOutputLength`. */
-function isTooLong(cause: unknown): boolean {
+function isBufferTooLarge(cause: unknown): boolean {
   return cause instanceof Error && 'code' in cause && cause.code === 'ERR_BUFFER_TOO_LARGE'
 }
 
 function tooLarge(plainBytesMax: number, cause?: unknown): StorageFault {
-  const sentence = `it would decompress to more than ${plainBytesMax} bytes`
-  return new StorageFault('too-large', sentence, { cause })
+  const message = `it would decompress to more than ${plainBytesMax} bytes`
+  return new StorageFault('too-large', message, { cause })
 }

@@ -17,15 +17,17 @@ export function limitedCompressor(compressor: Compressor): Compressor {
   const large = new Gate({ widthMax: 1, queueCountMax: Infinity })
   return {
     ...compressor,
-    decompress: async (codec, packed, plainBytesMax) => {
-      if (codec === 'none') return compressor.decompress(codec, packed, plainBytesMax)
+    decompress: async (codec, compressed, plainBytesMax) => {
+      if (codec === 'none') return compressor.decompress(codec, compressed, plainBytesMax)
       const firstBytesMax = Math.min(plainBytesMax, ordinaryBytesMax)
       try {
-        return await ordinary.run(async () => compressor.decompress(codec, packed, firstBytesMax))
+        return await ordinary.run(async () =>
+          compressor.decompress(codec, compressed, firstBytesMax),
+        )
       } catch (cause) {
         const isLarge = cause instanceof StorageFault && cause.code === 'too-large'
         if (!isLarge || firstBytesMax === plainBytesMax) throw cause
-        return await large.run(async () => compressor.decompress(codec, packed, plainBytesMax))
+        return await large.run(async () => compressor.decompress(codec, compressed, plainBytesMax))
       }
     },
   }

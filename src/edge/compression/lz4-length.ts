@@ -9,22 +9,22 @@ const frameMagic = 0x184d2204
  * Returns the uncompressed length of the frame, or `Infinity` once it exceeds `bytesMax`. Returns undefined if the
  * frame is truncated or invalid.
  */
-export function lz4FrameLength(packed: Uint8Array, bytesMax: number): number | undefined {
-  const view = new DataView(packed.buffer, packed.byteOffset, packed.byteLength)
-  if (packed.length < 7 || view.getUint32(0, true) !== frameMagic) return undefined
-  const flags = packed[4] ?? 0
+export function lz4FrameLength(compressed: Uint8Array, bytesMax: number): number | undefined {
+  const view = new DataView(compressed.buffer, compressed.byteOffset, compressed.byteLength)
+  if (compressed.length < 7 || view.getUint32(0, true) !== frameMagic) return undefined
+  const flags = compressed[4] ?? 0
   const hasBlockChecksum = (flags & 16) !== 0
   const headerBytes = 7 + ((flags & 8) !== 0 ? 8 : 0) + ((flags & 1) !== 0 ? 4 : 0)
   let length = 0
   for (let at = headerBytes; ;) {
-    if (at + 4 > packed.length) return undefined
+    if (at + 4 > compressed.length) return undefined
     const size = view.getUint32(at, true)
     if (size === 0) return length
-    const isPlain = size >= 0x80000000
-    const blockBytes = isPlain ? size - 0x80000000 : size
+    const isUncompressed = size >= 0x80000000
+    const blockBytes = isUncompressed ? size - 0x80000000 : size
     const end = at + 4 + blockBytes
-    if (end > packed.length) return undefined
-    const added = isPlain ? blockBytes : blockLength(packed, at + 4, end)
+    if (end > compressed.length) return undefined
+    const added = isUncompressed ? blockBytes : blockLength(compressed, at + 4, end)
     if (added === undefined) return undefined
     length += added
     if (length > bytesMax) return Infinity

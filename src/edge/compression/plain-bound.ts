@@ -16,22 +16,22 @@ const zstdMagic = 0xfd2fb528
 const zstdSkippableMagic = 0x184d2a50
 const zstdBlockBytesMax = 128 * kib
 
-const bounds: Readonly<Record<CompressionName, (packed: Uint8Array) => number>> = {
+const bounds: Readonly<Record<CompressionName, (compressed: Uint8Array) => number>> = {
   none: ({ length }) => length,
   gzip: ({ length }) => length * gzipRatioMax,
   snappy: snappyBound,
-  lz4: (packed) => Math.min(packed.length * lz4RatioMax, lz4Bound(packed)),
+  lz4: (compressed) => Math.min(compressed.length * lz4RatioMax, lz4Bound(compressed)),
   zstd: zstdBound,
 }
 
 /** Returns the maximum uncompressed size of `compressed`, or `Infinity` if it is unknown. */
-export function plainBytesBound(codec: CompressionName, packed: Uint8Array): number {
-  return bounds[codec](packed)
+export function uncompressedSizeBound(codec: CompressionName, compressed: Uint8Array): number {
+  return bounds[codec](compressed)
 }
 
 /** A snappy block starts with its uncompressed length, which no decoder exceeds. */
-function snappyBound(packed: Uint8Array): number {
-  const blocks = isXerial(packed) ? splitXerial(packed) : [packed]
+function snappyBound(compressed: Uint8Array): number {
+  const blocks = isXerial(compressed) ? splitXerial(compressed) : [compressed]
   let bytes = 0
   for (const block of blocks ?? [undefined])
     bytes += block === undefined ? Infinity : (rawSnappyLength(block) ?? Infinity)
@@ -39,15 +39,15 @@ function snappyBound(packed: Uint8Array): number {
 }
 
 /** No block is larger than the maximum block size in the frame header. */
-function lz4Bound(packed: Uint8Array): number {
-  const view = viewOf(packed)
-  if (packed.length < 7 || view.getUint32(0, true) !== lz4Magic) return Infinity
+function lz4Bound(compressed: Uint8Array): number {
+  const view = viewOf(compressed)
+  if (compressed.length < 7 || view.getUint32(0, true) !== lz4Magic) return Infinity
   const [flags, sizes] = [view.getUint8(4), view.getUint8(5)]
   const blockBytesMax = 2 ** (8 + 2 * ((sizes >> 4) & 7))
   const checksumBytes = (flags & 16) === 0 ? 0 : 4
   let at = 7 + ((flags & 8) === 0 ? 0 : 8) + ((flags & 1) === 0 ? 0 : 4)
   let bytes = 0
-  while (at + 4 <= packed.length) {
+  while (at + 4 <= compressed.length) {
     const size = view.getUint32(at, true)
     if (size === 0) return bytes
     bytes += blockBytesMax
@@ -56,12 +56,12 @@ function lz4Bound(packed: Uint8Array): number {
   return Infinity
 }
 
-function zstdBound(packed: Uint8Array): number {
-  const view = viewOf(packed)
+function zstdBound(compressed: Uint8Array): number {
+  const view = viewOf(compressed)
   let bytes = 0
   let at = 0
-  while (at < packed.length) {
-    if (at + 8 > packed.length) return Infinity
+  while (at < compressed.length) {
+    if (at + 8 > compressed.length) return Infinity
     const magic = view.getUint32(at, true)
     if ((magic & 0xfffffff0) >>> 0 === zstdSkippableMagic) {
       at += 8 + view.getUint32(at + 4, true)
@@ -72,7 +72,7 @@ function zstdBound(packed: Uint8Array): number {
     bytes += frame.bytes
     at = frame.endAt
   }
-  return at === packed.length ? bytes : Infinity
+  return at === compressed.length ? bytes : Infinity
 }
 
 /** Returns the size bound and end position of one frame, or undefined if the frame is truncated. */
@@ -97,6 +97,6 @@ function zstdFrame(
   return undefined
 }
 
-function viewOf(packed: Uint8Array): DataView {
-  return new DataView(packed.buffer, packed.byteOffset, packed.byteLength)
+function viewOf(compressed: Uint8Array): DataView {
+  return new DataView(compressed.buffer, compressed.byteOffset, compressed.byteLength)
 }

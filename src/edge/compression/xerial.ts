@@ -11,36 +11,36 @@ export const xerialBlockBytes = 32_768
 /** Enough for the largest batch in blocks of 1 KiB, the smallest that snappy-java writes. An empty block takes only 5 bytes. */
 export const xerialBlockCountMax = 131_072
 
-export function isXerial(packed: Uint8Array): boolean {
-  return packed.length >= headerBytes && magic.every((byte, at) => packed[at] === byte)
+export function isXerial(compressed: Uint8Array): boolean {
+  return compressed.length >= headerBytes && magic.every((byte, at) => compressed[at] === byte)
 }
 
 /** Builds a xerial stream from raw blocks. */
 export function joinXerial(blocks: readonly Uint8Array[]): Uint8Array {
   const length = blocks.reduce((sum, block) => sum + 4 + block.length, headerBytes)
-  const whole = new Uint8Array(length)
-  const view = new DataView(whole.buffer)
-  whole.set(magic, 0)
+  const stream = new Uint8Array(length)
+  const view = new DataView(stream.buffer)
+  stream.set(magic, 0)
   view.setInt32(8, version)
   view.setInt32(12, version)
   let at = headerBytes
   for (const block of blocks) {
     view.setInt32(at, block.length)
-    whole.set(block, at + 4)
+    stream.set(block, at + 4)
     at += 4 + block.length
   }
-  return whole
+  return stream
 }
 
 /** Returns the raw blocks of a xerial stream, or undefined if the stream is truncated or has too many blocks. */
-export function splitXerial(packed: Uint8Array): readonly Uint8Array[] | undefined {
-  const view = new DataView(packed.buffer, packed.byteOffset, packed.byteLength)
+export function splitXerial(compressed: Uint8Array): readonly Uint8Array[] | undefined {
+  const view = new DataView(compressed.buffer, compressed.byteOffset, compressed.byteLength)
   const blocks: Uint8Array[] = []
-  for (let at = headerBytes; at < packed.length;) {
-    if (at + 4 > packed.length || blocks.length === xerialBlockCountMax) return undefined
+  for (let at = headerBytes; at < compressed.length;) {
+    if (at + 4 > compressed.length || blocks.length === xerialBlockCountMax) return undefined
     const length = view.getInt32(at)
-    if (length < 0 || at + 4 + length > packed.length) return undefined
-    blocks.push(packed.subarray(at + 4, at + 4 + length))
+    if (length < 0 || at + 4 + length > compressed.length) return undefined
+    blocks.push(compressed.subarray(at + 4, at + 4 + length))
     at += 4 + length
   }
   return blocks

@@ -17,41 +17,44 @@ interface Connector {
 }
 
 /** The private API of grpc-js credentials that this file uses. */
-interface CredentialsInside {
-  _createSecureConnector?: (...of: readonly unknown[]) => Connector
+interface CredentialsInternals {
+  _createSecureConnector?: (...args: readonly unknown[]) => Connector
 }
 
-export interface CallerOptions {
+export interface ChannelCredentialsOptions {
   /** If true, the connection does not keep the process alive. */
-  readonly isQuiet: boolean
+  readonly unrefsSockets: boolean
   /** Absent for a plaintext connection. */
   readonly tls?: HandshakeOptions | undefined
 }
 
-export function callerCredentials({ isQuiet, tls }: CallerOptions): ChannelCredentials {
-  const made =
+export function createChannelCredentials({
+  unrefsSockets,
+  tls,
+}: ChannelCredentialsOptions): ChannelCredentials {
+  const channelCredentials =
     tls === undefined
       ? credentials.createInsecure()
-      : credentials.createFromSecureContext(tls.certificates.newest().context)
-  const inside = made as unknown as CredentialsInside
-  const create = inside._createSecureConnector?.bind(made)
-  if (create === undefined || (!isQuiet && tls === undefined)) return made
-  inside._createSecureConnector = (...of) => {
-    const connector = create(...of)
+      : credentials.createFromSecureContext(tls.certificates.current().context)
+  const internals = channelCredentials as unknown as CredentialsInternals
+  const create = internals._createSecureConnector?.bind(channelCredentials)
+  if (create === undefined || (!unrefsSockets && tls === undefined)) return channelCredentials
+  internals._createSecureConnector = (...args) => {
+    const connector = create(...args)
     const connect = connector.connect.bind(connector)
     connector.connect = async (socket) => {
-      if (isQuiet) hush(socket)
+      if (unrefsSockets) unrefSocket(socket)
       if (tls === undefined) return connect(socket)
       const encrypted = await encrypt(socket, tls)
-      if (isQuiet) hush(encrypted)
+      if (unrefsSockets) unrefSocket(encrypted)
       return { socket: encrypted, secure: true }
     }
     return connector
   }
-  return made
+  return channelCredentials
 }
 
-function hush(socket: Socket): void {
+function unrefSocket(socket: Socket): void {
   socket.unref()
   socket.ref = () => socket // The HTTP/2 session calls `ref` when it opens its first stream.
 }

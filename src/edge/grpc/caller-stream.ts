@@ -16,19 +16,19 @@ import type { RequestOptions } from '../../engine/ports/transport.ts'
 import { type ResponseFrame, cancelFrame, requestFrame } from './codec/frame.ts'
 import { type WireMessage } from './codec/wire-bytes.ts'
 import { Deadlines } from './deadlines.ts'
-import { callerRequestCountMax, callerUnsentBytesMax, frameBytesMax } from './limits.ts'
+import { clientRequestCountMax, clientUnsentBytesMax, frameBytesMax } from './limits.ts'
 import type { Mapping } from './mapping/mapping.ts'
-import type { OutgoingFrames } from './outgoing-frames.ts'
-import { type CallTarget, faultOf, tooLongBytes } from './status.ts'
+import type { FramePool } from './outgoing-frames.ts'
+import { type CallTarget, faultOf, oversizedFrameBytes } from './status.ts'
 
 /** Callbacks from a stream to the connection that owns it. */
 export interface StreamOwner {
   /** Called for every received frame, which shows that the peer is alive. */
-  readonly heard: (response: HelloAnswer | undefined) => void
+  readonly onReceived: (response: HelloAnswer | undefined) => void
   /** Called when the stream ends. `code` is its gRPC status, or undefined if the peer rejected the Hello. */
-  readonly ended: (fault: TransportFault, code: status | undefined) => void
+  readonly onEnded: (fault: TransportFault, code: status | undefined) => void
   /** Called when a request times out. */
-  readonly timedOut: () => void
+  readonly onTimeout: () => void
 }
 
 interface SentRequest<R> {
@@ -37,27 +37,27 @@ interface SentRequest<R> {
   readonly settle: (outcome: Outcome<R> | TransportFault) => void
 }
 
-export interface CallerStreamOptions<A extends ApiName> {
+export interface ClientStreamOptions<A extends ApiName> {
   readonly mapping: Mapping<A>
   readonly call: ClientDuplexStream<WireMessage, ResponseFrame<A>>
   readonly hello: WireMessage
   readonly clock: Clock
-  readonly frames: OutgoingFrames
+  readonly frames: FramePool
   readonly target: CallTarget
   readonly owner: StreamOwner
 }
 
-export class CallerStream<A extends ApiName> {
-  readonly #options: CallerStreamOptions<A>
-  readonly #waiting: Deadlines<SentRequest<Apis[A]['response']>>
+export class ClientStream<A extends ApiName> {
+  readonly #options: ClientStreamOptions<A>
+  readonly #inFlight: Deadlines<SentRequest<Apis[A]['response']>>
   #lastId = 0
   #unsentBytes = 0
   #fault: TransportFault | undefined
 
-  constructor(options: CallerStreamOptions<A>) {
+  constructor(options: ClientStreamOptions<A>) {
     this.#options = options
-    this.#waiting = new Deadlines(options.clock, (id, waiting) => {
-      this.#expire(id, waiting)
+    this.#inFlight = new Deadlines(options.clock, (id, pending) => {
+      this.#expire(id, pending)
     })
     const { call } = options
     call.on('data', (response: ResponseFrame<A>) => {
@@ -65,8 +65,8 @@ export class CallerStream<A extends ApiName> {
     })
     // The status event has the same information. Without a listener, the error event would throw.
     call.on('error', () => undefined)
-    call.on('status', (ended: StatusObject) => {
-      this.#end(ended)
+    call.on('status', (endStatus: StatusObject) => {
+      this.#end(endStatus)
     })
     this.#write(options.hello)
   }
@@ -82,8 +82,8 @@ export class CallerStream<A extends ApiName> {
     const { timeoutMs, signal } = options
     const frame = requestFrame(mapping, { correlationId, timeoutMs, request })
     if (frame.length > frameBytesMax) {
-      const sentence = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
-      return reject('MESSAGE_TOO_LARGE', sentence)
+      const message = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
+      return reject('MESSAGE_TOO_LARGE', message)
     }
     if (!this.#hasCapacity(frame.length)) throw this.#overloaded()
     this.#lastId = correlationId
@@ -97,7 +97,7 @@ export class CallerStream<A extends ApiName> {
         else resolve(outcome)
       }
       const deadlineAtMs = clock.nowMs() + timeoutMs
-      this.#waiting.add(correlationId, { deadlineAtMs, frameBytes: frame.length, settle })
+      this.#inFlight.add(correlationId, { deadlineAtMs, frameBytes: frame.length, settle })
       signal?.addEventListener('abort', abort, { once: true })
       this.#write(frame)
     })
@@ -112,13 +112,13 @@ export class CallerStream<A extends ApiName> {
   }
 
   #hasCapacity(frameBytes: number): boolean {
-    if (this.#waiting.size >= callerRequestCountMax) return false
-    return this.#unsentBytes === 0 || this.#unsentBytes + frameBytes <= callerUnsentBytesMax
+    if (this.#inFlight.size >= clientRequestCountMax) return false
+    return this.#unsentBytes === 0 || this.#unsentBytes + frameBytes <= clientUnsentBytesMax
   }
 
   #overloaded(): TransportFault {
     const { host, port } = this.#options.target
-    const held = `${this.#waiting.size} requests and ${this.#unsentBytes} unsent bytes`
+    const held = `${this.#inFlight.size} requests and ${this.#unsentBytes} unsent bytes`
     return new TransportFault(
       'overloaded',
       `${host}:${port} is not keeping up: ${held} are pending.`,
@@ -136,51 +136,51 @@ export class CallerStream<A extends ApiName> {
 
   #receive({ correlationId, body }: ResponseFrame<A>): void {
     const { owner, target } = this.#options
-    owner.heard(body.type === 'hello' ? body.hello : undefined)
+    owner.onReceived(body.type === 'hello' ? body.hello : undefined)
     if (body.type === 'hello') return
     if (correlationId === 0) {
-      const sentence = body.outcome.ok ? 'a response without a request' : body.outcome.message
-      const fault = new TransportFault('rejected', `${target.host}:${target.port}: ${sentence}`)
+      const message = body.outcome.ok ? 'a response without a request' : body.outcome.message
+      const fault = new TransportFault('rejected', `${target.host}:${target.port}: ${message}`)
       this.close(fault)
-      owner.ended(fault, undefined)
+      owner.onEnded(fault, undefined)
       return
     }
-    this.#waiting.take(correlationId)?.settle(body.outcome)
+    this.#inFlight.take(correlationId)?.settle(body.outcome)
   }
 
-  #expire(id: number, waiting: SentRequest<Apis[A]['response']>): void {
+  #expire(id: number, pending: SentRequest<Apis[A]['response']>): void {
     const { host, port } = this.#options.target
-    waiting.settle(new TransportFault('timeout', `${host}:${port} did not respond in time.`))
+    pending.settle(new TransportFault('timeout', `${host}:${port} did not respond in time.`))
     this.#write(cancelFrame(id))
-    this.#options.owner.timedOut()
+    this.#options.owner.onTimeout()
   }
 
   #abort(id: number): void {
-    const waiting = this.#waiting.take(id)
-    if (waiting === undefined) return
-    waiting.settle(new TransportFault('cancelled', 'The request was cancelled.'))
+    const pending = this.#inFlight.take(id)
+    if (pending === undefined) return
+    pending.settle(new TransportFault('cancelled', 'The request was cancelled.'))
     this.#write(cancelFrame(id))
   }
 
-  #end(ended: StatusObject): void {
+  #end(endStatus: StatusObject): void {
     if (this.#fault !== undefined) return
     const { target, owner, mapping } = this.#options
-    const fault = faultOf(ended, target)
+    const fault = faultOf(endStatus, target)
     this.#fault = fault
-    const longBytes = tooLongBytes(ended)
-    for (const waiting of this.#waiting.takeAll()) {
-      if (ended.code === status.UNIMPLEMENTED) {
-        const sentence = `${target.host}:${target.port} does not serve ${mapping.service}.${mapping.method}.`
-        waiting.settle(reject('UNSUPPORTED_VERSION', sentence))
-      } else if (waiting.frameBytes === longBytes) {
-        const sentence = `The request has ${longBytes} bytes, more than ${target.host}:${target.port} accepts.`
-        waiting.settle(reject('MESSAGE_TOO_LARGE', sentence))
-      } else waiting.settle(fault)
+    const oversizedBytes = oversizedFrameBytes(endStatus)
+    for (const pending of this.#inFlight.takeAll()) {
+      if (endStatus.code === status.UNIMPLEMENTED) {
+        const message = `${target.host}:${target.port} does not serve ${mapping.service}.${mapping.method}.`
+        pending.settle(reject('UNSUPPORTED_VERSION', message))
+      } else if (pending.frameBytes === oversizedBytes) {
+        const message = `The request has ${oversizedBytes} bytes, more than ${target.host}:${target.port} accepts.`
+        pending.settle(reject('MESSAGE_TOO_LARGE', message))
+      } else pending.settle(fault)
     }
-    owner.ended(fault, ended.code)
+    owner.onEnded(fault, endStatus.code)
   }
 
   #rejectAll(fault: TransportFault): void {
-    for (const waiting of this.#waiting.takeAll()) waiting.settle(fault)
+    for (const pending of this.#inFlight.takeAll()) pending.settle(fault)
   }
 }

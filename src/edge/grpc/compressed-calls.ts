@@ -8,7 +8,7 @@
  */
 import { type ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { Gate } from '../../engine/runtime/gate.ts'
-import type { ConnectionShare } from '../listener/holdings.ts'
+import type { ConnectionMemory } from '../listener/holdings.ts'
 
 interface DecompressingCall extends Pick<ServerInterceptingCall, 'getPeer'> {
   readonly incomingEncoding: string
@@ -23,39 +23,42 @@ class ExhaustedError extends Error {
     'The node has no memory for this compressed message now: retry, or send it uncompressed.'
 }
 
-export function limitDecompression(shareOf: (peer: string) => ConnectionShare): ServerInterceptor {
+export function limitDecompression(
+  memoryOf: (peer: string) => ConnectionMemory,
+): ServerInterceptor {
   // The receive windows limit how many messages can wait.
-  const gate = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  const semaphore = new Gate({ widthMax: 1, queueCountMax: Infinity })
   return (_method, call) => {
     const base = call as unknown as DecompressingCall
-    if (base.incomingEncoding !== 'identity') limitCall(base, shareOf(base.getPeer()), gate)
+    if (base.incomingEncoding !== 'identity') limitCall(base, memoryOf(base.getPeer()), semaphore)
     return call as ServerInterceptingCall
   }
 }
 
-function limitCall(call: DecompressingCall, share: ConnectionShare, gate: Gate): void {
+function limitCall(call: DecompressingCall, memory: ConnectionMemory, semaphore: Gate): void {
   const decompress = call.decompressMessage.bind(call)
   const start = call.start.bind(call)
   /** The sizes of the messages that are decompressed and not yet delivered, oldest first. */
-  const held: number[] = []
-  let isOver = false
+  const undeliveredSizes: number[] = []
+  let isCancelled = false
   call.decompressMessage = async (message, encoding) =>
-    gate.run(async () => {
-      const plain = isOver ? undefined : await decompress(message, encoding)
-      if (isOver || plain === undefined || !share.take(plain.length)) throw new ExhaustedError()
-      held.push(plain.length)
-      return plain
+    semaphore.run(async () => {
+      const decompressed = isCancelled ? undefined : await decompress(message, encoding)
+      if (isCancelled || decompressed === undefined || !memory.tryReserve(decompressed.length))
+        throw new ExhaustedError()
+      undeliveredSizes.push(decompressed.length)
+      return decompressed
     })
   call.start = (listener) => {
     start({
       ...listener,
       onReceiveMessage: (message) => {
-        share.add(-(held.shift() ?? 0))
+        memory.add(-(undeliveredSizes.shift() ?? 0))
         listener.onReceiveMessage(message)
       },
       onCancel: () => {
-        isOver = true
-        for (const bytes of held.splice(0)) share.add(-bytes)
+        isCancelled = true
+        for (const bytes of undeliveredSizes.splice(0)) memory.add(-bytes)
         listener.onCancel()
       },
     })

@@ -22,8 +22,8 @@ import { type Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import type { ConnectOptions, RequestOptions } from '../../engine/ports/transport.ts'
 import { backgroundOf, keepAlive } from '../../engine/runtime/background.ts'
-import { type CallerTls } from '../tls/caller.ts'
-import { CallerStream, type StreamOwner } from './caller-stream.ts'
+import { type ClientTls } from '../tls/caller.ts'
+import { ClientStream, type StreamOwner } from './caller-stream.ts'
 import {
   helloBytes,
   helloFrame,
@@ -32,7 +32,7 @@ import {
   readOutcome,
 } from './codec/frame.ts'
 import { asBuffer, type WireMessage } from './codec/wire-bytes.ts'
-import { callerRequestCountMax, frameBytesMax, unaryTimeoutMsMax } from './limits.ts'
+import { clientRequestCountMax, frameBytesMax, unaryTimeoutMsMax } from './limits.ts'
 import { type Mapping } from './mapping/mapping.ts'
 import { mappings } from './mapping/table.ts'
 import type { ClientAuthenticator, Exchange } from './login/caller-login.ts'
@@ -44,22 +44,22 @@ import {
   writeSaslMessage,
 } from './login/login-messages.ts'
 import { helloResponseKey, helloKey, helloRejectionKey, sessionKey } from './metadata-keys.ts'
-import { honestWrites, type OutgoingFrames } from './outgoing-frames.ts'
-import { callerCredentials } from './caller-credentials.ts'
-import { breaksConnection, type CallTarget, faultOf, tooLongBytes } from './status.ts'
-import { callerWindow } from './window.ts'
+import { unbufferedWriteOptions, type FramePool } from './outgoing-frames.ts'
+import { createChannelCredentials } from './caller-credentials.ts'
+import { breaksConnection, type CallTarget, faultOf, oversizedFrameBytes } from './status.ts'
+import { clientWindowOptions } from './window.ts'
 
 export interface GrpcConnectionOptions {
   readonly connect: ConnectOptions
   readonly clock: Clock
-  readonly frames: OutgoingFrames
+  readonly frames: FramePool
   readonly onResponse?: ((bytes: number) => void) | undefined
   /** Absent for a plaintext connection. */
-  readonly tls?: CallerTls | undefined
+  readonly tls?: ClientTls | undefined
   /** Authenticates before the first request. Absent if the client does not use SASL. */
   readonly authenticator?: ClientAuthenticator | undefined
   /** Called once, when the connection fails or is closed. */
-  readonly broken: (fault: TransportFault) => void
+  readonly onClosed: (fault: TransportFault) => void
 }
 
 /** The TCP connection is established by the first request. */
@@ -67,15 +67,15 @@ export class Connection {
   readonly #options: GrpcConnectionOptions
   readonly #client: Client
   readonly #target: CallTarget
-  readonly #streams = new Map<ApiName, Pick<CallerStream<ApiName>, 'close'>>()
+  readonly #streams = new Map<ApiName, Pick<ClientStream<ApiName>, 'close'>>()
   /** APIs for which the peer has no streaming method. */
-  readonly #lackedStreams = new Set<ApiName>()
+  readonly #unsupportedStreams = new Set<ApiName>()
   readonly #calls = new Set<ClientUnaryCall>()
   #hello: { readonly metadata: Metadata; readonly frame: WireMessage } | undefined
   #peer: HelloAnswer | undefined
-  #hasHeard = false
+  #hasResponded = false
   /** The error message of a failed TLS handshake. */
-  #distrust: string | undefined
+  #tlsFailure: string | undefined
   #fault: TransportFault | undefined
   /** Absent if the client does not use SASL. */
   readonly #gate: AuthenticationGate | undefined
@@ -85,20 +85,20 @@ export class Connection {
     const { host, port, role } = options.connect
     const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
     let suspectedTlsFailure: string | undefined
-    const distrust = ({ code }: TransportFault): string | undefined =>
-      this.#hasHeard
+    const tlsFailure = ({ code }: TransportFault): string | undefined =>
+      this.#hasResponded
         ? undefined
-        : (this.#distrust ?? (code === 'refused' ? suspectedTlsFailure : undefined))
-    this.#target = { host, port, distrust }
-    const failed = (sentence: string): void => {
-      this.#distrust ??= sentence
+        : (this.#tlsFailure ?? (code === 'refused' ? suspectedTlsFailure : undefined))
+    this.#target = { host, port, tlsFailure }
+    const onFailure = (message: string): void => {
+      this.#tlsFailure ??= message
     }
-    const mayFail = (sentence: string): void => {
-      suspectedTlsFailure = sentence
+    const onPossibleFailure = (message: string): void => {
+      suspectedTlsFailure = message
     }
-    const tls = options.tls && { ...options.tls, host, port, failed, mayFail }
-    const made = callerCredentials({ isQuiet: role === 'client', tls })
-    this.#client = new Client(`dns:${address}`, made, clientOptions(role))
+    const tls = options.tls && { ...options.tls, host, port, onFailure, onPossibleFailure }
+    const credentials = createChannelCredentials({ unrefsSockets: role === 'client', tls })
+    this.#client = new Client(`dns:${address}`, credentials, clientOptions(role))
     options.frames.install(this.#client)
     const { authenticator } = options
     this.#gate =
@@ -120,7 +120,7 @@ export class Connection {
    * True if the server closed this authenticated connection while it was idle. On the next call grpc-js would silently
    * open a new connection, which would be unauthenticated.
    */
-  get isLeft(): boolean {
+  get isClosedByServer(): boolean {
     if (this.#gate?.session === undefined) return false
     return this.#client.getChannel().getConnectivityState(false) === connectivityState.IDLE
   }
@@ -133,13 +133,13 @@ export class Connection {
   ): Promise<Outcome<Apis[A]['response']>> {
     const gate = this.#gate
     if (gate === undefined || gate.isOpen) return this.#send(api, request, options)
-    return gate.pass(async () => this.#send(api, request, options), options.timeoutMs)
+    return gate.enqueue(async () => this.#send(api, request, options), options.timeoutMs)
   }
 
   async #authenticate(message: Parameters<Exchange>[0], timeoutMs: number): ReturnType<Exchange> {
     const options: CallOptions = { deadline: Date.now() + Math.min(timeoutMs, unaryTimeoutMsMax) }
     return new Promise((resolve, reject) => {
-      const staying = keepAlive(this.#options.clock)
+      const keepAliveTimer = keepAlive(this.#options.clock)
       const call = this.#client.makeUnaryRequest(
         authenticatePath,
         writeSaslMessage,
@@ -147,10 +147,10 @@ export class Connection {
         message,
         options,
         (error, outcome) => {
-          staying?.cancel()
+          keepAliveTimer?.cancel()
           this.#calls.delete(call)
           if (error === null && outcome !== undefined) {
-            this.#heard(undefined)
+            this.#onReceived(undefined)
             resolve(outcome)
           } else
             this.#fail({ service: loginService, method: 'Authenticate' }, error, 0, {
@@ -173,22 +173,22 @@ export class Connection {
     }
     const mapping: Mapping<A> = mappings[api]
     if (mapping.kind === 'stream') return this.#streamOf(api).request(request, options)
-    if (mapping.streamMethod === undefined || this.#lackedStreams.has(api))
+    if (mapping.streamMethod === undefined || this.#unsupportedStreams.has(api))
       return this.#unary(mapping, request, options)
-    const staying = keepAlive(this.#options.clock) // Keeps the process alive, as a unary call does.
+    const keepAliveTimer = keepAlive(this.#options.clock) // Keeps the process alive, as a unary call does.
     try {
       const outcome = await this.#streamOf(api).request(request, options)
-      if (!this.#lackedStreams.has(api)) return outcome
+      if (!this.#unsupportedStreams.has(api)) return outcome
     } finally {
-      staying?.cancel()
+      keepAliveTimer?.cancel()
     }
     if (this.#fault !== undefined) throw this.#fault
     return this.#send(api, request, options)
   }
 
-  #streamOf<A extends ApiName>(api: A): CallerStream<A> {
+  #streamOf<A extends ApiName>(api: A): ClientStream<A> {
     // The map holds the stream of each API under its name, which TypeScript cannot express.
-    const stream = this.#streams.get(api) as CallerStream<A> | undefined
+    const stream = this.#streams.get(api) as ClientStream<A> | undefined
     return stream ?? this.#open(api, mappings[api])
   }
 
@@ -196,13 +196,13 @@ export class Connection {
   close(fault: TransportFault): void {
     if (this.#fault !== undefined) return
     this.#fault = fault
-    this.#options.broken(fault)
+    this.#options.onClosed(fault)
     for (const stream of this.#streams.values()) stream.close(fault)
     for (const call of this.#calls) call.cancel()
     this.#client.close()
   }
 
-  #open<A extends ApiName>(api: A, mapping: Mapping<A>): CallerStream<A> {
+  #open<A extends ApiName>(api: A, mapping: Mapping<A>): ClientStream<A> {
     const path = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
     const read = (bytes: Buffer): ReturnType<typeof readResponseFrame<A>> => {
       this.#options.onResponse?.(bytes.length)
@@ -211,16 +211,16 @@ export class Connection {
     const metadata = this.#withSession(new Metadata())
     const call = this.#client.makeBidiStreamRequest(path, asBuffer, read, metadata)
     const owner: StreamOwner = {
-      heard: (response) => {
-        this.#heard(response)
+      onReceived: (response) => {
+        this.#onReceived(response)
       },
-      ended: (fault, code) => {
-        if (code === status.UNIMPLEMENTED) this.#lackedStreams.add(api)
+      onEnded: (fault, code) => {
+        if (code === status.UNIMPLEMENTED) this.#unsupportedStreams.add(api)
         if (code === undefined || breaksConnection(code)) this.close(fault)
         else if (this.#streams.get(api) === stream) this.#streams.delete(api)
       },
-      timedOut: () => {
-        this.#timedOut()
+      onTimeout: () => {
+        this.#onTimeout()
       },
     }
     const { connect: options, frames } = this.#options
@@ -229,8 +229,8 @@ export class Connection {
     // does.
     const clock =
       options.role === 'client' ? backgroundOf(this.#options.clock) : this.#options.clock
-    const hello = this.#introduction(mapping).frame
-    const stream = new CallerStream({ mapping, call, hello, clock, frames, target, owner })
+    const hello = this.#encodedHello(mapping).frame
+    const stream = new ClientStream({ mapping, call, hello, clock, frames, target, owner })
     this.#streams.set(api, stream)
     return stream
   }
@@ -240,7 +240,7 @@ export class Connection {
     request: Apis[A]['request'],
     { timeoutMs, signal }: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
-    if (this.#calls.size >= callerRequestCountMax) {
+    if (this.#calls.size >= clientRequestCountMax) {
       throw new TransportFault(
         'overloaded',
         `${this.#calls.size} calls are already waiting for a response.`,
@@ -248,11 +248,11 @@ export class Connection {
     }
     const message = mapping.requestMessage(request)
     const path = `/${mapping.service}/${mapping.method}`
-    const { metadata } = this.#introduction(mapping)
+    const { metadata } = this.#encodedHello(mapping)
     const options: CallOptions = { deadline: Date.now() + Math.min(timeoutMs, unaryTimeoutMsMax) }
     return new Promise((resolve, reject) => {
-      let rejection: TransportFault | undefined
-      const staying = keepAlive(this.#options.clock)
+      let pendingFault: TransportFault | undefined
+      const keepAliveTimer = keepAlive(this.#options.clock)
       const call = this.#client.makeUnaryRequest(
         path,
         asBuffer,
@@ -261,21 +261,21 @@ export class Connection {
         metadata,
         options,
         (error, outcome) => {
-          staying?.cancel()
+          keepAliveTimer?.cancel()
           signal?.removeEventListener('abort', abort)
           this.#calls.delete(call)
-          if (rejection !== undefined) reject(rejection)
+          if (pendingFault !== undefined) reject(pendingFault)
           else if (error === null && outcome !== undefined) resolve(outcome)
           else this.#fail(mapping, error, message.length, { resolve, reject })
         },
       )
       const abort = (): void => {
-        rejection = new TransportFault('cancelled', 'The request was cancelled.')
+        pendingFault = new TransportFault('cancelled', 'The request was cancelled.')
         call.cancel()
       }
       this.#calls.add(call)
       call.on('metadata', (response: Metadata) => {
-        rejection ??= this.#readIntroduction(mapping, response)
+        pendingFault ??= this.#readHelloMetadata(mapping, response)
       })
       signal?.addEventListener('abort', abort, { once: true })
     })
@@ -292,26 +292,26 @@ export class Connection {
     },
   ): void {
     const target = this.#target
-    const at = `${target.host}:${target.port}`
+    const address = `${target.host}:${target.port}`
     const ended = error ?? { code: status.INTERNAL, details: 'no response' }
     if (this.#fault !== undefined) {
       promise.reject(this.#fault)
     } else if (ended.code === status.UNIMPLEMENTED) {
-      const sentence = `${at} does not serve ${mapping.service}.${mapping.method}.`
-      promise.resolve(reject('UNSUPPORTED_VERSION', sentence))
-    } else if (tooLongBytes(ended) === requestBytes) {
-      const sentence = `The request has ${requestBytes} bytes, more than ${at} accepts.`
-      promise.resolve(reject('MESSAGE_TOO_LARGE', sentence))
+      const message = `${address} does not serve ${mapping.service}.${mapping.method}.`
+      promise.resolve(reject('UNSUPPORTED_VERSION', message))
+    } else if (oversizedFrameBytes(ended) === requestBytes) {
+      const message = `The request has ${requestBytes} bytes, more than ${address} accepts.`
+      promise.resolve(reject('MESSAGE_TOO_LARGE', message))
     } else {
       const fault = faultOf(ended, target)
       promise.reject(fault)
       if (breaksConnection(ended.code)) this.close(fault)
-      else if (fault.code === 'timeout') this.#timedOut()
+      else if (fault.code === 'timeout') this.#onTimeout()
     }
   }
 
   /** Returns the Hello, which is encoded once because its bytes are the same for every service. */
-  #introduction(mapping: Pick<Mapping<ApiName>, 'file'>): {
+  #encodedHello(mapping: Pick<Mapping<ApiName>, 'file'>): {
     readonly metadata: Metadata
     readonly frame: WireMessage
   } {
@@ -329,21 +329,21 @@ export class Connection {
     return metadata
   }
 
-  #readIntroduction(
+  #readHelloMetadata(
     mapping: Pick<Mapping<ApiName>, 'file'>,
     metadata: Metadata,
   ): TransportFault | undefined {
     const response = metadata.get(helloResponseKey)[0]
     const rejection = metadata.get(helloRejectionKey)[0]
     const { host, port } = this.#options.connect
-    if (Buffer.isBuffer(response)) this.#heard(readHelloResponse(mapping.file, response))
-    else this.#heard(undefined)
+    if (Buffer.isBuffer(response)) this.#onReceived(readHelloResponse(mapping.file, response))
+    else this.#onReceived(undefined)
     if (rejection === undefined) return undefined
     return new TransportFault('rejected', `${host}:${port}: ${rejection.toString()}`)
   }
 
-  #heard(response: HelloAnswer | undefined): void {
-    this.#hasHeard = true
+  #onReceived(response: HelloAnswer | undefined): void {
+    this.#hasResponded = true
     this.#peer = response ?? this.#peer
   }
 
@@ -351,8 +351,8 @@ export class Connection {
    * Closes the connection if the peer has never responded on it: it may be dead, so the next request should open a new
    * one.
    */
-  #timedOut(): void {
-    if (this.#hasHeard) return
+  #onTimeout(): void {
+    if (this.#hasResponded) return
     const { host, port } = this.#options.connect
     this.close(new TransportFault('timeout', `${host}:${port} does not respond.`))
   }
@@ -366,8 +366,8 @@ const second = 1000
  */
 function clientOptions(role: ConnectOptions['role']): ChannelOptions {
   return {
-    ...callerWindow,
-    ...honestWrites,
+    ...clientWindowOptions,
+    ...unbufferedWriteOptions,
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_retries': 0,
     'grpc.enable_channelz': 0,

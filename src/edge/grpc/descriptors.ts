@@ -58,11 +58,11 @@ export function describedFiles(): readonly DescribedFile[] {
     read(serviceFiles.map(pathOf), 'sluice.v1.Hello'),
     read(['grpc/health/v1/health.proto'], 'grpc.health.v1.HealthCheckRequest'),
     reflection,
-    olderNamed(reflection),
+    toV1Alpha(reflection),
   ]
   return files.map((file) => {
     const symbols = symbolsOf(file)
-    for (const message of file.messageType) mend(message, file.package, symbols)
+    for (const message of file.messageType) fixMessage(message, file.package, symbols)
     return { name: file.name, symbols: new Set(symbols.values()), bytes: codec.serialize(file) }
   })
 }
@@ -79,7 +79,7 @@ function descriptorOf(paths: readonly string[], message: string): Buffer {
 }
 
 /** Copies the reflection descriptor for v1alpha, which differs from v1 only in its package name. */
-function olderNamed(file: FileDescriptor): FileDescriptor {
+function toV1Alpha(file: FileDescriptor): FileDescriptor {
   const text = JSON.stringify(file).replaceAll(/reflection([._])v1/g, 'reflection$1v1alpha')
   return JSON.parse(text) as FileDescriptor
 }
@@ -105,22 +105,23 @@ function symbolsOf(file: FileDescriptor): Map<string, string> {
   return symbols
 }
 
-function mend(
+function fixMessage(
   message: MessageDescriptor,
   scope: string,
   symbols: ReadonlyMap<string, string>,
 ): void {
   const fullName = `${scope}.${message.name}`
   for (const field of message.field) {
-    if (field.typeName !== undefined) field.typeName = absolute(field.typeName, fullName, symbols)
+    if (field.typeName !== undefined)
+      field.typeName = absoluteName(field.typeName, fullName, symbols)
     const oneof = message.oneofDecl[field.oneofIndex ?? -1]
     if (oneof?.name === `_${field.name}`) field.proto3Optional = true
   }
-  for (const nested of message.nestedType) mend(nested, fullName, symbols)
+  for (const nested of message.nestedType) fixMessage(nested, fullName, symbols)
 }
 
 /** Resolves a relative name to `.package.Message.Name`, searching from the innermost scope outwards as protoc does. */
-function absolute(name: string, scope: string, symbols: ReadonlyMap<string, string>): string {
+function absoluteName(name: string, scope: string, symbols: ReadonlyMap<string, string>): string {
   if (name.startsWith('.')) return name
   const parts = scope.split('.')
   for (let depth = parts.length; depth > 0; depth--) {

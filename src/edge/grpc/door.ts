@@ -12,10 +12,10 @@ import {
 } from '@grpc/grpc-js'
 import { type ApiName } from '../../core/api/apis.ts'
 import { apiNames } from '../../core/api/operations.ts'
-import { type Service } from '../listener/dispatch.ts'
-import type { ConnectionShare } from '../listener/holdings.ts'
+import { type ListenerService } from '../listener/dispatch.ts'
+import type { ConnectionMemory } from '../listener/holdings.ts'
 import { undecoded } from './admission.ts'
-import { type CallFrame, readCall } from './codec/frame.ts'
+import { type CallFrame, readCallFrame } from './codec/frame.ts'
 import { asBuffer, type WireMessage } from './codec/wire-bytes.ts'
 import { limitDecompression } from './compressed-calls.ts'
 import { type Drainable, healthService, registerHealth } from './health.ts'
@@ -33,13 +33,13 @@ import { mappings } from './mapping/table.ts'
 import { registerPubSub, type PubSubServer, type PubSubOptions } from './plain/door.ts'
 import { reflectionServices, registerReflection } from './reflection.ts'
 import { ServerStream } from './server-stream.ts'
-import type { GrpcService } from './service.ts'
-import { Sessions, type SessionsOptions } from './sessions.ts'
+import type { GrpcListenerService } from './service.ts'
+import { Http2Sessions, type Http2SessionsOptions } from './sessions.ts'
 import { unaryHandler } from './unary.ts'
-import { announceBounds, http2ServersOf } from './window.ts'
+import { setSessionLimits, http2ServersOf } from './window.ts'
 
-export interface GrpcServerOptions extends Pick<SessionsOptions, 'holdings' | 'flowControl'> {
-  readonly service: Service
+export interface GrpcServerOptions extends Pick<Http2SessionsOptions, 'holdings' | 'flowControl'> {
+  readonly service: ListenerService
   /**
    * Largest record batch that any topic can be configured to accept. The frame limit is this or 1 MiB, whichever is
    * larger, plus 64 KiB.
@@ -53,19 +53,19 @@ export interface GrpcServerOptions extends Pick<SessionsOptions, 'holdings' | 'f
 
 interface GrpcServerDeps {
   readonly server: Server
-  readonly service: GrpcService
+  readonly service: GrpcListenerService
   readonly streams: Set<Drainable>
 }
 
 export class GrpcServer {
   readonly #server: Server
-  readonly #sessions: Sessions
+  readonly #sessions: Http2Sessions
   readonly #streams = new Set<Drainable>()
-  readonly #plain: PubSubServer | undefined
+  readonly #pubSub: PubSubServer | undefined
   readonly #injector: ConnectionInjector
 
   constructor(options: GrpcServerOptions) {
-    const { holdings, flowControl } = options
+    const { memoryPool, flowControl } = options
     const { listen, clock } = options.service
     // Only produce requests and broker registrations can be larger than an ordinary frame.
     const otherBytesMax = listen.apis.includes('register-broker') ? registrationBytesMax : 0
@@ -74,15 +74,15 @@ export class GrpcServer {
       : otherBytesMax
     const frameBytesMax = receiveBytesMax(messageBytesMax)
     const { pendingConnections } = options.service
-    const sessions = new Sessions({
+    const sessions = new Http2Sessions({
       clock,
-      holdings,
+      memoryPool,
       flowControl,
       frameBytesMax,
       pendingConnections,
     })
     const server = new Server({
-      interceptors: [limitDecompression((peer) => sessions.shareOf(peer))],
+      interceptors: [limitDecompression((peer) => sessions.memoryOf(peer))],
       'grpc.max_receive_message_length': frameBytesMax,
       'grpc.max_send_message_length': -1,
       'grpc.enable_channelz': 0,
@@ -90,11 +90,11 @@ export class GrpcServer {
       'grpc.keepalive_time_ms': connectionPingMs,
       'grpc.keepalive_timeout_ms': connectionPingMs,
     })
-    announceBounds(server)
+    setSessionLimits(server)
     const service = serviceOf(options.service, sessions)
     const streams = this.#streams
-    const services = namesOf(listen.apis)
-    this.#plain =
+    const services = serviceNamesOf(listen.apis)
+    this.#pubSub =
       options.pubSub && listen.apis.includes('produce')
         ? registerPubSub(server, { ...options.pubSub, service, streams })
         : undefined
@@ -130,25 +130,25 @@ export class GrpcServer {
 
   /** Call after the last connection has closed. */
   async close(): Promise<void> {
-    await this.#plain?.close()
+    await this.#pubSub?.close()
   }
 }
 
-function serviceOf(service: Service, sessions: Sessions): GrpcService {
-  const shareOf = (peer: string): ConnectionShare => sessions.shareOf(peer)
+function serviceOf(service: ListenerService, sessions: Http2Sessions): GrpcListenerService {
+  const memoryOf = (peer: string): ConnectionMemory => sessions.memoryOf(peer)
   const { listen, clock } = service
-  const callers = new SaslSessions({
+  const saslSessions = new SaslSessions({
     clock,
     logins: listen.authenticator,
-    connectionOf: shareOf,
+    connectionOf: memoryOf,
     loginMsMax: listen.sessionLifetimeMsMax ?? (() => 0),
-    ownerOf: (peer) => sessions.principalOf(peer),
-    loggedIn: (peer) => {
+    certificatePrincipalOf: (peer) => sessions.principalOf(peer),
+    onAuthenticated: (peer) => {
       service.pendingConnections.remove(peer)
-      shareOf(peer).admit()
+      memoryOf(peer).markAuthenticated()
     },
   })
-  return { ...service, widen: (peer) => sessions.widen(peer), shareOf, callers }
+  return { ...service, widen: (peer) => sessions.widen(peer), memoryOf, saslSessions }
 }
 
 function always(): boolean {
@@ -156,9 +156,9 @@ function always(): boolean {
 }
 
 /** Returns the names of the gRPC services of a listener that serves `apis`. */
-function namesOf(apis: readonly ApiName[]): ReadonlySet<string> {
-  const ours = apis.map((api) => mappings[api].service)
-  return new Set([...ours, loginService, healthService, ...reflectionServices])
+function serviceNamesOf(apis: readonly ApiName[]): ReadonlySet<string> {
+  const apiServices = apis.map((api) => mappings[api].service)
+  return new Set([...apiServices, loginService, healthService, ...reflectionServices])
 }
 
 /**
@@ -181,10 +181,10 @@ function register<A extends ApiName>(deps: GrpcServerDeps, api: A): void {
     if (mapping.streamMethod === undefined) return
   }
   const handler: UntypedHandleCall = (call: ServerDuplexStream<CallFrame, WireMessage>): void => {
-    const ended = (): void => {
+    const onEnded = (): void => {
       streams.delete(stream)
     }
-    const stream = new ServerStream({ api, mapping, call, service, ended })
+    const stream = new ServerStream({ api, mapping, call, service, onEnded })
     streams.add(stream)
   }
   const streamPath = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
@@ -192,7 +192,7 @@ function register<A extends ApiName>(deps: GrpcServerDeps, api: A): void {
     streamPath,
     handler,
     asBuffer,
-    (bytes: Buffer) => readCall(mapping.file, bytes),
+    (bytes: Buffer) => readCallFrame(mapping.file, bytes),
     'bidi',
   )
 }

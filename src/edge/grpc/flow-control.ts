@@ -15,7 +15,7 @@
 const mib = 1024 * 1024
 
 /** The initial stream window of HTTP/2. */
-export const ownWindowBytes = 65_535
+export const defaultWindowBytes = 65_535
 
 /**
  * The largest window, which allows four 1 MiB frames in flight. With a 1 MiB window each frame waited until the
@@ -31,9 +31,9 @@ export interface FlowControlOptions {
 }
 
 /** The flow control state of one connection. */
-export interface Inflow {
+export interface ConnectionFlow {
   /** Announces the stream window to the peer, and calls `onAcknowledged` when the peer has acknowledged it. */
-  readonly announce: (windowBytes: number, heard: () => void) => void
+  readonly announce: (windowBytes: number, onAcknowledged: () => void) => void
   /** The window that the peer may use. It shrinks only once the peer has acknowledged a smaller one. */
   windowBytes: number
   /** Number of streams that need a large window. */
@@ -41,8 +41,8 @@ export interface Inflow {
   unreadBytes: number
 }
 
-export function newInflow(announce: Inflow['announce']): Inflow {
-  return { announce, windowBytes: ownWindowBytes, busyCount: 0, unreadBytes: 0 }
+export function newConnectionFlow(announce: ConnectionFlow['announce']): ConnectionFlow {
+  return { announce, windowBytes: defaultWindowBytes, busyCount: 0, unreadBytes: 0 }
 }
 
 /** Data arrives in chunks, and the last chunk may exceed the window. */
@@ -51,7 +51,7 @@ const slackBytes = 64 * 1024
 /** Shared by all listeners of a node. */
 export class FlowControl {
   readonly #options: FlowControlOptions
-  readonly #wide = new Set<Inflow>()
+  readonly #wide = new Set<ConnectionFlow>()
   #busyCount = 0
   #windowBytes = windowBytesMax
   #unreadBytes = 0
@@ -63,10 +63,10 @@ export class FlowControl {
   /**
    * Marks a stream of the connection as busy. The connection has large windows until the returned function is called.
    */
-  widen(inflow: Inflow): () => void {
-    this.#busy(inflow, 1)
+  widen(flowState: ConnectionFlow): () => void {
+    this.#addBusy(flowState, 1)
     return () => {
-      this.#busy(inflow, -1)
+      this.#addBusy(flowState, -1)
     }
   }
 
@@ -74,48 +74,48 @@ export class FlowControl {
    * Counts bytes that arrived and are unread, or bytes that were read if `bytes` is negative. Returns false if the
    * connection is over its limit.
    */
-  add(inflow: Inflow, bytes: number): boolean {
-    inflow.unreadBytes += bytes
+  add(flowState: ConnectionFlow, bytes: number): boolean {
+    flowState.unreadBytes += bytes
     this.#unreadBytes += bytes
     if (bytes <= 0) return true
     const { bytesMax, connectionBytesMax } = this.#options
-    const lentBytes = inflow.windowBytes * Math.max(1, inflow.busyCount) + slackBytes
-    if (inflow.unreadBytes <= lentBytes) return true
-    return this.#unreadBytes <= bytesMax && inflow.unreadBytes <= connectionBytesMax
+    const grantedBytes = flowState.windowBytes * Math.max(1, flowState.busyCount) + slackBytes
+    if (flowState.unreadBytes <= grantedBytes) return true
+    return this.#unreadBytes <= bytesMax && flowState.unreadBytes <= connectionBytesMax
   }
 
-  #busy(inflow: Inflow, change: 1 | -1): void {
-    const wasWide = inflow.busyCount > 0
-    inflow.busyCount += change
+  #addBusy(flowState: ConnectionFlow, change: 1 | -1): void {
+    const wasWide = flowState.busyCount > 0
+    flowState.busyCount += change
     this.#busyCount += change
-    const isWide = inflow.busyCount > 0
-    if (isWide) this.#wide.add(inflow)
-    else this.#wide.delete(inflow)
-    const isShared = this.#shareAnew()
-    if (!isWide) announceWindow(inflow, ownWindowBytes)
-    else if (!wasWide && !isShared) announceWindow(inflow, this.#windowBytes)
+    const isWide = flowState.busyCount > 0
+    if (isWide) this.#wide.add(flowState)
+    else this.#wide.delete(flowState)
+    const isRebalanced = this.#rebalance()
+    if (!isWide) announceWindow(flowState, defaultWindowBytes)
+    else if (!wasWide && !isRebalanced) announceWindow(flowState, this.#windowBytes)
   }
 
   /** Recomputes the window size and announces it to all busy connections. Returns false if the size stays the same. */
-  #shareAnew(): boolean {
+  #rebalance(): boolean {
     const fairBytes = this.#options.bytesMax / Math.max(1, this.#busyCount)
     const windowBytes = Math.max(
-      ownWindowBytes,
+      defaultWindowBytes,
       Math.min(windowBytesMax, 2 ** Math.floor(Math.log2(fairBytes))),
     )
     // Windows grow only by a factor of 4 or to the maximum, so that they do not change whenever a stream ends.
-    const isLittleMore = windowBytes < 4 * this.#windowBytes && windowBytes < windowBytesMax
+    const isSmallIncrease = windowBytes < 4 * this.#windowBytes && windowBytes < windowBytesMax
     const isSame = windowBytes === this.#windowBytes
-    if (isSame || (windowBytes > this.#windowBytes && isLittleMore)) return false
+    if (isSame || (windowBytes > this.#windowBytes && isSmallIncrease)) return false
     this.#windowBytes = windowBytes
-    for (const inflow of this.#wide) announceWindow(inflow, windowBytes)
+    for (const flowState of this.#wide) announceWindow(flowState, windowBytes)
     return true
   }
 }
 
-function announceWindow(inflow: Inflow, windowBytes: number): void {
-  inflow.windowBytes = Math.max(inflow.windowBytes, windowBytes)
-  inflow.announce(windowBytes, () => {
-    inflow.windowBytes = windowBytes
+function announceWindow(flowState: ConnectionFlow, windowBytes: number): void {
+  flowState.windowBytes = Math.max(flowState.windowBytes, windowBytes)
+  flowState.announce(windowBytes, () => {
+    flowState.windowBytes = windowBytes
   })
 }

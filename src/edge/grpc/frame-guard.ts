@@ -9,13 +9,13 @@
  */
 import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { Clock } from '../../engine/ports/clock.ts'
-import type { ConnectionShare } from '../listener/holdings.ts'
-import { boundReadAhead } from './window.ts'
+import type { ConnectionMemory } from '../listener/holdings.ts'
+import { limitReadAhead } from './window.ts'
 
 const prefixBytes = 5
 
 export interface FrameGuardOptions {
-  readonly share: ConnectionShare
+  readonly memory: ConnectionMemory
   /** Adds to the count of unread bytes, or subtracts if negative. Returns false if the limit is exceeded. */
   readonly countUnread: (bytes: number) => boolean
   readonly frameBytesMax: number
@@ -37,7 +37,7 @@ export function guardFrames(stream: ServerHttp2Stream, options: FrameGuardOption
 
 class FrameGuard {
   readonly #stream: ServerHttp2Stream
-  readonly #share: ConnectionShare
+  readonly #memory: ConnectionMemory
   readonly #countUnread: (bytes: number) => boolean
   readonly #frameBytesMax: number
   readonly #callerBytesMax: number
@@ -46,38 +46,38 @@ class FrameGuard {
   readonly #resume: () => unknown
   #prefixCount = 0
   #length = 0
-  #leftBytes = 0
-  #takenBytes = 0
+  #remainingBytes = 0
+  #reservedBytes = 0
   #unreadBytes = 0
-  #movedAtMs = 0
-  #isWanted = true
+  #progressAtMs = 0
+  #isReadRequested = true
   #stopWaiting: (() => void) | undefined
-  #stopArriving: (() => void) | undefined
+  #untrackFrame: (() => void) | undefined
 
   constructor(stream: ServerHttp2Stream, options: FrameGuardOptions) {
     this.#stream = stream
-    this.#share = options.share
+    this.#memory = options.memory
     this.#countUnread = options.countUnread
     this.#frameBytesMax = options.frameBytesMax
     this.#callerBytesMax = options.callerBytesMax
     this.#clock = options.clock
     this.#pause = stream.pause.bind(stream)
     this.#resume = stream.resume.bind(stream)
-    boundReadAhead(stream) // Otherwise Node accepts 64 KiB more than the window.
+    limitReadAhead(stream) // Otherwise Node accepts 64 KiB more than the window.
     const push = stream.push.bind(stream)
     stream.push = (chunk: unknown, encoding?: BufferEncoding) => {
-      const isWanted = push(chunk, encoding)
-      this.#lookAtUnread()
-      return isWanted
+      const canPushMore = push(chunk, encoding)
+      this.#updateUnread()
+      return canPushMore
     }
     stream.pause = () => {
-      this.#isWanted = false
+      this.#isReadRequested = false
       this.#pause()
       return stream
     }
     stream.resume = () => {
-      this.#isWanted = true
-      this.#movedAtMs = this.#clock.nowMs()
+      this.#isReadRequested = true
+      this.#progressAtMs = this.#clock.nowMs()
       if (this.#stopWaiting === undefined) this.#resume()
       return stream
     }
@@ -85,40 +85,41 @@ class FrameGuard {
 
   /** Tracks the frame boundaries in a chunk, which is also delivered to grpc-js. */
   receive(chunk: Buffer): void {
-    this.#lookAtUnread()
+    this.#updateUnread()
     for (let at = 0; at < chunk.length;) {
-      if (this.#leftBytes > 0) {
-        const count = Math.min(this.#leftBytes, chunk.length - at)
-        this.#leftBytes -= count
+      if (this.#remainingBytes > 0) {
+        const count = Math.min(this.#remainingBytes, chunk.length - at)
+        this.#remainingBytes -= count
         at += count
-        if (this.#leftBytes === 0) this.#finish()
+        if (this.#remainingBytes === 0) this.#releaseFrame()
       } else {
         this.#readPrefix(chunk[at] ?? 0)
         at += 1
       }
     }
-    if (this.#leftBytes === 0) return
-    this.#movedAtMs = this.#clock.nowMs()
-    if (this.#takenBytes === 0 && !this.#stream.closed && !this.#take()) this.#hold()
+    if (this.#remainingBytes === 0) return
+    this.#progressAtMs = this.#clock.nowMs()
+    if (this.#reservedBytes === 0 && !this.#stream.closed && !this.#tryReserve())
+      this.#waitForMemory()
   }
 
   /** Releases the reservation and the unread count of a closed stream. */
   close(): void {
     this.#stopWaiting?.()
-    this.#finish()
+    this.#releaseFrame()
     this.#countUnread(-this.#unreadBytes)
     this.#unreadBytes = 0
   }
 
-  #lookAtUnread(): void {
+  #updateUnread(): void {
     const moreBytes = this.#stream.readableLength - this.#unreadBytes
     if (moreBytes === 0) return
     this.#unreadBytes += moreBytes
-    if (!this.#countUnread(moreBytes)) this.#end()
+    if (!this.#countUnread(moreBytes)) this.#reset()
   }
 
   /** The client sees RESOURCE_EXHAUSTED. */
-  #end(): void {
+  #reset(): void {
     this.#stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM)
   }
 
@@ -127,39 +128,39 @@ class FrameGuard {
     if (this.#prefixCount > 1) this.#length = this.#length * 256 + byte
     if (this.#prefixCount < prefixBytes) return
     // grpc-js rejects an oversized frame as soon as it reads this prefix.
-    this.#leftBytes = this.#length <= this.#frameBytesMax ? this.#length : 0
-    if (this.#leftBytes > this.#callerBytesMax) this.#end()
+    this.#remainingBytes = this.#length <= this.#frameBytesMax ? this.#length : 0
+    if (this.#remainingBytes > this.#callerBytesMax) this.#reset()
     this.#prefixCount = 0
     this.#length = 0
   }
 
-  #take(): boolean {
-    if (!this.#share.take(this.#leftBytes)) return false
-    this.#takenBytes = this.#leftBytes
-    this.#stopArriving = this.#share.arrive({
-      movedAtMs: () => (this.#isWanted ? this.#movedAtMs : Infinity),
+  #tryReserve(): boolean {
+    if (!this.#memory.tryReserve(this.#remainingBytes)) return false
+    this.#reservedBytes = this.#remainingBytes
+    this.#untrackFrame = this.#memory.trackFrame({
+      progressAtMs: () => (this.#isReadRequested ? this.#progressAtMs : Infinity),
       end: () => {
-        this.#end()
+        this.#reset()
       },
     })
     return true
   }
 
-  #hold(): void {
+  #waitForMemory(): void {
     this.#pause()
-    this.#stopWaiting = this.#share.wait(() => {
+    this.#stopWaiting = this.#memory.wait(() => {
       // A closed stream reserves nothing, but its buffered data must be read or it never emits `close`.
-      if (!this.#stream.closed && !this.#take()) return false
+      if (!this.#stream.closed && !this.#tryReserve()) return false
       this.#stopWaiting = undefined
-      this.#movedAtMs = this.#clock.nowMs() // Time spent waiting for memory does not count as a stall.
-      if (this.#isWanted) this.#resume()
+      this.#progressAtMs = this.#clock.nowMs() // Time spent waiting for memory does not count as a stall.
+      if (this.#isReadRequested) this.#resume()
       return true
     })
   }
 
-  #finish(): void {
-    this.#stopArriving?.()
-    if (this.#takenBytes > 0) this.#share.add(-this.#takenBytes)
-    this.#takenBytes = 0
+  #releaseFrame(): void {
+    this.#untrackFrame?.()
+    if (this.#reservedBytes > 0) this.#memory.add(-this.#reservedBytes)
+    this.#reservedBytes = 0
   }
 }

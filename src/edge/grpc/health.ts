@@ -17,7 +17,7 @@ export const healthService = 'grpc.health.v1.Health'
 const path = 'grpc/health/v1/health.proto'
 
 /** How often a Watch call polls the serving state. */
-const lookMs = 1000
+const pollIntervalMs = 1000
 
 type HealthRequest = wire.HealthCheckRequest
 type ServingState = NonNullable<Written<wire.HealthCheckResponse>['status']>
@@ -70,7 +70,7 @@ class Watch {
     call.on('cancelled', () => {
       this.#stop()
     })
-    this.#look()
+    this.#poll()
   }
 
   drain(): void {
@@ -79,10 +79,10 @@ class Watch {
     this.#call.end()
   }
 
-  #look(): void {
+  #poll(): void {
     this.#report(stateOf(this.#call.request.service, this.#options) ?? 'SERVICE_UNKNOWN')
-    this.#timer = this.#options.clock.after(lookMs, () => {
-      this.#look()
+    this.#timer = this.#options.clock.after(pollIntervalMs, () => {
+      this.#poll()
     })
   }
 

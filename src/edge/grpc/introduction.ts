@@ -13,23 +13,26 @@ export interface NodeIdentity {
 }
 
 /** Returns the response to a valid Hello, with the highest common protocol version, or a rejection. */
-export function greet(hello: Hello, { clusterId, nodeId }: NodeIdentity): Outcome<HelloAnswer> {
+export function acceptHello(
+  hello: Hello,
+  { clusterId, nodeId }: NodeIdentity,
+): Outcome<HelloAnswer> {
   if (hello.clusterId !== undefined && hello.clusterId !== clusterId) {
-    const sentence =
+    const message =
       `Node ${nodeId} belongs to cluster ${clusterId}, the caller to ${hello.clusterId}: ` +
       'check the address, or the directory that the caller was formatted with.'
-    return reject('INCONSISTENT_CLUSTER_ID', sentence)
+    return reject('INCONSISTENT_CLUSTER_ID', message)
   }
   if (!fitsKafkaString(hello.clientId)) {
-    const sentence = `The client ID is longer than ${stringBytesMax} bytes: use a shorter one.`
-    return reject('INVALID_REQUEST', sentence)
+    const message = `The client ID is longer than ${stringBytesMax} bytes: use a shorter one.`
+    return reject('INVALID_REQUEST', message)
   }
   const protocol = Math.min(hello.protocolMax, protocolVersions.max)
   if (protocol < Math.max(hello.protocolMin, protocolVersions.min)) {
-    const sentence =
+    const message =
       `Node ${nodeId} speaks protocol ${protocolVersions.min} to ${protocolVersions.max}, ` +
       `the caller ${hello.protocolMin} to ${hello.protocolMax}: upgrade the older of the two.`
-    return reject('UNSUPPORTED_VERSION', sentence)
+    return reject('UNSUPPORTED_VERSION', message)
   }
   return { ok: true, value: { clusterId, nodeId, protocol, features: [] } }
 }

@@ -59,10 +59,10 @@ export function responseBytesOf(request: object): number {
 }
 
 /** Request bytes per client stream that are not yet written to the socket. Further requests fail with `overloaded`. */
-export const callerUnsentBytesMax = 32 * mib
+export const clientUnsentBytesMax = 32 * mib
 
 /** In-flight requests per client stream. Further requests fail with `overloaded`. */
-export const callerRequestCountMax = 4096
+export const clientRequestCountMax = 4096
 
 /** HTTP/2 streams per connection. */
 export const connectionStreamCountMax = 128

@@ -21,7 +21,7 @@ const freeCountMax = 6
  * By default grpc-js reports a write of up to 1 MiB as complete once the message is in its retry buffer, sent or not. A
  * message above this limit completes only when the socket has taken it, and only such messages use slabs.
  */
-export const honestWrites: ChannelOptions = { 'grpc.per_rpc_retry_buffer_size': 32 * kib }
+export const unbufferedWriteOptions: ChannelOptions = { 'grpc.per_rpc_retry_buffer_size': 32 * kib }
 /** Length of the gRPC message prefix: a compression flag and the message length. */
 const prefixBytes = 5
 
@@ -35,14 +35,14 @@ interface FramingFilter {
   sendMessage: (sent: Promise<Sent<WireMessage>>) => Promise<Sent<Buffer | WireMessage>>
 }
 
-interface ClientInside {
+interface ClientInternals {
   readonly internalChannel?: {
     readonly filterStackFactory?: { readonly factories: { createFilter: () => FramingFilter }[] }
   }
 }
 
 /** The slabs of one transport. */
-export class OutgoingFrames {
+export class FramePool {
   readonly #free: Buffer[] = []
   /** Weak, so that the slab of a message that never reaches the socket is garbage collected with the message. */
   readonly #slabs = new WeakMap<WireMessage, Buffer>()
@@ -50,7 +50,7 @@ export class OutgoingFrames {
   /** Makes a client write its large messages into slabs. Call this before the client sends anything. */
   install(client: Client): void {
     if (!isTestedGrpc) return
-    const channel = client.getChannel() as unknown as ClientInside
+    const channel = client.getChannel() as unknown as ClientInternals
     const factories = channel.internalChannel?.filterStackFactory?.factories
     const factory = present(factories?.[0], 'grpc-js: the filter that frames messages')
     const createFilter = factory.createFilter.bind(factory)
@@ -66,17 +66,17 @@ export class OutgoingFrames {
   }
 
   #patchFilter(filter: FramingFilter): FramingFilter {
-    const sendOther = filter.sendMessage.bind(filter)
+    const sendUnpooled = filter.sendMessage.bind(filter)
     filter.sendMessage = async (sent) => {
       const { message, ...rest } = await sent
       const length = prefixBytes + message.length
-      if (length < frameBytesMin || length > slabBytes) return sendOther(sent)
-      return { ...rest, message: this.#framed(message) }
+      if (length < frameBytesMin || length > slabBytes) return sendUnpooled(sent)
+      return { ...rest, message: this.#writeToSlab(message) }
     }
     return filter
   }
 
-  #framed(message: WireMessage): Buffer {
+  #writeToSlab(message: WireMessage): Buffer {
     const slab = this.#free.pop() ?? Buffer.allocUnsafeSlow(slabBytes)
     this.#slabs.set(message, slab)
     slab[0] = 0

@@ -15,10 +15,10 @@ export function loadWith(paths: readonly string[], options: Options): PackageDef
 function findProtoDirectory(): string {
   let at = dirname(fileURLToPath(import.meta.url))
   while (!existsSync(join(at, 'proto', 'sluice', 'v1', 'log.proto'))) {
-    const above = dirname(at)
-    if (above === at)
+    const parent = dirname(at)
+    if (parent === at)
       throw new Error('The proto directory of the package is missing: reinstall the package.')
-    at = above
+    at = parent
   }
   return join(at, 'proto')
 }

@@ -9,7 +9,7 @@ import type { Drainable } from './health.ts'
 import type * as wire from './messages.ts'
 import type { Written } from './messages.ts'
 import { codecOf } from './proto.ts'
-import { boundReadAhead } from './window.ts'
+import { limitReadAhead } from './window.ts'
 
 export const reflectionServices = [
   'grpc.reflection.v1.ServerReflection',
@@ -46,7 +46,7 @@ export function registerReflection(
       if (!hasCapacity) call.pause()
     })
     call.on('drain', () => call.resume())
-    boundReadAhead(call)
+    limitReadAhead(call)
     call.on('end', stream.drain)
     call.on('cancelled', () => {
       options.streams.delete(stream)

@@ -15,21 +15,22 @@ const responseBytesMin = 64 * 1024
 export function writeResponse(
   call: ServerDuplexStream<unknown, WireMessage>,
   response: WireMessage,
-  taken: () => void,
+  onWritten: () => void,
 ): void {
   const { length } = response
   if (length < responseBytesMin || !isTestedGrpc) {
-    call.write(response, taken)
+    call.write(response, onWritten)
     return
   }
-  let own: ArrayBufferLike | undefined
+  let frameBuffer: ArrayBufferLike | undefined
   const copy = (out: Buffer, at: number): void => {
-    if (out.length === out.buffer.byteLength) own = out.buffer
+    if (out.length === out.buffer.byteLength) frameBuffer = out.buffer
     response.copy(out, at)
   }
   call.write({ length, byteLength: length, copy }, () => {
     // A destroyed stream reports its writes as complete while the socket may still reference part of them.
-    if (own instanceof ArrayBuffer && !http2StreamOf(call).destroyed) own.transfer(0)
-    taken()
+    if (frameBuffer instanceof ArrayBuffer && !http2StreamOf(call).destroyed)
+      frameBuffer.transfer(0)
+    onWritten()
   })
 }

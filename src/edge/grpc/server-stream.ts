@@ -18,9 +18,9 @@ import { responseFrame, type CallFrame, helloResponseFrame } from './codec/frame
 import { type WireMessage } from './codec/wire-bytes.ts'
 import { Deadlines } from './deadlines.ts'
 import { dispatch, notServed } from '../listener/dispatch.ts'
-import type { GrpcService } from './service.ts'
-import { ownWindowBytes } from './flow-control.ts'
-import { greet } from './introduction.ts'
+import type { GrpcListenerService } from './service.ts'
+import { defaultWindowBytes } from './flow-control.ts'
+import { acceptHello } from './introduction.ts'
 import {
   responseBytesOf,
   responseBytesPerMsMin,
@@ -30,13 +30,13 @@ import {
   streamRequestCountMax,
   streamUnsentBytesMax,
 } from './limits.ts'
-import type { ConnectionShare } from '../listener/holdings.ts'
+import type { ConnectionMemory } from '../listener/holdings.ts'
 import type { AuthenticationFailure } from './login/server-logins.ts'
 import type { Mapping } from './mapping/mapping.ts'
 import { ServerRequestContext } from '../listener/request-life.ts'
 import { writeResponse } from './sent-answers.ts'
-import { overStatus } from './status.ts'
-import { boundReadAhead, breakOff } from './window.ts'
+import { sessionExpiredStatus } from './status.ts'
+import { limitReadAhead, resetStream } from './window.ts'
 
 interface RunningRequest {
   readonly context: ServerRequestContext
@@ -50,27 +50,27 @@ export interface ServerStreamOptions<A extends ApiName> {
   readonly api: A
   readonly mapping: Mapping<A>
   readonly call: ServerDuplexStream<CallFrame, WireMessage>
-  readonly service: GrpcService
+  readonly service: GrpcListenerService
   /** Called once, when the stream has ended. */
-  readonly ended: () => void
+  readonly onEnded: () => void
 }
 
 export class ServerStream<A extends ApiName> {
   readonly #options: ServerStreamOptions<A>
   readonly #running: Deadlines<RunningRequest>
-  readonly #share: ConnectionShare
+  readonly #memory: ConnectionMemory
   readonly #unwatch: () => void
   /** Releases the stream's large flow control window. */
-  #narrow: (() => void) | undefined
+  #releaseWindow: (() => void) | undefined
   #hello: Hello | undefined
   #requestBytes = 0
   #unsentBytes = 0
   /** When the socket last took a response, or when a response was queued with none pending. */
-  #takenAtMs = 0
+  #writtenAtMs = 0
   #stallTimer: Timer | undefined
   #isPaused = false
   #isDraining = false
-  #isOver = false
+  #isFinished = false
 
   constructor(options: ServerStreamOptions<A>) {
     this.#options = options
@@ -78,11 +78,11 @@ export class ServerStream<A extends ApiName> {
       this.#expire(id, running)
     })
     const { call, service } = options
-    this.#share = service.shareOf(call.getPeer())
-    this.#unwatch = this.#share.watch(() => {
-      this.#holdOrRead()
+    this.#memory = service.memoryOf(call.getPeer())
+    this.#unwatch = this.#memory.watch(() => {
+      this.#updateBackpressure()
     })
-    boundReadAhead(call)
+    limitReadAhead(call)
     call.on('data', (frame: CallFrame) => {
       this.#receive(frame)
     })
@@ -107,15 +107,19 @@ export class ServerStream<A extends ApiName> {
   }
 
   #receive({ correlationId, timeoutMs, body, frameBytes }: CallFrame): void {
-    if (this.#isDraining || this.#isOver) return
+    if (this.#isDraining || this.#isFinished) return
     if (body.type === 'hello') {
-      this.#greet(body.hello)
+      this.#onHello(body.hello)
     } else if (body.type === 'cancel') {
       this.#cancel(correlationId)
     } else if (this.#hello === undefined) {
-      this.#close(reject('INVALID_REQUEST', 'The first frame of a stream must be a Hello.'))
+      this.#rejectAndDrain(
+        reject('INVALID_REQUEST', 'The first frame of a stream must be a Hello.'),
+      )
     } else if (correlationId === 0 || this.#running.has(correlationId)) {
-      this.#close(reject('INVALID_REQUEST', `Correlation ID ${correlationId} is already in use.`))
+      this.#rejectAndDrain(
+        reject('INVALID_REQUEST', `Correlation ID ${correlationId} is already in use.`),
+      )
     } else if (body.type === 'malformed') {
       this.#respond(correlationId, reject('INVALID_REQUEST', `Not a request: ${body.message}.`))
     } else {
@@ -124,18 +128,18 @@ export class ServerStream<A extends ApiName> {
     }
   }
 
-  #greet(hello: Hello): void {
+  #onHello(hello: Hello): void {
     const { service, mapping, api, call } = this.#options
     if (this.#hello !== undefined) {
-      this.#close(reject('INVALID_REQUEST', 'A stream accepts only one Hello.'))
+      this.#rejectAndDrain(reject('INVALID_REQUEST', 'A stream accepts only one Hello.'))
       return
     }
-    const response = greet(hello, service.listen)
-    const identity = service.callers.identify(call.getPeer(), call.metadata)
+    const response = acceptHello(hello, service.listen)
+    const identity = service.saslSessions.identify(call.getPeer(), call.metadata)
     const rejection = notServed(service, api)
-    if (!response.ok) this.#close(response)
-    else if (rejection !== undefined) this.#close(rejection)
-    else if (!identity.ok) this.#turnAway(identity)
+    if (!response.ok) this.#rejectAndDrain(response)
+    else if (rejection !== undefined) this.#rejectAndDrain(rejection)
+    else if (!identity.ok) this.#rejectUnauthenticated(identity)
     if (!response.ok || !identity.ok || rejection !== undefined) return
     this.#hello = hello
     this.#write(helloResponseFrame(mapping.file, response.value))
@@ -156,37 +160,37 @@ export class ServerStream<A extends ApiName> {
     const deadlineAtMs = service.clock.nowMs() + timeoutMs
     const peer = stream.getPeer()
     // Checked for every request, because the SASL session may have expired.
-    const identity = service.callers.identify(peer, stream.metadata)
+    const identity = service.saslSessions.identify(peer, stream.metadata)
     if (!identity.ok) {
-      this.#turnAway(identity)
+      this.#rejectUnauthenticated(identity)
       return
     }
-    const admitted = admitRequest(service.itemBudget, this.#share, mapping, bytes)
+    const admitted = admitRequest(service.itemBudget, this.#memory, mapping, bytes)
     if (!admitted.ok) {
       this.#respond(correlationId, admitted)
-      this.#holdOrRead()
+      this.#updateBackpressure()
       return
     }
     const { request, release } = admitted.value
     const { listener } = service.listen.endpoint
-    const facts = { listener, peer, principal: identity.principal, hello, share: this.#share }
-    const context = new ServerRequestContext(facts, deadlineAtMs)
+    const caller = { listener, peer, principal: identity.principal, hello, memory: this.#memory }
+    const context = new ServerRequestContext(caller, deadlineAtMs)
     const responseBytes = responseBytesOf(request)
     this.#running.add(correlationId, { context, deadlineAtMs, frameBytes, responseBytes })
     this.#requestBytes += frameBytes
-    if (api === 'produce' && this.#requestBytes > ownWindowBytes / 2)
-      this.#narrow ??= service.widen(stream.getPeer())
-    this.#share.expect(responseBytes)
-    const letGo = this.#share.hand(frameBytes)
+    if (api === 'produce' && this.#requestBytes > defaultWindowBytes / 2)
+      this.#releaseWindow ??= service.widen(stream.getPeer())
+    this.#memory.expect(responseBytes)
+    const releaseBytes = this.#memory.holdForHandler(frameBytes)
     dispatch(service, { api, request, context }, (outcome) => {
-      letGo()
+      releaseBytes()
       release()
       const running = this.#running.take(correlationId)
       if (running === undefined) return
       this.#respond(correlationId, outcome)
       this.#onSettled(running)
     })
-    this.#holdOrRead()
+    this.#updateBackpressure()
   }
 
   #cancel(correlationId: number): void {
@@ -198,20 +202,20 @@ export class ServerStream<A extends ApiName> {
 
   #expire(correlationId: number, running: RunningRequest): void {
     running.context.abort()
-    const sentence = `The request timed out on node ${this.#options.service.listen.nodeId}.`
-    this.#respond(correlationId, reject('REQUEST_TIMED_OUT', sentence))
+    const message = `The request timed out on node ${this.#options.service.listen.nodeId}.`
+    this.#respond(correlationId, reject('REQUEST_TIMED_OUT', message))
     this.#onSettled(running)
   }
 
   #onSettled(running: RunningRequest): void {
-    this.#letGo(running)
-    this.#holdOrRead()
+    this.#releaseRequest(running)
+    this.#updateBackpressure()
     this.#endWhenIdle()
   }
 
-  #letGo({ frameBytes, responseBytes }: RunningRequest): void {
+  #releaseRequest({ frameBytes, responseBytes }: RunningRequest): void {
     this.#requestBytes -= frameBytes
-    this.#share.expect(-responseBytes)
+    this.#memory.expect(-responseBytes)
   }
 
   #respond(correlationId: number, outcome: Outcome<Apis[A]['response']>): void {
@@ -219,76 +223,76 @@ export class ServerStream<A extends ApiName> {
   }
 
   #write(frame: WireMessage): void {
-    if (this.#isOver) return
+    if (this.#isFinished) return
     const { clock } = this.#options.service
-    if (this.#unsentBytes === 0) this.#takenAtMs = clock.nowMs()
+    if (this.#unsentBytes === 0) this.#writtenAtMs = clock.nowMs()
     this.#unsentBytes += frame.length
-    this.#share.add(frame.length)
-    this.#watchReader(responseStallMsMax)
+    this.#memory.add(frame.length)
+    this.#watchForStall(responseStallMsMax)
     writeResponse(this.#options.call, frame, () => {
-      if (this.#isOver) return
-      this.#takenAtMs = clock.nowMs()
+      if (this.#isFinished) return
+      this.#writtenAtMs = clock.nowMs()
       this.#unsentBytes -= frame.length
-      this.#share.add(-frame.length)
-      this.#holdOrRead()
+      this.#memory.add(-frame.length)
+      this.#updateBackpressure()
     })
   }
 
   /**
    * Resets the stream if the peer stops reading responses. There is one timer, which is re-armed only after it fires.
    */
-  #watchReader(delayMs: number): void {
+  #watchForStall(delayMs: number): void {
     const { call, service } = this.#options
     this.#stallTimer ??= service.clock.after(delayMs, () => {
       this.#stallTimer = undefined
       if (this.#unsentBytes === 0) return
       const timeoutMs = responseStallMsMax + this.#unsentBytes / responseBytesPerMsMin
-      const leftMs = this.#takenAtMs + timeoutMs - service.clock.nowMs()
-      if (leftMs > 0) this.#watchReader(leftMs)
-      else breakOff(call)
+      const leftMs = this.#writtenAtMs + timeoutMs - service.clock.nowMs()
+      if (leftMs > 0) this.#watchForStall(leftMs)
+      else resetStream(call)
     })
   }
 
-  #holdOrRead(): void {
+  #updateBackpressure(): void {
     const isFull =
       this.#running.size >= streamRequestCountMax ||
       this.#requestBytes >= streamRequestBytesMax ||
       this.#unsentBytes >= streamUnsentBytesMax ||
-      this.#share.isFull()
-    if (isFull === this.#isPaused || this.#isOver) return
+      this.#memory.isFull()
+    if (isFull === this.#isPaused || this.#isFinished) return
     this.#isPaused = isFull
     if (isFull) this.#options.call.pause()
     else this.#options.call.resume()
   }
 
   /** Reports a stream-level error under correlation ID 0, and ends the stream. */
-  #close(rejection: Outcome<never>): void {
+  #rejectAndDrain(rejection: Outcome<never>): void {
     this.#respond(0, rejection)
     this.drain()
   }
 
-  #turnAway(failure: AuthenticationFailure): void {
-    if (failure.isOver === true) this.#options.call.emit('error', overStatus(failure))
-    else this.#close(failure)
+  #rejectUnauthenticated(failure: AuthenticationFailure): void {
+    if (failure.isOver === true) this.#options.call.emit('error', sessionExpiredStatus(failure))
+    else this.#rejectAndDrain(failure)
   }
 
   #endWhenIdle(): void {
-    if (!this.#isDraining || this.#isOver || this.#running.size > 0) return
+    if (!this.#isDraining || this.#isFinished || this.#running.size > 0) return
     this.#options.call.end() // `finish` fires once the peer has read all responses.
   }
 
   #finish(): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isFinished) return
+    this.#isFinished = true
     this.#unwatch()
-    this.#narrow?.()
+    this.#releaseWindow?.()
     this.#stallTimer?.cancel()
     for (const running of this.#running.takeAll()) {
       running.context.abort()
-      this.#letGo(running)
+      this.#releaseRequest(running)
     }
-    this.#share.add(-this.#unsentBytes)
+    this.#memory.add(-this.#unsentBytes)
     this.#running.close()
-    this.#options.ended()
+    this.#options.onEnded()
   }
 }

@@ -10,57 +10,57 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2'
 import type { Clock } from '../../engine/ports/clock.ts'
-import { type FlowControl, type Inflow, newInflow } from './flow-control.ts'
+import { type FlowControl, type ConnectionFlow, newConnectionFlow } from './flow-control.ts'
 import { guardFrames } from './frame-guard.ts'
-import type { Holdings, ConnectionShare } from '../listener/holdings.ts'
+import type { MemoryPool, ConnectionMemory } from '../listener/holdings.ts'
 import { principalOf } from '../tls/entrance.ts'
 import { handshakeMsMax, unauthenticatedFrameBytesMax } from '../listener/limits.ts'
 import type { PendingConnections } from '../listener/strangers.ts'
 import { raiseWindow, windowAnnouncer } from './window.ts'
 
-export interface SessionsOptions {
+export interface Http2SessionsOptions {
   readonly clock: Clock
-  readonly holdings: Holdings
+  readonly memoryPool: MemoryPool
   readonly flowControl: FlowControl
   readonly frameBytesMax: number
   readonly pendingConnections: PendingConnections
 }
 
-interface Connected {
+interface SessionState {
   readonly session: ServerHttp2Session
-  readonly share: ConnectionShare
-  readonly inflow: Inflow
+  readonly memory: ConnectionMemory
+  readonly flowState: ConnectionFlow
   /** The principal of the peer's client certificate. */
   readonly principal: string | undefined
 }
 
 /** The open connections of one listener, by the peer's address and port. */
-export class Sessions {
-  readonly #options: SessionsOptions
-  readonly #byPeer = new Map<string, Connected>()
+export class Http2Sessions {
+  readonly #options: Http2SessionsOptions
+  readonly #byPeer = new Map<string, SessionState>()
 
-  constructor(options: SessionsOptions) {
+  constructor(options: Http2SessionsOptions) {
     this.#options = options
   }
 
   /** Starts tracking the sessions of a server. */
   watch(server: Http2Server): void {
     server.on('session', (session: ServerHttp2Session) => {
-      this.#begin(session)
+      this.#onSession(session)
     })
     // This must run before grpc-js, which starts reading a stream as soon as it is notified of it.
     server.prependListener('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       const peer = stream.session && peerOf(stream.session)
-      const connected = peer === undefined ? undefined : this.#byPeer.get(peer)
-      if (peer === undefined || connected === undefined) return
+      const state = peer === undefined ? undefined : this.#byPeer.get(peer)
+      if (peer === undefined || state === undefined) return
       const { clock, frameBytesMax, flowControl, pendingConnections } = this.#options
       pendingConnections.renew(peer) // Health checks do not require authentication.
-      const countUnread = (bytes: number): boolean => flowControl.add(connected.inflow, bytes)
+      const countUnread = (bytes: number): boolean => flowControl.add(state.flowState, bytes)
       // A call may carry its own credentials together with a large Publish message.
       const isUnauthenticated = pendingConnections.has(peer) && headers.authorization === undefined
       const callerBytesMax = isUnauthenticated ? unauthenticatedFrameBytesMax : frameBytesMax
-      const { share } = connected
-      guardFrames(stream, { share, countUnread, frameBytesMax, callerBytesMax, clock })
+      const { memory } = state
+      guardFrames(stream, { memory, countUnread, frameBytesMax, callerBytesMax, clock })
     })
   }
 
@@ -68,12 +68,12 @@ export class Sessions {
    * Returns the memory account of a peer's connection. If the connection has just closed, returns a closed account that
    * counts nothing.
    */
-  shareOf(peer: string): ConnectionShare {
-    const known = this.#byPeer.get(peer)?.share
+  memoryOf(peer: string): ConnectionMemory {
+    const known = this.#byPeer.get(peer)?.memory
     if (known !== undefined) return known
-    const ended = this.#options.holdings.open()
-    ended.close()
-    return ended
+    const closed = this.#options.memoryPool.open()
+    closed.close()
+    return closed
   }
 
   /** Returns the principal of the peer's client certificate, or undefined if it presented none. */
@@ -83,10 +83,8 @@ export class Sessions {
 
   /** Gives the peer's connection large flow control windows until the returned function is called. */
   widen(peer: string): () => void {
-    const connected = this.#byPeer.get(peer)
-    return connected === undefined
-      ? () => undefined
-      : this.#options.flowControl.widen(connected.inflow)
+    const state = this.#byPeer.get(peer)
+    return state === undefined ? () => undefined : this.#options.flowControl.widen(state.flowState)
   }
 
   /** Closes every connection immediately. Each peer is notified, so it stops waiting for responses. */
@@ -94,13 +92,13 @@ export class Sessions {
     for (const { session } of this.#byPeer.values()) session.destroy()
   }
 
-  #begin(session: ServerHttp2Session): void {
-    const { clock, holdings, pendingConnections } = this.#options
+  #onSession(session: ServerHttp2Session): void {
+    const { clock, memoryPool, pendingConnections } = this.#options
     const peer = peerOf(session)
-    const share = holdings.open({ requiresSasl: pendingConnections.has(peer) })
-    const inflow = newInflow(windowAnnouncer(session))
+    const memory = memoryPool.open({ requiresSasl: pendingConnections.has(peer) })
+    const flowState = newConnectionFlow(windowAnnouncer(session))
     const principal = principalOf(session.socket)
-    this.#byPeer.set(peer, { session, share, inflow, principal })
+    this.#byPeer.set(peer, { session, memory, flowState, principal })
     raiseWindow(session)
     const timer = clock.after(handshakeMsMax, () => {
       session.destroy()
@@ -110,7 +108,7 @@ export class Sessions {
     })
     session.once('close', () => {
       timer.cancel()
-      share.close()
+      memory.close()
       if (this.#byPeer.get(peer)?.session === session) this.#byPeer.delete(peer)
     })
   }

@@ -18,7 +18,7 @@ import type { Readable } from 'node:stream'
 import { isTestedGrpc } from './tested-grpc.ts'
 
 /** Length of an HTTP/2 frame header. */
-const frameHeadBytes = 9
+const frameHeaderBytes = 9
 /** Length of the gRPC message prefix: a compression flag and the message length. */
 const prefixBytes = 5
 /** Smaller reads are cheap to collect, and their messages should not be delayed. */
@@ -27,7 +27,7 @@ const readBytesMin = 16 * 1024
 let isWatching = false
 
 /** Applies to every client stream that grpc-js opens for this package from now on. Idempotent. */
-export function returnReadsOfCallers(): void {
+export function freeClientReadBuffers(): void {
   if (isWatching || !isTestedGrpc) return
   isWatching = true
   subscribe('http2.client.stream.created', (message) => {
@@ -35,23 +35,23 @@ export function returnReadsOfCallers(): void {
       readonly stream: Readable
       readonly headers: IncomingHttpHeaders
     }
-    if (headers['user-agent']?.startsWith('sluice grpc-node-js/') === true) returnReads(stream)
+    if (headers['user-agent']?.startsWith('sluice grpc-node-js/') === true) freeReadBuffers(stream)
   })
 }
 
 /** Tracks one stream. Call this before grpc-js sees the stream. */
-export function returnReads(stream: Readable): void {
-  const reads = new SpentReads()
-  stream.on('data', (piece: Buffer) => {
-    reads.receive(piece)
+export function freeReadBuffers(stream: Readable): void {
+  const reads = new ReadBufferTracker()
+  stream.on('data', (chunk: Buffer) => {
+    reads.receive(chunk)
   })
 }
 
-class SpentReads {
+class ReadBufferTracker {
   /** Fully received read buffers that contain bytes of the incomplete message. */
   readonly #held: ArrayBuffer[] = []
   /** Read buffers that are no longer needed. */
-  readonly #spent: ArrayBuffer[] = []
+  readonly #freeable: ArrayBuffer[] = []
   #read: ArrayBufferLike | undefined
   /**
    * Where the next chunk of this read must start if no other stream has data in between; -1 once another stream had.
@@ -59,54 +59,54 @@ class SpentReads {
   #nextAt = -1
   #prefixCount = 0
   #length = 0
-  #leftBytes = 0
+  #remainingBytes = 0
 
   /** Tracks a chunk that grpc-js receives in this event loop turn. */
-  receive(piece: Buffer): void {
-    if (this.#endsMessage(piece)) this.#letGo()
-    const read = piece.buffer
+  receive(chunk: Buffer): void {
+    if (this.#endsMessage(chunk)) this.#scheduleFree()
+    const read = chunk.buffer
     const isNext =
-      read === this.#read ? piece.byteOffset === this.#nextAt : piece.byteOffset <= frameHeadBytes
-    const end = piece.byteOffset + piece.length
+      read === this.#read ? chunk.byteOffset === this.#nextAt : chunk.byteOffset <= frameHeaderBytes
+    const end = chunk.byteOffset + chunk.length
     this.#read = read
-    this.#nextAt = isNext ? end + frameHeadBytes : -1
+    this.#nextAt = isNext ? end + frameHeaderBytes : -1
     if (!isNext || end < read.byteLength) return
     this.#read = undefined
     if (read.byteLength < readBytesMin || !(read instanceof ArrayBuffer)) return
     this.#held.push(read)
-    if (this.#leftBytes === 0 && this.#prefixCount === 0) this.#letGo()
+    if (this.#remainingBytes === 0 && this.#prefixCount === 0) this.#scheduleFree()
   }
 
   /** Tracks message boundaries. Returns true if a message ends in this chunk. */
-  #endsMessage(piece: Buffer): boolean {
+  #endsMessage(chunk: Buffer): boolean {
     let hasEnded = false
-    for (let at = 0; at < piece.length;) {
-      if (this.#leftBytes > 0) {
-        const count = Math.min(this.#leftBytes, piece.length - at)
-        this.#leftBytes -= count
+    for (let at = 0; at < chunk.length;) {
+      if (this.#remainingBytes > 0) {
+        const count = Math.min(this.#remainingBytes, chunk.length - at)
+        this.#remainingBytes -= count
         at += count
       } else {
         this.#prefixCount += 1
-        if (this.#prefixCount > 1) this.#length = this.#length * 256 + (piece[at] ?? 0)
+        if (this.#prefixCount > 1) this.#length = this.#length * 256 + (chunk[at] ?? 0)
         at += 1
         if (this.#prefixCount < prefixBytes) continue
-        this.#leftBytes = this.#length
+        this.#remainingBytes = this.#length
         this.#prefixCount = 0
         this.#length = 0
       }
-      if (this.#leftBytes === 0) hasEnded = true
+      if (this.#remainingBytes === 0) hasEnded = true
     }
     return hasEnded
   }
 
-  #letGo(): void {
+  #scheduleFree(): void {
     if (this.#held.length === 0) return
-    if (this.#spent.length === 0)
+    if (this.#freeable.length === 0)
       setImmediate(() => {
-        for (const read of this.#spent) if (!read.detached) read.transfer(0)
-        this.#spent.length = 0
+        for (const read of this.#freeable) if (!read.detached) read.transfer(0)
+        this.#freeable.length = 0
       })
-    this.#spent.push(...this.#held)
+    this.#freeable.push(...this.#held)
     this.#held.length = 0
   }
 }

@@ -15,7 +15,7 @@ export interface CallTarget {
   readonly host: string
   readonly port: number
   /** Returns the error message of a failed TLS handshake. Absent, or returns undefined, if TLS was not the cause. */
-  readonly distrust?: (fault: TransportFault) => string | undefined
+  readonly tlsFailure?: (fault: TransportFault) => string | undefined
 }
 
 export function faultOf(
@@ -23,43 +23,45 @@ export function faultOf(
   target: CallTarget,
 ): TransportFault {
   const fault = faultOfStatus(ended, target)
-  const distrust = target.distrust?.(fault)
-  if (distrust === undefined) return fault
-  return new TransportFault(fault.code === 'refused' ? 'untrusted' : fault.code, distrust)
+  const tlsFailure = target.tlsFailure?.(fault)
+  if (tlsFailure === undefined) return fault
+  return new TransportFault(fault.code === 'refused' ? 'untrusted' : fault.code, tlsFailure)
 }
 
 function faultOfStatus(
   ended: Pick<StatusObject, 'code' | 'details'>,
   target: CallTarget,
 ): TransportFault {
-  const at = `${target.host}:${target.port}`
+  const address = `${target.host}:${target.port}`
   const details = ended.details
   if (ended.code === status.DEADLINE_EXCEEDED) {
-    return new TransportFault('timeout', `${at} did not respond in time.`)
+    return new TransportFault('timeout', `${address} did not respond in time.`)
   }
   if (ended.code === status.OK) {
-    return new TransportFault('disconnected', `${at} ended the stream.`)
+    return new TransportFault('disconnected', `${address} ended the stream.`)
   }
   if (ended.code === status.FAILED_PRECONDITION) {
-    return new TransportFault('untrusted', `${at} rejected the connection: ${details}`)
+    return new TransportFault('untrusted', `${address} rejected the connection: ${details}`)
   }
   if (ended.code !== status.UNAVAILABLE) {
-    return new TransportFault('disconnected', `${at} ended the call: ${details}.`)
+    return new TransportFault('disconnected', `${address} ended the call: ${details}.`)
   }
   if (details.includes('Name resolution failed') || /ENOTFOUND|EAI_AGAIN/.test(details)) {
     return new TransportFault('unresolved', `Cannot resolve the host name ${target.host}.`)
   }
   if (details.includes('No connection established')) {
-    return new TransportFault('refused', `Cannot connect to ${at}: ${reason(details)}.`)
+    return new TransportFault('refused', `Cannot connect to ${address}: ${errorCodeIn(details)}.`)
   }
-  return new TransportFault('disconnected', `The connection to ${at} was lost: ${details}.`)
+  return new TransportFault('disconnected', `The connection to ${address} was lost: ${details}.`)
 }
 
 /**
  * The status for a client whose SASL session has expired. The client drops the connection and authenticates on a new
  * one.
  */
-export function overStatus({ message }: Rejection): Pick<StatusObject, 'code' | 'details'> {
+export function sessionExpiredStatus({
+  message,
+}: Rejection): Pick<StatusObject, 'code' | 'details'> {
   return { code: status.UNAVAILABLE, details: message }
 }
 
@@ -69,12 +71,14 @@ export function breaksConnection(code: status): boolean {
 }
 
 /** Returns the frame length if the status says that a frame exceeded the peer's size limit. */
-export function tooLongBytes(ended: Pick<StatusObject, 'code' | 'details'>): number | undefined {
+export function oversizedFrameBytes(
+  ended: Pick<StatusObject, 'code' | 'details'>,
+): number | undefined {
   if (ended.code !== status.RESOURCE_EXHAUSTED) return undefined
   const match = /larger than max \((\d+) vs\.? (\d+)\)/.exec(ended.details)
   return match === null ? undefined : Number(match[1])
 }
 
-function reason(details: string): string {
+function errorCodeIn(details: string): string {
   return /E[A-Z]{4,}/.exec(details)?.[0] ?? 'no connection'
 }

@@ -17,11 +17,11 @@ import type {
   RequestOptions,
   Transport,
 } from '../../engine/ports/transport.ts'
-import { type CallerTls } from '../tls/caller.ts'
+import { type ClientTls } from '../tls/caller.ts'
 import { Connection } from './connection.ts'
 import type { ClientAuthenticator } from './login/caller-login.ts'
-import { OutgoingFrames } from './outgoing-frames.ts'
-import { returnReadsOfCallers } from './spent-reads.ts'
+import { FramePool } from './outgoing-frames.ts'
+import { freeClientReadBuffers } from './spent-reads.ts'
 import { warnOfUntestedGrpc } from './tested-grpc.ts'
 
 export interface GrpcTransportOptions {
@@ -33,17 +33,17 @@ export interface GrpcTransportOptions {
    * Returns the TLS options for the named listener of another node. If absent or undefined, the connection is
    * plaintext.
    */
-  readonly callerTls?: (listener: string | undefined) => CallerTls | undefined
+  readonly tlsFor?: (listener: string | undefined) => ClientTls | undefined
   /** Called with the size of each response received on a stream. */
   readonly onResponse?: (bytes: number) => void
 }
 
-const distrustPauseMs = 600_000
+const tlsWarningIntervalMs = 600_000
 
 /** Opens channels over gRPC. */
 export class GrpcTransport implements Transport {
   readonly #options: GrpcTransportOptions
-  readonly #frames = new OutgoingFrames()
+  readonly #frames = new FramePool()
   /**
    * When each TLS error was last logged as a warning. An untrusted node is retried constantly, so warnings are rate
    * limited.
@@ -53,7 +53,7 @@ export class GrpcTransport implements Transport {
   constructor(options: GrpcTransportOptions) {
     this.#options = options
     warnOfUntestedGrpc(options.telemetry)
-    returnReadsOfCallers()
+    freeClientReadBuffers()
   }
 
   /** Creates a channel to one endpoint. It does not connect until its first request. */
@@ -68,7 +68,7 @@ export class GrpcTransport implements Transport {
   #levelOf({ code, message }: TransportFault): LogLevel {
     if (code !== 'untrusted') return 'debug'
     const nowMs = this.#options.clock.nowMs()
-    if (nowMs - (this.#warnedAtMs.get(message) ?? -Infinity) < distrustPauseMs) return 'debug'
+    if (nowMs - (this.#warnedAtMs.get(message) ?? -Infinity) < tlsWarningIntervalMs) return 'debug'
     this.#warnedAtMs.set(message, nowMs)
     return 'warn'
   }
@@ -95,22 +95,22 @@ export class GrpcTransport implements Transport {
   }
 }
 
-interface ChannelSurroundings extends GrpcTransportOptions {
-  readonly frames: OutgoingFrames
+interface ChannelDeps extends GrpcTransportOptions {
+  readonly frames: FramePool
   /** Returns the log level for a connection that ended with this fault. */
   readonly levelOf: (fault: TransportFault) => LogLevel
 }
 
 class GrpcChannel implements Channel {
   readonly #options: ConnectOptions
-  readonly #surroundings: ChannelSurroundings
+  readonly #deps: ChannelDeps
   #connection: Connection | undefined
   #peer: HelloAnswer | undefined
   #isClosed = false
 
-  constructor(options: ConnectOptions, surroundings: ChannelSurroundings) {
+  constructor(options: ConnectOptions, deps: ChannelDeps) {
     this.#options = options
-    this.#surroundings = surroundings
+    this.#deps = deps
   }
 
   async request<A extends ApiName>(
@@ -119,7 +119,7 @@ class GrpcChannel implements Channel {
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
     if (this.#isClosed) throw closedFault()
-    if (this.#connection?.isLeft === true)
+    if (this.#connection?.isClosedByServer === true)
       this.#connection.close(new TransportFault('disconnected', 'The connection was idle.'))
     this.#connection ??= this.#connect()
     return this.#connection.request(api, request, options)
@@ -136,16 +136,16 @@ class GrpcChannel implements Channel {
   }
 
   #connect(): Connection {
-    const { clock, telemetry, frames, callerTls, authenticatorFor, levelOf } = this.#surroundings
+    const { clock, telemetry, frames, tlsFor, authenticatorFor, levelOf } = this.#deps
     const { host, port } = this.#options
     const connection = new Connection({
       connect: this.#options,
       clock,
       frames,
-      onResponse: this.#surroundings.onResponse,
-      tls: callerTls?.(this.#options.listener),
+      onResponse: this.#deps.onResponse,
+      tls: tlsFor?.(this.#options.listener),
       authenticator: authenticatorFor?.(this.#options.listener),
-      broken: (fault) => {
+      onClosed: (fault) => {
         const { code, message } = fault
         telemetry.log(levelOf(fault), 'connection-ended', { host, port, code, message })
         this.#peer = connection.peer() ?? this.#peer

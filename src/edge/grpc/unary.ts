@@ -14,19 +14,19 @@ import { admitRequest } from './admission.ts'
 import { helloResponseBytes, malformedMessage, outcomeMessage, readHello } from './codec/frame.ts'
 import { type WireMessage } from './codec/wire-bytes.ts'
 import { dispatch, notServed } from '../listener/dispatch.ts'
-import type { GrpcService } from './service.ts'
-import { greet } from './introduction.ts'
+import type { GrpcListenerService } from './service.ts'
+import { acceptHello } from './introduction.ts'
 import { defaultTimeoutMs } from './limits.ts'
 import type { Mapping } from './mapping/mapping.ts'
 import { helloResponseKey, helloKey, helloRejectionKey } from './metadata-keys.ts'
 import { ServerRequestContext } from '../listener/request-life.ts'
-import { overStatus } from './status.ts'
+import { sessionExpiredStatus } from './status.ts'
 
 /** Creates the grpc-js handler for one API. */
 export function unaryHandler<A extends ApiName>(
   api: A,
   mapping: Mapping<A>,
-  service: GrpcService,
+  service: GrpcListenerService,
 ): UntypedHandleCall {
   return (
     call: ServerUnaryCall<Buffer, WireMessage>,
@@ -35,17 +35,17 @@ export function unaryHandler<A extends ApiName>(
     const respond = (outcome: Outcome<Apis[A]['response']>): void => {
       callback(null, outcomeMessage(mapping, outcome))
     }
-    const introduction = introduce(mapping, call.metadata, service)
-    if (introduction.metadata !== undefined) call.sendMetadata(introduction.metadata)
-    const rejection = introduction.rejection ?? notServed(service, api)
+    const helloResult = exchangeHello(mapping, call.metadata, service)
+    if (helloResult.metadata !== undefined) call.sendMetadata(helloResult.metadata)
+    const rejection = helloResult.rejection ?? notServed(service, api)
     if (rejection !== undefined) {
       respond(rejection)
       return
     }
     const frameBytes = call.request.length
     const peer = call.getPeer()
-    const share = service.shareOf(peer)
-    if (!share.hasCapacityFor(frameBytes)) {
+    const memory = service.memoryOf(peer)
+    if (!memory.hasCapacityFor(frameBytes)) {
       respond(
         reject(
           'THROTTLED',
@@ -54,49 +54,52 @@ export function unaryHandler<A extends ApiName>(
       )
       return
     }
-    const letGo = share.hand(frameBytes)
+    const releaseBytes = memory.holdForHandler(frameBytes)
     const { listen, clock } = service
-    service.callers.identifyOnce(peer, call.metadata, (identity) => {
+    service.saslSessions.identifyCall(peer, call.metadata, (identity) => {
       if (!identity.ok) {
-        letGo()
-        if (identity.isOver === true) callback(overStatus(identity))
+        releaseBytes()
+        if (identity.isOver === true) callback(sessionExpiredStatus(identity))
         else respond(identity)
         return
       }
-      const admitted = admitRequest(service.itemBudget, share, mapping, call.request)
+      const admitted = admitRequest(service.itemBudget, memory, mapping, call.request)
       if (!admitted.ok) {
-        letGo()
+        releaseBytes()
         respond(admitted)
         return
       }
       const { request, release } = admitted.value
       const { principal } = identity
       const { listener } = listen.endpoint
-      const facts = { listener, peer, principal, hello: introduction.hello, share }
-      const context = new ServerRequestContext(facts, clock.nowMs() + timeoutOf(call.getDeadline()))
+      const caller = { listener, peer, principal, hello: helloResult.hello, memory }
+      const context = new ServerRequestContext(
+        caller,
+        clock.nowMs() + timeoutOf(call.getDeadline()),
+      )
       call.on('cancelled', () => {
         context.abort()
       })
       dispatch(service, { api, request, context }, (done) => {
         release()
-        letGo()
+        releaseBytes()
         respond(done)
       })
     })
   }
 }
 
-interface Introduction {
+interface HelloResult {
   readonly hello?: Hello
   readonly metadata?: Metadata
   readonly rejection?: Rejection
 }
 
-function introduce(
+function exchangeHello(
   mapping: Pick<Mapping<ApiName>, 'file'>,
   metadata: Metadata,
-  service: GrpcService,
-): Introduction {
+  service: GrpcListenerService,
+): HelloResult {
   const bytes = metadata.get(helloKey)[0]
   if (!Buffer.isBuffer(bytes)) return {}
   let hello: Hello
@@ -105,14 +108,14 @@ function introduce(
   } catch (cause) {
     return rejectHello(reject('INVALID_REQUEST', `Not a Hello: ${malformedMessage(cause)}.`))
   }
-  const result = greet(hello, service.listen)
+  const result = acceptHello(hello, service.listen)
   if (!result.ok) return rejectHello(result)
   const reply = new Metadata()
   reply.set(helloResponseKey, helloResponseBytes(mapping.file, result.value))
   return { hello, metadata: reply }
 }
 
-function rejectHello(rejection: Rejection): Introduction {
+function rejectHello(rejection: Rejection): HelloResult {
   const metadata = new Metadata()
   metadata.set(helloRejectionKey, Buffer.from(rejection.message))
   return { metadata, rejection }

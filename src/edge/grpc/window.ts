@@ -24,10 +24,12 @@ import { connectionStreamCountMax } from './limits.ts'
 type StreamingCall = ServerDuplexStream<unknown, unknown> | ServerWritableStream<unknown, unknown>
 
 /** The client option that announces the stream window and raises the connection window. */
-export const callerWindow: ChannelOptions = { 'grpc-node.flow_control_window': windowBytesMax }
+export const clientWindowOptions: ChannelOptions = {
+  'grpc-node.flow_control_window': windowBytesMax,
+}
 
 /** The private fields of the grpc-js server that this file uses. */
-interface ServerInside {
+interface ServerInternals {
   readonly commonServerOptions: { settings?: Settings }
   readonly http2Servers: ReadonlyMap<Http2Server, unknown>
 }
@@ -36,8 +38,8 @@ interface ServerInside {
  * Makes the server's sessions announce their limits on concurrent streams and header size. Call this before the server
  * is bound.
  */
-export function announceBounds(server: Server): void {
-  const options = present(inside(server).commonServerOptions, 'grpc-js: commonServerOptions')
+export function setSessionLimits(server: Server): void {
+  const options = present(internalsOf(server).commonServerOptions, 'grpc-js: commonServerOptions')
   options.settings = {
     ...options.settings,
     maxConcurrentStreams: connectionStreamCountMax,
@@ -47,7 +49,7 @@ export function announceBounds(server: Server): void {
 
 /** The HTTP/2 servers of a bound server. */
 export function http2ServersOf(server: Server): readonly Http2Server[] {
-  return [...present(inside(server).http2Servers, 'grpc-js: http2Servers').keys()]
+  return [...present(internalsOf(server).http2Servers, 'grpc-js: http2Servers').keys()]
 }
 
 /**
@@ -64,22 +66,22 @@ export function raiseWindow(session: ServerHttp2Session): void {
  */
 export function windowAnnouncer(
   session: ServerHttp2Session,
-): (windowBytes: number, heard: () => void) => void {
-  let wanted: { readonly windowBytes: number; readonly heard: () => void } | undefined
-  let isUnderWay = false
+): (windowBytes: number, onAcknowledged: () => void) => void {
+  let pending: { readonly windowBytes: number; readonly onAcknowledged: () => void } | undefined
+  let isInFlight = false
   const send = (): void => {
-    if (isUnderWay || wanted === undefined || session.destroyed || session.closed) return
-    const { windowBytes, heard } = wanted
-    wanted = undefined
-    isUnderWay = true
+    if (isInFlight || pending === undefined || session.destroyed || session.closed) return
+    const { windowBytes, onAcknowledged } = pending
+    pending = undefined
+    isInFlight = true
     session.settings({ initialWindowSize: windowBytes }, () => {
-      isUnderWay = false
-      heard()
+      isInFlight = false
+      onAcknowledged()
       send()
     })
   }
-  return (windowBytes, heard) => {
-    wanted = { windowBytes, heard }
+  return (windowBytes, onAcknowledged) => {
+    pending = { windowBytes, onAcknowledged }
     send()
   }
 }
@@ -88,7 +90,7 @@ export function windowAnnouncer(
  * Makes a paused stream buffer at most one message. By default Node reads ahead 16 messages, which can be 1 MiB each.
  * There is no public setter for the high-water mark.
  */
-export function boundReadAhead(stream: Readable): void {
+export function limitReadAhead(stream: Readable): void {
   const { _readableState: state } = stream as unknown as {
     readonly _readableState: { highWaterMark: number } | undefined
   }
@@ -99,7 +101,7 @@ export function boundReadAhead(stream: Readable): void {
  * Resets a stream immediately, which the client sees as RESOURCE_EXHAUSTED. A gRPC status would be queued behind the
  * responses that the peer is not reading.
  */
-export function breakOff(call: StreamingCall): void {
+export function resetStream(call: StreamingCall): void {
   http2StreamOf(call).close(constants.NGHTTP2_ENHANCE_YOUR_CALM)
 }
 
@@ -111,7 +113,7 @@ export function http2StreamOf(call: StreamingCall): ServerHttp2Stream {
   return present(inner?.stream, 'grpc-js: the stream of a call')
 }
 
-function inside(server: Server): ServerInside {
+function internalsOf(server: Server): ServerInternals {
   // grpc-js declares these fields private. Each use checks that its field exists.
-  return server as unknown as ServerInside
+  return server as unknown as ServerInternals
 }

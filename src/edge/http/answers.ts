@@ -12,13 +12,13 @@ import { type WebResponse, type WebEvent } from './routes.ts'
 /** A client has this long to read the next part of a response. */
 const stallMsMax = 30_000
 /** Larger responses are compressed if the client accepts gzip. */
-const plainBytesMax = 16 * 1024
+const uncompressedBytesMax = 16 * 1024
 
 /**
  * These headers forbid framing, cross-origin embedding, MIME sniffing and caching, and let a page load only its own
  * files.
  */
-const guardHeaders = {
+const securityHeaders = {
   'content-security-policy':
     "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
   'x-frame-options': 'DENY',
@@ -29,21 +29,22 @@ const guardHeaders = {
 }
 
 /** Writes a response whose body is already in memory. */
-export async function writeWhole(
+export async function writeBuffered(
   response: ServerResponse,
   result: Exclude<WebResponse, { readonly events: unknown } | { readonly stream: unknown }>,
   contentType: string,
 ): Promise<void> {
-  const plain = 'json' in result ? `${JSON.stringify(result.json ?? null)}\n` : result.bytes
-  const isPacked =
-    plain.length > plainBytesMax && /\bgzip\b/.test(response.req.headers['accept-encoding'] ?? '')
-  const bytes = isPacked ? await promisify(gzip)(plain, { level: 4 }) : plain
+  const body = 'json' in result ? `${JSON.stringify(result.json ?? null)}\n` : result.bytes
+  const isCompressed =
+    body.length > uncompressedBytesMax &&
+    /\bgzip\b/.test(response.req.headers['accept-encoding'] ?? '')
+  const bytes = isCompressed ? await promisify(gzip)(body, { level: 4 }) : body
   response.writeHead(result.status ?? 200, {
-    ...guardHeaders,
+    ...securityHeaders,
     'content-type': ('type' in result ? result.type : undefined) ?? contentType,
     'content-length': Buffer.byteLength(bytes),
     vary: 'accept-encoding',
-    ...(isPacked && { 'content-encoding': 'gzip' }),
+    ...(isCompressed && { 'content-encoding': 'gzip' }),
     ...result.headers,
   })
   response.setTimeout(stallMsMax)
@@ -56,7 +57,7 @@ export async function writeStream(
   { stream, headers }: Extract<WebResponse, { readonly stream: unknown }>,
   contentType: string,
 ): Promise<void> {
-  response.writeHead(200, { ...guardHeaders, 'content-type': contentType, ...headers })
+  response.writeHead(200, { ...securityHeaders, 'content-type': contentType, ...headers })
   response.setTimeout(stallMsMax)
   await pipeline(stream, response).catch(() => response.destroy())
 }
@@ -71,12 +72,12 @@ export function beginEvents(
 ): (event: WebEvent) => Promise<void> {
   // Without `x-accel-buffering`, nginx buffers the response until it ends.
   const headers = { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' }
-  response.writeHead(200, { ...guardHeaders, ...headers }).flushHeaders()
+  response.writeHead(200, { ...securityHeaders, ...headers }).flushHeaders()
   return async ({ event, json, id }) => {
     const text = `event: ${event}\n${id === undefined ? '' : `id: ${id}\n`}data: ${JSON.stringify(json)}\n\n`
     if (signal.aborted || response.write(text)) return
-    const late = setTimeout(() => response.destroy(), stallMsMax)
+    const stallTimer = setTimeout(() => response.destroy(), stallMsMax)
     await once(response, 'drain', { signal }).catch(() => undefined)
-    clearTimeout(late)
+    clearTimeout(stallTimer)
   }
 }

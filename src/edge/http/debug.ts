@@ -8,7 +8,7 @@ import { getHeapSnapshot } from 'node:v8'
 import { HttpError, type RouteFamily, type WebResponse, type WebRequest } from './routes.ts'
 
 /** The node's dependencies of the debug routes. */
-export interface DebugReach {
+export interface DebugContext {
   /** Rejects unless the caller may alter the cluster. */
   readonly requireOperator: () => Promise<void>
   /** The kind of secret that the heap may contain; undefined when it has none. */
@@ -20,7 +20,7 @@ const secondsMax = 300
 /** Only one profile or snapshot runs at a time, because two in one process would distort each other. */
 let isBusy = false
 
-export const debugRoutes: RouteFamily<DebugReach> = {
+export const debugRoutes: RouteFamily<DebugContext> = {
   audience: 'local',
   contentType: 'application/json',
   errorBody: ({ status, code, message }) => ({
@@ -32,8 +32,11 @@ export const debugRoutes: RouteFamily<DebugReach> = {
   ],
 }
 
-async function cpuProfile({ query, signal }: WebRequest, reach: DebugReach): Promise<WebResponse> {
-  await reach.requireOperator()
+async function cpuProfile(
+  { query, signal }: WebRequest,
+  context: DebugContext,
+): Promise<WebResponse> {
+  await context.requireOperator()
   const seconds = query.get('seconds') ?? '10'
   if (!/^\d{1,3}$/.test(seconds) || Number(seconds) < 1 || Number(seconds) > secondsMax)
     throw new HttpError(
@@ -56,10 +59,10 @@ async function cpuProfile({ query, signal }: WebRequest, reach: DebugReach): Pro
 }
 
 /** Blocks the process while V8 walks its heap: a second or two for a few hundred MiB. */
-async function heapSnapshot({ signal }: WebRequest, reach: DebugReach): Promise<WebResponse> {
-  await reach.requireOperator()
+async function heapSnapshot({ signal }: WebRequest, context: DebugContext): Promise<WebResponse> {
+  await context.requireOperator()
   // No `await` between this check and the snapshot: a secret could arrive in between.
-  const secret = reach.secretInHeap()
+  const secret = context.secretInHeap()
   if (secret !== undefined) {
     const message = `The heap of this node may contain ${secret}, so it is not served over HTTP. Start the node with NODE_OPTIONS=--heapsnapshot-signal=SIGUSR2 and send it that signal.`
     throw HttpError.denial({ status: 403, code: 'HEAP_HAS_SECRETS', message })

@@ -6,9 +6,9 @@ import { type IncomingMessage, type Server, type ServerResponse } from 'node:htt
 import { createServer as createPort, type Socket } from 'node:net'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type Metric } from '../../engine/ports/telemetry.ts'
-import { lookAtHead } from '../listener/bind.ts'
+import { peekFirstBytes } from '../listener/bind.ts'
 import { type ServerTls, handshakeByte, peerOf, TlsAcceptor } from '../tls/entrance.ts'
-import { processMetrics, prometheusText, prometheusType } from './prometheus.ts'
+import { processMetrics, prometheusText, prometheusContentType } from './prometheus.ts'
 
 /**
  * Importing `node:http` would also load its `WebSocket` and that class's dependencies, which adds 13 MB and 70 ms to a
@@ -16,7 +16,7 @@ import { processMetrics, prometheusText, prometheusType } from './prometheus.ts'
  */
 const { createServer } = process.getBuiltinModule('node:http')
 
-export interface HealthServerOptions {
+export interface HttpListenerOptions {
   readonly host: string
   /** 0 selects a free port. */
   readonly port: number
@@ -30,7 +30,7 @@ export interface HealthServerOptions {
   readonly tls?: () => ServerTls | undefined
 }
 
-export interface HealthServer {
+export interface HttpListener {
   readonly port: number
   readonly close: () => Promise<void>
 }
@@ -44,7 +44,7 @@ const connectionCountMax = 512
 const idleMsMax = 10_000
 
 /** Opens the port. Rejects with `TransportFault('refused')` if it is in use. */
-export async function openHealthServer(options: HealthServerOptions): Promise<HealthServer> {
+export async function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
   const connections = new Connections()
   const server = createServer((request, response) => {
     const { socket } = request
@@ -52,10 +52,10 @@ export async function openHealthServer(options: HealthServerOptions): Promise<He
     // A connection counts as idle once its response is written, even if the client has not read it yet.
     handleRequest(request, response, options)
       .catch(() => response.destroy())
-      .finally(connections.busy(socket))
+      .finally(connections.beginRequest(socket))
       .catch(() => undefined)
   })
-  const accept = accepting(server, options)
+  const accept = createAcceptor(server, options)
   const port = createPort({ noDelay: true }, (socket) => {
     connections.add(socket)
     accept(socket)
@@ -75,7 +75,7 @@ export async function openHealthServer(options: HealthServerOptions): Promise<He
         port.close(() => {
           resolve()
         })
-        connections.endAll()
+        connections.closeAll()
       }),
   }
 }
@@ -89,7 +89,7 @@ class Connections {
 
   add(socket: Socket): void {
     const peer = peerOf(socket)
-    if (this.#open.size >= connectionCountMax) this.#endOne()
+    if (this.#open.size >= connectionCountMax) this.#evictOne()
     this.#open.set(peer, { socket, requestCount: 0 })
     socket.once('close', () => {
       if (this.#open.get(peer)?.socket === socket) this.#open.delete(peer)
@@ -97,7 +97,7 @@ class Connections {
   }
 
   /** Counts a request on the connection. Call the returned function when the response is written. */
-  busy(socket: Socket): () => void {
+  beginRequest(socket: Socket): () => void {
     const peer = peerOf(socket)
     const connection = this.#open.get(peer)
     if (connection === undefined) return () => undefined
@@ -110,7 +110,7 @@ class Connections {
     }
   }
 
-  endAll(): void {
+  closeAll(): void {
     for (const { socket } of this.#open.values()) socket.destroy()
   }
 
@@ -119,39 +119,39 @@ class Connections {
    * read yet. If failed authentication attempts keep that entire half busy, its newest connection is closed, because
    * the oldest ones are event streams.
    */
-  #endOne(): void {
+  #evictOne(): void {
     const older = [...this.#open].slice(0, connectionCountMax / 2)
-    const [peer = '', ended] =
+    const [peer = '', evicted] =
       older.find(([, each]) => each.requestCount === 0) ?? older.at(-1) ?? []
-    ended?.socket.destroy()
+    evicted?.socket.destroy()
     this.#open.delete(peer)
   }
 }
 
 /** Returns a function that passes a connection to the HTTP server, after a TLS handshake if the client starts one. */
-function accepting(server: Server, options: HealthServerOptions): (socket: Socket) => void {
+function createAcceptor(server: Server, options: HttpListenerOptions): (socket: Socket) => void {
   let acceptor: TlsAcceptor | undefined
-  const taken = (socket: Socket): void => {
+  const onAccepted = (socket: Socket): void => {
     server.emit('connection', socket)
     socket.setTimeout(idleMsMax)
   }
   return (socket) => {
     const tls = options.tls?.()
     if (tls === undefined) {
-      taken(socket)
+      onAccepted(socket)
       return
     }
-    lookAtHead(socket, (head) => {
+    peekFirstBytes(socket, (head) => {
       const onRejected = (): void => undefined // The client reports its own TLS errors.
       acceptor ??= new TlsAcceptor({
         ...tls,
         handshakeMsMax: idleMsMax,
         protocol: 'http/1.1',
-        taken,
+        onAccepted,
         onRejected,
       })
       if (head[0] === handshakeByte) acceptor.accept(socket, head)
-      else taken(socket)
+      else onAccepted(socket)
     })
   }
 }
@@ -159,27 +159,27 @@ function accepting(server: Server, options: HealthServerOptions): (socket: Socke
 async function handleRequest(
   request: IncomingMessage,
   response: ServerResponse,
-  options: HealthServerOptions,
+  options: HttpListenerOptions,
 ): Promise<void> {
   const [path = ''] = (request.url ?? '').split('?')
   if (path === '/livez') respond(response, 200, 'live')
   else if (path === '/metrics') respondWithMetrics(response, options.metrics)
   else if (path === '/readyz') {
-    const why = options.whyNotReady()
-    if (why === undefined) respond(response, 200, 'ready')
-    else respond(response, 503, `not ready: ${why}`)
+    const reason = options.whyNotReady()
+    if (reason === undefined) respond(response, 200, 'ready')
+    else respond(response, 503, `not ready: ${reason}`)
   } else if (options.handler === undefined) respond(response, 404, 'not found')
   else await options.handler(request, response)
 }
 
 function respondWithMetrics(
   response: ServerResponse,
-  metrics: HealthServerOptions['metrics'],
+  metrics: HttpListenerOptions['metrics'],
 ): void {
   metrics().then(
-    (found) => {
-      response.writeHead(200, { 'content-type': prometheusType })
-      response.end(prometheusText([...found, ...processMetrics()]))
+    (nodeMetrics) => {
+      response.writeHead(200, { 'content-type': prometheusContentType })
+      response.end(prometheusText([...nodeMetrics, ...processMetrics()]))
     },
     () => {
       respond(response, 503, 'not ready')

@@ -2,7 +2,7 @@
 import { metricCatalog } from '../../engine/ports/metric-catalog.ts'
 import { type Metric, metric, type Sample } from '../../engine/ports/telemetry.ts'
 
-export const prometheusType = 'text/plain; version=0.0.4; charset=utf-8'
+export const prometheusContentType = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** Formats all metrics that have samples. Metrics with the same name, which come from several processes, are merged. */
 export function prometheusText(metrics: readonly Metric[]): string {

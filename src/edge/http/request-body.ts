@@ -44,7 +44,7 @@ export async function withBody<T>(
 async function readBody(request: IncomingMessage, bytesMax: number): Promise<Uint8Array> {
   const chunks: Buffer[] = []
   let bytes = 0
-  const late = setTimeout(() => request.destroy(), bodyMsMax)
+  const timer = setTimeout(() => request.destroy(), bodyMsMax)
   try {
     for await (const chunk of request.iterator({ destroyOnReturn: false })) {
       chunks.push(chunk as Buffer)
@@ -52,7 +52,7 @@ async function readBody(request: IncomingMessage, bytesMax: number): Promise<Uin
       if (bytes > bytesMax) throw tooLarge(bytesMax)
     }
   } finally {
-    clearTimeout(late)
+    clearTimeout(timer)
   }
   return Buffer.concat(chunks)
 }

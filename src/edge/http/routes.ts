@@ -53,7 +53,7 @@ export type WebResponse = {
   | { readonly events: (send: (event: WebEvent) => Promise<void>) => Promise<void> }
 )
 
-export interface Route<Reach> {
+export interface Route<Context> {
   readonly method: Method
   /**
    * The full path, with parameters in braces: `/subjects/{subject}/versions`. The first matching route handles the
@@ -63,10 +63,10 @@ export interface Route<Reach> {
   /** Default: 1 MiB. A larger body is rejected with 413. */
   readonly bodyBytesMax?: number
   /** May throw `HttpRefusal`. */
-  readonly handle: (request: WebRequest, reach: Reach) => Promise<WebResponse>
+  readonly handle: (request: WebRequest, context: Context) => Promise<WebResponse>
 }
 
-export interface RouteFamily<Reach> {
+export interface RouteFamily<Context> {
   /**
    * The clients that may use these routes:
    * - `near`: clients on this host, and clients with the key that the node printed.
@@ -84,7 +84,7 @@ export interface RouteFamily<Reach> {
    * 413, 429, 500, 503.
    */
   readonly errorBody: (rejection: WebRejection) => unknown
-  readonly routes: readonly Route<Reach>[]
+  readonly routes: readonly Route<Context>[]
 }
 
 /** A route throws this to send an error response. */

@@ -21,7 +21,7 @@ import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { type ListenOptions } from '../../engine/ports/transport.ts'
 import { type ItemBudget } from '../listener/item-budget.ts'
 import { peerOf, principalOf } from '../tls/entrance.ts'
-import { beginEvents, writeStream, writeWhole } from './answers.ts'
+import { beginEvents, writeStream, writeBuffered } from './answers.ts'
 import { jsonOf, withBody } from './request-body.ts'
 import {
   HttpError,
@@ -33,16 +33,16 @@ import {
 } from './routes.ts'
 import { type WebAuthenticator } from './web-logins.ts'
 
-export interface WebServerOptions<Reach> {
+export interface WebServerOptions<Context> {
   readonly rules: AdmissionRules
   readonly logins: WebAuthenticator
   readonly telemetry: Telemetry
   /** Limits the large bodies that are in memory together. */
   readonly bodyBudget: ItemBudget
   /** Returns the route family that serves a path. */
-  readonly familyOf: (path: string) => Promise<RouteFamily<Reach>>
+  readonly familyOf: (path: string) => Promise<RouteFamily<Context>>
   /** Creates the context of a route. It is valid until the request's signal aborts. */
-  readonly reachOf: (request: WebRequest) => Reach
+  readonly contextOf: (request: WebRequest) => Context
   /** Maps an application error to an HTTP error. Returns undefined for a bug. */
   readonly rejectionOf: (cause: unknown) => WebRejection | undefined
   readonly onDenied?: ListenOptions['onHttpDenied']
@@ -53,7 +53,7 @@ const requestCountMax = 128
  * Authentication has its own limit and does not occupy a request slot, because the response to a wrong password is
  * delayed.
  */
-const checkCountMax = 768
+const authenticationCountMax = 768
 const streamCountMax = 64
 const bodyBytesMax = 1024 * 1024
 /**
@@ -63,20 +63,20 @@ const bodyBytesMax = 1024 * 1024
 const recheckMs = 10_000
 
 /** The state of one request while it is being handled. */
-interface Passage<Reach> {
+interface HttpExchange<Context> {
   readonly request: IncomingMessage
   readonly response: ServerResponse
-  readonly family: RouteFamily<Reach>
+  readonly family: RouteFamily<Context>
   readonly abort: AbortController
 }
 
-export class WebServer<Reach> {
-  readonly #options: WebServerOptions<Reach>
-  readonly #checks = new ConcurrencyLimit(checkCountMax, 'logins')
+export class WebServer<Context> {
+  readonly #options: WebServerOptions<Context>
+  readonly #authentications = new ConcurrencyLimit(authenticationCountMax, 'logins')
   readonly #requests = new ConcurrencyLimit(requestCountMax, 'requests')
   #streamCount = 0
 
-  constructor(options: WebServerOptions<Reach>) {
+  constructor(options: WebServerOptions<Context>) {
     this.#options = options
   }
 
@@ -87,25 +87,29 @@ export class WebServer<Reach> {
     })
     const [path = ''] = (request.url ?? '').split('?')
     const family = await this.#options.familyOf(path)
-    const passage = { request, response, family, abort }
+    const exchange = { request, response, family, abort }
     let principal = anonymous
     try {
-      principal = await this.#checks.run(async () => this.#admit(request, family))
-      const result = await this.#requests.run(async () => this.#call(passage, path, principal))
-      if ('events' in result) await this.#stream(passage, result.events)
+      principal = await this.#authentications.run(async () => this.#admit(request, family))
+      const result = await this.#requests.run(async () => this.#call(exchange, path, principal))
+      if ('events' in result) await this.#stream(exchange, result.events)
       else if ('stream' in result) await writeStream(response, result, family.contentType)
-      else await writeWhole(response, result, family.contentType)
+      else await writeBuffered(response, result, family.contentType)
     } catch (cause) {
       if (cause instanceof HttpError && cause.isDenial) {
         const route = `${request.method ?? ''} ${path.slice(0, 200)}`
         this.#options.onDenied?.(callerOf(request, principal), { route, reason: cause.message })
       }
-      if (!abort.signal.aborted) await this.#sendError(passage, this.#refusalOf(cause, path))
+      if (!abort.signal.aborted) await this.#sendError(exchange, this.#refusalOf(cause, path))
     }
   }
 
-  async #call(passage: Passage<Reach>, path: string, principal: string): Promise<WebResponse> {
-    const { request, response, family, abort } = passage
+  async #call(
+    exchange: HttpExchange<Context>,
+    path: string,
+    principal: string,
+  ): Promise<WebResponse> {
+    const { request, response, family, abort } = exchange
     const { route, params } = routeOf(family.routes, request.method ?? '', path, response)
     const call = async (body: Uint8Array): Promise<WebResponse> => {
       abort.signal.throwIfAborted()
@@ -118,7 +122,7 @@ export class WebServer<Reach> {
         caller: callerOf(request, principal),
         signal: abort.signal,
       }
-      return route.handle(webRequest, this.#options.reachOf(webRequest))
+      return route.handle(webRequest, this.#options.contextOf(webRequest))
     }
     // Pages need no authentication, so any client could hold request slots with a body that never comes.
     if (family.audience === 'page') return call(new Uint8Array(0))
@@ -131,23 +135,29 @@ export class WebServer<Reach> {
   }
 
   /** Runs the access checks and returns the client's principal. Throws `HttpRefusal`. */
-  async #admit(request: IncomingMessage, { audience }: RouteFamily<Reach>): Promise<string> {
+  async #admit(request: IncomingMessage, { audience }: RouteFamily<Context>): Promise<string> {
     const { logins: authenticator } = this.#options
-    const visit = visitOf(request)
+    const requestInfo = requestInfoOf(request)
     const authorization = headerOf(request, 'authorization')
     const rules = authenticator.hasCredentials(authorization)
       ? this.#options.rules
       : anonymousRules(this.#options.rules)
-    throwIf(checkOrigin(rules, visit, audience === 'page'))
+    throwIf(checkOrigin(rules, requestInfo, audience === 'page'))
     if (audience === 'page') return anonymous
-    if (audience === 'local') throwIf(checkLocalOnly(visit))
-    throwIf(checkCaller(rules, visit, audience === 'all' || authenticator.isInvited(authorization)))
+    if (audience === 'local') throwIf(checkLocalOnly(requestInfo))
+    throwIf(
+      checkCaller(
+        rules,
+        requestInfo,
+        audience === 'all' || authenticator.hasKeyAccess(authorization),
+      ),
+    )
     if (!rules.requiresCredentials) return principalOf(request.socket) ?? anonymous
     return authenticator.identify(authorization, peerOf(request.socket))
   }
 
   async #stream(
-    { request, response, family, abort }: Passage<Reach>,
+    { request, response, family, abort }: HttpExchange<Context>,
     events: Extract<WebResponse, { readonly events: unknown }>['events'],
   ): Promise<void> {
     if (this.#streamCount >= streamCountMax) throw busy(`${streamCountMax} streams`)
@@ -171,7 +181,7 @@ export class WebServer<Reach> {
   }
 
   async #sendError(
-    { request, response, family }: Passage<Reach>,
+    { request, response, family }: HttpExchange<Context>,
     rejection: WebRejection,
   ): Promise<void> {
     const { status } = rejection
@@ -185,7 +195,7 @@ export class WebServer<Reach> {
     // writing may never read the response.
     request.resume()
     const result = { status, headers, json: family.errorBody(rejection) }
-    await writeWhole(response, result, family.contentType)
+    await writeBuffered(response, result, family.contentType)
   }
 
   #refusalOf(cause: unknown, path: string): WebRejection {
@@ -220,12 +230,12 @@ class ConcurrencyLimit {
   }
 }
 
-function routeOf<Reach>(
-  routes: readonly Route<Reach>[],
+function routeOf<Context>(
+  routes: readonly Route<Context>[],
   method: string,
   path: string,
   response: ServerResponse,
-): { readonly route: Route<Reach>; readonly params: WebRequest['params'] } {
+): { readonly route: Route<Context>; readonly params: WebRequest['params'] } {
   const methods = new Set<string>()
   for (const route of routes) {
     const params = matchPath(route.path, path)
@@ -233,14 +243,14 @@ function routeOf<Reach>(
     if (route.method === method) return { route, params }
     methods.add(route.method)
   }
-  const shown = path.slice(0, 200)
-  if (methods.size === 0) throw new HttpError(404, 'NOT_FOUND', `There is nothing at ${shown}.`)
+  const shortPath = path.slice(0, 200)
+  if (methods.size === 0) throw new HttpError(404, 'NOT_FOUND', `There is nothing at ${shortPath}.`)
   const allowed = [...methods].join(', ')
   response.setHeader('allow', allowed)
-  throw new HttpError(405, 'METHOD_NOT_ALLOWED', `${shown} accepts ${allowed}, not ${method}.`)
+  throw new HttpError(405, 'METHOD_NOT_ALLOWED', `${shortPath} accepts ${allowed}, not ${method}.`)
 }
 
-function visitOf(request: IncomingMessage): Visit {
+function requestInfoOf(request: IncomingMessage): Visit {
   const { socket } = request
   const { remoteAddress = '', localAddress = '', localPort = 0 } = socket
   const host = headerOf(request, 'host')

@@ -19,7 +19,7 @@ export interface WebAuthenticatorOptions {
   /** Absent if the cluster does not use SASL. */
   readonly logins: Authenticator | undefined
   /** Returns true if `key` is the printed key. The key is valid only once. */
-  readonly takeKey: (key: string) => boolean
+  readonly consumeKey: (key: string) => boolean
 }
 
 interface Session {
@@ -47,15 +47,15 @@ export class WebAuthenticator {
    * Returns true if the header has the printed key, which this call consumes, or a valid session, such as one created
    * with that key.
    */
-  isInvited(authorization: string): boolean {
-    const { scheme, value } = partsOf(authorization)
-    if (scheme === 'key') return this.#options.takeKey(value)
+  hasKeyAccess(authorization: string): boolean {
+    const { scheme, value } = parseAuthorization(authorization)
+    if (scheme === 'key') return this.#options.consumeKey(value)
     return scheme === 'session' && this.#session(value) !== undefined
   }
 
   /** Whether a request claims an identity. An expired session does, so that it fails instead of continuing anonymously. */
   hasCredentials(authorization: string): boolean {
-    const { scheme, value } = partsOf(authorization)
+    const { scheme, value } = parseAuthorization(authorization)
     if (scheme !== 'session') return authorization !== '' && scheme !== 'key'
     const session = this.#session(value)
     return session === undefined || this.hasCredentials(session.authorization)
@@ -65,9 +65,11 @@ export class WebAuthenticator {
   async identify(authorization: string, peer: string): Promise<string> {
     const { logins } = this.#options
     if (logins === undefined) return anonymous
-    const given = partsOf(authorization)
+    const given = parseAuthorization(authorization)
     const { scheme, value } =
-      given.scheme === 'session' ? partsOf(this.#session(given.value)?.authorization ?? '') : given
+      given.scheme === 'session'
+        ? parseAuthorization(this.#session(given.value)?.authorization ?? '')
+        : given
     const exchange =
       scheme === 'basic'
         ? logins.beginByPassword?.(peer)
@@ -80,7 +82,7 @@ export class WebAuthenticator {
       throw HttpError.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
     }
     const outcome = await exchange.evaluate(
-      scheme === 'basic' ? plainOf(value) : bearerMessage(value),
+      scheme === 'basic' ? saslPlainMessage(value) : bearerMessage(value),
     )
     if (outcome.ok) return outcome.value.principal ?? anonymous
     const status = outcome.code === 'SASL_AUTHENTICATION_FAILED' ? 401 : 503
@@ -91,11 +93,11 @@ export class WebAuthenticator {
    * Creates a session for a client that was admitted with this header, and returns its token. An existing session is
    * replaced by the new one, so a link that contains a token works only once.
    */
-  begin(header: string): string {
-    const { scheme, value } = partsOf(header)
+  createSession(header: string): string {
+    const { scheme, value } = parseAuthorization(header)
     const authorization =
       scheme === 'session' ? (this.#session(value)?.authorization ?? '') : header
-    this.end(header)
+    this.endSession(header)
     const token = randomBytes(24).toString('base64url')
     this.#sessions.set(hashOf(token), { authorization, usedAtMs: this.#options.clock.nowMs() })
     const [oldest = ''] = this.#sessions.keys()
@@ -103,8 +105,8 @@ export class WebAuthenticator {
     return token
   }
 
-  end(authorization: string): void {
-    this.#sessions.delete(hashOf(partsOf(authorization).value))
+  endSession(authorization: string): void {
+    this.#sessions.delete(hashOf(parseAuthorization(authorization).value))
   }
 
   #session(token: string): Session | undefined {
@@ -119,13 +121,16 @@ export class WebAuthenticator {
   }
 }
 
-function partsOf(authorization: string): { readonly scheme: string; readonly value: string } {
+function parseAuthorization(authorization: string): {
+  readonly scheme: string
+  readonly value: string
+} {
   const [, scheme = '', value = ''] = /^(\w+) +(\S+)$/.exec(authorization) ?? []
   return { scheme: scheme.toLowerCase(), value }
 }
 
 /** Converts base64 `name:password` to a SASL/PLAIN message. */
-function plainOf(basic: string): Uint8Array {
+function saslPlainMessage(basic: string): Uint8Array {
   return Buffer.from(`\0${Buffer.from(basic, 'base64').toString().replace(':', '\0')}`)
 }
 

@@ -2,12 +2,12 @@
  * Queues the undecoded frames of one Kafka connection, in order, while the first of them waits for the node's item
  * budget. The connection is paused meanwhile, so the queue holds at most the frames of one socket read.
  */
-import type { ConnectionShare } from '../listener/holdings.ts'
+import type { ConnectionMemory } from '../listener/holdings.ts'
 import type { ItemBudget } from '../listener/item-budget.ts'
 
 export interface AdmissionQueueOptions {
   readonly budget: ItemBudget
-  readonly share: ConnectionShare
+  readonly memory: ConnectionMemory
   /** Starts the request in a frame, or returns false when it has to wait. */
   readonly admit: (frame: Uint8Array) => boolean
 }
@@ -26,9 +26,9 @@ export class AdmissionQueue {
   }
 
   push(frame: Uint8Array): void {
-    const { admit, share } = this.#options
+    const { admit, memory } = this.#options
     if (!this.isWaiting && admit(frame)) return
-    share.add(frame.length)
+    memory.add(frame.length)
     if (this.#frames.push(frame) === 1) this.#wait()
   }
 
@@ -37,7 +37,7 @@ export class AdmissionQueue {
   }
 
   #wait(): void {
-    const { budget, admit, share } = this.#options
+    const { budget, admit, memory } = this.#options
     this.#stopWaiting = budget.wait(() => {
       for (let frame = this.#frames[0]; frame !== undefined; frame = this.#frames[0]) {
         if (!admit(frame)) {
@@ -45,7 +45,7 @@ export class AdmissionQueue {
           return
         }
         this.#frames.shift()
-        share.add(-frame.length) // This also notifies the connection, which resumes reading after the last frame.
+        memory.add(-frame.length) // This also notifies the connection, which resumes reading after the last frame.
       }
     })
   }

@@ -25,7 +25,7 @@ export class ResponseQueue {
   }
 
   /** Reserves a slot for the next request. Call the returned function exactly once, with the response. */
-  expect(): (response: ResponseBytes) => void {
+  reserve(): (response: ResponseBytes) => void {
     const slot: ResponseSlot = { response: undefined }
     this.#slots.push(slot)
     return (response) => {

@@ -45,10 +45,10 @@ export class ResponseAssembler {
   }
 
   /** Like `fill`, but copies the bytes from a chunk first. */
-  push(piece: Uint8Array): void {
-    for (let at = 0; at < piece.length;) {
+  push(chunk: Uint8Array): void {
+    for (let at = 0; at < chunk.length;) {
       const space = this.freeSpace()
-      const part = piece.subarray(at, at + space.length)
+      const part = chunk.subarray(at, at + space.length)
       space.set(part)
       at += part.length
       this.fill(part.length)

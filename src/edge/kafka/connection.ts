@@ -16,20 +16,20 @@ import { type OperationSteps, type Step } from '../../core/wire/apis/step.ts'
 import { type RequestHeader, writeResponseHeader } from '../../core/wire/header.ts'
 import { WireWriter } from '../../core/wire/writer.ts'
 import { systemPasswords } from '../system/system-passwords.ts'
-import { dispatch, failureOf, type Service } from '../listener/dispatch.ts'
-import type { ConnectionShare } from '../listener/holdings.ts'
+import { dispatch, failureOf, type ListenerService } from '../listener/dispatch.ts'
+import type { ConnectionMemory } from '../listener/holdings.ts'
 import { unauthenticatedFrameBytesMax } from '../listener/limits.ts'
 import { ServerRequestContext } from '../listener/request-life.ts'
 import { AdmissionQueue } from './admission-queue.ts'
 import { ResponseQueue } from './answers.ts'
 import { type DecodedRequest, decodeRequest, type InvalidRequest } from './decode-request.ts'
-import { Frames } from './frames.ts'
+import { FrameDecoder } from './frames.ts'
 import {
   fetchResponseBytesMax,
   defaultTimeoutMs,
   idleMsMax,
   requestCountMax,
-  reservedFromBytes,
+  reservationThresholdBytes,
   stallMsMax,
   throttleMs,
   unsentBytesMax,
@@ -39,16 +39,16 @@ import type { RejectionLog } from '../listener/refusals.ts'
 import { type ServedApi, type ServedApis } from './served-apis.ts'
 
 export interface KafkaConnectionOptions {
-  readonly service: Service
+  readonly service: ListenerService
   readonly served: ServedApis
-  readonly share: ConnectionShare
+  readonly memory: ConnectionMemory
   readonly rejections: RejectionLog
   readonly frameBytesMax: number
   /** The principal of the client certificate, or undefined if the client presented none. */
   readonly principal: string | undefined
 }
 
-interface RequestInHand {
+interface InFlightRequest {
   readonly header: RequestHeader
   readonly api: ServedApi
   readonly context: ServerRequestContext
@@ -59,7 +59,7 @@ export class KafkaConnection {
   readonly peer: string
   readonly #socket: Socket
   readonly #options: KafkaConnectionOptions
-  readonly #frames: Frames
+  readonly #frames: FrameDecoder
   readonly #admission: AdmissionQueue
   readonly #responses: ResponseQueue
   readonly #sessions = new FetchSessions()
@@ -69,53 +69,59 @@ export class KafkaConnection {
   readonly #authenticator: KafkaAuthenticator | undefined
   readonly #stopWatching: () => void
   /** When bytes were last received or sent. */
-  #movedAtMs: number
+  #activeAtMs: number
   #mutedUntilMs = 0
   /** The throttle time to report in the next response. */
-  #pauseMs = 0
+  #throttleMs = 0
   /** Releases the memory reserved for the partially received frame, or cancels the wait for that memory. */
-  #letGoOfArriving: (() => void) | undefined
+  #releaseReservation: (() => void) | undefined
   #isOutOfMemory = false
   #isPaused = false
   #isEnding = false
 
   constructor(socket: Socket, options: KafkaConnectionOptions) {
-    const { service, share, frameBytesMax } = options
+    const { service, memory, frameBytesMax } = options
     this.peer = `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`
     this.#socket = socket
     this.#options = options
     const { authenticator: logins, sessionLifetimeMsMax = () => 0 } = service.listen
-    const loggedIn = (): void => {
+    const onAuthenticated = (): void => {
       service.pendingConnections.remove(this.peer)
-      share.admit()
+      memory.markAuthenticated()
     }
     const { clock } = service
     const authenticator =
       logins &&
-      new KafkaAuthenticator({ logins, sessionLifetimeMsMax, clock, peer: this.peer, loggedIn })
+      new KafkaAuthenticator({
+        logins,
+        sessionLifetimeMsMax,
+        clock,
+        peer: this.peer,
+        onAuthenticated,
+      })
     this.#authenticator = authenticator
-    this.#frames = new Frames(() =>
+    this.#frames = new FrameDecoder(() =>
       authenticator === undefined || authenticator.principal !== undefined
         ? frameBytesMax
         : unauthenticatedFrameBytesMax,
     )
     this.#admission = new AdmissionQueue({
       budget: service.itemBudget,
-      share,
+      memory,
       admit: (frame) => this.#admit(frame),
     })
     this.#responses = new ResponseQueue((parts) => {
       this.#send(parts)
     })
-    this.#movedAtMs = service.clock.nowMs()
-    this.#stopWatching = share.watch(() => {
-      this.#readOn()
+    this.#activeAtMs = service.clock.nowMs()
+    this.#stopWatching = memory.watch(() => {
+      this.#maybeResume()
     })
-    socket.on('data', (piece) => {
-      this.#receive(piece)
+    socket.on('data', (chunk) => {
+      this.#receive(chunk)
     })
     socket.on('drain', () => {
-      this.#readOn()
+      this.#maybeResume()
     })
     socket.once('close', () => {
       this.#close()
@@ -123,12 +129,12 @@ export class KafkaConnection {
   }
 
   /** Closes the connection if no bytes have been received or sent for too long. */
-  look(nowMs: number): void {
+  closeIfIdle(nowMs: number): void {
     const isSending = this.#socket.writableLength > 0
     // The client is not at fault while the node is handling a request or has paused the socket.
     if (!isSending && (this.#isPaused || this.#responses.count > 0)) return
-    const isHalfway = isSending || this.#frames.arrivingBytes > 0
-    if (nowMs - this.#movedAtMs > (isHalfway ? stallMsMax : idleMsMax)) this.#socket.destroy()
+    const isMidMessage = isSending || this.#frames.pendingBytes > 0
+    if (nowMs - this.#activeAtMs > (isMidMessage ? stallMsMax : idleMsMax)) this.#socket.destroy()
   }
 
   /** Stops reading requests, and closes the connection once the in-flight requests have completed. */
@@ -138,11 +144,11 @@ export class KafkaConnection {
     if (this.#responses.count === 0) this.#socket.end()
   }
 
-  #receive(piece: Uint8Array): void {
-    this.#movedAtMs = this.#options.service.clock.nowMs()
+  #receive(chunk: Uint8Array): void {
+    this.#activeAtMs = this.#options.service.clock.nowMs()
     try {
-      this.#frames.push(piece, (frame) => {
-        this.#letGoOfArriving?.()
+      this.#frames.push(chunk, (frame) => {
+        this.#releaseReservation?.()
         if (!this.#isEnding) this.#admission.push(frame)
       })
     } catch (cause) {
@@ -150,9 +156,9 @@ export class KafkaConnection {
       this.#disconnect(cause.message)
       return
     }
-    const { arrivingBytes } = this.#frames
-    if (arrivingBytes > reservedFromBytes && this.#letGoOfArriving === undefined)
-      this.#reserve(arrivingBytes)
+    const { pendingBytes } = this.#frames
+    if (pendingBytes > reservationThresholdBytes && this.#releaseReservation === undefined)
+      this.#reserve(pendingBytes)
     if (this.#mustWait()) this.#pause()
   }
 
@@ -160,49 +166,49 @@ export class KafkaConnection {
    * Reserves memory for the full length of a partially received frame. Reading pauses until the memory is available.
    */
   #reserve(bytes: number): void {
-    const { share } = this.#options
+    const { memory } = this.#options
     const take = (): boolean => {
-      if (!share.take(bytes)) return false
-      const stopArriving = share.arrive({
-        movedAtMs: () => this.#movedAtMs,
+      if (!memory.tryReserve(bytes)) return false
+      const untrackFrame = memory.trackFrame({
+        progressAtMs: () => this.#activeAtMs,
         end: () => {
           this.#socket.destroy()
         },
       })
-      this.#letGoOfArriving = () => {
-        this.#letGoOfArriving = undefined
-        stopArriving()
-        share.add(-bytes)
+      this.#releaseReservation = () => {
+        this.#releaseReservation = undefined
+        untrackFrame()
+        memory.add(-bytes)
       }
       return true
     }
     if (take()) return
     this.#isOutOfMemory = true
-    this.#letGoOfArriving = share.wait(() => {
+    this.#releaseReservation = memory.wait(() => {
       if (!take()) return false
       this.#isOutOfMemory = false
-      this.#readOn()
+      this.#maybeResume()
       return true
     })
   }
 
   /** Closes the connection of a client that violates the protocol, as Kafka does. */
-  #disconnect(why: string): void {
+  #disconnect(reason: string): void {
     this.#isEnding = true
-    this.#options.rejections.add(this.peer, why)
+    this.#options.rejections.add(this.peer, reason)
     this.#socket.destroy()
   }
 
   /** Starts the request in a frame. Returns false if it must wait for the node's item budget. */
   #admit(frame: Uint8Array): boolean {
-    const { served, share, service } = this.#options
+    const { served, memory, service } = this.#options
     if (this.#isEnding) return true
-    if (this.#authenticator?.isBare === true) {
+    if (this.#authenticator?.expectsRawToken === true) {
       this.#onRawToken(this.#authenticator, frame)
       return true
     }
     const budget = service.itemBudget
-    const decoded = decodeRequest(frame, served, budget.requestCountMax, budget.available(share))
+    const decoded = decodeRequest(frame, served, budget.requestCountMax, budget.available(memory))
     if (decoded.type === 'request') this.#begin(decoded, frame.length)
     else if (decoded.type === 'invalid') this.#reject(decoded)
     return decoded.type !== 'wait'
@@ -218,31 +224,31 @@ export class KafkaConnection {
       return
     }
     this.#options.rejections.add(this.peer, reason)
-    this.#respond({ ...error, send: this.#responses.expect() }, error.response)
+    this.#respond({ ...error, send: this.#responses.reserve() }, error.response)
   }
 
   #begin({ header, api, request, itemCount }: DecodedRequest, frameBytes: number): void {
-    const { served, share, service } = this.#options
+    const { served, memory, service } = this.#options
     const authenticator = this.#authenticator
     const { nodeId, endpoint } = service.listen
     const hello = { clientId: header.clientId ?? '' }
-    const facts = {
+    const caller = {
       listener: endpoint.listener,
       peer: this.peer,
       principal: this.#principal(),
       hello,
-      share,
+      memory,
       pause: this.#throttle,
     }
-    const context = new ServerRequestContext(facts, service.clock.nowMs() + defaultTimeoutMs)
-    const letGo = share.hand(frameBytes)
-    const releaseItems = service.itemBudget.take(share, itemCount)
-    const expect = this.#responses.expect()
+    const context = new ServerRequestContext(caller, service.clock.nowMs() + defaultTimeoutMs)
+    const releaseBytes = memory.holdForHandler(frameBytes)
+    const releaseItems = service.itemBudget.take(memory, itemCount)
+    const enqueue = this.#responses.reserve()
     this.#contexts.add(context)
     const send = (parts: readonly Uint8Array[]): void => {
       this.#contexts.delete(context)
-      letGo()
-      expect(parts)
+      releaseBytes()
+      enqueue(parts)
       releaseItems()
     }
     const exchange = { header, api, context, send }
@@ -252,12 +258,12 @@ export class KafkaConnection {
         this.#respondToSasl(exchange, saslResult)
         return
       }
-      if (!authenticator.isOpen(api.schema.key)) {
+      if (!authenticator.allows(api.schema.key)) {
         this.#disconnect(`it sent ${api.schema.name} before authenticating`)
         send([])
         return
       }
-      if (authenticator.isOver) {
+      if (authenticator.isExpired) {
         send([])
         this.drain()
         return
@@ -287,7 +293,7 @@ export class KafkaConnection {
   }
 
   /** Responds to a SASL request. The connection is closed after a failed authentication, as in Kafka. */
-  #respondToSasl(exchange: RequestInHand, saslResult: Promise<SaslReply>): void {
+  #respondToSasl(exchange: InFlightRequest, saslResult: Promise<SaslReply>): void {
     const { service } = this.#options
     saslResult.then(
       (reply) => {
@@ -308,7 +314,7 @@ export class KafkaConnection {
 
   #onRawToken(authenticator: KafkaAuthenticator, message: Uint8Array): void {
     const { service } = this.#options
-    const send = this.#responses.expect()
+    const send = this.#responses.reserve()
     authenticator.handleRawToken(message).then(
       (bytes) => {
         if (bytes === undefined) this.#isEnding = true
@@ -325,10 +331,10 @@ export class KafkaConnection {
 
   #fetchBytesMax(): number {
     const { alone, amongMany } = fetchResponseBytesMax
-    return Math.max(amongMany, Math.min(alone, this.#options.share.fairBytes()))
+    return Math.max(amongMany, Math.min(alone, this.#options.memory.fairBytes()))
   }
 
-  #perform(exchange: RequestInHand, step: Step<unknown>): void {
+  #perform(exchange: InFlightRequest, step: Step<unknown>): void {
     if ('operation' in step) this.#dispatch(exchange, step)
     else if ('response' in step) this.#respond(exchange, step.response as object)
     else {
@@ -339,105 +345,105 @@ export class KafkaConnection {
   }
 
   // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
-  #dispatch<A extends ApiName>(exchange: RequestInHand, step: OperationSteps<unknown>[A]): void {
-    const { service, share } = this.#options
+  #dispatch<A extends ApiName>(exchange: InFlightRequest, step: OperationSteps<unknown>[A]): void {
+    const { service, memory } = this.#options
     const { context } = exchange
     context.deadlineAtMs = service.clock.nowMs() + (step.timeoutMs ?? defaultTimeoutMs)
     const expectedBytes = 'bytesMax' in step.request ? step.request.bytesMax : 0
-    share.expect(expectedBytes)
+    memory.expect(expectedBytes)
     const call = { api: step.operation, request: step.request, context }
     dispatch<A>(service, call, (outcome: Outcome<Apis[A]['response']>) => {
-      share.expect(-expectedBytes)
+      memory.expect(-expectedBytes)
       if (!outcome.ok && outcome.code === 'THROTTLED') this.#throttle(throttleMs)
       this.#perform(exchange, step.next(outcome))
     })
   }
 
   readonly #throttle = (ms: number): void => {
-    this.#pauseMs = Math.max(this.#pauseMs, ms)
+    this.#throttleMs = Math.max(this.#throttleMs, ms)
   }
 
   /** Mutes the connection for the pending throttle time, and returns that time for the response (KIP-219). */
   #mute(): number {
-    const pauseMs = this.#pauseMs
+    const pauseMs = this.#throttleMs
     if (pauseMs === 0) return 0
-    this.#pauseMs = 0
+    this.#throttleMs = 0
     this.#mutedUntilMs = this.#options.service.clock.nowMs() + pauseMs
     this.#pause()
     return pauseMs
   }
 
-  #respond({ header, api, send }: Omit<RequestInHand, 'context'>, response: object): void {
-    const to = new WireWriter()
-    to.int32(0) // Placeholder for the length, which is set below.
-    writeResponseHeader(to, header.correlationId, api.hasTagsInHeader)
+  #respond({ header, api, send }: Omit<InFlightRequest, 'context'>, response: object): void {
+    const writer = new WireWriter()
+    writer.int32(0) // Placeholder for the length, which is set below.
+    writeResponseHeader(writer, header.correlationId, api.hasTagsInHeader)
     const throttleTimeMs = this.#mute()
     const body = throttleTimeMs === 0 ? response : { ...response, throttleTimeMs }
-    codecOf(api.schema, api.schema.response, api.version).write(to, body)
-    const parts = to.finish()
+    codecOf(api.schema, api.schema.response, api.version).write(writer, body)
+    const parts = writer.finish()
     const [first] = parts
-    if (first !== undefined) setInt32(first, 0, to.length - 4)
+    if (first !== undefined) setInt32(first, 0, writer.length - 4)
     send(parts)
   }
 
   #send(parts: readonly Uint8Array[]): void {
-    const { share, service } = this.#options
+    const { memory, service } = this.#options
     if (parts.length > 0 && this.#socket.writable) {
       let bytes = 0
       for (const part of parts) bytes += part.length
-      share.add(bytes)
-      const moved = (): void => {
-        this.#movedAtMs = service.clock.nowMs()
+      memory.add(bytes)
+      const markActive = (): void => {
+        this.#activeAtMs = service.clock.nowMs()
       }
       const sent = (): void => {
-        share.add(-bytes)
-        moved()
+        memory.add(-bytes)
+        markActive()
         for (const part of parts) letGo(part)
       }
       this.#socket.cork()
       for (const [index, part] of parts.entries()) {
-        this.#socket.write(part, index === parts.length - 1 ? sent : moved)
+        this.#socket.write(part, index === parts.length - 1 ? sent : markActive)
       }
       this.#socket.uncork()
     }
     if (this.#isEnding && this.#responses.count === 0) this.#socket.end()
-    else this.#readOn()
+    else this.#maybeResume()
   }
 
   #mustWait(): boolean {
     // A frame with reserved memory is read to its end, because it may be larger than the connection's limit.
-    const hasReserved = this.#letGoOfArriving !== undefined && !this.#isOutOfMemory
+    const hasReserved = this.#releaseReservation !== undefined && !this.#isOutOfMemory
     return (
       this.#isOutOfMemory ||
       this.#admission.isWaiting ||
       this.#responses.count >= requestCountMax ||
       this.#socket.writableLength >= unsentBytesMax ||
       this.#mutedUntilMs > this.#options.service.clock.nowMs() ||
-      (!hasReserved && this.#options.share.isFull())
+      (!hasReserved && this.#options.memory.isFull())
     )
   }
 
   #pause(): void {
     this.#isPaused = true
     this.#socket.pause()
-    this.#readOnAfterPause()
+    this.#resumeAfterMute()
   }
 
   /** Resumes reading when the throttle time is over. A timer may fire slightly early, in which case it is set again. */
-  #readOnAfterPause(): void {
+  #resumeAfterMute(): void {
     const { clock } = this.#options.service
     const leftMs = this.#mutedUntilMs - clock.nowMs()
-    if (leftMs <= 0) this.#readOn()
+    if (leftMs <= 0) this.#maybeResume()
     else
       clock.after(leftMs, () => {
-        this.#readOnAfterPause()
+        this.#resumeAfterMute()
       })
   }
 
-  #readOn(): void {
+  #maybeResume(): void {
     if (this.#isEnding || !this.#isPaused || this.#mustWait()) return
     this.#isPaused = false
-    this.#movedAtMs = this.#options.service.clock.nowMs()
+    this.#activeAtMs = this.#options.service.clock.nowMs()
     this.#socket.resume()
   }
 
@@ -445,8 +451,8 @@ export class KafkaConnection {
     this.#isEnding = true
     this.#stopWatching()
     this.#admission.close()
-    this.#letGoOfArriving?.()
+    this.#releaseReservation?.()
     for (const context of this.#contexts) context.abort()
-    this.#options.share.close()
+    this.#options.memory.close()
   }
 }

@@ -5,18 +5,18 @@
 import type { Socket } from 'node:net'
 import { type TopicNames } from '../../core/api/topic-names.ts'
 import type { Timer } from '../../engine/ports/clock.ts'
-import { type Service } from '../listener/dispatch.ts'
+import { type ListenerService } from '../listener/dispatch.ts'
 import { principalOf } from '../tls/entrance.ts'
-import type { Holdings } from '../listener/holdings.ts'
+import type { MemoryPool } from '../listener/holdings.ts'
 import { KafkaConnection } from './connection.ts'
-import { lookMs, requestBytesMax } from './limits.ts'
+import { idleCheckIntervalMs, requestBytesMax } from './limits.ts'
 import { RejectionLog } from '../listener/refusals.ts'
 import { ServedApis } from './served-apis.ts'
 
 export interface KafkaServerOptions {
-  readonly service: Service
+  readonly service: ListenerService
   readonly topics: TopicNames
-  readonly holdings: Holdings
+  readonly memoryPool: MemoryPool
 }
 
 export class KafkaServer {
@@ -34,22 +34,22 @@ export class KafkaServer {
 
   /** Serves a connection whose first bytes are still unread. */
   accept(socket: Socket): void {
-    const { service, holdings } = this.#options
+    const { service, memoryPool } = this.#options
     const { withRecords, without } = requestBytesMax
-    const takesRecords = service.listen.apis.includes('produce')
-    const frameBytesMax = takesRecords ? Math.min(withRecords, holdings.bytesMax) : without
+    const acceptsRecords = service.listen.apis.includes('produce')
+    const frameBytesMax = acceptsRecords ? Math.min(withRecords, memoryPool.bytesMax) : without
     socket.setNoDelay(true)
     const connection = new KafkaConnection(socket, {
       service,
       frameBytesMax,
-      share: holdings.open({ requiresSasl: service.listen.authenticator !== undefined }),
+      memory: memoryPool.open({ requiresSasl: service.listen.authenticator !== undefined }),
       served: this.#served,
       rejections: this.#rejections,
       principal: principalOf(socket),
     })
     this.#connections.set(socket, connection)
     socket.once('close', () => this.#connections.delete(socket))
-    this.#look()
+    this.#scheduleIdleCheck()
   }
 
   /** Closes each connection once its in-flight requests have completed. */
@@ -62,13 +62,13 @@ export class KafkaServer {
     this.#timer?.cancel()
   }
 
-  #look(): void {
+  #scheduleIdleCheck(): void {
     const { clock } = this.#options.service
-    this.#timer ??= clock.after(lookMs, () => {
+    this.#timer ??= clock.after(idleCheckIntervalMs, () => {
       this.#timer = undefined
       const nowMs = clock.nowMs()
-      for (const connection of this.#connections.values()) connection.look(nowMs)
-      if (this.#connections.size > 0) this.#look()
+      for (const connection of this.#connections.values()) connection.closeIfIdle(nowMs)
+      if (this.#connections.size > 0) this.#scheduleIdleCheck()
     })
   }
 }

@@ -9,7 +9,7 @@ const lengthBytes = 4
 /** A raw SASL token can be this short. */
 const frameBytesMin = 1
 
-export class Frames {
+export class FrameDecoder {
   readonly #bytesMax: () => number
   #parts: Uint8Array[] = []
   #partsBytes = 0
@@ -22,7 +22,7 @@ export class Frames {
   }
 
   /** The declared length of the partially received frame, or 0 between frames. */
-  get arrivingBytes(): number {
+  get pendingBytes(): number {
     return this.#length ?? this.#partsBytes
   }
 
@@ -30,20 +30,20 @@ export class Frames {
    * Consumes a chunk and calls `receive` for each frame that it completes. Throws `MalformedBytesError` for an invalid
    * length.
    */
-  push(piece: Uint8Array, receive: (frame: Uint8Array) => void): void {
-    let rest = piece
+  push(chunk: Uint8Array, receive: (frame: Uint8Array) => void): void {
+    let rest = chunk
     while (rest.length > 0) {
-      const wanted = (this.#length ?? lengthBytes) - this.#partsBytes
-      const taken = part(rest, 0, Math.min(wanted, rest.length))
-      rest = part(rest, taken.length, rest.length)
+      const neededBytes = (this.#length ?? lengthBytes) - this.#partsBytes
+      const taken = viewOf(rest, 0, Math.min(neededBytes, rest.length))
+      rest = viewOf(rest, taken.length, rest.length)
       this.#parts.push(taken)
       this.#partsBytes += taken.length
-      if (taken.length < wanted) return
-      const whole = this.#takeParts()
-      if (this.#length === undefined) this.#length = this.#checked(whole)
+      if (taken.length < neededBytes) return
+      const joined = this.#takeParts()
+      if (this.#length === undefined) this.#length = this.#checkLength(joined)
       else {
         this.#length = undefined
-        receive(whole)
+        receive(joined)
       }
     }
   }
@@ -54,12 +54,12 @@ export class Frames {
     this.#parts = []
     this.#partsBytes = 0
     if (parts.length === 1 && only !== undefined) return only
-    const whole = Buffer.concat(parts)
-    parts.slice(0, -1).forEach(giveBack) // Node is still using the last chunk.
-    return whole
+    const joined = Buffer.concat(parts)
+    parts.slice(0, -1).forEach(freeChunk) // Node is still using the last chunk.
+    return joined
   }
 
-  #checked(prefix: Uint8Array): number {
+  #checkLength(prefix: Uint8Array): number {
     const length = new DataView(prefix.buffer, prefix.byteOffset).getInt32(0)
     const bytesMax = this.#bytesMax()
     if (length < frameBytesMin)
@@ -73,11 +73,11 @@ export class Frames {
  * Frees a copied chunk immediately instead of leaving it to V8, which counts these bytes and would run a full
  * collection every 25 MB.
  */
-function giveBack({ buffer, byteLength }: Uint8Array): void {
+function freeChunk({ buffer, byteLength }: Uint8Array): void {
   if (buffer instanceof ArrayBuffer && buffer.byteLength === byteLength) buffer.transfer(0)
 }
 
 /** Returns a view as a plain `Uint8Array`, which costs half as much as a Buffer view. */
-function part(bytes: Uint8Array, from: number, to: number): Uint8Array {
+function viewOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from)
 }

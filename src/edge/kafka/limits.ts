@@ -27,7 +27,7 @@ export const stallMsMax = 60_000
 export const idleMsMax = 600_000
 
 /** How often a listener checks for idle and stalled connections. */
-export const lookMs = 5000
+export const idleCheckIntervalMs = 5000
 
 /** Timeout of a request that does not specify one. */
 export const defaultTimeoutMs = 30_000
@@ -42,4 +42,4 @@ export const throttleMs = 100
  * Memory is reserved for larger requests while they arrive. A connection has at most one smaller request partially
  * received.
  */
-export const reservedFromBytes = 16 * 1024
+export const reservationThresholdBytes = 16 * 1024

@@ -11,32 +11,32 @@ import { TransportFault } from '../../engine/ports/fault.ts'
 import { type KafkaLine, type KafkaLines, type LineTarget } from '../../engine/ports/kafka-lines.ts'
 import { encrypt } from '../tls/caller.ts'
 import { Certificates } from '../tls/certificates.ts'
-import { CertificateProblem } from '../tls/store.ts'
+import { CertificateError } from '../tls/store.ts'
 import { ResponseAssembler } from './arriving-answer.ts'
 
 const tokenTimeoutMs = 10_000
 
-export function kafkaLines(clock: Clock): KafkaLines {
-  return { open: (target) => new SocketLine(target, clock), token: fetchToken }
+export function kafkaConnector(clock: Clock): KafkaLines {
+  return { open: (target) => new SourceConnection(target, clock), token: fetchToken }
 }
 
-interface Waiting {
+interface PendingRequest {
   readonly resolve: (frame: Uint8Array) => void
   readonly reject: (fault: TransportFault) => void
 }
 
-class SocketLine implements KafkaLine {
+class SourceConnection implements KafkaLine {
   readonly #target: LineTarget
   readonly #clock: Clock
-  readonly #arriving = new ResponseAssembler((response) => {
+  readonly #assembler = new ResponseAssembler((response) => {
     this.#onResponse(response)
   })
   readonly #raw: Socket
   readonly #ready: Promise<Socket | undefined>
-  #waiting: Waiting | undefined
+  #pending: PendingRequest | undefined
   #fault: TransportFault | undefined
-  #hasHeard = false
-  #heardAtMs = 0
+  #hasResponded = false
+  #receivedAtMs = 0
 
   constructor(target: LineTarget, clock: Clock) {
     this.#target = target
@@ -44,9 +44,9 @@ class SocketLine implements KafkaLine {
     const { host, port, tls } = target
     // A plaintext socket reads directly into the response buffer, which avoids a copy and the 64 KiB limit per read.
     const onread = {
-      buffer: () => this.#arriving.freeSpace(),
+      buffer: () => this.#assembler.freeSpace(),
       callback: (bytes: number) => {
-        this.#take(bytes)
+        this.#onData(bytes)
         return true
       },
     }
@@ -65,15 +65,15 @@ class SocketLine implements KafkaLine {
   async exchange(request: readonly Uint8Array[], silenceMsMax: number): Promise<Uint8Array> {
     if (this.#fault !== undefined) throw this.#fault
     const clock = this.#clock
-    const look = (): void => {
-      const leftMs = this.#heardAtMs + silenceMsMax - clock.nowMs()
-      if (leftMs > 0) timer = clock.after(leftMs, look)
+    const checkTimeout = (): void => {
+      const leftMs = this.#receivedAtMs + silenceMsMax - clock.nowMs()
+      if (leftMs > 0) timer = clock.after(leftMs, checkTimeout)
       else this.#fail('timeout', `did not respond within ${silenceMsMax} ms`)
     }
-    this.#heardAtMs = clock.nowMs()
-    let timer = clock.after(silenceMsMax, look)
+    this.#receivedAtMs = clock.nowMs()
+    let timer = clock.after(silenceMsMax, checkTimeout)
     const response = new Promise<Uint8Array>((resolve, reject) => {
-      this.#waiting = { resolve, reject }
+      this.#pending = { resolve, reject }
     })
     try {
       return await Promise.race([response, this.#send(request).then(async () => response)])
@@ -94,43 +94,51 @@ class SocketLine implements KafkaLine {
     const { host, port, tls } = this.#target
     const raw = this.#raw
     raw.on('error', (cause) => {
-      this.#broken(cause)
+      this.#onError(cause)
     })
     if (tls === undefined) return this.#listen(raw)
-    const failed = (sentence: string): void => {
-      if (!this.#hasHeard) this.#end(new TransportFault('untrusted', sentence.replace(/\.$/, '')))
+    const onFailure = (message: string): void => {
+      if (!this.#hasResponded)
+        this.#end(new TransportFault('untrusted', message.replace(/\.$/, '')))
     }
     try {
       const certificates = certificatesOf(tls, this.#clock)
-      const { checksHost } = tls
-      const options = { certificates, checksHost, host, port, isKafka: true, failed } as const
+      const { checksHost: verifiesHostname } = tls
+      const options = {
+        certificates,
+        verifiesHostname,
+        host,
+        port,
+        isKafka: true,
+        onFailure,
+      } as const
       return this.#listen(await encrypt(raw, options))
     } catch (cause) {
-      if (cause instanceof CertificateProblem) failed(cause.message)
-      this.#broken(cause)
+      if (cause instanceof CertificateError) onFailure(cause.message)
+      this.#onError(cause)
       return undefined
     }
   }
 
   #listen(socket: Socket): Socket {
-    socket.on('data', (piece: Buffer) => {
-      this.#take(piece)
+    socket.on('data', (chunk: Buffer) => {
+      this.#onData(chunk)
     })
     socket.on('error', (cause) => {
-      this.#broken(cause)
+      this.#onError(cause)
     })
     socket.on('close', () => {
-      this.#broken(undefined)
+      this.#onError(undefined)
     })
     return socket
   }
 
   /** Handles a decrypted chunk, or the number of bytes that a plaintext socket has read into the response buffer. */
-  #take(arrived: Buffer | number): void {
-    this.#heardAtMs = this.#clock.nowMs()
+  #onData(arrived: Buffer | number): void {
+    this.#receivedAtMs = this.#clock.nowMs()
     try {
-      if (typeof arrived === 'number') this.#arriving.fill(arrived)
-      else this.#arriving.push(arrived)
+      if (typeof arrived === 'number') this.#assembler.fill(arrived)
+      else this.#assembler.push(arrived)
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       this.#fail('rejected', `does not speak the Kafka protocol${this.#tlsHint()}`)
@@ -138,14 +146,14 @@ class SocketLine implements KafkaLine {
   }
 
   #onResponse(response: Uint8Array): void {
-    const waiting = this.#waiting
-    this.#waiting = undefined
-    this.#hasHeard = true
-    if (waiting === undefined) this.#fail('rejected', 'sent a response without a request')
-    else waiting.resolve(response)
+    const pending = this.#pending
+    this.#pending = undefined
+    this.#hasResponded = true
+    if (pending === undefined) this.#fail('rejected', 'sent a response without a request')
+    else pending.resolve(response)
   }
 
-  #broken(cause: unknown): void {
+  #onError(cause: unknown): void {
     const code = cause instanceof Error && 'code' in cause ? String(cause.code) : ''
     if (code === 'ECONNREFUSED') this.#fail('refused', 'refuses connections')
     else if (code === 'ENOTFOUND' || code === 'EAI_AGAIN')
@@ -155,29 +163,29 @@ class SocketLine implements KafkaLine {
   }
 
   #tlsHint(): string {
-    const mayBeEncrypted = !this.#hasHeard && this.#target.tls === undefined
+    const mayBeEncrypted = !this.#hasResponded && this.#target.tls === undefined
     return mayBeEncrypted ? ': if it expects TLS, set security.protocol' : ''
   }
 
-  #fail(code: TransportFault['code'], what: string): void {
-    this.#end(new TransportFault(code, `${addressText(this.#target)} ${what}`))
+  #fail(code: TransportFault['code'], problem: string): void {
+    this.#end(new TransportFault(code, `${addressText(this.#target)} ${problem}`))
   }
 
   #end(fault: TransportFault): void {
     this.#fault ??= fault
     this.#raw.destroy()
-    this.#waiting?.reject(this.#fault)
-    this.#waiting = undefined
+    this.#pending?.reject(this.#fault)
+    this.#pending = undefined
   }
 }
 
-const known = new WeakMap<SourceTls, Certificates>()
+const certificateCache = new WeakMap<SourceTls, Certificates>()
 
 /** Throws `CertificateProblem`. */
 function certificatesOf(tls: SourceTls, clock: Clock): Certificates {
   const { ca, cert, key = '', passphrase } = tls
   const certificates =
-    known.get(tls) ??
+    certificateCache.get(tls) ??
     new Certificates(
       {
         own: cert === undefined ? [] : [{ text: cert + key, name: 'the keystore for the source' }],
@@ -186,14 +194,14 @@ function certificatesOf(tls: SourceTls, clock: Clock): Certificates {
       },
       { clock, telemetry: { log: () => undefined } },
     )
-  known.set(tls, certificates)
+  certificateCache.set(tls, certificates)
   return certificates
 }
 
 async function fetchToken(sourceAuth: SourceCredentials): Promise<string> {
   const { username, password, tokenUrl = '', scope } = sourceAuth
-  const rejection = (what: string): TransportFault =>
-    new TransportFault('rejected', `the token endpoint of the source ${what}`)
+  const rejection = (problem: string): TransportFault =>
+    new TransportFault('rejected', `the token endpoint of the source ${problem}`)
   if (!/^https?:\/\//.test(tokenUrl)) throw rejection('is not an http or https URL')
   const credentials = `${encodeURIComponent(username)}:${encodeURIComponent(password)}`
   const response = await fetch(tokenUrl, {

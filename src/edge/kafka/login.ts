@@ -32,7 +32,7 @@ export interface KafkaAuthenticatorOptions extends Required<
   /** The client's address and port. */
   readonly peer: string
   /** Called when the client has authenticated. */
-  readonly loggedIn: () => void
+  readonly onAuthenticated: () => void
 }
 
 const noBytes = new Uint8Array(0)
@@ -41,7 +41,7 @@ const noBytes = new Uint8Array(0)
 interface SaslSession {
   readonly principal: string
   readonly mechanism: string
-  readonly endsAtMs: number
+  readonly expiresAtMs: number
 }
 
 export class KafkaAuthenticator {
@@ -49,7 +49,7 @@ export class KafkaAuthenticator {
   /** The SASL exchange in progress. */
   #handshake: { readonly mechanism: string; readonly exchange: SaslExchange } | undefined
   #session: SaslSession | undefined
-  #hasBareMessages = false
+  #usesRawTokens = false
 
   constructor(options: KafkaAuthenticatorOptions) {
     this.#options = options
@@ -61,13 +61,13 @@ export class KafkaAuthenticator {
   }
 
   /** True if the next frame is a raw SASL token without a request header. */
-  get isBare(): boolean {
-    return this.#hasBareMessages && this.#handshake !== undefined
+  get expectsRawToken(): boolean {
+    return this.#usesRawTokens && this.#handshake !== undefined
   }
 
   /** True if the session lifetime has passed and the client has not reauthenticated. */
-  get isOver(): boolean {
-    return this.#session !== undefined && this.#options.clock.nowMs() >= this.#session.endsAtMs
+  get isExpired(): boolean {
+    return this.#session !== undefined && this.#options.clock.nowMs() >= this.#session.expiresAtMs
   }
 
   /**
@@ -85,32 +85,34 @@ export class KafkaAuthenticator {
     request: unknown,
   ): Promise<SaslReply> | undefined {
     if (apiKey === saslHandshakeApi.key) {
-      const reply = this.#begin(request as Read<typeof saslHandshakeApi.request>)
-      this.#hasBareMessages = version === 0 && !reply.isRejected
+      const reply = this.#onHandshake(request as Read<typeof saslHandshakeApi.request>)
+      this.#usesRawTokens = version === 0 && !reply.isRejected
       return Promise.resolve(reply)
     }
     if (apiKey !== saslAuthenticateApi.key) return undefined
-    return this.#goOn(request as Read<typeof saslAuthenticateApi.request>)
+    return this.#onAuthenticate(request as Read<typeof saslAuthenticateApi.request>)
   }
 
   /** Returns true if the client may use this non-SASL API now. */
-  isOpen(apiKey: number): boolean {
+  allows(apiKey: number): boolean {
     return this.#session !== undefined || apiKey === apiVersionsApi.key
   }
 
-  #begin({ mechanism }: Read<typeof saslHandshakeApi.request>): Exclude<SaslReply, 'later'> {
+  #onHandshake({ mechanism }: Read<typeof saslHandshakeApi.request>): Exclude<SaslReply, 'later'> {
     const { logins, peer } = this.#options
     const { mechanisms } = logins
-    const isSame = this.#session === undefined || this.#session.mechanism === mechanism
+    const isSameMechanism = this.#session === undefined || this.#session.mechanism === mechanism
     const exchange =
-      isSame && mechanisms.includes(mechanism) ? logins.begin(mechanism, peer) : undefined
+      isSameMechanism && mechanisms.includes(mechanism) ? logins.begin(mechanism, peer) : undefined
     this.#handshake = exchange && { mechanism, exchange }
-    const code = isSame ? 'UNSUPPORTED_SASL_MECHANISM' : 'ILLEGAL_SASL_STATE'
+    const code = isSameMechanism ? 'UNSUPPORTED_SASL_MECHANISM' : 'ILLEGAL_SASL_STATE'
     const errorCode = exchange === undefined ? errorNumber(code) : 0
     return { response: { errorCode, mechanisms }, isRejected: exchange === undefined }
   }
 
-  async #goOn({ authBytes }: Read<typeof saslAuthenticateApi.request>): Promise<SaslReply> {
+  async #onAuthenticate({
+    authBytes,
+  }: Read<typeof saslAuthenticateApi.request>): Promise<SaslReply> {
     const outcome = await this.#step(authBytes)
     if (!outcome.ok && outcome.code === 'NOT_READY') return 'later'
     const isDone = outcome.ok && outcome.value.principal !== undefined
@@ -144,10 +146,10 @@ export class KafkaAuthenticator {
       outcome.value,
       this.#options.sessionLifetimeMsMax(handshake.mechanism),
     )
-    const endsAtMs = lifetimeMs === 0 ? Infinity : clock.nowMs() + lifetimeMs
-    this.#session = { principal, mechanism: handshake.mechanism, endsAtMs }
+    const expiresAtMs = lifetimeMs === 0 ? Infinity : clock.nowMs() + lifetimeMs
+    this.#session = { principal, mechanism: handshake.mechanism, expiresAtMs }
     this.#handshake = undefined
-    this.#options.loggedIn()
+    this.#options.onAuthenticated()
     return outcome
   }
 }

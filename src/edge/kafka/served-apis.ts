@@ -64,12 +64,12 @@ export class ServedApis {
       const hasTagsInHeader = schema.key !== apiVersionsApi.key && isFlexible(schema, version)
       return { schema, plan, version, hasTagsInHeader }
     }
-    if (schema.key === apiVersionsApi.key) return tooNew(min, max)
+    if (schema.key === apiVersionsApi.key) return unsupportedVersionApi(min, max)
     return `it requested ${schema.name} version ${version}, but only versions ${min} to ${max} are supported`
   }
 }
 
-function tooNew(minVersion: number, maxVersion: number): ServedApi {
+function unsupportedVersionApi(minVersion: number, maxVersion: number): ServedApi {
   const apiKeys = [{ apiKey: apiVersionsApi.key, minVersion, maxVersion }]
   return {
     schema: apiVersionsApi,

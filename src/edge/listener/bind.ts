@@ -13,20 +13,20 @@ import { openFileCountMax } from './open-files.ts'
 import type { PendingConnections } from './strangers.ts'
 
 /** The parts of a listener that receive its connections. */
-export interface Takers {
+export interface ConnectionHandlers {
   readonly grpc: Accept
   /** Absent if the listener does not serve Kafka clients. */
   readonly kafka: Accept | undefined
   /** Absent for a plaintext listener. */
   readonly tls: ServerTls | undefined
   /** Called with the reason when a connection is rejected. */
-  readonly onRejected: (peer: string, why: string) => void
+  readonly onRejected: (peer: string, reason: string) => void
   readonly pendingConnections: PendingConnections
   /**
    * Returns how long a new connection from this address is throttled by its `connection_creation_rate` quota, or 0 to
    * accept it.
    */
-  readonly earlyMs: (address: string) => number
+  readonly throttleMs: (address: string) => number
 }
 
 /** Takes ownership of a connection whose first bytes are still unread. */
@@ -41,7 +41,7 @@ export interface BoundPort {
 }
 
 /** The longest time that a throttled connection is held before it is closed. */
-const earlyMsMax = 1000
+const throttleMsMax = 1000
 /** `PRI `. As a Kafka request length this would be 1.3 GB, so the two cannot be confused. */
 const http2Start = 0x50524920
 /**
@@ -54,16 +54,16 @@ const handshakeStart = 0x1603
  * Binds the endpoint. A host name is resolved here, and only its first address is used. If all addresses were tried, a
  * port in use on 127.0.0.1 would go unnoticed whenever it is free on ::1.
  */
-export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPort> {
+export async function bind(endpoint: Endpoint, handlers: ConnectionHandlers): Promise<BoundPort> {
   const host = await addressOf(endpoint.host)
   const sockets = new Map<string, Socket>()
   const grpc = (socket: Socket): void => {
     sockets.delete(peerOf(socket))
-    accept.grpc(socket)
+    handlers.grpc(socket)
   }
-  const takers = { ...accept, grpc }
-  const acceptor = accept.tls && createTlsAcceptor(takers, accept.tls)
-  const { pendingConnections, earlyMs, onRejected } = accept
+  const routes = { ...handlers, grpc }
+  const acceptor = handlers.tls && createTlsAcceptor(routes, handlers.tls)
+  const { pendingConnections, throttleMs, onRejected } = handlers
   const server = createServer((socket) => {
     const peer = peerOf(socket)
     sockets.set(peer, socket)
@@ -74,11 +74,11 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
       if (sockets.get(peer) === socket) sockets.delete(peer)
       pendingConnections.remove(peer)
     })
-    const tooEarlyMs = earlyMs(socket.remoteAddress ?? '')
-    if (tooEarlyMs > 0) {
+    const delayMs = throttleMs(socket.remoteAddress ?? '')
+    if (delayMs > 0) {
       // Hold the connection before closing it. Otherwise the client would reconnect immediately.
       socket.on('error', () => undefined)
-      pendingConnections.add(peer, end, Math.min(tooEarlyMs, earlyMsMax))
+      pendingConnections.add(peer, end, Math.min(delayMs, throttleMsMax))
       onRejected(
         peer,
         'its address opens connections faster than its quota connection_creation_rate',
@@ -87,15 +87,15 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
     }
     pendingConnections.add(peer, end)
     if (acceptor !== undefined) {
-      lookAtHead(socket, (head) => {
+      peekFirstBytes(socket, (head) => {
         acceptor.accept(socket, head)
       })
-    } else recognise(socket, takers)
+    } else detectProtocol(socket, routes)
   })
   limitConnections(server, onRejected)
   return new Promise((resolve, reject) => {
     server.once('error', (error) => {
-      reject(new TransportFault('refused', sentence(endpoint, error), { cause: error }))
+      reject(new TransportFault('refused', bindErrorMessage(endpoint, error), { cause: error }))
     })
     server.listen({ host, port: endpoint.port, backlog: backlogCountMax }, () => {
       const address = server.address()
@@ -116,32 +116,35 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
   })
 }
 
-function limitConnections(server: Server, onRejected: Takers['onRejected']): void {
+function limitConnections(server: Server, onRejected: ConnectionHandlers['onRejected']): void {
   const countMax = connectionCountMax(openFileCountMax())
   server.maxConnections = countMax
   server.on('drop', (dropped) => {
-    const why = `the listener has reached its limit of ${countMax} connections (at most 100000, and three quarters of ulimit -n)`
-    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, why)
+    const reason = `the listener has reached its limit of ${countMax} connections (at most 100000, and three quarters of ulimit -n)`
+    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, reason)
   })
 }
 
 /** Routes TLS connections by ALPN: gRPC clients negotiate `h2`, and Kafka clients negotiate nothing. */
-function createTlsAcceptor({ grpc, kafka, onRejected }: Takers, tls: ServerTls): TlsAcceptor {
-  const taken = (socket: TLSSocket): void => {
+function createTlsAcceptor(
+  { grpc, kafka, onRejected }: ConnectionHandlers,
+  tls: ServerTls,
+): TlsAcceptor {
+  const onAccepted = (socket: TLSSocket): void => {
     if (socket.alpnProtocol === 'h2') grpc(socket)
     else if (kafka === undefined) socket.destroy()
     else kafka(socket)
   }
-  return new TlsAcceptor({ ...tls, handshakeMsMax, onRejected, taken })
+  return new TlsAcceptor({ ...tls, handshakeMsMax, onRejected, onAccepted })
 }
 
-function recognise(socket: Socket, { grpc, kafka, onRejected }: Takers): void {
+function detectProtocol(socket: Socket, { grpc, kafka, onRejected }: ConnectionHandlers): void {
   if (kafka === undefined) {
     socket.on('error', () => undefined)
     grpc(socket)
     return
   }
-  lookAtHead(socket, (head) => {
+  peekFirstBytes(socket, (head) => {
     const start = head.length === 4 ? head.readUInt32BE(0) : 0
     if (start === http2Start) grpc(socket)
     else if (start >>> 16 === handshakeStart) {
@@ -152,21 +155,21 @@ function recognise(socket: Socket, { grpc, kafka, onRejected }: Takers): void {
 }
 
 /** Waits for the first four bytes of a connection without consuming them. */
-export function lookAtHead(socket: Socket, seen: (head: Buffer) => void): void {
+export function peekFirstBytes(socket: Socket, onBytes: (head: Buffer) => void): void {
   socket.on('error', () => undefined) // A failed socket also emits `close`, which its owner handles.
-  const late = (): void => {
+  const onTimeout = (): void => {
     socket.destroy()
   }
-  socket.setTimeout(handshakeMsMax, late)
-  const look = (): void => {
+  socket.setTimeout(handshakeMsMax, onTimeout)
+  const onReadable = (): void => {
     const head = socket.read(4) as Buffer | null
     if (head === null) return
-    socket.off('readable', look)
-    socket.setTimeout(0, late)
+    socket.off('readable', onReadable)
+    socket.setTimeout(0, onTimeout)
     socket.unshift(head)
-    seen(head)
+    onBytes(head)
   }
-  socket.on('readable', look)
+  socket.on('readable', onReadable)
 }
 
 async function addressOf(host: string): Promise<string> {
@@ -180,14 +183,14 @@ async function addressOf(host: string): Promise<string> {
   }
 }
 
-function sentence({ listener, host, port }: Endpoint, error: Error): string {
-  const cannot = `The listener ${listener} cannot open ${host}:${port}`
+function bindErrorMessage({ listener, host, port }: Endpoint, error: Error): string {
+  const prefix = `The listener ${listener} cannot open ${host}:${port}`
   if (error.message.includes('EADDRINUSE')) {
-    return `${cannot}: another program uses the port. Stop it, or give the listener another port.`
+    return `${prefix}: another program uses the port. Stop it, or give the listener another port.`
   }
   if (error.message.includes('EADDRNOTAVAIL')) {
-    return `${cannot}: the address does not belong to this host.`
+    return `${prefix}: the address does not belong to this host.`
   }
-  if (error.message.includes('EACCES')) return `${cannot}: permission denied for this port.`
-  return `${cannot}: ${error.message}.`
+  if (error.message.includes('EACCES')) return `${prefix}: permission denied for this port.`
+  return `${prefix}: ${error.message}.`
 }

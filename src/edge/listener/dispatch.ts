@@ -13,7 +13,7 @@ import type { ServerRequestContext } from './request-life.ts'
 import type { PendingConnections } from './strangers.ts'
 
 /** The per-listener state that every request uses, whichever protocol it arrived on. */
-export interface Service {
+export interface ListenerService {
   readonly listen: ListenOptions
   readonly clock: Clock
   readonly telemetry: Telemetry
@@ -22,11 +22,11 @@ export interface Service {
 }
 
 /** Returns a rejection if this listener does not serve the API, and undefined otherwise. */
-export function notServed(service: Service, api: ApiName): Outcome<never> | undefined {
+export function notServed(service: ListenerService, api: ApiName): Outcome<never> | undefined {
   const { endpoint, apis } = service.listen
   if (apis.includes(api)) return undefined
-  const sentence = `The listener ${endpoint.listener} at ${endpoint.host}:${endpoint.port} does not serve ${api}.`
-  return reject('INVALID_REQUEST', sentence)
+  const message = `The listener ${endpoint.listener} at ${endpoint.host}:${endpoint.port} does not serve ${api}.`
+  return reject('INVALID_REQUEST', message)
 }
 
 /**
@@ -34,7 +34,7 @@ export function notServed(service: Service, api: ApiName): Outcome<never> | unde
  * UNKNOWN_SERVER_ERROR. A `Defect` also terminates the process.
  */
 export function dispatch<A extends ApiName>(
-  service: Pick<Service, 'listen' | 'telemetry'>,
+  service: Pick<ListenerService, 'listen' | 'telemetry'>,
   call: {
     readonly api: A
     readonly request: Apis[A]['request']
@@ -53,7 +53,7 @@ export function dispatch<A extends ApiName>(
  * nothing can catch it.
  */
 export function failureOf(
-  { listen, telemetry }: Pick<Service, 'listen' | 'telemetry'>,
+  { listen, telemetry }: Pick<ListenerService, 'listen' | 'telemetry'>,
   cause: unknown,
   fields: { readonly api: string; readonly peer: string },
 ): Rejection {
@@ -63,6 +63,6 @@ export function failureOf(
     })
   }
   telemetry.log('error', 'request-failed', { ...fields, cause })
-  const what = cause instanceof Error ? cause.message : String(cause)
-  return reject('UNKNOWN_SERVER_ERROR', `Node ${listen.nodeId} failed: ${what}`)
+  const detail = cause instanceof Error ? cause.message : String(cause)
+  return reject('UNKNOWN_SERVER_ERROR', `Node ${listen.nodeId} failed: ${detail}`)
 }

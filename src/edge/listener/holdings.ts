@@ -17,16 +17,16 @@
 import type { Clock, Timer } from '../../engine/ports/clock.ts'
 
 /** A partially received frame, which the pool watches for stalls. */
-export interface ArrivingFrame {
+export interface PartialFrame {
   /**
    * Returns when the frame last made progress. Time during which this side was not reading does not count as a stall.
    */
-  readonly movedAtMs: () => number
+  readonly progressAtMs: () => number
   /** Closes the frame's stream or connection. */
   readonly end: () => void
 }
 
-export interface HoldingsOptions {
+export interface MemoryPoolOptions {
   readonly clock: Clock
   readonly bytesMax: number
   readonly connectionBytesMax: number
@@ -40,17 +40,17 @@ const shortSaslMessageBytes = 16 * 1024
 const unauthenticatedFraction = 1 / 16
 
 /** Shared by all listeners of a node. */
-export class Holdings {
-  readonly #options: HoldingsOptions
+export class MemoryPool {
+  readonly #options: MemoryPoolOptions
   readonly #waiting = new Set<() => boolean>()
-  readonly #arriving = new Set<ArrivingFrame>()
-  #shareCount = 0
+  readonly #partialFrames = new Set<PartialFrame>()
+  #connectionCount = 0
   #bytes = 0
   /** The part of `#bytes` that unauthenticated connections hold. */
   #unauthenticatedBytes = 0
   #timer: Timer | undefined
 
-  constructor(options: HoldingsOptions) {
+  constructor(options: MemoryPoolOptions) {
     this.#options = options
   }
 
@@ -68,10 +68,10 @@ export class Holdings {
    * Opens the account of a new connection. With `requiresSasl`, it counts as unauthenticated until
    * `ConnectionMemory.markAuthenticated`.
    */
-  open({ requiresSasl = false } = {}): ConnectionShare {
+  open({ requiresSasl = false } = {}): ConnectionMemory {
     let isUnauthenticated = requiresSasl
-    if (!isUnauthenticated) this.#shareCount += 1
-    return new ConnectionShare(this.#options.connectionBytesMax, {
+    if (!isUnauthenticated) this.#connectionCount += 1
+    return new ConnectionMemory(this.#options.connectionBytesMax, {
       add: (bytes) => {
         this.#bytes += bytes
         if (isUnauthenticated) this.#unauthenticatedBytes += bytes
@@ -80,21 +80,21 @@ export class Holdings {
       hasCapacity: (held, bytes) =>
         (!isUnauthenticated || this.#hasUnauthenticatedCapacity(held + bytes)) &&
         this.#hasCapacity(held, bytes),
-      admit: (held) => {
+      markAuthenticated: (held) => {
         if (!isUnauthenticated) return
         isUnauthenticated = false
         this.#unauthenticatedBytes -= held
-        this.#shareCount += 1
+        this.#connectionCount += 1
         this.#wake()
       },
       fairBytes: () => this.#fairBytes(),
       wait: (retry) => this.#wait(retry),
-      arrive: (frame) => {
-        this.#arriving.add(frame)
-        return () => this.#arriving.delete(frame)
+      trackFrame: (frame) => {
+        this.#partialFrames.add(frame)
+        return () => this.#partialFrames.delete(frame)
       },
       close: () => {
-        if (!isUnauthenticated) this.#shareCount -= 1
+        if (!isUnauthenticated) this.#connectionCount -= 1
       },
     })
   }
@@ -107,25 +107,25 @@ export class Holdings {
   }
 
   #hasCapacity(held: number, bytes: number): boolean {
-    const freeBytes = 2 * this.#keptBytes()
+    const unreservedBytes = 2 * this.#reservedBytes()
     // A frame that can never fit in the unreserved part may also use the reserved part, as long as the total stays
     // within the limit.
-    if (bytes > freeBytes) return this.#bytes + bytes <= this.bytesMax
-    return this.#bytes + bytes <= freeBytes || held + bytes <= this.#fairBytes()
+    if (bytes > unreservedBytes) return this.#bytes + bytes <= this.bytesMax
+    return this.#bytes + bytes <= unreservedBytes || held + bytes <= this.#fairBytes()
   }
 
   #fairBytes(): number {
-    return Math.max(fairBytesMin, this.#keptBytes() / Math.max(1, this.#shareCount))
+    return Math.max(fairBytesMin, this.#reservedBytes() / Math.max(1, this.#connectionCount))
   }
 
   /** The part of the pool that is reserved for fair shares. */
-  #keptBytes(): number {
+  #reservedBytes(): number {
     return this.#options.bytesMax / 3
   }
 
   #wait(retry: () => boolean): () => void {
     this.#waiting.add(retry)
-    this.#watch()
+    this.#watchForStalls()
     return () => this.#waiting.delete(retry)
   }
 
@@ -134,67 +134,67 @@ export class Holdings {
   }
 
   /** While any connection waits for memory, closes the streams whose frames have made no progress for `stallMsMax`. */
-  #watch(): void {
+  #watchForStalls(): void {
     const { clock, stallMsMax } = this.#options
     this.#timer ??= clock.after(stallMsMax / 2, () => {
       this.#timer = undefined
       if (this.#waiting.size === 0) return
-      const restedAtMs = clock.nowMs() - stallMsMax
-      for (const frame of this.#arriving) if (frame.movedAtMs() <= restedAtMs) frame.end()
-      this.#watch()
+      const stalledAtMs = clock.nowMs() - stallMsMax
+      for (const frame of this.#partialFrames) if (frame.progressAtMs() <= stalledAtMs) frame.end()
+      this.#watchForStalls()
     })
   }
 }
 
 /** The operations of `MemoryPool` that one connection's account uses. */
-interface Whole {
+interface PoolAccess {
   readonly add: (bytes: number) => void
   readonly hasCapacity: (held: number, bytes: number) => boolean
-  readonly admit: (held: number) => void
+  readonly markAuthenticated: (held: number) => void
   readonly fairBytes: () => number
   readonly wait: (retry: () => boolean) => () => void
-  readonly arrive: (frame: ArrivingFrame) => () => void
+  readonly trackFrame: (frame: PartialFrame) => () => void
   readonly close: () => void
 }
 
 /** The memory account of one connection. */
-export class ConnectionShare {
+export class ConnectionMemory {
   /** Items of the connection's requests in flight; `ItemBudget` counts them. */
   itemCount = 0
   readonly #bytesMax: number
-  readonly #whole: Whole
+  readonly #pool: PoolAccess
   readonly #watchers = new Set<() => void>()
   #bytes = 0
   /** The part of `#bytes` that request handlers are still using. */
-  #handedBytes = 0
+  #handlerBytes = 0
   #expectedBytes = 0
   #stopWaiting: (() => void) | undefined
   #isClosed = false
-  #gone: AbortController | undefined
+  #closed: AbortController | undefined
 
-  constructor(bytesMax: number, whole: Whole) {
+  constructor(bytesMax: number, pool: PoolAccess) {
     this.#bytesMax = bytesMax
-    this.#whole = whole
+    this.#pool = pool
   }
 
   /** Aborted when the connection closes. The signal is created on first access. */
-  get gone(): AbortSignal {
-    this.#gone ??= new AbortController()
-    if (this.#isClosed) this.#gone.abort()
-    return this.#gone.signal
+  get closedSignal(): AbortSignal {
+    this.#closed ??= new AbortController()
+    if (this.#isClosed) this.#closed.abort()
+    return this.#closed.signal
   }
 
   /** Removes the limits for unauthenticated connections. */
-  admit(): void {
-    if (!this.#isClosed) this.#whole.admit(this.#bytes)
+  markAuthenticated(): void {
+    if (!this.#isClosed) this.#pool.markAuthenticated(this.#bytes)
   }
 
   /** Returns true if the connection's streams must be paused. `watch` notifies when that may have changed. */
   isFull(): boolean {
     if (this.#bytes + this.#expectedBytes >= this.#bytesMax) return true
-    if (this.#whole.hasCapacity(this.#bytes, 0)) return false
-    this.#stopWaiting ??= this.#whole.wait(() => {
-      if (!this.#whole.hasCapacity(this.#bytes, 0)) return false
+    if (this.#pool.hasCapacity(this.#bytes, 0)) return false
+    this.#stopWaiting ??= this.#pool.wait(() => {
+      if (!this.#pool.hasCapacity(this.#bytes, 0)) return false
       this.#stopWaiting = undefined
       this.#notify()
       return true
@@ -206,7 +206,7 @@ export class ConnectionShare {
   add(bytes: number): void {
     if (this.#isClosed) return
     this.#bytes += bytes
-    this.#whole.add(bytes)
+    this.#pool.add(bytes)
     if (bytes < 0) this.#notify()
   }
 
@@ -214,20 +214,20 @@ export class ConnectionShare {
    * Counts the bytes of a request until its handler calls the returned function. Cancelling the request or closing the
    * connection does not release them.
    */
-  hand(bytes: number): () => void {
+  holdForHandler(bytes: number): () => void {
     if (this.#isClosed) return () => undefined
     this.add(bytes)
-    this.#handedBytes += bytes
+    this.#handlerBytes += bytes
     return () => {
-      this.#handedBytes -= bytes
-      if (this.#isClosed) this.#whole.add(-bytes)
+      this.#handlerBytes -= bytes
+      if (this.#isClosed) this.#pool.add(-bytes)
       else this.add(-bytes)
     }
   }
 
   /** The bytes that every connection can hold at the same time. The value shrinks as connections are added. */
   fairBytes(): number {
-    return this.#whole.fairBytes()
+    return this.#pool.fairBytes()
   }
 
   /** Counts the maximum size of an expected response. Pass the negated value once the response exists. */
@@ -240,14 +240,14 @@ export class ConnectionShare {
   hasCapacityFor(bytes: number): boolean {
     if (this.#isClosed) return false
     if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) return false
-    return this.#whole.hasCapacity(this.#bytes, bytes)
+    return this.#pool.hasCapacity(this.#bytes, bytes)
   }
 
   /**
    * Reserves memory for a frame, or returns false if there is not enough. Release it by passing the negated size to
    * `add`.
    */
-  take(bytes: number): boolean {
+  tryReserve(bytes: number): boolean {
     if (!this.hasCapacityFor(bytes)) return false
     this.add(bytes)
     return true
@@ -257,31 +257,31 @@ export class ConnectionShare {
    * Calls `retry` whenever any connection releases memory, until it returns true or the returned function is called.
    */
   wait(retry: () => boolean): () => void {
-    return this.#whole.wait(retry)
+    return this.#pool.wait(retry)
   }
 
   /** Watches a partially received frame for stalls until the returned function is called. */
-  arrive(frame: ArrivingFrame): () => void {
-    return this.#whole.arrive(frame)
+  trackFrame(frame: PartialFrame): () => void {
+    return this.#pool.trackFrame(frame)
   }
 
   /** Calls `watcher` whenever this connection may have capacity again, until the returned function is called. */
-  watch(look: () => void): () => void {
-    this.#watchers.add(look)
-    return () => this.#watchers.delete(look)
+  watch(watcher: () => void): () => void {
+    this.#watchers.add(watcher)
+    return () => this.#watchers.delete(watcher)
   }
 
   /** Releases all memory of a closed connection, except the bytes that handlers are still using. */
   close(): void {
     if (this.#isClosed) return
-    this.add(this.#handedBytes - this.#bytes)
+    this.add(this.#handlerBytes - this.#bytes)
     this.#isClosed = true
-    this.#gone?.abort()
+    this.#closed?.abort()
     this.#stopWaiting?.()
-    this.#whole.close()
+    this.#pool.close()
   }
 
   #notify(): void {
-    for (const look of this.#watchers) look()
+    for (const watcher of this.#watchers) watcher()
   }
 }

@@ -14,7 +14,7 @@ import { FlowControl } from '../grpc/flow-control.ts'
 import { KafkaServer } from '../kafka/door.ts'
 import { type ServerTls, peerOf } from '../tls/entrance.ts'
 import { bind, type BoundPort } from './bind.ts'
-import { Holdings } from './holdings.ts'
+import { MemoryPool } from './holdings.ts'
 import { connectionBytesMax, frameStallMsMax, pendingConnectionCountMax } from './limits.ts'
 import { RejectionLog } from './refusals.ts'
 import { ItemBudget } from './item-budget.ts'
@@ -46,19 +46,19 @@ const defaultItemLimits: ItemLimits = {
   inFlightCountMax: requestItemCountMax,
 }
 
-type Shared = Pick<GrpcServerOptions, 'holdings' | 'flowControl'> & {
+type SharedLimits = Pick<GrpcServerOptions, 'memoryPool' | 'flowControl'> & {
   readonly itemBudget: ItemBudget
 }
 
 export class SocketListeners implements Listeners {
-  readonly #options: SocketListenersOptions & Shared
+  readonly #options: SocketListenersOptions & SharedLimits
   /** A request that the broker forwards to the controller in the same process must not wait for the items that it holds itself. */
   readonly #controllerBudget: ItemBudget
 
   constructor(options: SocketListenersOptions) {
     const { clock, heldBytesMax, itemLimits = defaultItemLimits } = options
     const unreadBytesMax = heldBytesMax / 5
-    const holdings = new Holdings({
+    const memoryPool = new MemoryPool({
       clock,
       bytesMax: heldBytesMax - unreadBytesMax,
       connectionBytesMax,
@@ -67,7 +67,7 @@ export class SocketListeners implements Listeners {
     const flowControl = new FlowControl({ bytesMax: unreadBytesMax, connectionBytesMax })
     const itemBudget = new ItemBudget(clock, itemLimits)
     this.#controllerBudget = new ItemBudget(clock, itemLimits)
-    this.#options = { ...options, holdings, flowControl, itemBudget }
+    this.#options = { ...options, memoryPool, flowControl, itemBudget }
   }
 
   async listen(options: ListenOptions): Promise<Listener> {
@@ -97,39 +97,39 @@ class SocketListener implements Listener {
 
   static async open(
     listen: ListenOptions,
-    options: SocketListenersOptions & Shared,
+    options: SocketListenersOptions & SharedLimits,
   ): Promise<SocketListener> {
-    const { clock, telemetry, holdings, itemBudget } = options
+    const { clock, telemetry, memoryPool, itemBudget } = options
     const { endpoint, topics, protocol = 'PLAINTEXT' } = listen
     const rejections = new RejectionLog(options)
     const pendingConnections = new PendingConnections(clock, (peer) => {
-      const why = `more than ${pendingConnectionCountMax} connections are unauthenticated or have sent no request, and its address has the most of them`
-      rejections.add(peer, why)
+      const reason = `more than ${pendingConnectionCountMax} connections are unauthenticated or have sent no request, and its address has the most of them`
+      rejections.add(peer, reason)
     })
     const service = { listen, clock, telemetry, pendingConnections, itemBudget }
     // Without SASL, a connection stops being pending as soon as it is passed to a protocol server.
-    const begin = (socket: Socket): void => {
+    const markActive = (socket: Socket): void => {
       if (listen.authenticator === undefined) pendingConnections.remove(peerOf(socket))
     }
     const grpc = new GrpcServer({ ...options, service })
-    const kafka = topics && new KafkaServer({ service, topics, holdings })
+    const kafka = topics && new KafkaServer({ service, topics, memoryPool })
     const port = await bind(endpoint, {
       tls: isEncrypted(protocol)
         ? present(options.serverTls?.(endpoint.listener), `TLS of ${endpoint.listener}`)
         : undefined,
-      onRejected: (peer, why) => {
-        rejections.add(peer, why)
+      onRejected: (peer, reason) => {
+        rejections.add(peer, reason)
       },
       pendingConnections,
-      earlyMs: listen.earlyMs ?? (() => 0),
+      throttleMs: listen.earlyMs ?? (() => 0),
       grpc: (socket) => {
-        begin(socket)
+        markActive(socket)
         grpc.accept(socket)
       },
       kafka:
         kafka &&
         ((socket) => {
-          begin(socket)
+          markActive(socket)
           kafka.accept(socket)
         }),
     })

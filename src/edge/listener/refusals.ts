@@ -4,21 +4,21 @@
  * since.
  */
 import { RecentMap } from '../../base/recent-map.ts'
-import type { Service } from './dispatch.ts'
+import type { ListenerService } from './dispatch.ts'
 
 interface LoggedAddress {
   readonly atMs: number
-  sinceThen: number
+  suppressedCount: number
 }
 
-const pauseMs = 600_000
+const logIntervalMs = 600_000
 const addressCountMax = 1000
 
 export class RejectionLog {
-  readonly #service: Pick<Service, 'clock' | 'telemetry'>
+  readonly #service: Pick<ListenerService, 'clock' | 'telemetry'>
   readonly #logged = new RecentMap<string, LoggedAddress>(addressCountMax)
 
-  constructor(service: Pick<Service, 'clock' | 'telemetry'>) {
+  constructor(service: Pick<ListenerService, 'clock' | 'telemetry'>) {
     this.#service = service
   }
 
@@ -28,12 +28,12 @@ export class RejectionLog {
     const { clock, telemetry } = this.#service
     const nowMs = clock.nowMs()
     const logged = this.#logged.get(address)
-    if (logged !== undefined && nowMs - logged.atMs < pauseMs) {
-      logged.sinceThen += 1
+    if (logged !== undefined && nowMs - logged.atMs < logIntervalMs) {
+      logged.suppressedCount += 1
       return
     }
-    this.#logged.set(address, { atMs: nowMs, sinceThen: 0 })
-    const earlier = logged === undefined ? {} : { refusedSinceLastLine: logged.sinceThen }
+    this.#logged.set(address, { atMs: nowMs, suppressedCount: 0 })
+    const earlier = logged === undefined ? {} : { refusedSinceLastLine: logged.suppressedCount }
     telemetry.log('warn', 'client-refused', { peer, why, ...earlier })
   }
 }

@@ -6,7 +6,7 @@ import { type BrokerHello, type Hello } from '../../core/api/hello.ts'
 import { anonymous, type RequestContext } from '../../core/api/request-context.ts'
 
 /** The information that all requests of one caller share. */
-export interface CallerFacts {
+export interface CallerInfo {
   readonly listener: string
   readonly peer: string
   /** Default: `anonymous`. */
@@ -14,7 +14,7 @@ export interface CallerFacts {
   /** Absent for a call that sent no Hello. */
   readonly hello: Pick<Hello, 'clientId' | 'broker'> | undefined
   /** The connection's memory account, whose signal aborts when the connection closes. */
-  readonly share?: { readonly gone: AbortSignal }
+  readonly memory?: { readonly closedSignal: AbortSignal }
   readonly pause?: (ms: number) => void
 }
 
@@ -28,19 +28,19 @@ export class ServerRequestContext implements RequestContext {
   deadlineAtMs: number
   declare readonly broker?: BrokerHello
   declare readonly pause?: (ms: number) => void
-  readonly #share: CallerFacts['share']
+  readonly #memory: CallerInfo['memory']
   #isAborted = false
   #controller: AbortController | undefined
 
-  constructor(facts: CallerFacts, deadlineAtMs: number) {
-    this.principal = facts.principal ?? anonymous
-    this.listener = facts.listener
-    this.clientId = facts.hello?.clientId ?? ''
-    this.peer = facts.peer
-    this.#share = facts.share
+  constructor(caller: CallerInfo, deadlineAtMs: number) {
+    this.principal = caller.principal ?? anonymous
+    this.listener = caller.listener
+    this.clientId = caller.hello?.clientId ?? ''
+    this.peer = caller.peer
+    this.#memory = caller.memory
     this.deadlineAtMs = deadlineAtMs
-    if (facts.pause !== undefined) this.pause = facts.pause
-    if (facts.hello?.broker !== undefined) this.broker = facts.hello.broker
+    if (caller.pause !== undefined) this.pause = caller.pause
+    if (caller.hello?.broker !== undefined) this.broker = caller.hello.broker
   }
 
   /** Aborted by Cancel, by the deadline and by the loss of the connection. */
@@ -54,7 +54,7 @@ export class ServerRequestContext implements RequestContext {
 
   /** Aborted when the connection closes, even long after the response was sent. */
   get connection(): AbortSignal | undefined {
-    return this.#share?.gone
+    return this.#memory?.closedSignal
   }
 
   /** Signals to the handler that the caller is no longer waiting for the response. */

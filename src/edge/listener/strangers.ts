@@ -14,26 +14,26 @@ interface PendingConnection {
 
 export class PendingConnections {
   readonly #clock: Clock
-  readonly #crowdedOut: (peer: string) => void
+  readonly #onEvicted: (peer: string) => void
   /** Keyed by address, then by port, oldest first. */
   readonly #byAddress = new Map<string, Map<string, PendingConnection>>()
   #count = 0
 
   /** `onEvicted` is called for each peer that is evicted by a new connection. */
-  constructor(clock: Clock, crowdedOut: (peer: string) => void) {
+  constructor(clock: Clock, onEvicted: (peer: string) => void) {
     this.#clock = clock
-    this.#crowdedOut = crowdedOut
+    this.#onEvicted = onEvicted
   }
 
   /** Registers a new connection. `peer` is its address and port, and `end` closes it. */
-  add(peer: string, end: () => void, msMax = authenticationTimeoutMs): void {
+  add(peer: string, end: () => void, timeoutMs = authenticationTimeoutMs): void {
     this.remove(peer) // The port may be reused from a connection whose close has not been noticed yet.
     const { address, port } = splitPeer(peer)
-    const others = this.#byAddress.get(address) ?? new Map<string, PendingConnection>()
-    this.#byAddress.set(address, others)
-    others.set(port, { end, timer: this.#clock.after(msMax, end) })
+    const byPort = this.#byAddress.get(address) ?? new Map<string, PendingConnection>()
+    this.#byAddress.set(address, byPort)
+    byPort.set(port, { end, timer: this.#clock.after(timeoutMs, end) })
     this.#count += 1
-    if (this.#count > pendingConnectionCountMax) this.#endOne()
+    if (this.#count > pendingConnectionCountMax) this.#evictOne()
   }
 
   has(peer: string): boolean {
@@ -53,22 +53,23 @@ export class PendingConnections {
   /** Stops tracking a connection that is no longer pending or has closed. */
   remove(peer: string): void {
     const { address, port } = splitPeer(peer)
-    const others = this.#byAddress.get(address)
-    const connection = others?.get(port)
-    if (others === undefined || connection === undefined) return
+    const byPort = this.#byAddress.get(address)
+    const connection = byPort?.get(port)
+    if (byPort === undefined || connection === undefined) return
     connection.timer.cancel()
-    others.delete(port)
-    if (others.size === 0) this.#byAddress.delete(address)
+    byPort.delete(port)
+    if (byPort.size === 0) this.#byAddress.delete(address)
     this.#count -= 1
   }
 
-  #endOne(): void {
-    let most: readonly [address: string, size: number] = ['', 0]
-    for (const [address, { size }] of this.#byAddress) if (size > most[1]) most = [address, size]
-    const [address] = most
+  #evictOne(): void {
+    let busiest: readonly [address: string, size: number] = ['', 0]
+    for (const [address, { size }] of this.#byAddress)
+      if (size > busiest[1]) busiest = [address, size]
+    const [address] = busiest
     for (const [port, { end }] of this.#byAddress.get(address) ?? []) {
       this.remove(`${address}:${port}`)
-      this.#crowdedOut(`${address}:${port}`)
+      this.#onEvicted(`${address}:${port}`)
       end()
       return
     }

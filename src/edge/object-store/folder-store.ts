@@ -22,14 +22,14 @@ import { systemFileStore } from '../system/system-file-store.ts'
 /** Holds temporary files and locks. No key starts with a dot. */
 const internalDirectory = '.sluice'
 /** A temporary file of this age was left behind by a process that crashed. */
-const draftMsMax = 3_600_000
-const lockPauseMs = 2
+const tempFileAgeMsMax = 3_600_000
+const lockRetryMs = 2
 
 export class DirectoryStore implements ObjectStore {
   readonly url: string
   readonly #root: string
   readonly #files = systemFileStore()
-  #tidiedAtMs = -Infinity
+  #cleanedAtMs = -Infinity
 
   constructor(url: string, root: string) {
     this.url = url
@@ -37,14 +37,14 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async get(key: string): Promise<Versioned | undefined> {
-    const bytes = await this.#try(`reading ${key}`, async () =>
+    const bytes = await this.#wrapErrors(`reading ${key}`, async () =>
       orAbsent(fs.readFile(this.#pathOf(key))),
     )
     return bytes && { bytes, version: versionOf(bytes) }
   }
 
   async read(key: string, { position, length }: ByteRange): Promise<Uint8Array | undefined> {
-    return this.#try(`reading ${key}`, async () => {
+    return this.#wrapErrors(`reading ${key}`, async () => {
       const file = await orAbsent(this.#files.open(this.#pathOf(key), { mode: 'read' }))
       if (file === undefined) return undefined
       try {
@@ -58,7 +58,7 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async put(key: string, slices: readonly Uint8Array[]): Promise<void> {
-    await this.#try(`writing ${key}`, async () => this.#write(key, slices))
+    await this.#wrapErrors(`writing ${key}`, async () => this.#write(key, slices))
   }
 
   async swap(
@@ -66,7 +66,7 @@ export class DirectoryStore implements ObjectStore {
     { bytes, version }: { readonly bytes: Uint8Array; readonly version: string | undefined },
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    return this.#try(`writing ${key}`, async () => {
+    return this.#wrapErrors(`writing ${key}`, async () => {
       const lock = await this.#lock(key, signal)
       try {
         if ((await this.get(key))?.version !== version) return undefined
@@ -79,7 +79,7 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async remove(key: string): Promise<void> {
-    await this.#try(`removing ${key}`, async () => fs.rm(this.#pathOf(key), { force: true }))
+    await this.#wrapErrors(`removing ${key}`, async () => fs.rm(this.#pathOf(key), { force: true }))
     // Remove empty parent directories, because a prefix without keys does not exist. A later write recreates them.
     for (
       let directory = path.posix.dirname(key);
@@ -96,7 +96,7 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async list(prefix: string): Promise<readonly string[]> {
-    const entries = await this.#try(`listing /${prefix}`, async () =>
+    const entries = await this.#wrapErrors(`listing /${prefix}`, async () =>
       orAbsent(fs.readdir(this.#pathOf(prefix), { withFileTypes: true })),
     )
     return (entries ?? [])
@@ -106,46 +106,46 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async #write(key: string, slices: readonly Uint8Array[]): Promise<void> {
-    const drafts = path.join(this.#root, internalDirectory, 'drafts')
-    const [draft, target] = [path.join(drafts, randomUUID()), this.#pathOf(key)]
-    await this.#files.makeDirectory(drafts)
-    await this.#tidy(drafts)
+    const tempDirectory = path.join(this.#root, internalDirectory, 'drafts')
+    const [tempFile, target] = [path.join(tempDirectory, randomUUID()), this.#pathOf(key)]
+    await this.#files.makeDirectory(tempDirectory)
+    await this.#removeStaleTempFiles(tempDirectory)
     try {
-      const file = await this.#files.open(draft, { mode: 'create' })
+      const file = await this.#files.open(tempFile, { mode: 'create' })
       try {
         await file.write(0, slices)
         await file.sync()
       } finally {
         await file.close()
       }
-      await this.#moveIntoPlace(draft, target)
+      await this.#moveIntoPlace(tempFile, target)
     } catch (cause) {
-      await fs.rm(draft, { force: true })
+      await fs.rm(tempFile, { force: true })
       throw cause
     }
   }
 
-  async #moveIntoPlace(draft: string, target: string): Promise<void> {
+  async #moveIntoPlace(tempFile: string, target: string): Promise<void> {
     const directory = path.dirname(target)
     // A concurrent `remove` may delete the empty directory before the rename.
-    for (let triesLeft = 3; ; triesLeft--)
+    for (let attemptsLeft = 3; ; attemptsLeft--)
       try {
         await this.#files.makeDirectory(directory)
-        await this.#files.rename(draft, target)
+        await this.#files.rename(tempFile, target)
         break
       } catch (cause) {
-        if (!isAbsent(cause) || triesLeft === 0) throw cause
+        if (!isAbsent(cause) || attemptsLeft === 0) throw cause
       }
     await this.#files.syncDirectory(directory)
   }
 
-  async #tidy(drafts: string): Promise<void> {
-    if (performance.now() - this.#tidiedAtMs < draftMsMax) return
-    this.#tidiedAtMs = performance.now()
-    for (const name of await fs.readdir(drafts)) {
-      const found = await orAbsent(fs.stat(path.join(drafts, name)))
-      if (found !== undefined && Date.now() - found.mtimeMs > draftMsMax)
-        await fs.rm(path.join(drafts, name), { force: true })
+  async #removeStaleTempFiles(tempDirectory: string): Promise<void> {
+    if (performance.now() - this.#cleanedAtMs < tempFileAgeMsMax) return
+    this.#cleanedAtMs = performance.now()
+    for (const name of await fs.readdir(tempDirectory)) {
+      const found = await orAbsent(fs.stat(path.join(tempDirectory, name)))
+      if (found !== undefined && Date.now() - found.mtimeMs > tempFileAgeMsMax)
+        await fs.rm(path.join(tempDirectory, name), { force: true })
     }
   }
 
@@ -160,7 +160,7 @@ export class DirectoryStore implements ObjectStore {
       } catch (cause) {
         if (!(cause instanceof StorageFault) || cause.code !== 'locked' || signal.aborted)
           throw cause
-        await delay(lockPauseMs)
+        await delay(lockRetryMs)
       }
   }
 
@@ -168,7 +168,7 @@ export class DirectoryStore implements ObjectStore {
     return path.join(this.#root, key)
   }
 
-  async #try<T>(what: string, work: () => Promise<T>): Promise<T> {
+  async #wrapErrors<T>(operation: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work()
     } catch (cause) {
@@ -178,7 +178,7 @@ export class DirectoryStore implements ObjectStore {
         cause instanceof ObjectStoreFault
       )
         throw cause
-      throw new ObjectStoreFault(`${what} in ${this.url} failed: ${cause.message}`)
+      throw new ObjectStoreFault(`${operation} in ${this.url} failed: ${cause.message}`)
     }
   }
 }

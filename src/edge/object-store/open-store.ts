@@ -24,7 +24,7 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
   const { url, endpoint } = address
   // The error message omits both URLs, because one contains a secret.
   if ([url, endpoint].some((text) => /^(s3|https?):\/\/.*@/.test(text)))
-    throw unfit(
+    throw unusable(
       'The object store URL must not contain credentials, because it is visible to clients: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
     )
   keepFreedMemory() // Blocks of 4 MiB are allocated and freed constantly.
@@ -34,17 +34,17 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
   }
   const [, bucket, path = ''] = /^s3:\/\/([\w][\w.-]*)((?:\/[^/]+)*)\/?$/.exec(url) ?? []
   if (bucket === undefined)
-    throw unfit(
+    throw unusable(
       `The object store URL must be s3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY, not '${url}'`,
     )
   if (endpoint !== '' && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
-    throw unfit(
+    throw unusable(
       `The object store endpoint must be https://HOST:PORT or http://…, not '${endpoint}'`,
     )
   const { S3Store } = await import('./s3-store.ts')
   return S3Store.open({ ...address, bucket, prefix: path === '' ? '' : `${path.slice(1)}/` })
 }
 
-function unfit(message: string): ObjectStoreFault {
+function unusable(message: string): ObjectStoreFault {
   return new ObjectStoreFault(message, 'unfit')
 }

@@ -80,7 +80,7 @@ export class S3Store implements ObjectStore {
       )
     const { endpoint } = address
     const regions = [address.region, process.env['AWS_REGION'], process.env['AWS_DEFAULT_REGION']]
-    const nothing = (): void => undefined
+    const ignore = (): void => undefined
     const client = new sdk.S3({
       region: regions.find((region) => region !== undefined && region !== '') ?? 'us-east-1',
       ...(endpoint !== '' && { endpoint, forcePathStyle: true }),
@@ -89,7 +89,7 @@ export class S3Store implements ObjectStore {
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
       // Without a logger the SDK writes to the console, in between the node's JSON log lines.
-      logger: { trace: nothing, debug: nothing, info: nothing, warn: nothing, error: nothing },
+      logger: { trace: ignore, debug: ignore, info: ignore, warn: ignore, error: ignore },
     })
     return new S3Store(address, client)
   }
@@ -110,7 +110,7 @@ export class S3Store implements ObjectStore {
       ContentLength: slices.reduce((sum, { length }) => sum + length, 0),
       ChecksumCRC32C: checksumOf(slices),
     }
-    await this.#try(`writing ${key}`, [], async () =>
+    await this.#wrapErrors(`writing ${key}`, [], async () =>
       this.#client.putObject(input, { abortSignal }),
     )
   }
@@ -122,13 +122,13 @@ export class S3Store implements ObjectStore {
   ): Promise<string | undefined> {
     const condition = version === undefined ? { IfNoneMatch: '*' } : { IfMatch: version }
     const input = { ...this.#locationOf(key), ...condition, Body: bytes }
-    return this.#try(`writing ${key}`, ['PreconditionFailed', 'NoSuchKey'], async () =>
+    return this.#wrapErrors(`writing ${key}`, ['PreconditionFailed', 'NoSuchKey'], async () =>
       tagOf(await this.#client.putObject(input, { abortSignal })),
     )
   }
 
   async remove(key: string, abortSignal: AbortSignal): Promise<void> {
-    await this.#try(`removing ${key}`, ['NoSuchKey'], async () =>
+    await this.#wrapErrors(`removing ${key}`, ['NoSuchKey'], async () =>
       this.#client.deleteObject(this.#locationOf(key), { abortSignal }),
     )
   }
@@ -139,7 +139,7 @@ export class S3Store implements ObjectStore {
     let token: string | undefined
     do {
       const input = { Bucket, Prefix, Delimiter: '/', ContinuationToken: token }
-      const page = await this.#try(`listing /${prefix}`, [], async () =>
+      const page = await this.#wrapErrors(`listing /${prefix}`, [], async () =>
         this.#client.listObjectsV2(input, { abortSignal }),
       )
       keys.push(...(page?.Contents ?? []).map((object) => object.Key))
@@ -159,7 +159,7 @@ export class S3Store implements ObjectStore {
     abortSignal: AbortSignal,
   ): Promise<Versioned | undefined> {
     const Range = range && `bytes=${range.position}-${range.position + range.length - 1}`
-    return this.#try(`reading ${key}`, ['NoSuchKey'], async () => {
+    return this.#wrapErrors(`reading ${key}`, ['NoSuchKey'], async () => {
       const response = await this.#client.getObject(
         { ...this.#locationOf(key), Range },
         { abortSignal },
@@ -176,16 +176,16 @@ export class S3Store implements ObjectStore {
       // `bytes 10-14/15`: the size of the object follows the slash.
       const objectBytes = Number(response.ContentRange?.split('/')[1])
       if (range !== undefined && objectBytes < range.position + range.length)
-        throw this.#shorter(`reading ${key}`)
+        throw this.#truncatedFault(`reading ${key}`)
       if (count !== (length ?? count))
         throw new Error(`the response does not have the expected ${length ?? 0} bytes`)
       return { bytes: Buffer.concat(chunks), version: tagOf(response) }
     })
   }
 
-  #shorter(what: string): ObjectStoreFault {
+  #truncatedFault(operation: string): ObjectStoreFault {
     return new ObjectStoreFault(
-      `${what} in ${this.url} failed: it is shorter than it was`,
+      `${operation} in ${this.url} failed: it is shorter than it was`,
       'damaged',
     )
   }
@@ -195,8 +195,8 @@ export class S3Store implements ObjectStore {
   }
 
   /** Converts SDK errors to `ObjectStoreFault`. Returns undefined for an error whose name is in `expected`. */
-  async #try<T>(
-    what: string,
+  async #wrapErrors<T>(
+    operation: string,
     expected: readonly string[],
     work: () => Promise<T>,
   ): Promise<T | undefined> {
@@ -208,16 +208,16 @@ export class S3Store implements ObjectStore {
       const first: unknown = cause instanceof AggregateError ? cause.errors[0] : cause
       const { name, message } = first instanceof Error ? first : new Error(String(first))
       if (expected.includes(name)) return undefined
-      if (name === 'InvalidRange') throw this.#shorter(what)
+      if (name === 'InvalidRange') throw this.#truncatedFault(operation)
       if (name === 'NotImplemented')
         throw new ObjectStoreFault(
-          `${this.url} does not implement a feature that ${what} needs: ${message}`,
+          `${this.url} does not implement a feature that ${operation} needs: ${message}`,
           'unfit',
         )
-      const said = message.replace(/\.$/, '')
-      const why = name === 'Error' ? said : `${name}, ${said}`
-      const next = Object.hasOwn(advice, name) ? `: ${advice[name]}` : ''
-      throw new ObjectStoreFault(`${what} in ${this.url} failed (${why})${next}`)
+      const detail = message.replace(/\.$/, '')
+      const reason = name === 'Error' ? detail : `${name}, ${detail}`
+      const hint = Object.hasOwn(advice, name) ? `: ${advice[name]}` : ''
+      throw new ObjectStoreFault(`${operation} in ${this.url} failed (${reason})${hint}`)
     }
   }
 }

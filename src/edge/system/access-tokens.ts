@@ -19,13 +19,13 @@ const retryMs = fetchMsMax
 
 type Jose = typeof joseModule
 
-export class AccessTokens implements Tokens {
+export class JwtValidator implements Tokens {
   readonly #settings: Settings
   readonly #parts: { readonly clock: Clock; readonly telemetry: Telemetry }
   #keys: joseModule.JWTVerifyGetKey | undefined
   /** The last attempt to fetch the keys. */
-  #tried = { atMs: -Infinity, hasFailed: false }
-  #reading: Promise<void> = Promise.resolve()
+  #lastFetch = { atMs: -Infinity, hasFailed: false }
+  #fetching: Promise<void> = Promise.resolve()
 
   constructor(settings: Settings, parts: { readonly clock: Clock; readonly telemetry: Telemetry }) {
     this.#settings = settings
@@ -35,17 +35,17 @@ export class AccessTokens implements Tokens {
   async check(token: string): Promise<Outcome<TokenOwner>> {
     const jose = await import('jose')
     const refreshMs = this.#settings['sasl.oauthbearer.jwks.endpoint.refresh.ms']
-    const { hasFailed } = this.#tried
-    this.#readAfter(jose, hasFailed ? retryMs : refreshMs)
+    const { hasFailed } = this.#lastFetch
+    this.#refreshIfOlder(jose, hasFailed ? retryMs : refreshMs)
     // If the issuer is known to be down, do not wait for it when the cached keys can validate the token.
-    if (!hasFailed || this.#keys === undefined) await this.#reading
+    if (!hasFailed || this.#keys === undefined) await this.#fetching
     const outcome = await this.#verify(jose, token)
     if (outcome !== 'no-key') return outcome
-    this.#readAfter(jose, this.#tried.hasFailed ? retryMs : refetchMsMin)
-    await this.#reading
-    const again = await this.#verify(jose, token)
-    if (again !== 'no-key') return again
-    if (!this.#tried.hasFailed) return wrong('the issuer has no key with its key ID')
+    this.#refreshIfOlder(jose, this.#lastFetch.hasFailed ? retryMs : refetchMsMin)
+    await this.#fetching
+    const retried = await this.#verify(jose, token)
+    if (retried !== 'no-key') return retried
+    if (!this.#lastFetch.hasFailed) return invalidToken('the issuer has no key with its key ID')
     return reject(
       'NOT_READY',
       'Cannot fetch the JWKS of the token issuer: see the log of the node.',
@@ -65,42 +65,42 @@ export class AccessTokens implements Tokens {
         ...(issuer !== '' && { issuer }),
         ...(audience.length > 0 && { audience: [...audience] }),
       })
-      return this.#ownerIn(payload)
+      return this.#subjectOf(payload)
     } catch (cause) {
       if (cause instanceof jose.errors.JWKSNoMatchingKey) return 'no-key'
-      return wrong(cause instanceof Error ? cause.message : String(cause))
+      return invalidToken(cause instanceof Error ? cause.message : String(cause))
     }
   }
 
-  #ownerIn(payload: joseModule.JWTVerifyResult['payload']): Outcome<TokenOwner> {
+  #subjectOf(payload: joseModule.JWTVerifyResult['payload']): Outcome<TokenOwner> {
     const claim = this.#settings['sasl.oauthbearer.sub.claim.name']
     const name = payload[claim]
-    if (typeof name !== 'string' || name === '') return wrong(`it has no claim "${claim}"`)
+    if (typeof name !== 'string' || name === '') return invalidToken(`it has no claim "${claim}"`)
     const validMs = (payload.exp ?? 0) * 1000 - this.#parts.clock.wallMs()
     // A token that has just expired but is within the clock skew tolerance gets a short session.
     return { ok: true, value: { name, validMs: Math.max(1000, validMs) } }
   }
 
   /** Starts fetching the keys if the last attempt started at least `ms` ago. */
-  #readAfter(jose: Jose, ms: number): void {
+  #refreshIfOlder(jose: Jose, ms: number): void {
     const { clock, telemetry } = this.#parts
     const atMs = clock.nowMs()
-    if (atMs - this.#tried.atMs < ms) return
+    if (atMs - this.#lastFetch.atMs < ms) return
     const url = this.#settings['sasl.oauthbearer.jwks.endpoint.url']
-    this.#tried = { ...this.#tried, atMs }
-    this.#reading = textAt(url)
+    this.#lastFetch = { ...this.#lastFetch, atMs }
+    this.#fetching = fetchText(url)
       .then((text) => {
         this.#keys = jose.createLocalJWKSet(JSON.parse(text) as joseModule.JSONWebKeySet)
-        this.#tried.hasFailed = false
+        this.#lastFetch.hasFailed = false
       })
       .catch((cause: unknown) => {
-        this.#tried.hasFailed = true
+        this.#lastFetch.hasFailed = true
         telemetry.log('error', 'token-keys-missing', { url, cause })
       })
   }
 }
 
-async function textAt(url: string): Promise<string> {
+async function fetchText(url: string): Promise<string> {
   if (url.startsWith('file:')) return readFile(new URL(url), 'utf8')
   const response = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchMsMax) })
   const text = await response.text()
@@ -108,6 +108,6 @@ async function textAt(url: string): Promise<string> {
   return text
 }
 
-function wrong(why: string): Outcome<never> {
-  return reject('SASL_AUTHENTICATION_FAILED', `The access token is not accepted: ${why}.`)
+function invalidToken(reason: string): Outcome<never> {
+  return reject('SASL_AUTHENTICATION_FAILED', `The access token is not accepted: ${reason}.`)
 }

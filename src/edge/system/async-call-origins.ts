@@ -5,11 +5,11 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { type CallOrigin, type CallOrigins } from '../../engine/ports/call-origins.ts'
 
-const nowhere: CallOrigin = new Set()
+const noOrigin: CallOrigin = new Set()
 const storage = new AsyncLocalStorage<CallOrigin>()
 
 /** One instance per process, because a handler may use several clients. */
 export const asyncCallOrigins: CallOrigins = {
   within: (origin, work, ...args) => storage.run(origin, work, ...args),
-  current: () => storage.getStore() ?? nowhere,
+  current: () => storage.getStore() ?? noOrigin,
 }

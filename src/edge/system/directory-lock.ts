@@ -15,12 +15,12 @@ import fs from 'node:fs/promises'
 import path from 'node:path'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type DirectoryLock } from '../../engine/ports/file-store.ts'
-import { faulting, systemCodeOf } from './file-fault.ts'
+import { withStorageFault, systemCodeOf } from './file-fault.ts'
 
 const lockName = 'LOCK'
-const tryCountMax = 8
+const attemptCountMax = 8
 /** Directories that this process has locked. The lock file cannot distinguish two holders within one process. */
-const heldHere = new Set<string>()
+const heldByThisProcess = new Set<string>()
 
 interface LockHolder {
   readonly pid: number
@@ -29,37 +29,37 @@ interface LockHolder {
 
 /** Acquires the lock, or rejects with a `locked` fault that names the holder. */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
-  const real = await faulting(`lock ${directory}`, async () => fs.realpath(directory))
-  if (heldHere.has(real)) throw locked(directory, process.pid)
-  heldHere.add(real)
+  const real = await withStorageFault(`lock ${directory}`, async () => fs.realpath(directory))
+  if (heldByThisProcess.has(real)) throw locked(directory, process.pid)
+  heldByThisProcess.add(real)
   try {
-    await faulting(`lock ${directory}`, async () => take(real))
+    await withStorageFault(`lock ${directory}`, async () => acquire(real))
   } catch (cause) {
-    heldHere.delete(real)
+    heldByThisProcess.delete(real)
     throw cause
   }
   return {
     release: async () => {
-      if (!heldHere.has(real)) return
+      if (!heldByThisProcess.has(real)) return
       // On a read-only disk the file remains, and `acquire` later treats it as stale.
       await fs.rm(path.join(real, lockName), { force: true }).catch(() => undefined)
-      heldHere.delete(real)
+      heldByThisProcess.delete(real)
     },
   }
 }
 
-async function take(directory: string): Promise<void> {
+async function acquire(directory: string): Promise<void> {
   const file = path.join(directory, lockName)
-  const mine = `${process.pid} ${await startTimeOf(process.pid)} ${randomUUID()}\n`
-  for (let count = 0; count < tryCountMax; count++) {
-    if (await created(file, mine)) return
+  const content = `${process.pid} ${await startTimeOf(process.pid)} ${randomUUID()}\n`
+  for (let count = 0; count < attemptCountMax; count++) {
+    if (await tryCreate(file, content)) return
     const found = await contentOf(file)
     if (found === undefined) continue
-    const holder = holderIn(found)
+    const holder = parseHolder(found)
     // Locks that this process holds were rejected earlier, so a file with its PID is a leftover.
-    const isLeft = holder === undefined || holder.pid === process.pid || !(await isAlive(holder))
-    if (!isLeft) throw locked(directory, holder.pid)
-    await setAside(file, found)
+    const isStale = holder === undefined || holder.pid === process.pid || !(await isAlive(holder))
+    if (!isStale) throw locked(directory, holder.pid)
+    await removeStaleLock(file, found)
   }
   throw new StorageFault('locked', `${directory} is being locked by other processes`)
 }
@@ -67,22 +67,22 @@ async function take(directory: string): Promise<void> {
 /**
  * Creates the file and its content atomically, so that a reader never sees a partial file. Returns false if it exists.
  */
-async function created(file: string, content: string): Promise<boolean> {
-  const draft = `${file}.${randomUUID()}`
+async function tryCreate(file: string, content: string): Promise<boolean> {
+  const tempFile = `${file}.${randomUUID()}`
   try {
-    await fs.writeFile(draft, content, { flag: 'wx' })
-    await fs.link(draft, file)
+    await fs.writeFile(tempFile, content, { flag: 'wx' })
+    await fs.link(tempFile, file)
     return true
   } catch (cause) {
     if (systemCodeOf(cause) === 'EEXIST') return false
     throw cause
   } finally {
-    await fs.rm(draft, { force: true })
+    await fs.rm(tempFile, { force: true })
   }
 }
 
 /** Renames a stale lock file away. If the file turns out to be a fresh lock, restores it. */
-async function setAside(file: string, stale: string): Promise<void> {
+async function removeStaleLock(file: string, stale: string): Promise<void> {
   const aside = `${file}.${randomUUID()}`
   try {
     await fs.rename(file, aside)
@@ -103,7 +103,7 @@ async function contentOf(file: string): Promise<string | undefined> {
   }
 }
 
-function holderIn(content: string): LockHolder | undefined {
+function parseHolder(content: string): LockHolder | undefined {
   const [pid = '', startedAt = ''] = content.trim().split(' ')
   return /^[1-9][0-9]*$/.test(pid) && startedAt !== '' ? { pid: Number(pid), startedAt } : undefined
 }

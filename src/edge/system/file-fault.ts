@@ -23,17 +23,17 @@ export function systemCodeOf(cause: unknown): string {
 }
 
 /** Codes that are not in the table are I/O faults. */
-function storageFault(cause: unknown, what: string): StorageFault {
+function toStorageFault(cause: unknown, operation: string): StorageFault {
   if (cause instanceof StorageFault) return cause
   const message = cause instanceof Error ? cause.message : String(cause)
-  return new StorageFault(codes[systemCodeOf(cause)] ?? 'io', `${what}: ${message}`, { cause })
+  return new StorageFault(codes[systemCodeOf(cause)] ?? 'io', `${operation}: ${message}`, { cause })
 }
 
 /** Runs one file operation, and turns its error into a `StorageFault`. */
-export async function faulting<T>(what: string, work: () => Promise<T>): Promise<T> {
+export async function withStorageFault<T>(operation: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work()
   } catch (cause) {
-    throw storageFault(cause, what)
+    throw toStorageFault(cause, operation)
   }
 }

@@ -22,8 +22,8 @@ export const nodeDiagnostics: Diagnostics = {
     return headers
   },
   handling: (group, handler, record, context) => {
-    const isHeard = start.hasSubscribers || asyncEnd.hasSubscribers || error.hasSubscribers
-    if (!isHeard) return handler(record, context)
+    const hasSubscribers = start.hasSubscribers || asyncEnd.hasSubscribers || error.hasSubscribers
+    if (!hasSubscribers) return handler(record, context)
     const work = async (): Promise<unknown> => Promise.resolve(handler(record, context))
     return handle.tracePromise(work, { group, record })
   },

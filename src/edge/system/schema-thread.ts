@@ -18,15 +18,15 @@ export type CheckerMessage = 'ready' | Outcome<Verdict>
 
 /** `program` is the module that the thread runs. A request's timeout starts once the thread is ready. */
 export function threadSchemaChecker(program: URL, timeoutMs = 5000): SchemaChecker {
-  const gate = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
+  const semaphore = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
   let worker: Worker | undefined
-  let idle: NodeJS.Timeout | undefined
-  const end = (): void => {
+  let idleTimer: NodeJS.Timeout | undefined
+  const terminate = (): void => {
     worker?.terminate().catch(() => undefined) // The thread has already exited.
     worker = undefined
   }
   const check = async (request: CheckRequest): Promise<Outcome<Verdict>> => {
-    clearTimeout(idle)
+    clearTimeout(idleTimer)
     try {
       if (worker === undefined) {
         worker = new Worker(program, {
@@ -37,17 +37,17 @@ export function threadSchemaChecker(program: URL, timeoutMs = 5000): SchemaCheck
       worker.postMessage(request)
       const result = await nextMessage(worker, timeoutMs)
       worker.unref()
-      idle = setTimeout(end, idleMs).unref()
+      idleTimer = setTimeout(terminate, idleMs).unref()
       return result as Outcome<Verdict> // decoder: only the first message is `ready`
     } catch (cause) {
-      end()
-      const why = cause instanceof Error ? cause.message : String(cause)
-      return reject('INVALID_SCHEMA', `The schema could not be checked: ${why}.`)
+      terminate()
+      const reason = cause instanceof Error ? cause.message : String(cause)
+      return reject('INVALID_SCHEMA', `The schema could not be checked: ${reason}.`)
     }
   }
   return async (request) => {
     try {
-      return await gate.run(async () => check(request))
+      return await semaphore.run(async () => check(request))
     } catch (cause) {
       if (!(cause instanceof GateFullError)) throw cause
       return reject('THROTTLED', 'Too many schema checks are pending: try again shortly.')

@@ -9,7 +9,7 @@ import path from 'node:path'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type FileStore, type OpenFile } from '../../engine/ports/file-store.ts'
 import { lockDirectory } from './directory-lock.ts'
-import { faulting, systemCodeOf } from './file-fault.ts'
+import { withStorageFault, systemCodeOf } from './file-fault.ts'
 import { PrivateDirectories } from './private-directories.ts'
 import { SystemFile } from './system-file.ts'
 
@@ -18,34 +18,35 @@ import { SystemFile } from './system-file.ts'
  * those systems each durable write is followed by a sync, which Node carries through to the disk.
  */
 export function systemFileStore({ hasDurableOpen = process.platform === 'linux' } = {}): FileStore {
-  const privates = new PrivateDirectories()
+  const privateDirectories = new PrivateDirectories()
   return {
-    open: async (file, how) =>
-      faulting(`open ${file}`, async () => {
-        const isDurable = how.durable === true
+    open: async (file, options) =>
+      withStorageFault(`open ${file}`, async () => {
+        const isDurable = options.durable === true
         const handle = await fs.open(
           file,
-          flagsOf(how, isDurable && hasDurableOpen),
-          privates.modesAt(file).file,
+          flagsOf(options, isDurable && hasDurableOpen),
+          privateDirectories.modesAt(file).file,
         )
         const syncsWrites = isDurable && !hasDurableOpen
-        return new SystemFile(file, handle, { canWrite: how.mode !== 'read', syncsWrites })
+        return new SystemFile(file, handle, { canWrite: options.mode !== 'read', syncsWrites })
       }),
     list: async (directory) =>
-      faulting(`list ${directory}`, async () => (await fs.readdir(directory)).sort()),
-    makeDirectory: async (directory) => makeDirectory(directory, privates),
-    makePrivate: async (directory) => privates.add(directory),
+      withStorageFault(`list ${directory}`, async () => (await fs.readdir(directory)).sort()),
+    makeDirectory: async (directory) => makeDirectory(directory, privateDirectories),
+    makePrivate: async (directory) => privateDirectories.add(directory),
     syncDirectory,
     truncate: async (file, length) =>
-      faulting(`truncate ${file}`, async () => fs.truncate(file, length)),
-    rename: async (from, to) => faulting(`rename ${from}`, async () => fs.rename(from, to)),
+      withStorageFault(`truncate ${file}`, async () => fs.truncate(file, length)),
+    rename: async (from, to) => withStorageFault(`rename ${from}`, async () => fs.rename(from, to)),
     remove: async (file) =>
-      faulting(`remove ${file}`, async () => fs.rm(file, { recursive: true, force: true })),
-    exists: async (file) => faulting(`stat ${file}`, async () => (await stat(file)) !== undefined),
+      withStorageFault(`remove ${file}`, async () => fs.rm(file, { recursive: true, force: true })),
+    exists: async (file) =>
+      withStorageFault(`stat ${file}`, async () => (await stat(file)) !== undefined),
     space: async (file) =>
-      faulting(`statfs ${file}`, async () => {
+      withStorageFault(`statfs ${file}`, async () => {
         const space = await fs.statfs(file)
-        const blockBytes = countedBytes(space)
+        const blockBytes = blockSizeOf(space)
         return { freeBytes: space.bavail * blockBytes, totalBytes: space.blocks * blockBytes }
       }),
     lock: lockDirectory,
@@ -57,14 +58,14 @@ export function systemFileStore({ hasDurableOpen = process.platform === 'linux' 
  * Returns the unit of the block counts. That is `frsize`, which older Node releases do not report. `bsize` is the
  * preferred I/O size.
  */
-function countedBytes(space: { readonly bsize: number; readonly frsize?: number }): number {
+function blockSizeOf(space: { readonly bsize: number; readonly frsize?: number }): number {
   const { bsize, frsize = 0 } = space
   return frsize > 0 ? frsize : bsize
 }
 
-function flagsOf(how: OpenFile, isDurable: boolean): number {
-  const access = how.mode === 'read' ? constants.O_RDONLY : constants.O_RDWR
-  const creation = how.mode === 'create' ? constants.O_CREAT | constants.O_EXCL : 0
+function flagsOf(options: OpenFile, isDurable: boolean): number {
+  const access = options.mode === 'read' ? constants.O_RDONLY : constants.O_RDWR
+  const creation = options.mode === 'create' ? constants.O_CREAT | constants.O_EXCL : 0
   return access | creation | (isDurable ? constants.O_DSYNC : 0)
 }
 
@@ -78,27 +79,30 @@ async function stat(file: string): Promise<Stats | undefined> {
 }
 
 /** Creates the missing directories, outermost first, and syncs the parent of each. */
-async function makeDirectory(directory: string, privates: PrivateDirectories): Promise<void> {
-  await faulting(`create ${directory}`, async () => {
+async function makeDirectory(
+  directory: string,
+  privateDirectories: PrivateDirectories,
+): Promise<void> {
+  await withStorageFault(`create ${directory}`, async () => {
     const missing: string[] = []
     for (let at = directory; (await stat(at)) === undefined; at = path.dirname(at)) missing.push(at)
     for (const each of missing.reverse()) {
-      await fs.mkdir(each, privates.modesAt(each).directory).catch((cause: unknown) => {
-        if (systemCodeOf(cause) === 'ENOTDIR') throw isFile(path.dirname(each))
+      await fs.mkdir(each, privateDirectories.modesAt(each).directory).catch((cause: unknown) => {
+        if (systemCodeOf(cause) === 'ENOTDIR') throw notADirectory(path.dirname(each))
         if (systemCodeOf(cause) !== 'EEXIST') throw cause
       })
       await syncDirectory(path.dirname(each))
     }
-    if ((await stat(directory))?.isDirectory() !== true) throw isFile(directory)
+    if ((await stat(directory))?.isDirectory() !== true) throw notADirectory(directory)
   })
 }
 
-function isFile(file: string): StorageFault {
+function notADirectory(file: string): StorageFault {
   return new StorageFault('denied', `${file} is a file, not a directory`)
 }
 
 async function syncDirectory(directory: string): Promise<void> {
-  await faulting(`sync ${directory}`, async () => {
+  await withStorageFault(`sync ${directory}`, async () => {
     const handle = await fs.open(directory, constants.O_RDONLY)
     try {
       await handle.sync()

@@ -5,7 +5,7 @@
 import { type FileHandle } from 'node:fs/promises'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type File } from '../../engine/ports/file-store.ts'
-import { faulting } from './file-fault.ts'
+import { withStorageFault } from './file-fault.ts'
 
 /** Linux's limit on the buffers of one `writev` call. */
 const slicesMax = 1024
@@ -41,7 +41,7 @@ export class SystemFile implements File {
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
-    return this.#using('read', async () => {
+    return this.#run('read', async () => {
       const bytes = Buffer.allocUnsafeSlow(length)
       let at = 0
       while (at < length) {
@@ -54,47 +54,48 @@ export class SystemFile implements File {
   }
 
   async write(position: number, slices: readonly Uint8Array[]): Promise<void> {
-    return this.#using('write', async () => {
+    return this.#run('write', async () => {
       this.#assertWritable()
       let at = position
-      for (const some of writesOf(joinNeighbours(slices))) at += await this.#gathered(at, some)
+      for (const group of splitIntoWrites(mergeAdjacent(slices)))
+        at += await this.#writeAll(at, group)
       if (this.#syncsWrites) await this.#handle.datasync()
     })
   }
 
   async sync(): Promise<void> {
-    return this.#using('sync', async () => this.#handle.datasync())
+    return this.#run('sync', async () => this.#handle.datasync())
   }
 
   async size(): Promise<number> {
-    return this.#using('stat', async () => (await this.#handle.stat()).size)
+    return this.#run('stat', async () => (await this.#handle.stat()).size)
   }
 
   async allocate(length: number): Promise<void> {
-    return this.#using('allocate', async () => {
+    return this.#run('allocate', async () => {
       this.#assertWritable()
       zeros ??= new Uint8Array(zeroBytes)
       let at = (await this.#handle.stat()).size
       while (at < length)
-        at += await this.#gathered(at, [zeros.subarray(0, Math.min(zeroBytes, length - at))])
+        at += await this.#writeAll(at, [zeros.subarray(0, Math.min(zeroBytes, length - at))])
     })
   }
 
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
-    await faulting(`close ${this.#path}`, async () => this.#handle.close())
+    await withStorageFault(`close ${this.#path}`, async () => this.#handle.close())
   }
 
   /** Writes all slices, continuing after short writes. Returns the number of bytes written. */
-  async #gathered(position: number, slices: readonly Uint8Array[]): Promise<number> {
-    let left = slices
+  async #writeAll(position: number, slices: readonly Uint8Array[]): Promise<number> {
+    let remaining = slices
     let at = position
-    while (left.length > 0) {
-      const { bytesWritten } = await this.#handle.writev(left, at)
+    while (remaining.length > 0) {
+      const { bytesWritten } = await this.#handle.writev(remaining, at)
       if (bytesWritten === 0) throw new StorageFault('io', `write ${this.#path}: nothing written`)
       at += bytesWritten
-      left = after(left, bytesWritten)
+      remaining = skipBytes(remaining, bytesWritten)
     }
     return at - position
   }
@@ -103,54 +104,54 @@ export class SystemFile implements File {
     if (!this.#canWrite) throw new StorageFault('denied', `${this.#path} was opened read-only`)
   }
 
-  async #using<T>(what: string, work: () => Promise<T>): Promise<T> {
-    if (this.#isClosed) throw new StorageFault('closed', `${what} ${this.#path}: it is closed`)
-    return faulting(`${what} ${this.#path}`, work)
+  async #run<T>(operation: string, work: () => Promise<T>): Promise<T> {
+    if (this.#isClosed) throw new StorageFault('closed', `${operation} ${this.#path}: it is closed`)
+    return withStorageFault(`${operation} ${this.#path}`, work)
   }
 }
 
 /** Divides slices into writes of at most `slicesMax` slices and `writeBytesMax` bytes. */
-function writesOf(slices: readonly Uint8Array[]): readonly (readonly Uint8Array[])[] {
+function splitIntoWrites(slices: readonly Uint8Array[]): readonly (readonly Uint8Array[])[] {
   const writes: Uint8Array[][] = []
-  let present: Uint8Array[] = []
+  let current: Uint8Array[] = []
   let capacity = 0
   for (const slice of slices)
     for (let at = 0; at < slice.length;) {
-      if (capacity === 0 || present.length === slicesMax) {
-        present = []
+      if (capacity === 0 || current.length === slicesMax) {
+        current = []
         capacity = writeBytesMax
-        writes.push(present)
+        writes.push(current)
       }
-      const piece = at === 0 && slice.length <= capacity ? slice : slice.subarray(at, at + capacity)
-      present.push(piece)
-      capacity -= piece.length
-      at += piece.length
+      const chunk = at === 0 && slice.length <= capacity ? slice : slice.subarray(at, at + capacity)
+      current.push(chunk)
+      capacity -= chunk.length
+      at += chunk.length
     }
   return writes
 }
 
-function after(slices: readonly Uint8Array[], bytes: number): Uint8Array[] {
+function skipBytes(slices: readonly Uint8Array[], bytes: number): Uint8Array[] {
   let skip = bytes
-  const left: Uint8Array[] = []
+  const remaining: Uint8Array[] = []
   for (const slice of slices) {
     if (skip >= slice.length) skip -= slice.length
     else {
-      left.push(slice.subarray(skip))
+      remaining.push(slice.subarray(skip))
       skip = 0
     }
   }
-  return left
+  return remaining
 }
 
 /**
  * Merges slices that are adjacent in memory, and drops empty ones. Each slice costs the event loop about as much as
  * copying a kilobyte, and most batches are adjacent.
  */
-function joinNeighbours(slices: readonly Uint8Array[]): readonly Uint8Array[] {
+function mergeAdjacent(slices: readonly Uint8Array[]): readonly Uint8Array[] {
   const joined: Uint8Array[] = []
   let first: Uint8Array | undefined
   let length = 0
-  const close = (): void => {
+  const flush = (): void => {
     if (first === undefined) return
     const isOne = length === first.length
     joined.push(isOne ? first : new Uint8Array(first.buffer, first.byteOffset, length))
@@ -161,10 +162,10 @@ function joinNeighbours(slices: readonly Uint8Array[]): readonly Uint8Array[] {
       length += slice.length
       continue
     }
-    close()
+    flush()
     first = slice
     length = slice.length
   }
-  close()
+  flush()
   return joined
 }

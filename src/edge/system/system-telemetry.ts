@@ -20,15 +20,15 @@ export function systemTelemetry(options: TelemetryOptions): Telemetry {
   return {
     log: (level, event, fields = {}) => {
       if (!logger.isLevelEnabled(level)) return
-      const plain = Object.entries(fields).map(([key, value]) => [key, plainOf(value)])
-      logger[level](Object.fromEntries(plain), event)
+      const entries = Object.entries(fields).map(([key, value]) => [key, toLogValue(value)])
+      logger[level](Object.fromEntries(entries), event)
     },
   }
 }
 
-function plainOf(value: unknown): unknown {
+function toLogValue(value: unknown): unknown {
   if (value instanceof Error) {
-    const cause = value.cause === undefined ? {} : { cause: plainOf(value.cause) }
+    const cause = value.cause === undefined ? {} : { cause: toLogValue(value.cause) }
     const code = 'code' in value ? { code: value.code } : {}
     return { name: value.name, message: value.message, ...code, stack: value.stack, ...cause }
   }

@@ -13,23 +13,23 @@ interface WithToken {
 /** Returns a cloneable copy of a client's options, and the ports to transfer with it. */
 export function optionsForThread(options: WithToken): {
   readonly options: object
-  readonly lines: readonly MessagePort[]
+  readonly transferList: readonly MessagePort[]
 } {
   const token = options.sasl?.token
-  if (typeof token !== 'function') return { options, lines: [] }
-  const line = lineTo(token as TokenSource)
-  return { options: { ...options, sasl: { token: line } }, lines: [line] }
+  if (typeof token !== 'function') return { options, transferList: [] }
+  const port = serveTokens(token as TokenSource)
+  return { options: { ...options, sasl: { token: port } }, transferList: [port] }
 }
 
 /** Restores the options inside the worker thread. */
 export function optionsInThread(options: WithToken): object {
-  const line = options.sasl?.token
-  if (!(line instanceof MessagePort)) return options
-  return { ...options, sasl: { token: tokenOver(line) } }
+  const port = options.sasl?.token
+  if (!(port instanceof MessagePort)) return options
+  return { ...options, sasl: { token: requestTokens(port) } }
 }
 
 /** Serves `token` over a new channel and returns the worker's end. The channel does not keep the process alive. */
-function lineTo(token: TokenSource): MessagePort {
+function serveTokens(token: TokenSource): MessagePort {
   const { port1, port2 } = new MessageChannel()
   const respond = async (): Promise<void> => {
     try {
@@ -46,16 +46,16 @@ function lineTo(token: TokenSource): MessagePort {
 }
 
 /** Returns a function that requests a token over the port. Responses arrive in request order. */
-function tokenOver(line: MessagePort): () => Promise<string> {
+function requestTokens(port: MessagePort): () => Promise<string> {
   return async () =>
     new Promise((resolve, reject) => {
-      line.once(
+      port.once(
         'message',
         ({ token, reason }: { readonly token?: string; readonly reason?: string }) => {
           if (token === undefined) reject(new Error(reason))
           else resolve(token)
         },
       )
-      line.postMessage('token')
+      port.postMessage('token')
     })
 }

@@ -40,31 +40,34 @@ interface ThreadCall {
  */
 export function workerThreads(program: string, clientOptions: object): Threads {
   return {
-    start: ({ module, options, heard }) => {
-      const own = optionsForThread(clientOptions)
-      const data: ThreadData = { program, module, options, clientOptions: own.options }
+    start: ({ module, options, heard: onEvent }) => {
+      const threadOptions = optionsForThread(clientOptions)
+      const data: ThreadData = { program, module, options, clientOptions: threadOptions.options }
       const url = new URL(`data:text/javascript,${encodeURIComponent(entry)}`)
-      return threadOf(new Worker(url, { workerData: data, transferList: [...own.lines] }), heard)
+      return threadOf(
+        new Worker(url, { workerData: data, transferList: [...threadOptions.transferList] }),
+        onEvent,
+      )
     },
   }
 }
 
-function threadOf(worker: Worker, heard: (news: ThreadNews) => void): Thread {
+function threadOf(worker: Worker, onEvent: (news: ThreadNews) => void): Thread {
   const calls = new Map<number, ThreadCall>()
   let callCount = 0
-  let isOver = false
+  let hasEnded = false
   const end = (failure: ThreadFailure | undefined): void => {
-    if (isOver) return
-    isOver = true
-    const why = failure ?? { code: 'CLOSED', message: 'the thread has ended' }
-    for (const { reject } of calls.values()) reject(why)
+    if (hasEnded) return
+    hasEnded = true
+    const error = failure ?? { code: 'CLOSED', message: 'the thread has ended' }
+    for (const { reject } of calls.values()) reject(error)
     calls.clear()
-    heard({ type: 'ended', failure })
+    onEvent({ type: 'ended', failure })
   }
   worker.on('message', (message: ThreadMessage) => {
     if (!('id' in message)) {
       if (message.type === 'ended') end(message.failure)
-      else heard(message)
+      else onEvent(message)
       return
     }
     const call = calls.get(message.id)

@@ -15,7 +15,7 @@ let receivedBytes = 0
 let collect: Collect | undefined
 
 /** Counts the bytes of a response, and runs a minor collection after every 8 MiB. Never throws. */
-export function noteReceived(bytes: number): void {
+export function countReceivedBytes(bytes: number): void {
   receivedBytes += bytes
   if (receivedBytes < collectAfterBytes) return
   receivedBytes = 0
@@ -31,12 +31,12 @@ export function noteReceived(bytes: number): void {
  * V8 exposes `gc` to contexts that are created while `--expose-gc` is set. The program's own context is not changed.
  */
 function collector(): Collect {
-  const ofNewContext = (): Collect | undefined =>
+  const gcOfNewContext = (): Collect | undefined =>
     runInNewContext('globalThis.gc') as Collect | undefined // decoder: V8 defines it
-  const exposed = ofNewContext()
+  const exposed = gcOfNewContext()
   if (exposed !== undefined) return exposed
   v8.setFlagsFromString('--expose-gc')
-  const found = ofNewContext()
+  const found = gcOfNewContext()
   v8.setFlagsFromString('--no-expose-gc')
   return found ?? doNothing
 }

@@ -6,15 +6,15 @@ import { isIP, type Socket } from 'node:net'
 import { connect, type TLSSocket } from 'node:tls'
 import type { Certificates } from './certificates.ts'
 
-export interface CallerTls {
+export interface ClientTls {
   readonly certificates: Certificates
   /** Whether the server's certificate must match the host name. */
-  readonly checksHost: boolean
+  readonly verifiesHostname: boolean
   /** The name to verify, if it differs from the host. */
   readonly serverName?: string | undefined
 }
 
-export interface HandshakeOptions extends CallerTls {
+export interface HandshakeOptions extends ClientTls {
   readonly host: string
   readonly port: number
   /** Set if the connection carries the Kafka protocol instead of gRPC. */
@@ -22,19 +22,19 @@ export interface HandshakeOptions extends CallerTls {
   /**
    * Called with an error message if the handshake fails, or if the server rejects the connection after the handshake.
    */
-  readonly failed: (sentence: string) => void
+  readonly onFailure: (message: string) => void
   /**
    * Called after the handshake with the message that applies if the connection closes now. HTTP/2 may notice that close
    * before the socket does.
    */
-  readonly mayFail?: (sentence: string) => void
+  readonly onPossibleFailure?: (message: string) => void
 }
 
 /** Upgrades a connection to TLS. Rejects if the server is not trusted or does not speak TLS. */
 export async function encrypt(socket: Socket, options: HandshakeOptions): Promise<TLSSocket> {
-  const { certificates, checksHost, serverName, host, port, failed } = options
+  const { certificates, verifiesHostname, serverName, host, port, onFailure } = options
   const name = serverName ?? host
-  const { context, pem } = certificates.newest()
+  const { context, pem } = certificates.current()
   return new Promise((resolve, reject) => {
     const secured = connect({
       socket,
@@ -42,21 +42,21 @@ export async function encrypt(socket: Socket, options: HandshakeOptions): Promis
       host: name,
       ...(isIP(name) === 0 && { servername: name }), // RFC 6066 does not allow IP addresses in SNI.
       ...(options.isKafka !== true && { ALPNProtocols: ['h2'] }),
-      ...(!checksHost && { checkServerIdentity: () => undefined }),
+      ...(!verifiesHostname && { checkServerIdentity: () => undefined }),
     })
     const fail = (cause: Error): void => {
-      const sentence = sentenceOf(cause, { address: `${host}:${port}`, name })
-      if (sentence !== undefined) failed(sentence)
+      const message = describeTlsError(cause, { address: `${host}:${port}`, name })
+      if (message !== undefined) onFailure(message)
       reject(cause)
     }
     secured.on('error', fail)
     secured.once('secureConnect', () => {
       // A node that does not trust a client certificate just closes the connection, without an alert.
       if (pem.cert !== undefined) {
-        const sentence = `${host}:${port} closed the connection right after the TLS handshake: it may not trust the client certificate.`
-        options.mayFail?.(sentence)
+        const message = `${host}:${port} closed the connection right after the TLS handshake: it may not trust the client certificate.`
+        options.onPossibleFailure?.(message)
         secured.once('close', () => {
-          failed(sentence)
+          onFailure(message)
         })
       }
       resolve(secured)
@@ -64,7 +64,7 @@ export async function encrypt(socket: Socket, options: HandshakeOptions): Promis
   })
 }
 
-function sentenceOf(
+function describeTlsError(
   cause: Error,
   { address, name }: { readonly address: string; readonly name: string },
 ): string | undefined {

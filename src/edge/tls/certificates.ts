@@ -10,23 +10,23 @@ import { subjectOf } from '../../core/certificate/distinguished-name.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
-import { CertificateProblem, partsOfStore } from './store.ts'
+import { CertificateError, parseKeystore } from './store.ts'
 
 /**
  * A source of certificates and keys: a file, with its password if it is PKCS12, or a PEM string that error messages
  * call `name`.
  */
-export type Store =
+export type CertificateSource =
   | { readonly path: string; readonly password: string }
   | { readonly text: string; readonly name: string }
 
 export interface CertificateOptions {
   /** The sources of this side's certificate and key. If empty, this side presents no certificate. */
-  readonly own: readonly Store[]
+  readonly own: readonly CertificateSource[]
   /** Password of an encrypted PEM key. */
   readonly keyPassword?: string | undefined
   /** The trusted CAs. Default: the CAs that Node trusts. */
-  readonly trusted?: Store | undefined
+  readonly trusted?: CertificateSource | undefined
   /** The allowed TLS versions and ciphers. Default: Node's defaults. */
   readonly allowed?: AllowedTls
 }
@@ -50,97 +50,98 @@ export interface LoadedCertificates {
 }
 
 /** Files are checked for changes at most once in this interval. */
-const lookMs = 1000
+const checkIntervalMs = 1000
 /** A certificate that expires within this time is logged as a warning. */
-const endingMs = 30 * 86_400_000
+const expiryWarningMs = 30 * 86_400_000
 /** The validity is logged again on the first connection of each day, because a node may outlive its certificate. */
 const logIntervalMs = 86_400_000
 
 export class Certificates {
   readonly #options: CertificateOptions
-  readonly #surroundings: { readonly clock: Clock; readonly telemetry: Telemetry }
+  readonly #deps: { readonly clock: Clock; readonly telemetry: Telemetry }
   #loaded: LoadedCertificates
-  #state: string
-  #lookedAtMs: number
-  #lastLogged: { readonly shown: X509Certificate; readonly atMs: number } | undefined
+  #fileStamp: string
+  #checkedAtMs: number
+  #lastLogged: { readonly certificate: X509Certificate; readonly atMs: number } | undefined
 
   /** Throws `CertificateProblem` if the certificates are unusable. */
   constructor(
     options: CertificateOptions,
-    surroundings: { readonly clock: Clock; readonly telemetry: Telemetry },
+    deps: { readonly clock: Clock; readonly telemetry: Telemetry },
   ) {
     this.#options = options
-    this.#surroundings = surroundings
-    this.#lookedAtMs = surroundings.clock.nowMs()
-    this.#state = stateOf(options)
+    this.#deps = deps
+    this.#checkedAtMs = deps.clock.nowMs()
+    this.#fileStamp = fileStampOf(options)
     this.#loaded = this.#load()
   }
 
   /** Returns the latest usable certificates, and reloads them if their files have changed. */
-  newest(): LoadedCertificates {
-    const { clock, telemetry } = this.#surroundings
-    if (clock.nowMs() - this.#lookedAtMs < lookMs) return this.#loaded
-    this.#lookedAtMs = clock.nowMs()
+  current(): LoadedCertificates {
+    const { clock, telemetry } = this.#deps
+    if (clock.nowMs() - this.#checkedAtMs < checkIntervalMs) return this.#loaded
+    this.#checkedAtMs = clock.nowMs()
     if (this.#lastLogged !== undefined && clock.nowMs() - this.#lastLogged.atMs >= logIntervalMs)
-      this.#logValidity(this.#lastLogged.shown)
-    const state = stateOf(this.#options)
-    if (state === this.#state) return this.#loaded
-    this.#state = state
+      this.#logValidity(this.#lastLogged.certificate)
+    const fileStamp = fileStampOf(this.#options)
+    if (fileStamp === this.#fileStamp) return this.#loaded
+    this.#fileStamp = fileStamp
     try {
       this.#loaded = this.#load()
     } catch (cause) {
-      if (!(cause instanceof CertificateProblem)) throw cause
+      if (!(cause instanceof CertificateError)) throw cause
       telemetry.log('error', 'certificates-unusable', { reason: cause.message })
     }
     return this.#loaded
   }
 
   #load(): LoadedCertificates {
-    const { own, keyPassword, trusted, allowed } = this.#options
-    const parts = own.map(partsOf)
+    const { own: keystore, keyPassword, trusted: truststore, allowed } = this.#options
+    const parts = keystore.map(partsOf)
     const certificates = parts.flatMap((each) => each.certificates)
     const [key] = parts.flatMap((each) => each.keys)
-    const names = own.map(nameOf).join(' and ')
-    if (own.length > 0 && (key === undefined || certificates.length === 0)) {
+    const names = keystore.map(nameOf).join(' and ')
+    if (keystore.length > 0 && (key === undefined || certificates.length === 0)) {
       const missing = key === undefined ? 'private key' : 'certificate'
-      throw new CertificateProblem(`There is no ${missing} in ${names}.`)
+      throw new CertificateError(`There is no ${missing} in ${names}.`)
     }
-    const authorities = trusted && partsOf(trusted).certificates
-    if (trusted !== undefined && authorities?.length === 0)
-      throw new CertificateProblem(`There is no certificate in ${nameOf(trusted)}.`)
+    const caCertificates = truststore && partsOf(truststore).certificates
+    if (truststore !== undefined && caCertificates?.length === 0)
+      throw new CertificateError(`There is no certificate in ${nameOf(truststore)}.`)
     const pem = {
       ...allowed,
       ...(key !== undefined && { cert: certificates.join(''), key }),
       ...(keyPassword !== undefined && { passphrase: keyPassword }),
-      ...(authorities !== undefined && { ca: [...authorities] }),
+      ...(caCertificates !== undefined && { ca: [...caCertificates] }),
     }
     try {
       // Always pass a passphrase. Otherwise Node would prompt on the terminal for the password of an encrypted key.
-      const secret =
+      const privateKey =
         key === undefined ? undefined : createPrivateKey({ key, passphrase: keyPassword ?? '' })
-      const shown = secret === undefined ? undefined : new X509Certificate(certificates[0] ?? '')
-      if (secret !== undefined && shown?.checkPrivateKey(secret) === false)
-        throw new CertificateProblem(
+      const certificate =
+        privateKey === undefined ? undefined : new X509Certificate(certificates[0] ?? '')
+      if (privateKey !== undefined && certificate?.checkPrivateKey(privateKey) === false)
+        throw new CertificateError(
           `The private key in ${names} does not match the first certificate.`,
         )
       const loaded = { pem, context: createSecureContext(pem) }
-      if (shown !== undefined) this.#logValidity(shown)
+      if (certificate !== undefined) this.#logValidity(certificate)
       return loaded
     } catch (cause) {
-      if (cause instanceof CertificateProblem) throw cause
-      throw new CertificateProblem(`${names} cannot be used: ${reasonOf(cause, key ?? '')}.`, {
+      if (cause instanceof CertificateError) throw cause
+      throw new CertificateError(`${names} cannot be used: ${reasonOf(cause, key ?? '')}.`, {
         cause,
       })
     }
   }
 
-  #logValidity(shown: X509Certificate): void {
-    const { raw, validFromDate, validToDate } = shown
-    const { clock, telemetry } = this.#surroundings
-    this.#lastLogged = { shown, atMs: clock.nowMs() }
+  #logValidity(certificate: X509Certificate): void {
+    const { raw, validFromDate, validToDate } = certificate
+    const { clock, telemetry } = this.#deps
+    this.#lastLogged = { certificate, atMs: clock.nowMs() }
     const leftMs = validToDate.getTime() - clock.wallMs()
-    const isEarly = validFromDate.getTime() > clock.wallMs()
-    telemetry.log(leftMs < endingMs || isEarly ? 'warn' : 'info', 'certificate', {
+    const isNotYetValid = validFromDate.getTime() > clock.wallMs()
+    telemetry.log(leftMs < expiryWarningMs || isNotYetValid ? 'warn' : 'info', 'certificate', {
       subject: subjectOf(raw),
       from: validFromDate.toISOString(),
       until: validToDate.toISOString(),
@@ -148,27 +149,27 @@ export class Certificates {
   }
 }
 
-function nameOf(store: Store): string {
-  return 'path' in store ? store.path : store.name
+function nameOf(source: CertificateSource): string {
+  return 'path' in source ? source.path : source.name
 }
 
-function partsOf(store: Store): PemParts {
-  if ('text' in store) return pemPartsOf(store.text)
+function partsOf(source: CertificateSource): PemParts {
+  if ('text' in source) return pemPartsOf(source.text)
   try {
-    return partsOfStore(store.path, readFileSync(store.path), store.password)
+    return parseKeystore(source.path, readFileSync(source.path), source.password)
   } catch (cause) {
-    if (cause instanceof CertificateProblem) throw cause
+    if (cause instanceof CertificateError) throw cause
     const reason = cause instanceof Error ? cause.message : String(cause)
-    throw new CertificateProblem(`${store.path} cannot be read: ${reason}.`, { cause })
+    throw new CertificateError(`${source.path} cannot be read: ${reason}.`, { cause })
   }
 }
 
 /** Returns a string that changes whenever one of the files is written or replaced. */
-function stateOf({ own, trusted }: CertificateOptions): string {
-  return [...own, trusted]
-    .map((store) => {
-      if (store === undefined || !('path' in store)) return ''
-      const stat = statSync(store.path, { throwIfNoEntry: false })
+function fileStampOf({ own: keystore, trusted: truststore }: CertificateOptions): string {
+  return [...keystore, truststore]
+    .map((source) => {
+      if (source === undefined || !('path' in source)) return ''
+      const stat = statSync(source.path, { throwIfNoEntry: false })
       return `${stat?.ino ?? ''}/${stat?.size ?? ''}/${stat?.mtimeMs ?? ''}`
     })
     .join(' ')

@@ -15,7 +15,7 @@ export interface ServerTls {
   readonly certificates: Certificates
   readonly clientAuth: Settings['ssl.client.auth']
   /** Maps a certificate subject to a principal name. A client whose subject matches no rule is rejected. */
-  readonly nameOf: PrincipalNames
+  readonly mapPrincipal: PrincipalNames
 }
 
 export interface TlsAcceptorOptions extends ServerTls {
@@ -23,9 +23,9 @@ export interface TlsAcceptorOptions extends ServerTls {
   /** The protocol to negotiate with clients that use ALPN. Default: h2. */
   readonly protocol?: 'h2' | 'http/1.1'
   /** Takes ownership of a connection after its handshake. */
-  readonly taken: (socket: TLSSocket) => void
+  readonly onAccepted: (socket: TLSSocket) => void
   /** Called with the reason when a client is rejected. */
-  readonly onRejected: (peer: string, why: string) => void
+  readonly onRejected: (peer: string, reason: string) => void
 }
 
 /** The first byte of a TLS handshake. */
@@ -37,13 +37,13 @@ const failedPrecondition = '9'
 export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions
   readonly #server: Server
-  readonly #forPlainCallers = createHttp2Server()
+  readonly #plaintextResponder = createHttp2Server()
   #loaded: LoadedCertificates
 
   constructor(options: TlsAcceptorOptions) {
     const { certificates, clientAuth, handshakeMsMax, onRejected } = options
     this.#options = options
-    this.#loaded = certificates.newest()
+    this.#loaded = certificates.current()
     this.#server = createServer({
       ...this.#loaded.pem,
       ALPNProtocols: [options.protocol ?? 'h2'],
@@ -52,15 +52,15 @@ export class TlsAcceptor {
       rejectUnauthorized: clientAuth === 'required',
     })
     this.#server.on('secureConnection', (socket) => {
-      this.#take(socket)
+      this.#onSecureConnection(socket)
     })
     this.#server.on('tlsClientError', (error, socket) => {
       onRejected(
         peerOf(socket),
-        distrustOf(socket) ?? `its TLS handshake failed (${error.message})`,
+        verificationErrorOf(socket) ?? `its TLS handshake failed (${error.message})`,
       )
     })
-    this.#forPlainCallers.on('stream', (stream) => {
+    this.#plaintextResponder.on('stream', (stream) => {
       stream.on('error', () => undefined)
       stream.respond(
         {
@@ -72,14 +72,14 @@ export class TlsAcceptor {
         { endStream: true },
       )
     })
-    this.#forPlainCallers.on('sessionError', () => undefined)
+    this.#plaintextResponder.on('sessionError', () => undefined)
   }
 
   /** Accepts a connection. `head` is its first four bytes, which must still be unread on the socket. */
   accept(socket: Socket, head: Buffer): void {
     if (head[0] === handshakeByte) {
       const { certificates } = this.#options
-      const loaded = certificates.newest()
+      const loaded = certificates.current()
       if (loaded !== this.#loaded) this.#server.setSecureContext(loaded.pem)
       this.#loaded = loaded
       this.#server.emit('connection', socket)
@@ -87,19 +87,19 @@ export class TlsAcceptor {
     }
     this.#options.onRejected(peerOf(socket), 'it sent plaintext to a TLS listener')
     if (head.length === 4 && head.readUInt32BE(0) === http2Start) {
-      this.#forPlainCallers.emit('connection', socket)
+      this.#plaintextResponder.emit('connection', socket)
       socket.setTimeout(this.#options.handshakeMsMax, () => socket.destroy())
     } else socket.destroy()
   }
 
-  #take(socket: TLSSocket): void {
+  #onSecureConnection(socket: TLSSocket): void {
     socket.on('error', () => undefined) // A failed socket also emits `close`, which its owner handles.
-    const why = this.#whyNot(socket)
-    if (why === undefined) {
-      this.#options.taken(socket)
+    const reason = this.#authenticate(socket)
+    if (reason === undefined) {
+      this.#options.onAccepted(socket)
       return
     }
-    this.#options.onRejected(peerOf(socket), why)
+    this.#options.onRejected(peerOf(socket), reason)
     socket.destroy()
   }
 
@@ -107,12 +107,12 @@ export class TlsAcceptor {
    * Sets the socket's principal from the client certificate. Returns the reason if the certificate is rejected, and
    * undefined if it is accepted or there is none.
    */
-  #whyNot(socket: NamedSocket): string | undefined {
+  #authenticate(socket: AuthenticatedSocket): string | undefined {
     const certificate = socket.getPeerX509Certificate()
     if (certificate === undefined) return undefined
-    if (!socket.authorized) return distrustOf(socket) ?? 'its certificate is not trusted'
+    if (!socket.authorized) return verificationErrorOf(socket) ?? 'its certificate is not trusted'
     const subject = subjectOf(certificate.raw)
-    const name = this.#options.nameOf(subject)
+    const name = this.#options.mapPrincipal(subject)
     if (name === undefined) return `no rule of ssl.principal.mapping.rules matches ${subject}`
     socket.principal = `User:${name}`
     return undefined
@@ -123,14 +123,14 @@ export class TlsAcceptor {
  * The principal is a field of the socket instead of a map entry, because an HTTP/2 session exposes only a proxy of its
  * socket. The proxy forwards fields but has a different identity.
  */
-interface NamedSocket extends TLSSocket {
+interface AuthenticatedSocket extends TLSSocket {
   principal?: string
 }
 
 /**
  * Returns the reason why a client certificate is not trusted. Despite its typings, Node provides a string code or null.
  */
-function distrustOf({ authorizationError }: TLSSocket): string | undefined {
+function verificationErrorOf({ authorizationError }: TLSSocket): string | undefined {
   const code: unknown = authorizationError
   return typeof code === 'string' ? `its certificate is not trusted (${code})` : undefined
 }
@@ -139,8 +139,8 @@ function distrustOf({ authorizationError }: TLSSocket): string | undefined {
  * Returns the Kafka principal of the client certificate, or undefined for a plaintext connection or a client without a
  * certificate.
  */
-export function principalOf(socket: Socket | NamedSocket): string | undefined {
-  return (socket as Partial<NamedSocket>).principal
+export function principalOf(socket: Socket | AuthenticatedSocket): string | undefined {
+  return (socket as Partial<AuthenticatedSocket>).principal
 }
 
 /** The address and port of a peer. */

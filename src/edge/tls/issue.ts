@@ -17,15 +17,15 @@ import { domainToASCII } from 'node:url'
 import { utf8 } from '../../base/bytes.ts'
 import { element, elementsOf, firstElement, objectId } from '../../core/certificate/der.ts'
 import { subjectElement } from '../../core/certificate/distinguished-name.ts'
-import { CertificateProblem } from './store.ts'
+import { CertificateError } from './store.ts'
 
 /** A certificate and its key, each as PEM. */
-export interface Issued {
+export interface IssuedCertificate {
   readonly certificate: string
   readonly key: string
 }
 
-export interface WantedCertificate {
+export interface CertificateSpec {
   /** The common name. */
   readonly name: string
   readonly nowMs: number
@@ -38,17 +38,17 @@ interface Signer {
 }
 
 /** Certificates are backdated by this much, for hosts whose clocks are behind. */
-const earlyMs = 3_600_000
+const backdateMs = 3_600_000
 const nameLengthMax = 64
-const isTrue = Uint8Array.of(0x01, 1, 0xff)
+const derTrue = Uint8Array.of(0x01, 1, 0xff)
 
 const sequence = (...parts: readonly Uint8Array[]): Uint8Array => element(0x30, ...parts)
 
 /** Creates a self-signed CA. Throws `CertificateProblem`. */
-export function makeAuthority(wanted: WantedCertificate): Issued {
-  return issue(wanted, undefined, [
-    extension('2.5.29.19', sequence(isTrue), isTrue), // basicConstraints: CA
-    extension('2.5.29.15', Uint8Array.of(0x03, 2, 1, 0x06), isTrue), // keyUsage: keyCertSign, cRLSign
+export function createCa(spec: CertificateSpec): IssuedCertificate {
+  return issue(spec, undefined, [
+    extension('2.5.29.19', sequence(derTrue), derTrue), // basicConstraints: CA
+    extension('2.5.29.15', Uint8Array.of(0x03, 2, 1, 0x06), derTrue), // keyUsage: keyCertSign, cRLSign
   ])
 }
 
@@ -56,16 +56,16 @@ export function makeAuthority(wanted: WantedCertificate): Issued {
  * Issues a certificate. `hosts` are its subject alternative names, which a client certificate does not need. Throws
  * `CertificateProblem`.
  */
-export function makeCertificate(
-  authority: Issued,
-  wanted: WantedCertificate & { readonly hosts: readonly string[] },
-): Issued {
-  const { signer, keyId } = signerOf(authority, wanted.nowMs)
+export function issueCertificate(
+  ca: IssuedCertificate,
+  spec: CertificateSpec & { readonly hosts: readonly string[] },
+): IssuedCertificate {
+  const { signer, keyId } = signerOf(ca, spec.nowMs)
   const uses = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'].map(objectId) // serverAuth, clientAuth
-  const hosts = wanted.hosts.map(hostElement)
-  return issue(wanted, signer, [
+  const hosts = spec.hosts.map(hostElement)
+  return issue(spec, signer, [
     extension('2.5.29.35', sequence(element(0x80, keyId))), // authorityKeyIdentifier
-    extension('2.5.29.15', Uint8Array.of(0x03, 2, 7, 0x80), isTrue), // keyUsage: digitalSignature
+    extension('2.5.29.15', Uint8Array.of(0x03, 2, 7, 0x80), derTrue), // keyUsage: digitalSignature
     extension('2.5.29.37', sequence(...uses)),
     ...(hosts.length === 0 ? [] : [extension('2.5.29.17', sequence(...hosts))]),
   ])
@@ -73,24 +73,24 @@ export function makeCertificate(
 
 /** Without a signer, the certificate is self-signed. */
 function issue(
-  { name, nowMs, validMs }: WantedCertificate,
+  { name, nowMs, validMs }: CertificateSpec,
   signer: Signer | undefined,
   extensions: readonly Uint8Array[],
-): Issued {
+): IssuedCertificate {
   if (name === '' || name.length > nameLengthMax)
-    throw new CertificateProblem(
+    throw new CertificateError(
       `The common name of a certificate must have 1 to ${nameLengthMax} characters.`,
     )
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const subject = sequence(element(0x31, sequence(objectId('2.5.4.3'), element(0x0c, utf8(name)))))
-  const by = signer ?? { name: subject, key: privateKey }
-  const algorithm = algorithmOf(by.key)
+  const issuer = signer ?? { name: subject, key: privateKey }
+  const algorithm = algorithmOf(issuer.key)
   const signed = sequence(
     element(0xa0, Uint8Array.of(0x02, 1, 2)), // version 3
     element(0x02, Uint8Array.of(1), randomBytes(16)), // the first byte keeps the serial number positive
     algorithm,
-    by.name,
-    sequence(timeElement(nowMs - earlyMs), timeElement(nowMs + validMs)),
+    issuer.name,
+    sequence(timeElement(nowMs - backdateMs), timeElement(nowMs + validMs)),
     subject,
     publicKey.export({ type: 'spki', format: 'der' }),
     element(
@@ -98,7 +98,7 @@ function issue(
       sequence(extension('2.5.29.14', element(0x04, keyIdOf(publicKey))), ...extensions),
     ),
   )
-  const signature = element(0x03, Uint8Array.of(0), sign('sha256', signed, by.key))
+  const signature = element(0x03, Uint8Array.of(0), sign('sha256', signed, issuer.key))
   return {
     certificate: new X509Certificate(sequence(signed, algorithm, signature)).toString(),
     key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
@@ -106,26 +106,26 @@ function issue(
 }
 
 function signerOf(
-  authority: Issued,
+  ca: IssuedCertificate,
   nowMs: number,
 ): { readonly signer: Signer; readonly keyId: Uint8Array } {
   let certificate: X509Certificate
   let key: KeyObject
   try {
-    certificate = new X509Certificate(authority.certificate)
-    key = createPrivateKey({ key: authority.key, passphrase: '' })
+    certificate = new X509Certificate(ca.certificate)
+    key = createPrivateKey({ key: ca.key, passphrase: '' })
   } catch (cause) {
-    throw new CertificateProblem(
+    throw new CertificateError(
       'The CA needs a certificate and an unencrypted private key, both in PEM format.',
       { cause },
     )
   }
   if (!certificate.ca || !certificate.checkPrivateKey(key))
-    throw new CertificateProblem(
+    throw new CertificateError(
       'The certificate is not a CA certificate, or the key does not match it.',
     )
   if (certificate.validToDate.getTime() <= nowMs)
-    throw new CertificateProblem(
+    throw new CertificateError(
       `The CA certificate expired on ${certificate.validToDate.toISOString()}.`,
     )
   const name = subjectElement(certificate.raw).whole
@@ -135,7 +135,7 @@ function signerOf(
 function algorithmOf({ asymmetricKeyType: type }: KeyObject): Uint8Array {
   if (type === 'ec') return sequence(objectId('1.2.840.10045.4.3.2'))
   if (type === 'rsa') return sequence(objectId('1.2.840.113549.1.1.11'), element(0x05))
-  throw new CertificateProblem(`The CA key is ${type ?? ''}, but must be EC or RSA.`)
+  throw new CertificateError(`The CA key is ${type ?? ''}, but must be EC or RSA.`)
 }
 
 /** Returns the key identifier: the SHA-1 of the public key bits, as OpenSSL computes it (RFC 5280 §4.2.1.2). */
@@ -161,7 +161,7 @@ function hostElement(host: string): Uint8Array {
   if (isIPv6(host) && !host.includes('%')) return element(0x87, ipv6Bytes(host))
   const name = /[\s/:?#]/.test(host) ? '' : domainToASCII(host)
   if (/^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(name) && !isIPv4(name)) return element(0x82, utf8(name))
-  throw new CertificateProblem(
+  throw new CertificateError(
     `${JSON.stringify(host)} is not a valid host: specify a host name or an IP address, without a port.`,
   )
 }

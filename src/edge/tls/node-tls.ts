@@ -10,15 +10,15 @@ import { isEncrypted, protocolOf } from '../../core/config/security-protocol.ts'
 import { type SettingKey, type Settings } from '../../core/config/settings.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
-import type { CallerTls } from './caller.ts'
+import type { ClientTls } from './caller.ts'
 import {
   type AllowedTls,
   type CertificateOptions,
   Certificates,
-  type Store,
+  type CertificateSource,
 } from './certificates.ts'
 import type { ServerTls } from './entrance.ts'
-import { CertificateProblem } from './store.ts'
+import { CertificateError } from './store.ts'
 
 /** The TLS options for a node's incoming and outgoing connections. */
 export interface NodeTls {
@@ -29,7 +29,7 @@ export interface NodeTls {
    * unknown name means the first controller listener, because the quorum is discovered by address, and its log may
    * contain an old listener name.
    */
-  readonly caller: (listener: string | undefined) => CallerTls | undefined
+  readonly client: (listener: string | undefined) => ClientTls | undefined
 }
 
 /**
@@ -38,23 +38,23 @@ export interface NodeTls {
  */
 export function openNodeTls(
   settings: Settings,
-  surroundings: { readonly clock: Clock; readonly telemetry: Telemetry },
+  deps: { readonly clock: Clock; readonly telemetry: Telemetry },
 ): NodeTls {
-  const opened = settings.listeners.map((listener) => listener.split('://')[0] ?? '')
+  const ownListeners = settings.listeners.map((listener) => listener.split('://')[0] ?? '')
   const controllers = settings['controller.listener.names']
   const bySources = new Map<string, Certificates>()
   const byListener = new Map<string, Certificates>()
-  for (const listener of new Set([...opened, ...controllers])) {
+  for (const listener of new Set([...ownListeners, ...controllers])) {
     if (!isEncrypted(protocolOf(settings, listener))) continue
-    namesAt(settings, listener)
+    principalMapperOf(settings, listener)
     const options = sourcesOf(settings, listener)
-    if (opened.includes(listener) && options.own.length === 0)
-      throw new CertificateProblem(
+    if (ownListeners.includes(listener) && options.own.length === 0)
+      throw new CertificateError(
         `The listener ${listener} uses TLS, but the node has no certificate for it: set ssl.keystore.location to a file with the certificate and its key.`,
       )
     // Listeners with the same TLS settings share one `Certificates` instance.
     const sources = JSON.stringify(options)
-    const certificates = bySources.get(sources) ?? new Certificates(options, surroundings)
+    const certificates = bySources.get(sources) ?? new Certificates(options, deps)
     bySources.set(sources, certificates)
     byListener.set(listener, certificates)
   }
@@ -62,25 +62,31 @@ export function openNodeTls(
     server: (listener) => {
       const certificates = byListener.get(listener)
       const clientAuth = settingOfListener(settings, listener, 'ssl.client.auth')
-      return certificates && { certificates, clientAuth, nameOf: namesAt(settings, listener) }
+      return (
+        certificates && {
+          certificates,
+          clientAuth,
+          mapPrincipal: principalMapperOf(settings, listener),
+        }
+      )
     },
-    caller: (named) => {
-      const known = findListener([...opened, ...controllers], named ?? '')
+    client: (named) => {
+      const known = findListener([...ownListeners, ...controllers], named ?? '')
       const listener = known ?? controllers[0] ?? ''
       const certificates = byListener.get(listener)
       const key = 'ssl.endpoint.identification.algorithm'
-      const checksHost = settingOfListener(settings, listener, key) === 'https'
-      return certificates && { certificates, checksHost }
+      const verifiesHostname = settingOfListener(settings, listener, key) === 'https'
+      return certificates && { certificates, verifiesHostname }
     },
   }
 }
 
 /** Parses the rules that map certificate subjects to principals. */
-function namesAt(settings: Settings, listener: string): PrincipalNames {
+function principalMapperOf(settings: Settings, listener: string): PrincipalNames {
   const key = 'ssl.principal.mapping.rules'
   const names = readPrincipalRules(settingOfListener(settings, listener, key))
   if (names !== undefined) return names
-  throw new CertificateProblem(
+  throw new CertificateError(
     `Setting ${key} must be a comma-separated list of DEFAULT and RULE:PATTERN/REPLACEMENT/ with an optional L or U suffix: a rule is malformed, or its pattern is not a JavaScript regular expression.`,
   )
 }
@@ -89,9 +95,9 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
   const text = (key: SettingKey): string => String(settingOfListener(settings, listener, key))
   const chain = text('ssl.keystore.certificate.chain')
   const keystore = text('ssl.keystore.location')
-  const authorities = text('ssl.truststore.certificates')
+  const caCertificates = text('ssl.truststore.certificates')
   const truststore = text('ssl.truststore.location')
-  const own: readonly Store[] =
+  const keySources: readonly CertificateSource[] =
     chain !== ''
       ? [
           { text: chain, name: 'ssl.keystore.certificate.chain' },
@@ -100,9 +106,9 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
       : [keystore, text('ssl.key.location')]
           .filter((path) => path !== '')
           .map((path) => ({ path, password: text('ssl.keystore.password') }))
-  const trusted: Store | undefined =
-    authorities !== ''
-      ? { text: authorities, name: 'ssl.truststore.certificates' }
+  const trusted: CertificateSource | undefined =
+    caCertificates !== ''
+      ? { text: caCertificates, name: 'ssl.truststore.certificates' }
       : truststore === ''
         ? undefined
         : { path: truststore, password: text('ssl.truststore.password') }
@@ -111,7 +117,12 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
     settingOfListener(settings, listener, 'ssl.enabled.protocols'),
     settingOfListener(settings, listener, 'ssl.cipher.suites'),
   )
-  return { own, trusted, keyPassword: keyPassword === '' ? undefined : keyPassword, allowed }
+  return {
+    own: keySources,
+    trusted,
+    keyPassword: keyPassword === '' ? undefined : keyPassword,
+    allowed,
+  }
 }
 
 /** Converts Kafka's protocol and cipher suite names to Node's TLS options. Throws `CertificateProblem`. */
@@ -119,7 +130,7 @@ function allowedTls(protocols: readonly string[], suites: readonly string[]): Al
   const invalid = protocols.find((name) => !/^(TLSv1(\.[123])?|SSLv3|SSLv2Hello)$/.test(name))
   const enabled = (['TLSv1.2', 'TLSv1.3'] as const).filter((name) => protocols.includes(name))
   if (invalid !== undefined || enabled.length === 0)
-    throw new CertificateProblem(
+    throw new CertificateError(
       `Setting ssl.enabled.protocols needs TLSv1.2, TLSv1.3 or both${invalid === undefined ? '' : `, not ${invalid}`}.`,
     )
   const known = new Set(getCiphers())
@@ -127,7 +138,7 @@ function allowedTls(protocols: readonly string[], suites: readonly string[]): Al
   const named = suites.filter((suite) => suite !== 'TLS_EMPTY_RENEGOTIATION_INFO_SCSV')
   const unknown = named.find((suite) => !known.has(openSslName(suite).toLowerCase()))
   if (unknown !== undefined)
-    throw new CertificateProblem(
+    throw new CertificateError(
       `Setting ssl.cipher.suites contains the unknown cipher suite ${unknown}: remove it.`,
     )
   const ciphers = named.map(openSslName)
@@ -140,7 +151,7 @@ function allowedTls(protocols: readonly string[], suites: readonly string[]): Al
   const [minVersion] = versions
   const maxVersion = versions.at(-1)
   if (minVersion === undefined || maxVersion === undefined)
-    throw new CertificateProblem(
+    throw new CertificateError(
       `Setting ssl.cipher.suites has no cipher suite for ${enabled.join()}, which ssl.enabled.protocols enables.`,
     )
   return { minVersion, maxVersion, ...(ciphers.length > 0 && { ciphers: ciphers.join(':') }) }

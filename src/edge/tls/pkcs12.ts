@@ -38,7 +38,7 @@ const ciphers: Readonly<Record<string, { readonly name: string; readonly keyByte
 }
 
 /** The file uses an encryption scheme that is not supported here. */
-export class OldEncryptionError extends Error {}
+export class LegacyEncryptionError extends Error {}
 
 /**
  * Returns the certificates and keys of a file, starting with the certificate that matches the first key. Throws if the
@@ -47,26 +47,28 @@ export class OldEncryptionError extends Error {}
 export function readPkcs12(bytes: Uint8Array, password: string): PemParts {
   const file = elementsOf(firstElement(bytes).value)
   const safes = elementsOf(firstElement(contentOf(file[1]).value).value)
-  const bags = safes.flatMap((safe) => elementsOf(firstElement(open(safe, password)).value))
+  const bags = safes.flatMap((safe) => elementsOf(firstElement(decryptSafe(safe, password)).value))
   const certificates: X509Certificate[] = []
   const keys: KeyObject[] = []
   for (const { value } of bags) {
-    const [id, held] = elementsOf(value)
-    if (id === undefined || held === undefined) continue
+    const [id, bagValue] = elementsOf(value)
+    if (id === undefined || bagValue === undefined) continue
     const type = objectIdOf(id.value)
     if (type === certificateBag) {
-      const certificate = contentOf(firstElement(held.value))
+      const certificate = contentOf(firstElement(bagValue.value))
       certificates.push(new X509Certificate(certificate.value))
     } else if (type === keyBag || type === shroudedKeyBag) {
-      const key = Buffer.from(held.value)
+      const key = Buffer.from(bagValue.value)
       const secret = type === keyBag ? {} : { passphrase: password }
       keys.push(createPrivateKey({ key, format: 'der', type: 'pkcs8', ...secret }))
     }
   }
   const [key] = keys
-  const isOwn = (certificate: X509Certificate): boolean =>
+  const matchesKey = (certificate: X509Certificate): boolean =>
     key !== undefined && certificate.checkPrivateKey(key)
-  const ordered = certificates.toSorted((one, other) => Number(isOwn(other)) - Number(isOwn(one)))
+  const ordered = certificates.toSorted(
+    (one, other) => Number(matchesKey(other)) - Number(matchesKey(one)),
+  )
   return {
     certificates: ordered.map(({ raw }) => pemOf('CERTIFICATE', raw.toString('base64'))),
     keys: keys.map((one) => one.export({ format: 'pem', type: 'pkcs8' }).toString()),
@@ -75,39 +77,39 @@ export function readPkcs12(bytes: Uint8Array, password: string): PemParts {
 
 /** The value in `{ type, [0] { value } }`. */
 function contentOf(typed: DerElement | undefined): DerElement {
-  const [, content] = elementsOf(part(typed).value)
-  return firstElement(part(content).value)
+  const [, content] = elementsOf(required(typed).value)
+  return firstElement(required(content).value)
 }
 
 /** Returns the decrypted bags of one safe. */
-function open(safe: DerElement, password: string): Uint8Array {
+function decryptSafe(safe: DerElement, password: string): Uint8Array {
   const [type] = elementsOf(safe.value)
   const content = contentOf(safe)
-  if (objectIdOf(part(type).value) !== encryptedType) return content.value
+  if (objectIdOf(required(type).value) !== encryptedType) return content.value
   const [, encrypted] = elementsOf(content.value)
-  const [, scheme, bytes] = elementsOf(part(encrypted).value)
-  return decrypt(part(scheme), part(bytes).value, password)
+  const [, scheme, bytes] = elementsOf(required(encrypted).value)
+  return decrypt(required(scheme), required(bytes).value, password)
 }
 
 /** Decrypts with PBES2 (RFC 8018): PBKDF2 derives the key from the password, and the cipher is AES. */
 function decrypt(scheme: DerElement, bytes: Uint8Array, password: string): Uint8Array {
   const [id, parameters] = elementsOf(scheme.value)
-  if (objectIdOf(part(id).value) !== passwordScheme) throw new OldEncryptionError()
-  const [derivation, encryption] = elementsOf(part(parameters).value).map(({ value }) =>
+  if (objectIdOf(required(id).value) !== passwordScheme) throw new LegacyEncryptionError()
+  const [derivation, encryption] = elementsOf(required(parameters).value).map(({ value }) =>
     elementsOf(value),
   )
-  const [salt, rounds, ...more] = elementsOf(part(derivation?.[1]).value)
+  const [salt, rounds, ...more] = elementsOf(required(derivation?.[1]).value)
   const hashId = more.find(({ tag }) => tag === 0x30) // An optional key length, which the cipher also implies, may come first.
   const hash = hashId === undefined ? 'sha1' : hashes[objectIdOf(firstElement(hashId.value).value)]
-  const cipher = ciphers[objectIdOf(part(encryption?.[0]).value)]
-  if (hash === undefined || cipher === undefined) throw new OldEncryptionError()
-  const roundCount = part(rounds).value.reduce((count, byte) => count * 256 + byte, 0)
-  const key = pbkdf2Sync(password, part(salt).value, roundCount, cipher.keyBytes, hash)
-  const decipher = createDecipheriv(cipher.name, key, part(encryption?.[1]).value)
+  const cipher = ciphers[objectIdOf(required(encryption?.[0]).value)]
+  if (hash === undefined || cipher === undefined) throw new LegacyEncryptionError()
+  const roundCount = required(rounds).value.reduce((count, byte) => count * 256 + byte, 0)
+  const key = pbkdf2Sync(password, required(salt).value, roundCount, cipher.keyBytes, hash)
+  const decipher = createDecipheriv(cipher.name, key, required(encryption?.[1]).value)
   return Buffer.concat([decipher.update(bytes), decipher.final()])
 }
 
-function part<T>(element: T | undefined): T {
+function required<T>(element: T | undefined): T {
   if (element === undefined) throw new MalformedBytesError('a part of the file is missing')
   return element
 }

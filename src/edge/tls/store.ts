@@ -5,43 +5,43 @@
 import { decodeLoosely } from '../../base/encoding.ts'
 import { isTruncated } from '../../core/certificate/der.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
-import { OldEncryptionError, readPkcs12 } from './pkcs12.ts'
+import { LegacyEncryptionError, readPkcs12 } from './pkcs12.ts'
 
 /** A certificate or key is unusable. The message is written for the operator. */
-export class CertificateProblem extends Error {
+export class CertificateError extends Error {
   override readonly name = 'CertificateError'
 }
 
 /** The magic numbers of JKS and JCEKS files. */
-const javaStarts = ['feedfeed', 'cececece']
+const javaMagics = ['feedfeed', 'cececece']
 
 /** Returns the certificates and keys of a file. `password` applies to PKCS12. Throws `CertificateError`. */
-export function partsOfStore(path: string, bytes: Buffer, password: string): PemParts {
-  if (javaStarts.includes(bytes.subarray(0, 4).toString('hex'))) {
+export function parseKeystore(path: string, bytes: Buffer, password: string): PemParts {
+  if (javaMagics.includes(bytes.subarray(0, 4).toString('hex'))) {
     const target = `${path.replace(/\.\w+$/, '')}.p12`
-    throw new CertificateProblem(
+    throw new CertificateError(
       `${path} is a JKS keystore, which is not supported. Convert it and use the new file: keytool -importkeystore -srckeystore ${path} -destkeystore ${target} -deststoretype PKCS12`,
     )
   }
   const parts =
-    bytes[0] === 0x30 ? partsOfPkcs12(path, bytes, password) : pemPartsOf(decodeLoosely(bytes))
+    bytes[0] === 0x30 ? parsePkcs12(path, bytes, password) : pemPartsOf(decodeLoosely(bytes))
   if (parts.certificates.length > 0 || parts.keys.length > 0) return parts
-  throw new CertificateProblem(`${path} has neither a certificate nor a key in PEM or PKCS12.`)
+  throw new CertificateError(`${path} has neither a certificate nor a key in PEM or PKCS12.`)
 }
 
-function partsOfPkcs12(path: string, bytes: Buffer, password: string): PemParts {
+function parsePkcs12(path: string, bytes: Buffer, password: string): PemParts {
   if (isTruncated(bytes))
-    throw new CertificateProblem(
+    throw new CertificateError(
       `${path} is a truncated PKCS12 file: it ends after ${bytes.length} bytes. Copy or export it again.`,
     )
   try {
     return readPkcs12(bytes, password)
   } catch (cause) {
     const convert = `openssl pkcs12 -legacy -in ${path} -nodes -out ${path.replace(/\.\w+$/, '')}.pem`
-    const why =
-      cause instanceof OldEncryptionError
+    const reason =
+      cause instanceof LegacyEncryptionError
         ? `uses legacy encryption. Convert it and use the new file: ${convert}`
         : 'cannot be read as PKCS12: check its password.'
-    throw new CertificateProblem(`${path} ${why}`, { cause })
+    throw new CertificateError(`${path} ${reason}`, { cause })
   }
 }

@@ -5,7 +5,7 @@
 import grpc from '@grpc/grpc-js'
 import { windowBytesMax } from '../../../src/edge/grpc/flow-control.ts'
 import {
-  callerWindow,
+  clientWindowOptions,
   http2ServersOf,
   raiseWindow,
   windowAnnouncer,
@@ -81,7 +81,7 @@ export interface ByteConnection {
 export async function connectBytes(port: number): Promise<ByteConnection> {
   const client = new grpc.Client(`127.0.0.1:${port}`, grpc.credentials.createInsecure(), {
     ...limits,
-    ...callerWindow,
+    ...clientWindowOptions,
     'grpc.enable_retries': 0,
     'grpc.use_local_subchannel_pool': 1,
   })

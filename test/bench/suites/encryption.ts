@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { planNodes } from '../../../src/app/local-cluster/plan.ts'
 import { Client } from '../../../src/app/sdk/index.ts'
-import { makeAuthority, makeCertificate } from '../../../src/edge/tls/issue.ts'
+import { createCa, issueCertificate } from '../../../src/edge/tls/issue.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
 import { remember } from '../leftovers.ts'
@@ -67,8 +67,8 @@ async function twoListeners(
   directory: string,
 ): Promise<{ readonly set: readonly string[]; readonly plain: Way; readonly secure: Way }> {
   const times = { nowMs: Date.now(), validMs: 86_400_000 }
-  const authority = makeAuthority({ name: 'bench', ...times })
-  const { certificate, key } = makeCertificate(authority, {
+  const authority = createCa({ name: 'bench', ...times })
+  const { certificate, key } = issueCertificate(authority, {
     name: 'node',
     hosts: ['127.0.0.1'],
     ...times,

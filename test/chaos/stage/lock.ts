@@ -6,7 +6,7 @@ import { mkdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type ClientOptions } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
-import { makeAuthority, makeCertificate } from '../../../src/edge/tls/issue.ts'
+import { createCa, issueCertificate } from '../../../src/edge/tls/issue.ts'
 import { type FaultKind } from '../plan.ts'
 
 /** The password of every user. */
@@ -28,7 +28,7 @@ export class Lock {
   readonly #hosts: readonly string[]
   /** The validity period is wider than any clock jump. */
   readonly #times = { nowMs: Date.now() - 100 * dayMs, validMs: 200 * dayMs }
-  #authorities = ['first', 'second'].map((name) => makeAuthority({ name, ...this.#times }))
+  #authorities = ['first', 'second'].map((name) => createCa({ name, ...this.#times }))
 
   private constructor(directory: string, hosts: readonly string[]) {
     this.directory = directory
@@ -70,7 +70,7 @@ export class Lock {
   async renew(): Promise<string> {
     this.#authorities = this.#authorities.toReversed()
     const by = present(this.#authorities[0], 'a CA')
-    const { certificate, key } = makeCertificate(by, {
+    const { certificate, key } = issueCertificate(by, {
       name: 'node',
       hosts: this.#hosts,
       ...this.#times,

@@ -57,10 +57,10 @@ export const clusterHandlers = {
   },
 
   'POST /session': async ({ reach, request }) =>
-    Promise.resolve({ token: reach.shared.logins.begin(request.header('authorization')) }),
+    Promise.resolve({ token: reach.shared.logins.createSession(request.header('authorization')) }),
 
   'DELETE /session': async ({ reach, request }) => {
-    reach.shared.logins.end(request.header('authorization'))
+    reach.shared.logins.endSession(request.header('authorization'))
     return Promise.resolve({})
   },
 

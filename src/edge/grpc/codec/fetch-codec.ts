@@ -10,7 +10,12 @@ import type {
 } from '../../../core/api/fetch.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { fetchBytesMax } from '../limits.ts'
-import { fetchedMessage, type OwnFields, readFetched, readFetchedList } from './fetched-codec.ts'
+import {
+  fetchedMessage,
+  type SpecificFields,
+  readFetched,
+  readFetchedList,
+} from './fetched-codec.ts'
 import { readEpoch, readOffset, readPartition, readTopicId } from './named.ts'
 import {
   bytesSize,
@@ -38,13 +43,13 @@ export function fetchRequestMessage(request: FetchRequest): WireMessage {
     writer.int(3, request.bytesMax)
     writer.int(4, isolation)
     for (const entry of request.partitions) {
-      writer.head(5, partitionFetchSize(entry))
+      writer.fieldHeader(5, partitionFetchSize(entry))
       writer.ascii(1, entry.topicId)
       writer.int(2, entry.partition)
       writer.int(3, entry.fetchOffset)
       writer.optionalInt(4, entry.leaderEpoch)
       writer.int(5, entry.bytesMax)
-      writer.optionalInt(6, suspicion(entry))
+      writer.optionalInt(6, suspectFlag(entry))
     }
   })
 }
@@ -71,15 +76,15 @@ export function readFetchRequest(bytes: Buffer): FetchRequest {
 
 /** Encodes a response lazily: the records are copied only when the message is written. */
 export function fetchResponseMessage(response: FetchResponse): WireMessage {
-  return fetchedMessage(response.partitions, ownFields)
+  return fetchedMessage(response.partitions, specificFields)
 }
 
 /** Decodes a response. The records of each partition are one view into `bytes`, or an empty list. */
 export function readFetchResponse(bytes: Buffer): FetchResponse {
-  return { partitions: readFetchedList(bytes, readOne) }
+  return { partitions: readFetchedList(bytes, readPartitionFetched) }
 }
 
-const ownFields: OwnFields<PartitionFetched> = {
+const specificFields: SpecificFields<PartitionFetched> = {
   size: (fetched) =>
     intSize(fetched.highWatermark) +
     intSize(fetched.lastStableOffset) +
@@ -98,12 +103,12 @@ function partitionFetchSize(entry: PartitionFetch): number {
     intSize(entry.fetchOffset) +
     optionalIntSize(entry.leaderEpoch) +
     intSize(entry.bytesMax) +
-    optionalIntSize(suspicion(entry))
+    optionalIntSize(suspectFlag(entry))
   )
 }
 
 // Returns undefined to omit the field.
-function suspicion({ isSuspect }: PartitionFetch): number | undefined {
+function suspectFlag({ isSuspect }: PartitionFetch): number | undefined {
   return isSuspect === true ? 1 : undefined
 }
 
@@ -133,14 +138,14 @@ function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
   }
 }
 
-function readOne(reader: ProtobufReader): PartitionFetched {
+function readPartitionFetched(reader: ProtobufReader): PartitionFetched {
   let highWatermark = 0
   let lastStableOffset = 0
   let logStartOffset = 0
-  const fetched = readFetched(reader, (tag, own) => {
-    if (tag === 32) highWatermark = own.int()
-    else if (tag === 40) lastStableOffset = own.int()
-    else if (tag === 48) logStartOffset = own.int()
+  const fetched = readFetched(reader, (tag, fieldReader) => {
+    if (tag === 32) highWatermark = fieldReader.int()
+    else if (tag === 40) lastStableOffset = fieldReader.int()
+    else if (tag === 48) logStartOffset = fieldReader.int()
     else return false
     return true
   })

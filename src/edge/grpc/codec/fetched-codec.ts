@@ -27,7 +27,7 @@ export interface Fetched {
 }
 
 /** The fields of one response type. `write` writes fields 4 to 6, and `writeLast` writes fields 8 and above. */
-export interface OwnFields<F> {
+export interface SpecificFields<F> {
   readonly size: (fetched: F) => number
   readonly write: (writer: ProtobufWriter, fetched: F) => void
   readonly writeLast?: (writer: ProtobufWriter, fetched: F) => void
@@ -38,7 +38,7 @@ export interface OwnFields<F> {
  */
 export function fetchedMessage<F extends Fetched>(
   partitions: readonly F[],
-  own: OwnFields<F>,
+  specific: SpecificFields<F>,
 ): WireMessage {
   const parts = partitions.map((fetched) => {
     const error = fetched.error && rejectionMessage(fetched.error)
@@ -47,7 +47,7 @@ export function fetchedMessage<F extends Fetched>(
       bytesSize(fetched.topicId.length) +
       intSize(fetched.partition) +
       (error === undefined ? 0 : messageSize(error.length)) +
-      own.size(fetched) +
+      specific.size(fetched) +
       bytesSize(recordBytes)
     return { fetched, error, recordBytes, length }
   })
@@ -55,24 +55,24 @@ export function fetchedMessage<F extends Fetched>(
   for (const part of parts) length += messageSize(part.length)
   return new SizedMessage(length, (writer) => {
     for (const { fetched, error, recordBytes, length: partLength } of parts) {
-      writer.head(1, partLength)
+      writer.fieldHeader(1, partLength)
       writer.ascii(1, fetched.topicId)
       writer.int(2, fetched.partition)
       if (error !== undefined) writer.message(3, error)
-      own.write(writer, fetched)
+      specific.write(writer, fetched)
       writer.slices(7, recordBytes, fetched.records)
       for (const slice of fetched.records) letGo(slice)
-      own.writeLast?.(writer, fetched)
+      specific.writeLast?.(writer, fetched)
     }
   })
 }
 
 /** Decodes the partitions of a response, each with `readEntry`. */
-export function readFetchedList<F>(bytes: Buffer, readOne: (reader: ProtobufReader) => F): F[] {
+export function readFetchedList<F>(bytes: Buffer, readEntry: (reader: ProtobufReader) => F): F[] {
   const reader = new ProtobufReader(bytes)
   const partitions: F[] = []
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) partitions.push(readOne(reader.message()))
+    if (tag === 10) partitions.push(readEntry(reader.message()))
     else reader.skip(tag)
   }
   return partitions
@@ -84,7 +84,7 @@ export function readFetchedList<F>(bytes: Buffer, readOne: (reader: ProtobufRead
  */
 export function readFetched(
   reader: ProtobufReader,
-  readOwn: (tag: number, reader: ProtobufReader) => boolean,
+  readSpecific: (tag: number, reader: ProtobufReader) => boolean,
 ): Fetched {
   let id = ''
   let partition = 0
@@ -95,7 +95,7 @@ export function readFetched(
     else if (tag === 16) partition = reader.int()
     else if (tag === 26) error = readItemError(reader.message())
     else if (tag === 58) records = reader.slices()
-    else if (!readOwn(tag, reader)) reader.skip(tag)
+    else if (!readSpecific(tag, reader)) reader.skip(tag)
   }
   return {
     topicId: readTopicId(id),

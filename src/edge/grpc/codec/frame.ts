@@ -49,7 +49,7 @@ export interface ResponseFrame<A extends ApiName> {
 const field = { correlationId: 1, timeoutMs: 2, hello: 3, content: 4, ending: 5 } as const
 /** A frame has three fields. The rest of the limit is for fields of newer versions. */
 const frameFieldCountMax = 64
-const nothing: WireMessage = Buffer.alloc(0)
+const emptyBody: WireMessage = Buffer.alloc(0)
 
 /** Encodes the frame that opens a stream. */
 export function helloFrame(file: ServiceFile, hello: Hello): WireMessage {
@@ -71,11 +71,11 @@ export function requestFrame<A extends ApiName>(
 
 /** Encodes a frame that cancels an in-flight request. */
 export function cancelFrame(correlationId: number): WireMessage {
-  return frame({ correlationId, field: field.ending, body: nothing })
+  return frame({ correlationId, field: field.ending, body: emptyBody })
 }
 
 /** Decodes a client frame. Throws `MalformedBytesError` only if the envelope itself is invalid. */
-export function readCall(file: ServiceFile, bytes: Buffer): CallFrame {
+export function readCallFrame(file: ServiceFile, bytes: Buffer): CallFrame {
   const reader = new ProtobufReader(bytes)
   let correlationId = 0
   let timeoutMs = 0

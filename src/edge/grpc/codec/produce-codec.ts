@@ -36,7 +36,7 @@ export function produceRequestMessage(request: ProduceRequest): WireMessage {
   return new SizedMessage(length, (writer) => {
     writer.int(1, acks)
     for (const entry of request.partitions) {
-      writer.head(2, entrySize(entry))
+      writer.fieldHeader(2, entrySize(entry))
       writer.ascii(1, entry.topicId)
       writer.int(2, entry.partition)
       writer.bytes(3, entry.records)
@@ -78,7 +78,7 @@ export function produceResponseMessage(response: ProduceResponse): WireMessage {
   return new SizedMessage(length, (writer) => {
     response.partitions.forEach((result, index) => {
       const error = errors[index]
-      writer.head(1, resultSize(result, error))
+      writer.fieldHeader(1, resultSize(result, error))
       writer.ascii(1, result.topicId)
       writer.int(2, result.partition)
       if (error !== undefined) writer.message(3, error)

@@ -8,7 +8,12 @@ import type {
   ReplicaFetchResponse,
   ReplicaPosition,
 } from '../../../core/api/replica-fetch.ts'
-import { fetchedMessage, type OwnFields, readFetched, readFetchedList } from './fetched-codec.ts'
+import {
+  fetchedMessage,
+  type SpecificFields,
+  readFetched,
+  readFetchedList,
+} from './fetched-codec.ts'
 import {
   readBrokerEpoch,
   readEpoch,
@@ -41,7 +46,7 @@ export function replicaFetchRequestMessage(request: ReplicaFetchRequest): WireMe
     intSize(request.sessionEpoch) +
     intSize(request.copyAfterMs)
   for (const position of request.positions) length += messageSize(positionSize(position))
-  for (const gone of request.forgotten) length += messageSize(forgottenSize(gone))
+  for (const entry of request.forgotten) length += messageSize(forgottenSize(entry))
   return new SizedMessage(length, (writer) => {
     writer.int(1, request.replicaId)
     writer.int(2, request.brokerEpoch)
@@ -50,7 +55,7 @@ export function replicaFetchRequestMessage(request: ReplicaFetchRequest): WireMe
     writer.int(5, request.waitMsMax)
     writer.int(6, request.bytesMax)
     for (const position of request.positions) {
-      writer.head(7, positionSize(position))
+      writer.fieldHeader(7, positionSize(position))
       writer.ascii(1, position.topicId)
       writer.int(2, position.partition)
       writer.int(3, position.leaderEpoch)
@@ -62,10 +67,10 @@ export function replicaFetchRequestMessage(request: ReplicaFetchRequest): WireMe
       writer.int(9, Number(position.isDamaged ?? false))
       writer.int(10, Number(position.isFull ?? false))
     }
-    for (const gone of request.forgotten) {
-      writer.head(8, forgottenSize(gone))
-      writer.ascii(1, gone.topicId)
-      writer.int(2, gone.partition)
+    for (const entry of request.forgotten) {
+      writer.fieldHeader(8, forgottenSize(entry))
+      writer.ascii(1, entry.topicId)
+      writer.int(2, entry.partition)
     }
     writer.int(9, request.sessionEpoch)
     writer.int(10, request.copyAfterMs)
@@ -113,15 +118,15 @@ export function readReplicaFetchRequest(bytes: Buffer): ReplicaFetchRequest {
 
 /** Encodes a response lazily: the records are copied only when the message is written. */
 export function replicaFetchResponseMessage(response: ReplicaFetchResponse): WireMessage {
-  return fetchedMessage(response.partitions, ownFields)
+  return fetchedMessage(response.partitions, specificFields)
 }
 
 /** Decodes a response. The records of each partition are one view into `bytes`, or an empty list. */
 export function readReplicaFetchResponse(bytes: Buffer): ReplicaFetchResponse {
-  return { partitions: readFetchedList(bytes, readOne) }
+  return { partitions: readFetchedList(bytes, readReplicaFetched) }
 }
 
-const ownFields: OwnFields<ReplicaFetched> = {
+const specificFields: SpecificFields<ReplicaFetched> = {
   size: ({ diverging, highWatermark, logStartOffset, mayRebuild }) =>
     (diverging === undefined ? 0 : messageSize(divergingSize(diverging))) +
     intSize(highWatermark) +
@@ -129,7 +134,7 @@ const ownFields: OwnFields<ReplicaFetched> = {
     intSize(Number(mayRebuild ?? false)),
   write: (writer, { diverging, highWatermark, logStartOffset }) => {
     if (diverging !== undefined) {
-      writer.head(4, divergingSize(diverging))
+      writer.fieldHeader(4, divergingSize(diverging))
       writer.int(1, diverging.epoch)
       writer.int(2, diverging.endOffset)
     }
@@ -156,8 +161,8 @@ function positionSize(position: ReplicaPosition): number {
   )
 }
 
-function forgottenSize(gone: Forgotten): number {
-  return bytesSize(gone.topicId.length) + intSize(gone.partition)
+function forgottenSize(entry: Forgotten): number {
+  return bytesSize(entry.topicId.length) + intSize(entry.partition)
 }
 
 function divergingSize(diverging: Diverging): number {
@@ -213,16 +218,16 @@ function readForgotten(reader: ProtobufReader): Forgotten {
   return { topicId: readTopicId(id), partition: readPartition(partition) }
 }
 
-function readOne(reader: ProtobufReader): ReplicaFetched {
+function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
   let diverging: Diverging | undefined
   let highWatermark = 0
   let logStartOffset = 0
   let mayRebuild: true | undefined
-  const fetched = readFetched(reader, (tag, own) => {
-    if (tag === 34) diverging = readDiverging(own.message())
-    else if (tag === 40) highWatermark = own.int()
-    else if (tag === 48) logStartOffset = own.int()
-    else if (tag === 64) mayRebuild = own.int() === 0 ? undefined : true
+  const fetched = readFetched(reader, (tag, fieldReader) => {
+    if (tag === 34) diverging = readDiverging(fieldReader.message())
+    else if (tag === 40) highWatermark = fieldReader.int()
+    else if (tag === 48) logStartOffset = fieldReader.int()
+    else if (tag === 64) mayRebuild = fieldReader.int() === 0 ? undefined : true
     else return false
     return true
   })

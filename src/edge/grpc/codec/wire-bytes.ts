@@ -116,12 +116,12 @@ export class ProtobufWriter {
   /** Writes an ASCII string field, unless it is empty. */
   ascii(field: number, text: string): void {
     if (text.length === 0) return
-    this.head(field, text.length)
+    this.fieldHeader(field, text.length)
     this.#at += this.#out.write(text, this.#at, 'latin1')
   }
 
   /** Writes the tag and length of a length-delimited field. The caller writes the content next. */
-  head(field: number, length: number): void {
+  fieldHeader(field: number, length: number): void {
     this.#out[this.#at++] = (field << 3) | 2
     this.#varint(length)
   }
@@ -129,20 +129,20 @@ export class ProtobufWriter {
   /** Writes a bytes field, unless it is empty. */
   bytes(field: number, bytes: Uint8Array): void {
     if (bytes.length === 0) return
-    this.head(field, bytes.length)
+    this.fieldHeader(field, bytes.length)
     this.#raw(bytes)
   }
 
   /** Writes one bytes field from slices whose total size is `length`, unless it is empty. */
   slices(field: number, length: number, slices: readonly Uint8Array[]): void {
     if (length === 0) return
-    this.head(field, length)
+    this.fieldHeader(field, length)
     for (const slice of slices) this.#raw(slice)
   }
 
   /** Writes a nested message, including its tag and length. */
   message(field: number, message: WireMessage): void {
-    this.head(field, message.length)
+    this.fieldHeader(field, message.length)
     message.copy(this.#out, this.#at)
     this.#at += message.length
   }
@@ -208,7 +208,7 @@ export class ProtobufReader {
 
   /** Reads a bytes field as a view, without copying it. */
   bytes(): Buffer {
-    const from = this.#take()
+    const from = this.#consumeDelimited()
     return this.#bytes.subarray(from, this.#at)
   }
 
@@ -220,19 +220,19 @@ export class ProtobufReader {
 
   /** Reads an ASCII string. Other characters are decoded incorrectly, but harmlessly. */
   ascii(): string {
-    const from = this.#take()
+    const from = this.#consumeDelimited()
     return this.#bytes.toString('latin1', from, this.#at)
   }
 
   /** Reads a UTF-8 string. Invalid sequences become replacement characters. */
   text(): string {
-    const from = this.#take()
+    const from = this.#consumeDelimited()
     return this.#bytes.toString('utf8', from, this.#at)
   }
 
   /** Returns a reader for a nested message. */
   message(): ProtobufReader {
-    const from = this.#take()
+    const from = this.#consumeDelimited()
     return new ProtobufReader(this.#bytes, from, this.#at)
   }
 
@@ -241,7 +241,7 @@ export class ProtobufReader {
     const type = tag & 7
     if (tag < 8) throw new MalformedBytesError('a field without number')
     if (type === 0) this.#skipVarint()
-    else if (type === 2) this.#take()
+    else if (type === 2) this.#consumeDelimited()
     else if (type === 5 || type === 1) this.#advance(type === 5 ? 4 : 8)
     else throw new MalformedBytesError(`a field of wire type ${type}`)
   }
@@ -255,7 +255,7 @@ export class ProtobufReader {
     throw new MalformedBytesError('a number that does not end')
   }
 
-  #take(): number {
+  #consumeDelimited(): number {
     const length = this.int()
     const from = this.#at
     this.#advance(length)

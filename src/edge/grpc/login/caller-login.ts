@@ -18,7 +18,7 @@ import { systemPasswords } from '../../system/system-passwords.ts'
 export type Exchange = (message: SaslMessage) => Promise<SaslResult>
 
 /** The result of a successful authentication. */
-export type CallerSession = Pick<
+export type ClientSession = Pick<
   Extract<SaslResult, { ok: true }>['value'],
   'session' | 'lifetimeMs'
 >
@@ -29,7 +29,7 @@ export interface ClientAuthenticator {
    * Authenticates on one connection, or renews `session` there. Every later call on the connection carries the session
    * ID.
    */
-  readonly authenticate: (exchange: Exchange, session?: string) => Promise<Outcome<CallerSession>>
+  readonly authenticate: (exchange: Exchange, session?: string) => Promise<Outcome<ClientSession>>
 }
 
 const nonceBytes = 24
@@ -40,13 +40,13 @@ export class ScramAuthenticator implements ClientAuthenticator {
    * Caches salted passwords by mechanism, iteration count and salt. Each node has its own salt, and hashing takes
    * milliseconds.
    */
-  readonly #salted = new Map<string, Promise<Uint8Array>>()
+  readonly #saltedPasswords = new Map<string, Promise<Uint8Array>>()
 
   constructor(credentials: PasswordCredentials) {
     this.#credentials = credentials
   }
 
-  async authenticate(exchange: Exchange, session = ''): Promise<Outcome<CallerSession>> {
+  async authenticate(exchange: Exchange, session = ''): Promise<Outcome<ClientSession>> {
     let outcome = await this.#authenticateWith(scramMechanisms[0], exchange, session)
     // The user may have a credential for the other SCRAM mechanism only.
     if (!outcome.ok && outcome.code === 'SASL_AUTHENTICATION_FAILED')
@@ -57,14 +57,14 @@ export class ScramAuthenticator implements ClientAuthenticator {
   async #authenticateWith(
     mechanism: ScramMechanism,
     exchange: Exchange,
-    prolonged: string,
-  ): Promise<Outcome<CallerSession>> {
+    renewedSession: string,
+  ): Promise<Outcome<ClientSession>> {
     const { username } = this.#credentials
     const nonce = toBase64(systemPasswords.random(nonceBytes))
     const client = new ScramClient(systemPasswords, { mechanism, username, nonce })
     const challenge = await exchange({
       mechanism,
-      session: prolonged,
+      session: renewedSession,
       authBytes: client.first(),
     })
     if (!challenge.ok) return challenge
@@ -75,24 +75,24 @@ export class ScramAuthenticator implements ClientAuthenticator {
         'SASL_AUTHENTICATION_FAILED',
         `The server sent an invalid ${mechanism} message.`,
       )
-    const proof = client.finish(authBytes, await this.#saltedBy(mechanism, salting))
+    const proof = client.finish(authBytes, await this.#saltedPassword(mechanism, salting))
     const response = await exchange({ mechanism, session, authBytes: proof })
     if (!response.ok) return response
     const { lifetimeMs } = response.value
     if (client.isGenuine(response.value.authBytes))
       return { ok: true, value: { session, lifetimeMs } }
-    const sentence = `The server failed SCRAM verification for the user ${username}: it may be an impostor.`
-    return reject('SASL_AUTHENTICATION_FAILED', sentence)
+    const message = `The server failed SCRAM verification for the user ${username}: it may be an impostor.`
+    return reject('SASL_AUTHENTICATION_FAILED', message)
   }
 
-  async #saltedBy(mechanism: ScramMechanism, salting: Salting): Promise<Uint8Array> {
+  async #saltedPassword(mechanism: ScramMechanism, salting: Salting): Promise<Uint8Array> {
     const key = `${mechanism} ${salting.iterations} ${toBase64(salting.salt)}`
-    const known = this.#salted.get(key)
-    if (known !== undefined) return known
+    const cached = this.#saltedPasswords.get(key)
+    if (cached !== undefined) return cached
     // There is one salt per user and node, so the cache grows only if passwords change often.
-    if (this.#salted.size > 1000) this.#salted.clear()
+    if (this.#saltedPasswords.size > 1000) this.#saltedPasswords.clear()
     const salted = systemPasswords.salted(mechanism, this.#credentials.password, salting)
-    this.#salted.set(key, salted)
+    this.#saltedPasswords.set(key, salted)
     return salted
   }
 }

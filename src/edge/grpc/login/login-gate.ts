@@ -5,27 +5,27 @@
  */
 import type { Outcome, Rejection } from '../../../core/api/error-code.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
-import type { CallerSession } from './caller-login.ts'
+import type { ClientSession } from './caller-login.ts'
 
 /** Sends a queued request, or fails it with the authentication error. */
-type HeldRequest = (ending: Rejection | { readonly fault: Error } | undefined) => void
+type QueuedRequest = (failure: Rejection | { readonly fault: Error } | undefined) => void
 
 /** Authenticates within the timeout, or renews the given session. */
 type Authenticate = (
   timeoutMs: number,
   session: string | undefined,
-) => Promise<Outcome<CallerSession>>
+) => Promise<Outcome<ClientSession>>
 
 /**
  * The client reauthenticates after this fraction of the session lifetime. The remainder is a margin for in-flight
  * requests.
  */
-const usedShare = 0.8
+const renewalFraction = 0.8
 
 export class AuthenticationGate {
   readonly #clock: Clock
   readonly #authenticate: Authenticate
-  readonly #held: HeldRequest[] = []
+  readonly #queue: QueuedRequest[] = []
   #session: string | undefined
   #renewAtMs = 0
 
@@ -45,21 +45,22 @@ export class AuthenticationGate {
   }
 
   /** Sends a request once the client has authenticated. Resolves with the rejection if authentication fails. */
-  async pass<T>(send: () => Promise<Outcome<T>>, timeoutMs: number): Promise<Outcome<T>> {
+  async enqueue<T>(send: () => Promise<Outcome<T>>, timeoutMs: number): Promise<Outcome<T>> {
     return new Promise((resolve, reject) => {
-      this.#held.push((ending) => {
-        if (ending === undefined) send().then(resolve, reject)
-        else if ('fault' in ending) reject(ending.fault)
-        else resolve(ending)
+      this.#queue.push((failure) => {
+        if (failure === undefined) send().then(resolve, reject)
+        else if ('fault' in failure) reject(failure.fault)
+        else resolve(failure)
       })
-      if (this.#held.length > 1) return
+      if (this.#queue.length > 1) return
       const startedAtMs = this.#clock.nowMs()
       this.#authenticate(timeoutMs, this.#session).then(
         (outcome) => {
           if (outcome.ok) {
             const { session, lifetimeMs } = outcome.value
             this.#session = session
-            this.#renewAtMs = lifetimeMs === 0 ? Infinity : startedAtMs + lifetimeMs * usedShare
+            this.#renewAtMs =
+              lifetimeMs === 0 ? Infinity : startedAtMs + lifetimeMs * renewalFraction
           }
           this.#release(outcome.ok ? undefined : outcome)
         },
@@ -70,7 +71,7 @@ export class AuthenticationGate {
     })
   }
 
-  #release(ending: Parameters<HeldRequest>[0]): void {
-    for (const go of this.#held.splice(0)) go(ending)
+  #release(failure: Parameters<QueuedRequest>[0]): void {
+    for (const resume of this.#queue.splice(0)) resume(failure)
   }
 }

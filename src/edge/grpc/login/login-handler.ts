@@ -1,8 +1,8 @@
 /** Registers the `sluice.v1.Login` service, whose Authenticate method carries the SASL exchange of a gRPC client. */
 import { type sendUnaryData, type Server, type ServerUnaryCall } from '@grpc/grpc-js'
 import { failureOf } from '../../listener/dispatch.ts'
-import type { GrpcService } from '../service.ts'
-import { overStatus } from '../status.ts'
+import type { GrpcListenerService } from '../service.ts'
+import { sessionExpiredStatus } from '../status.ts'
 import {
   authenticatePath,
   type SaslResult,
@@ -11,15 +11,15 @@ import {
   writeSaslResult,
 } from './login-messages.ts'
 
-export function registerAuthentication(server: Server, service: GrpcService): void {
+export function registerAuthentication(server: Server, service: GrpcListenerService): void {
   const handler = (
     call: ServerUnaryCall<SaslMessage, SaslResult>,
     callback: sendUnaryData<SaslResult>,
   ): void => {
     const peer = call.getPeer()
-    service.callers.authenticate(peer, call.request).then(
+    service.saslSessions.authenticate(peer, call.request).then(
       (outcome) => {
-        if ('isOver' in outcome) callback(overStatus(outcome))
+        if ('isOver' in outcome) callback(sessionExpiredStatus(outcome))
         else callback(null, outcome)
       },
       (cause: unknown) => {

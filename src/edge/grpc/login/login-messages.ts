@@ -1,7 +1,7 @@
 /** Encodes and decodes the messages of the `sluice.v1.Login` service, for both the client and the server. */
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { smallRequest } from '../codec/frame.ts'
-import { errorIn, errorOut } from '../mapping/errors.ts'
+import { errorFromWire, errorToWire } from '../mapping/errors.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 import { codecOf, type MessageCodec } from '../proto.ts'
@@ -46,7 +46,7 @@ export function readSaslMessage(bytes: Buffer): SaslMessage {
 }
 
 export function writeSaslResult(outcome: SaslResult): Buffer {
-  if (!outcome.ok) return resultCodec().serialize({ refusal: errorOut(outcome) })
+  if (!outcome.ok) return resultCodec().serialize({ refusal: errorToWire(outcome) })
   const { authBytes, ...rest } = outcome.value
   return resultCodec().serialize({ response: { ...rest, authBytes: Buffer.from(authBytes) } })
 }
@@ -55,6 +55,6 @@ export function readSaslResult(bytes: Buffer): SaslResult {
   const { response, refusal: rejection } = resultCodec().deserialize(bytes)
   if (response !== undefined) return { ok: true, value: response }
   if (rejection === undefined) return reject('UNKNOWN_SERVER_ERROR', 'an empty response')
-  const { code, message } = errorIn(rejection)
+  const { code, message } = errorFromWire(rejection)
   return reject(code, message)
 }

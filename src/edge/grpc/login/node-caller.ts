@@ -16,11 +16,11 @@ export function nodeAuthenticator(
 ): (listener: string | undefined) => ClientAuthenticator | undefined {
   const credentials = readJaasCredentials(settings['sasl.jaas.config'])
   if (credentials === undefined) return () => undefined
-  const own = new ScramAuthenticator(credentials)
+  const authenticator = new ScramAuthenticator(credentials)
   const controllers = settings['controller.listener.names']
   const known = [...settings.listeners.map((text) => text.split('://')[0] ?? ''), ...controllers]
-  return (named) => {
-    const listener = findListener(known, named ?? '') ?? controllers[0] ?? ''
-    return usesSasl(protocolOf(settings, listener)) ? own : undefined
+  return (name) => {
+    const listener = findListener(known, name ?? '') ?? controllers[0] ?? ''
+    return usesSasl(protocolOf(settings, listener)) ? authenticator : undefined
   }
 }

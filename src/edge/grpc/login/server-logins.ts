@@ -22,7 +22,7 @@ export interface Identity {
   /** Undefined if the listener does not use SASL and the client has no certificate. */
   readonly principal: string | undefined
   /** When the authentication expires. Absent or Infinity if it does not. */
-  readonly endsAtMs?: number
+  readonly expiresAtMs?: number
 }
 
 /**
@@ -40,12 +40,12 @@ interface SaslSession {
   /** The mechanism of the latest authentication. */
   mechanism: string
   principal: string | undefined
-  endsAtMs: number
+  expiresAtMs: number
 }
 
 /** A proxy may multiplex many clients over one connection. */
 const sessionCountMax = 100
-const sessionBytes = 18
+const sessionIdBytes = 18
 
 export interface SaslSessionsOptions {
   readonly clock: Clock
@@ -54,11 +54,11 @@ export interface SaslSessionsOptions {
   /** Absent if the listener does not use SASL. */
   readonly logins: Authenticator | undefined
   /** Returns the principal of the peer's client certificate, or undefined if it presented none. */
-  readonly ownerOf: (peer: string) => string | undefined
+  readonly certificatePrincipalOf: (peer: string) => string | undefined
   /** Returns an object whose identity is unique to the peer's connection. */
   readonly connectionOf: (peer: string) => object
   /** Called when a peer has authenticated. */
-  readonly loggedIn: (peer: string) => void
+  readonly onAuthenticated: (peer: string) => void
 }
 
 export class SaslSessions {
@@ -72,51 +72,51 @@ export class SaslSessions {
 
   /** Resolves the principal of a call from the session ID in its metadata. */
   identify(peer: string, metadata: Metadata): Identity | AuthenticationFailure {
-    const { logins, ownerOf, connectionOf, clock } = this.#options
-    if (logins === undefined) return { ok: true, principal: ownerOf(peer) }
-    const name = String(metadata.get(sessionKey)[0] ?? '')
-    if (name === '') return notLoggedIn()
-    const session = this.#connections.get(connectionOf(peer))?.get(name)
-    const isValid = session !== undefined && clock.nowMs() < session.endsAtMs
+    const { logins, certificatePrincipalOf, connectionOf, clock } = this.#options
+    if (logins === undefined) return { ok: true, principal: certificatePrincipalOf(peer) }
+    const sessionId = String(metadata.get(sessionKey)[0] ?? '')
+    if (sessionId === '') return notAuthenticated()
+    const session = this.#connections.get(connectionOf(peer))?.get(sessionId)
+    const isValid = session !== undefined && clock.nowMs() < session.expiresAtMs
     if (isValid && session.principal !== undefined)
-      return { ok: true, principal: session.principal, endsAtMs: session.endsAtMs }
+      return { ok: true, principal: session.principal, expiresAtMs: session.expiresAtMs }
     // This also covers a client whose idle connection was closed: grpc-js reconnects silently, and the client sends its
     // old session ID.
-    return sessionOver()
+    return sessionExpired()
   }
 
   /**
    * Like `identify`, but also accepts credentials in the call's `authorization` header: `Basic` if PLAIN is enabled,
    * and `Bearer` if OAUTHBEARER is. Invokes `callback` synchronously unless such credentials must be verified.
    */
-  identifyOnce(
+  identifyCall(
     peer: string,
     metadata: Metadata,
-    then: (identity: Identity | AuthenticationFailure) => void,
+    callback: (identity: Identity | AuthenticationFailure) => void,
   ): void {
     const [header] = metadata.get('authorization')
-    const proof = proofIn(String(header ?? ''))
-    if (this.#options.logins === undefined || proof === undefined) {
-      then(this.identify(peer, metadata))
+    const credentials = parseAuthorization(String(header ?? ''))
+    if (this.#options.logins === undefined || credentials === undefined) {
+      callback(this.identify(peer, metadata))
       return
     }
-    const exchange = this.#options.logins.begin(proof.mechanism, peer)
+    const exchange = this.#options.logins.begin(credentials.mechanism, peer)
     if (exchange === undefined) {
-      then(this.#refuseMechanism(proof.mechanism))
+      callback(this.#refuseMechanism(credentials.mechanism))
       return
     }
-    exchange.evaluate(proof.message).then(
+    exchange.evaluate(credentials.message).then(
       (outcome) => {
         if (!outcome.ok) {
-          then(outcome)
+          callback(outcome)
           return
         }
-        this.#options.loggedIn(peer)
-        const endsAtMs = this.#expiryOf(outcome.value, proof.mechanism)
-        then({ ok: true, principal: outcome.value.principal, endsAtMs })
+        this.#options.onAuthenticated(peer)
+        const expiresAtMs = this.#expiryOf(outcome.value, credentials.mechanism)
+        callback({ ok: true, principal: outcome.value.principal, expiresAtMs })
       },
       (cause: unknown) => {
-        then(reject('THROTTLED', `The credentials could not be verified: ${String(cause)}.`))
+        callback(reject('THROTTLED', `The credentials could not be verified: ${String(cause)}.`))
       },
     )
   }
@@ -128,38 +128,38 @@ export class SaslSessions {
   ): Promise<SaslResult | AuthenticationFailure> {
     const { logins, connectionOf } = this.#options
     if (logins === undefined) {
-      const sentence =
+      const message =
         'This listener does not use SASL: omit the username and password, or use another listener.'
-      return reject('ILLEGAL_SASL_STATE', sentence)
+      return reject('ILLEGAL_SASL_STATE', message)
     }
     const connection = connectionOf(peer)
     const sessions = this.#connections.get(connection) ?? new Map<string, SaslSession>()
     this.#connections.set(connection, sessions)
     const isFirst = message.session === ''
-    const name = isFirst ? newName() : message.session
-    const session = isFirst ? newSession() : sessions.get(name)
-    if (session === undefined) return sessionOver()
-    if (sessions.size >= sessionCountMax && !sessions.has(name))
+    const sessionId = isFirst ? newSessionId() : message.session
+    const session = isFirst ? newSession() : sessions.get(sessionId)
+    if (session === undefined) return sessionExpired()
+    if (sessions.size >= sessionCountMax && !sessions.has(sessionId))
       return reject('THROTTLED', 'There are too many authentication attempts on this connection.')
     if (session.exchange === undefined) {
       session.exchange = logins.begin(message.mechanism, peer)
       if (session.exchange === undefined) return this.#refuseMechanism(message.mechanism)
       session.mechanism = message.mechanism
     }
-    sessions.set(name, session)
+    sessions.set(sessionId, session)
     const outcome = await this.#step(session, session.exchange, message.authBytes)
     if (!outcome.ok) {
       session.exchange = undefined
-      if (session.principal === undefined) sessions.delete(name)
+      if (session.principal === undefined) sessions.delete(sessionId)
       return outcome
     }
     const { bytes: authBytes, principal } = outcome.value
-    if (principal !== undefined) this.#options.loggedIn(peer)
+    if (principal !== undefined) this.#options.onAuthenticated(peer)
     const lifetimeMs =
       principal === undefined
         ? 0
         : sessionLifetimeMs(outcome.value, this.#options.loginMsMax(session.mechanism))
-    return { ok: true, value: { authBytes, session: name, lifetimeMs } }
+    return { ok: true, value: { authBytes, session: sessionId, lifetimeMs } }
   }
 
   async #step(
@@ -174,7 +174,7 @@ export class SaslSessions {
       return reject('SASL_AUTHENTICATION_FAILED', 'A different user requires a separate session.')
     session.exchange = undefined
     session.principal = principal
-    session.endsAtMs = this.#expiryOf(outcome.value, session.mechanism)
+    session.expiresAtMs = this.#expiryOf(outcome.value, session.mechanism)
     return outcome
   }
 
@@ -185,17 +185,17 @@ export class SaslSessions {
 
   #refuseMechanism(mechanism: string): Rejection {
     const known = this.#options.logins?.mechanisms.join(', ') ?? ''
-    const sentence = `This listener supports the SASL mechanisms ${known}, not ${mechanism.slice(0, 50)}.`
-    return reject('UNSUPPORTED_SASL_MECHANISM', sentence)
+    const message = `This listener supports the SASL mechanisms ${known}, not ${mechanism.slice(0, 50)}.`
+    return reject('UNSUPPORTED_SASL_MECHANISM', message)
   }
 }
 
 function newSession(): SaslSession {
-  return { exchange: undefined, mechanism: '', principal: undefined, endsAtMs: Infinity }
+  return { exchange: undefined, mechanism: '', principal: undefined, expiresAtMs: Infinity }
 }
 
 /** Converts an `authorization` header to the equivalent SASL mechanism and message. */
-function proofIn(
+function parseAuthorization(
   header: string,
 ): { readonly mechanism: string; readonly message: Uint8Array } | undefined {
   const [, scheme = '', value = ''] = /^(Basic|Bearer) +(\S+)$/i.exec(header) ?? []
@@ -206,18 +206,18 @@ function proofIn(
   return { mechanism: 'PLAIN', message: Buffer.from(`\0${text}`) }
 }
 
-function newName(): string {
-  return Buffer.from(systemPasswords.random(sessionBytes)).toString('base64url')
+function newSessionId(): string {
+  return Buffer.from(systemPasswords.random(sessionIdBytes)).toString('base64url')
 }
 
-function notLoggedIn(): Rejection {
-  const sentence =
+function notAuthenticated(): Rejection {
+  const message =
     'This listener requires authentication: give the client a username and password (sasl), or pass --user to the CLI.'
-  return reject('SASL_AUTHENTICATION_FAILED', sentence)
+  return reject('SASL_AUTHENTICATION_FAILED', message)
 }
 
-function sessionOver(): AuthenticationFailure {
-  const sentence =
+function sessionExpired(): AuthenticationFailure {
+  const message =
     'The SASL session of this connection has expired: reconnect and authenticate again'
-  return { ...reject('SASL_AUTHENTICATION_FAILED', sentence), isOver: true }
+  return { ...reject('SASL_AUTHENTICATION_FAILED', message), isOver: true }
 }

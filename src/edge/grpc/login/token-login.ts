@@ -3,7 +3,7 @@
  */
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { bearerMessage } from '../../../core/security/bearer.ts'
-import type { ClientAuthenticator, CallerSession, Exchange } from './caller-login.ts'
+import type { ClientAuthenticator, ClientSession, Exchange } from './caller-login.ts'
 
 export class TokenAuthenticator implements ClientAuthenticator {
   readonly #token: () => Promise<string>
@@ -13,7 +13,7 @@ export class TokenAuthenticator implements ClientAuthenticator {
     this.#token = token
   }
 
-  async authenticate(exchange: Exchange, session = ''): Promise<Outcome<CallerSession>> {
+  async authenticate(exchange: Exchange, session = ''): Promise<Outcome<ClientSession>> {
     let token: string
     try {
       token = await this.#token()

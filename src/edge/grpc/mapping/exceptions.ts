@@ -47,7 +47,7 @@ function field<T, M>(
 }
 
 /** Translates the producer ID or epoch, which the .proto file nests in an `identity` message. */
-function ofIdentity(
+function identityField(
   key: keyof ProducerIdentity,
   read: (value: number) => number,
 ): FieldTranslation {
@@ -75,11 +75,11 @@ const allCommitted = -1
 
 const scopes = { all: 'TOPIC_SCOPE_ALL', none: 'TOPIC_SCOPE_NONE' } as const
 
-export const exceptions: Readonly<Record<string, FieldTranslation | Renamed>> = {
+export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>> = {
   'ListOffsetsRequest.partitions': { name: 'questions' },
   'OffsetForLeaderEpochRequest.partitions': { name: 'questions' },
-  'InitProducerIdResponse.producerId': ofIdentity('producerId', readProducerId),
-  'InitProducerIdResponse.producerEpoch': ofIdentity('producerEpoch', readProducerEpoch),
+  'InitProducerIdResponse.producerId': identityField('producerId', readProducerId),
+  'InitProducerIdResponse.producerEpoch': identityField('producerEpoch', readProducerEpoch),
   'OffsetQuestion.question': field<OffsetQuestion, wire.OffsetQuestion>(
     (question) =>
       question.type === 'at-time'

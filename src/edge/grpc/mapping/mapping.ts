@@ -42,7 +42,7 @@ interface Method {
  * Returns the gRPC method of an operation. Unless `overrides` says otherwise, the method is unary, belongs to the
  * service that `core/api` lists, and is named after the operation (`CreateTopics` for `create-topics`).
  */
-export function serviceMethod(api: ApiName, differs: Partial<Method> = {}): ServiceMethod {
+export function serviceMethod(api: ApiName, overrides: Partial<Method> = {}): ServiceMethod {
   const { service } = operationOf(api)
   const file = fileOf(service)
   return {
@@ -52,16 +52,16 @@ export function serviceMethod(api: ApiName, differs: Partial<Method> = {}): Serv
     kind: 'unary',
     countItems: itemCounterOf(file, `${wireNameOf(api)}Request`),
     isInternal: service === 'Replication' || service === 'Quorum' || service === 'Controller',
-    ...differs,
+    ...overrides,
   }
 }
 
 /** Derives a mapping from the operation's shapes and its protobuf messages, which are loaded on first use. */
-export function mapShapes<A extends ApiName>(api: A, differs: Partial<Method> = {}): Mapping<A> {
-  const method = serviceMethod(api, differs)
+export function mapShapes<A extends ApiName>(api: A, overrides: Partial<Method> = {}): Mapping<A> {
+  const method = serviceMethod(api, overrides)
   const { request, response } = apis[api]
-  const codecOf = <T>(kind: Kind, end: 'Request' | 'Response') =>
-    once(() => shapeCodec(kind as Kind<T>, method.file, `${wireNameOf(api)}${end}`))
+  const codecOf = <T>(kind: Kind, suffix: 'Request' | 'Response') =>
+    once(() => shapeCodec(kind as Kind<T>, method.file, `${wireNameOf(api)}${suffix}`))
   const requests = codecOf<Apis[A]['request']>(request, 'Request')
   const responses = codecOf<Apis[A]['response']>(response, 'Response')
   return {
@@ -77,10 +77,10 @@ function wireNameOf(api: ApiName): string {
   return api.replace(/(?:^|-)([a-z])/g, (_, first: string) => first.toUpperCase())
 }
 
-function once<T>(make: () => T): () => T {
-  let made: { readonly value: T } | undefined
+function once<T>(create: () => T): () => T {
+  let cached: { readonly value: T } | undefined
   return () => {
-    made ??= { value: make() }
-    return made.value
+    cached ??= { value: create() }
+    return cached.value
   }
 }

@@ -10,19 +10,19 @@ export interface ShapeCodec<T> {
   readonly read: (bytes: Buffer) => T
 }
 
-const made = new Map<string, unknown>()
+const cache = new Map<string, unknown>()
 
 /** Returns the cached codec for a shape whose message is `name` in the service's file. */
 export function shapeCodec<T>(kind: Kind<T>, file: ServiceFile, name: string): ShapeCodec<T> {
   const key = `${file}/${name}`
-  const known = made.get(key) as ShapeCodec<T> | undefined
-  if (known !== undefined) return known
+  const cached = cache.get(key) as ShapeCodec<T> | undefined
+  if (cached !== undefined) return cached
   const codec = messageCodec<object, unknown>(file, name)
   const translation = translationOf(kind, name, wireTypesOf(file))
-  const fresh: ShapeCodec<T> = {
+  const created: ShapeCodec<T> = {
     write: (value) => codec.serialize(translation.out(value) as object),
     read: (bytes) => translation.in(codec.deserialize(bytes)) as T,
   }
-  made.set(key, fresh)
-  return fresh
+  cache.set(key, created)
+  return created
 }

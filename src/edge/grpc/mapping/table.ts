@@ -30,7 +30,7 @@ type Mappings = { readonly [A in ApiName]: Mapping<A> }
  * Operations that have a hand-written codec because they carry records, or that use a stream or a different method
  * name.
  */
-const own: Partial<Mappings> = {
+const customMappings: Partial<Mappings> = {
   produce: {
     ...serviceMethod('produce', { kind: 'stream' }),
     requestMessage: produceRequestMessage,
@@ -67,5 +67,5 @@ const own: Partial<Mappings> = {
 }
 
 export const mappings = Object.fromEntries(
-  apiNames.map((api) => [api, own[api] ?? mapShapes(api)]),
+  apiNames.map((api) => [api, customMappings[api] ?? mapShapes(api)]),
 ) as unknown as Mappings

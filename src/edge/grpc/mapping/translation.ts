@@ -15,17 +15,17 @@ import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
 import { type ErrorCode, type ItemError } from '../../../core/api/error-code.ts'
 import { type Fields, type Kind, readId, readNumber } from '../../../core/api/shape.ts'
 import type { Refusal } from '../messages.ts'
-import { errorIn, errorOut } from './errors.ts'
-import { exceptions, type FieldTranslation } from './exceptions.ts'
+import { errorFromWire, errorToWire } from './errors.ts'
+import { fieldOverrides, type FieldTranslation } from './exceptions.ts'
 import type { WireField, WireTypes } from './wire-types.ts'
 
-type Way = (value: unknown) => unknown
-type Plain = Record<string, unknown>
+type Converter = (value: unknown) => unknown
+type PlainObject = Record<string, unknown>
 
 /** Converts a value to the object that the protobuf codec encodes (`out`), and back (`in`). */
 export interface Translation {
-  readonly out: Way
-  readonly in: Way
+  readonly out: Converter
+  readonly in: Converter
 }
 
 /** Builds the translation between a shape and the message with this name. */
@@ -37,10 +37,10 @@ export function translationOf(kind: Kind, name: string, types: WireTypes): Trans
 function shapeTranslation(fields: Fields, name: string, types: WireTypes): Translation {
   const sent = Object.entries(fields).filter(([, kind]) => !('isKafkaOnly' in kind))
   const translations = sent.map(([key, kind]) => {
-    const own = exceptions[`${name}.${key}`]
-    const isWhole = own !== undefined && 'write' in own
-    if (isWhole) return { key, ...own }
-    const { name: renamed = key } = own ?? {}
+    const override = fieldOverrides[`${name}.${key}`]
+    const isCustom = override !== undefined && 'write' in override
+    if (isCustom) return { key, ...override }
+    const { name: renamed = key } = override ?? {}
     const { isSame = false, ...field } = fieldTranslation(kind, { name, key: renamed, types })
     return { key, ...field, isSame: isSame && renamed === key }
   })
@@ -50,16 +50,16 @@ function shapeTranslation(fields: Fields, name: string, types: WireTypes): Trans
     translations.every((each) => 'isSame' in each && each.isSame)
   return {
     out: isSame
-      ? same
+      ? identity
       : (value) => {
-          const message: Plain = {}
-          for (const { key, write } of translations) write((value as Plain)[key], message)
+          const message: PlainObject = {}
+          for (const { key, write } of translations) write((value as PlainObject)[key], message)
           return message
         },
     in: (message) => {
-      const value: Plain = {}
+      const value: PlainObject = {}
       for (const { key, read } of translations) {
-        const part = read(message as Plain)
+        const part = read(message as PlainObject)
         if (part !== undefined) value[key] = part
       }
       return value
@@ -74,12 +74,12 @@ function fieldTranslation(
   const { fields = {} } = present(types[name], name)
   const field = present(fields[key], `${name}.${key}`)
   const isOptional = 'isOptional' in kind
-  const isMany = kind.is === 'list' || kind.is === 'dictionary'
-  const isBoxed = isMany && field.rule !== 'repeated' && field.keyType === undefined
+  const isCollection = kind.is === 'list' || kind.is === 'dictionary'
+  const isBoxed = isCollection && field.rule !== 'repeated' && field.keyType === undefined
   if (isBoxed) return boxedTranslation(kind, { key, types, field, isOptional })
   const { out, in: read } = valueTranslation(kind, field, types)
   if (scalars.has(kind.is)) return scalarTranslation(key, { out, in: read }, isOptional)
-  if (isMany && isOptional && fields['all'] !== undefined)
+  if (isCollection && isOptional && fields['all'] !== undefined)
     return {
       write: (value, message) => {
         if (value === undefined) message['all'] = true
@@ -88,7 +88,7 @@ function fieldTranslation(
       read: (message) => (message['all'] === true ? undefined : read(message[key])),
     }
   return {
-    isSame: out === same,
+    isSame: out === identity,
     write: (value, message) => {
       if (value !== undefined) message[key] = out(value)
     },
@@ -110,7 +110,7 @@ function scalarTranslation(
   isOptional: boolean,
 ): FieldTranslation & { readonly isSame: boolean } {
   return {
-    isSame: out === same,
+    isSame: out === identity,
     write: (value, message) => {
       if (value !== undefined) message[key] = out(value)
     },
@@ -142,7 +142,7 @@ function boxedTranslation(
     },
     read: (message) => {
       const part = message[key]
-      if (part !== null && part !== undefined) return read((part as Plain)[box.key])
+      if (part !== null && part !== undefined) return read((part as PlainObject)[box.key])
       return isOptional ? undefined : kind.is === 'list' ? [] : {}
     },
   }
@@ -171,20 +171,21 @@ function boxOf(
   return { key: only[0], field: only[1] }
 }
 
-const same: Way = (value) => value
+const identity: Converter = (value) => value
 
 function valueTranslation(kind: Kind, field: WireField, types: WireTypes): Translation {
   switch (kind.is) {
     case 'number':
-      return { out: same, in: (value) => readNumber(kind, value as number) }
+      return { out: identity, in: (value) => readNumber(kind, value as number) }
     case 'id':
-      return { out: same, in: (value) => readId(kind, value as string) }
+      return { out: identity, in: (value) => readId(kind, value as string) }
     case 'word':
       return wordTranslation(kind, field, types)
     case 'list': {
       const item = itemTranslation(kind.of, field, types)
       return {
-        out: item.out === same ? same : (value) => (value as readonly unknown[]).map(item.out),
+        out:
+          item.out === identity ? identity : (value) => (value as readonly unknown[]).map(item.out),
         in: (value) => (value as readonly unknown[]).map(item.in),
       }
     }
@@ -196,16 +197,16 @@ function valueTranslation(kind: Kind, field: WireField, types: WireTypes): Trans
         in: (value) => ((value as Uint8Array).length === 0 ? [] : [value]),
       }
     case 'own-bytes':
-      return { out: same, in: (value) => Uint8Array.from(value as Uint8Array) }
+      return { out: identity, in: (value) => Uint8Array.from(value as Uint8Array) }
     case 'error':
       return {
-        out: (value) => errorOut(value as ItemError),
-        in: (value) => errorIn(value as Refusal),
+        out: (value) => errorToWire(value as ItemError),
+        in: (value) => errorFromWire(value as Refusal),
       }
     case 'error-code':
       return {
-        out: (value) => errorOut({ code: value as ErrorCode, message: '' }),
-        in: (value) => errorIn(value as Refusal).code,
+        out: (value) => errorToWire({ code: value as ErrorCode, message: '' }),
+        in: (value) => errorFromWire(value as Refusal).code,
       }
     case 'text':
     case 'flag':
@@ -213,7 +214,7 @@ function valueTranslation(kind: Kind, field: WireField, types: WireTypes): Trans
     case 'real':
     case 'bytes':
     case 'dictionary':
-      return { out: same, in: same }
+      return { out: identity, in: identity }
     default:
       throw new Error(`${field.type}: a field of kind ${kind.is} needs a field override`)
   }
@@ -226,7 +227,7 @@ function itemTranslation(kind: Kind, field: WireField, types: WireTypes): Transl
   const { out, in: read } = valueTranslation(kind, box.field, types)
   return {
     out: (value) => ({ [box.key]: out(value) }),
-    in: (value) => read((value as Plain)[box.key]),
+    in: (value) => read((value as PlainObject)[box.key]),
   }
 }
 

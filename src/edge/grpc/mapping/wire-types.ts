@@ -25,8 +25,8 @@ const parsed = new Map<string, WireTypes>()
 
 /** Returns the types that a service uses. */
 export function wireTypesOf(file: ServiceFile): WireTypes {
-  const known = parsed.get(file)
-  if (known !== undefined) return known
+  const cached = parsed.get(file)
+  if (cached !== undefined) return cached
   const path = pathOf(file)
   const root = JSON.parse(present(protos[path], path)) as {
     readonly nested: {

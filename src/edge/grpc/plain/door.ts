@@ -20,17 +20,17 @@ import type {
 import { ByteBudget } from '../../../engine/runtime/byte-budget.ts'
 import { failureOf } from '../../listener/dispatch.ts'
 import { admitRequest, type RequestDecoder, undecoded } from '../admission.ts'
-import type { GrpcService } from '../service.ts'
+import type { GrpcListenerService } from '../service.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 import type { Drainable } from '../health.ts'
 import { responseStallMsMax, subscribedBytesMax } from '../limits.ts'
 import type { Identity } from '../login/server-logins.ts'
-import { errorOut } from '../mapping/errors.ts'
+import { errorToWire } from '../mapping/errors.ts'
 import { messageCodec } from '../proto.ts'
 import { itemCounterOf } from '../request-items.ts'
 import { timeoutOf } from '../unary.ts'
-import { breakOff } from '../window.ts'
+import { resetStream } from '../window.ts'
 import { publish, type PublishRejection } from './publish.ts'
 import { subscribe } from './subscribe.ts'
 
@@ -55,7 +55,10 @@ export interface PubSubServer {
 /** Registers Publish and Subscribe on a server. */
 export function registerPubSub(
   server: Server,
-  options: PubSubOptions & { readonly service: GrpcService; readonly streams: Set<Drainable> },
+  options: PubSubOptions & {
+    readonly service: GrpcListenerService
+    readonly streams: Set<Drainable>
+  },
 ): PubSubServer {
   const { service, streams, openLeaders, compressor } = options
   const { listen, clock } = service
@@ -67,42 +70,51 @@ export function registerPubSub(
   const subscribeHandler = (call: SubscribeCall): void => {
     const sink = new CallSink(call, streams, clock)
     const peer = call.getPeer()
-    service.callers.identifyOnce(peer, call.metadata, (identity) => {
+    service.saslSessions.identifyCall(peer, call.metadata, (identity) => {
       if (!identity.ok) {
         sink.end(identity)
         return
       }
-      const share = service.shareOf(peer)
-      const admitted = admitRequest(service.itemBudget, share, subscribeDecoder, call.request)
+      const memory = service.memoryOf(peer)
+      const admitted = admitRequest(service.itemBudget, memory, subscribeDecoder, call.request)
       if (!admitted.ok) {
         sink.end(admitted)
         return
       }
       const { request, release } = admitted.value
-      const { endsAtMs = Infinity } = identity
-      if (endsAtMs !== Infinity) sink.endAt(endsAtMs)
-      const contextIn = (timeoutMs: number): RequestContext =>
+      const { expiresAtMs = Infinity } = identity
+      if (expiresAtMs !== Infinity) sink.endAt(expiresAtMs)
+      const contextWithTimeout = (timeoutMs: number): RequestContext =>
         contextOf(service, peer, identity, { timeoutMs, signal: sink.signal })
       const end = (rejection: Rejection | undefined): void => {
         release()
         sink.end(rejection)
       }
-      const parts = { leaders, compressor, largeBatches, clock, contextOf: contextIn }
+      const parts = { leaders, compressor, largeBatches, clock, contextOf: contextWithTimeout }
       subscribe(parts, request, sink).then(end, (cause: unknown) => {
         end(failureOf(service, cause, { api: 'subscribe', peer }))
       })
     })
   }
   const log = '/sluice.v1.Log'
-  server.register(`${log}/Publish`, publishHandler, publishOut, undecoded, 'unary')
-  server.register(`${log}/Subscribe`, subscribeHandler, subscribeOut, undecoded, 'serverStream')
+  server.register(`${log}/Publish`, publishHandler, serializePublishResult, undecoded, 'unary')
+  server.register(
+    `${log}/Subscribe`,
+    subscribeHandler,
+    serializeSubscribeResult,
+    undecoded,
+    'serverStream',
+  )
   return {
     close: async () => leaders.close(),
   }
 }
 
 function servePublish(
-  { service, leaders }: { readonly service: GrpcService; readonly leaders: PartitionLeaders },
+  {
+    service,
+    leaders,
+  }: { readonly service: GrpcListenerService; readonly leaders: PartitionLeaders },
   call: PublishCall,
   callback: PublishCallback,
 ): void {
@@ -112,18 +124,18 @@ function servePublish(
   })
   const limits = { timeoutMs: timeoutOf(call.getDeadline()), signal: abort.signal }
   const peer = call.getPeer()
-  const share = service.shareOf(peer)
-  const releaseFrame = share.hand(call.request.length)
+  const memory = service.memoryOf(peer)
+  const releaseFrame = memory.holdForHandler(call.request.length)
   const respond = (result: Written<wire.PublishAnswer>): void => {
     releaseFrame()
     callback(null, result)
   }
-  service.callers.identifyOnce(peer, call.metadata, (identity) => {
+  service.saslSessions.identifyCall(peer, call.metadata, (identity) => {
     if (!identity.ok) {
       respond(rejectionToWire(identity))
       return
     }
-    const admitted = admitRequest(service.itemBudget, share, publishDecoder, call.request)
+    const admitted = admitRequest(service.itemBudget, memory, publishDecoder, call.request)
     if (!admitted.ok) {
       respond(rejectionToWire(admitted))
       return
@@ -152,7 +164,7 @@ class CallSink {
   readonly #streams: Set<Drainable>
   readonly #abort = new AbortController()
   #expiryTimer: Timer | undefined
-  #over: Rejection | undefined
+  #expiry: Rejection | undefined
 
   constructor(call: SubscribeCall, streams: Set<Drainable>, clock: Clock) {
     this.#clock = clock
@@ -171,26 +183,26 @@ class CallSink {
   async send(record: Written<wire.SubscribedRecord>): Promise<void> {
     if (this.signal.aborted || this.#call.write({ record })) return
     await new Promise<void>((resolve) => {
-      const stalled = this.#clock.after(responseStallMsMax, () => {
-        breakOff(this.#call)
+      const stallTimer = this.#clock.after(responseStallMsMax, () => {
+        resetStream(this.#call)
       })
-      const go = (): void => {
-        stalled.cancel()
-        this.#call.off('drain', go)
-        this.signal.removeEventListener('abort', go)
+      const resume = (): void => {
+        stallTimer.cancel()
+        this.#call.off('drain', resume)
+        this.signal.removeEventListener('abort', resume)
         resolve()
       }
-      this.#call.on('drain', go)
-      this.signal.addEventListener('abort', go)
+      this.#call.on('drain', resume)
+      this.signal.addEventListener('abort', resume)
     })
   }
 
   /** Ends the call when its authentication expires. */
   endAt(endsAtMs: number): void {
     this.#expiryTimer = this.#clock.after(Math.max(0, endsAtMs - this.#clock.nowMs()), () => {
-      const sentence =
+      const message =
         'The authentication of this call has expired: subscribe again from the next offset.'
-      this.#over = reject('SASL_AUTHENTICATION_FAILED', sentence)
+      this.#expiry = reject('SASL_AUTHENTICATION_FAILED', message)
       this.drain()
     })
   }
@@ -202,7 +214,7 @@ class CallSink {
     this.#abort.abort()
   }
 
-  end(rejection = this.#over): void {
+  end(rejection = this.#expiry): void {
     this.drain()
     if (rejection !== undefined) this.#call.write(rejectionToWire(rejection))
     this.#call.end()
@@ -210,7 +222,7 @@ class CallSink {
 }
 
 function contextOf(
-  { listen, clock }: GrpcService,
+  { listen, clock }: GrpcListenerService,
   peer: string,
   { principal = anonymous }: Identity,
   limits: { readonly timeoutMs: number; readonly signal: AbortSignal },
@@ -228,7 +240,7 @@ function contextOf(
 function rejectionToWire(
   rejection: PublishRejection,
 ): Pick<Written<wire.PublishAnswer> & Written<wire.SubscribeAnswer>, 'refusal'> {
-  const error = errorOut(rejection)
+  const error = errorToWire(rejection)
   return {
     refusal: rejection.isPartial === true ? { ...error, outcome: 'OUTCOME_UNKNOWN' } : error,
   }
@@ -241,13 +253,13 @@ function decoderOf<T>(name: string): RequestDecoder<T> {
   }
 }
 
-function publishOut(result: Written<wire.PublishAnswer>): Buffer {
+function serializePublishResult(result: Written<wire.PublishAnswer>): Buffer {
   return messageCodec<Written<wire.PublishAnswer>, unknown>('log', 'PublishAnswer').serialize(
     result,
   )
 }
 
-function subscribeOut(result: Written<wire.SubscribeAnswer>): Buffer {
+function serializeSubscribeResult(result: Written<wire.SubscribeAnswer>): Buffer {
   return messageCodec<Written<wire.SubscribeAnswer>, unknown>('log', 'SubscribeAnswer').serialize(
     result,
   )

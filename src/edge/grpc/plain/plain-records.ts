@@ -9,28 +9,28 @@ import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 
 /** Converts a published record. A record without a timestamp gets `nowMs`. */
-export function recordIn(message: wire.PlainRecord, nowMs: number): BatchRecord {
-  const key = bytesIn(message.keyBytes, message.keyText)
-  const value = bytesIn(message.valueBytes, message.valueText)
+export function recordFromWire(message: wire.PlainRecord, nowMs: number): BatchRecord {
+  const key = bytesFromWire(message.keyBytes, message.keyText)
+  const value = bytesFromWire(message.valueBytes, message.valueText)
   return {
     ...(key && { key }),
     ...(value && { value }),
-    headers: message.headers.map(headerIn),
+    headers: message.headers.map(headerFromWire),
     timestampMs: message.timestampMs ?? nowMs,
   }
 }
 
 /** Converts a fetched record. With `asText`, keys and values that are valid UTF-8 are returned as strings. */
-export function recordOut(record: RecordView, asText: boolean): Written<wire.PlainRecord> {
-  const key = fieldOut(record.key(), asText)
-  const value = fieldOut(record.value(), asText)
+export function recordToWire(record: RecordView, asText: boolean): Written<wire.PlainRecord> {
+  const key = fieldToWire(record.key(), asText)
+  const value = fieldToWire(record.value(), asText)
   return {
     ...(key?.text !== undefined && { keyText: key.text }),
     ...(key?.bytes && { keyBytes: key.bytes }),
     ...(value?.text !== undefined && { valueText: value.text }),
     ...(value?.bytes && { valueBytes: value.bytes }),
     headers: record.headers().map(({ name, value: bytes }) => {
-      const field = fieldOut(bytes, asText)
+      const field = fieldToWire(bytes, asText)
       return {
         name,
         ...(field?.text !== undefined && { valueText: field.text }),
@@ -41,20 +41,23 @@ export function recordOut(record: RecordView, asText: boolean): Written<wire.Pla
   }
 }
 
-function headerIn(message: wire.PlainHeader): RecordHeader {
-  return { name: message.name, value: bytesIn(message.valueBytes, message.valueText) }
+function headerFromWire(message: wire.PlainHeader): RecordHeader {
+  return { name: message.name, value: bytesFromWire(message.valueBytes, message.valueText) }
 }
 
-function bytesIn(bytes: Buffer | undefined, text: string | undefined): Uint8Array | undefined {
+function bytesFromWire(
+  bytes: Buffer | undefined,
+  text: string | undefined,
+): Uint8Array | undefined {
   return text === undefined ? bytes : Buffer.from(text)
 }
 
-interface FieldOut {
+interface EncodedField {
   readonly bytes?: Uint8Array
   readonly text?: string
 }
 
-function fieldOut(bytes: Uint8Array | undefined, asText: boolean): FieldOut | undefined {
+function fieldToWire(bytes: Uint8Array | undefined, asText: boolean): EncodedField | undefined {
   if (bytes === undefined) return undefined
   if (!asText) return { bytes }
   try {

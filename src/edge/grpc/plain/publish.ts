@@ -13,7 +13,7 @@ import { epoch, offset, type PartitionIndex, partitionIndex } from '../../../bas
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 import type { KnownTopic, PartitionLeaders } from '../../../engine/ports/partition-leaders.ts'
-import { recordIn } from './plain-records.ts'
+import { recordFromWire } from './plain-records.ts'
 
 const acksOf: Readonly<Record<wire.PublishRequest['acks'], Acks>> = {
   ACKS_ALL: 'all',
@@ -46,12 +46,12 @@ export async function publish(
   const topic = found.value
   const { partition } = request
   if (partition !== undefined && (partition < 0 || partition >= topic.partitionCount)) {
-    const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, not ${partition}.`
-    return reject('UNKNOWN_TOPIC_OR_PARTITION', sentence)
+    const message = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, not ${partition}.`
+    return reject('UNKNOWN_TOPIC_OR_PARTITION', message)
   }
   const published: Written<wire.PublishedRecord>[] = []
   const acks = acksOf[request.acks]
-  const groups = [...groupsOf(request, topic)]
+  const groups = [...groupByPartition(request, topic)]
   const outcomes = await Promise.all(
     groups.map(async ([index, { records, indexes }]) => {
       const batch = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
@@ -80,18 +80,18 @@ export async function publish(
  * Assigns records to partitions. Unless the request names a partition, keyed records are hashed as in Kafka, and all
  * records without a key go to one random partition.
  */
-function groupsOf(
+function groupByPartition(
   request: wire.PublishRequest,
   topic: KnownTopic,
 ): Map<PartitionIndex, PartitionRecords> {
   const groups = new Map<PartitionIndex, PartitionRecords>()
   const nowMs = Date.now()
-  const anywhere = partitionIndex(Math.floor(Math.random() * topic.partitionCount))
+  const randomPartition = partitionIndex(Math.floor(Math.random() * topic.partitionCount))
   const fixed = request.partition === undefined ? undefined : partitionIndex(request.partition)
   for (const [index, message] of request.records.entries()) {
-    const record = recordIn(message, nowMs)
+    const record = recordFromWire(message, nowMs)
     const byKey = record.key && partitionOfKey(record.key, topic.partitionCount)
-    const partition = fixed ?? byKey ?? anywhere
+    const partition = fixed ?? byKey ?? randomPartition
     const group = groups.get(partition) ?? { records: [], indexes: [] }
     groups.set(partition, group)
     group.records.push(record)

@@ -25,7 +25,7 @@ import { Gate } from '../../../engine/runtime/gate.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 import type { PartitionLeaders, KnownPartition } from '../../../engine/ports/partition-leaders.ts'
-import { recordOut } from './plain-records.ts'
+import { recordToWire } from './plain-records.ts'
 
 const fetchBytesMax = 256 * 1024
 const smallBatchBytesMax = 1024 * 1024
@@ -63,17 +63,17 @@ export async function subscribe(
   if (!found.ok) return found
   const topic = found.value
   const all = Array.from({ length: topic.partitionCount }, (_, index) => index)
-  const wanted = request.partitions.length === 0 ? all : [...new Set(request.partitions)]
-  const wrong = wanted.find((index) => index < 0 || index >= topic.partitionCount)
-  if (wrong !== undefined) {
-    const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, not ${wrong}.`
-    return reject('UNKNOWN_TOPIC_OR_PARTITION', sentence)
+  const requested = request.partitions.length === 0 ? all : [...new Set(request.partitions)]
+  const invalid = requested.find((index) => index < 0 || index >= topic.partitionCount)
+  if (invalid !== undefined) {
+    const message = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, not ${invalid}.`
+    return reject('UNKNOWN_TOPIC_OR_PARTITION', message)
   }
   const end = new AbortController()
   const signal = AbortSignal.any([sink.signal, end.signal])
   const count = { left: request.recordCountMax === 0 ? Infinity : request.recordCountMax }
-  const inflating = new Gate({ widthMax: 1, queueCountMax: wanted.length })
-  const readers = wanted.map(async (index) => {
+  const decompression = new Gate({ widthMax: 1, queueCountMax: requested.length })
+  const readers = requested.map(async (index) => {
     const topicPartition = { topic, partition: partitionIndex(index) }
     const reader = new SubscribedPartition({
       ...options,
@@ -82,7 +82,7 @@ export async function subscribe(
       sink,
       signal,
       count,
-      inflating,
+      decompression,
     })
     try {
       const rejection = await reader.run()
@@ -107,7 +107,7 @@ interface ReaderOptions extends SubscribeDeps {
   readonly signal: AbortSignal
   readonly count: { left: number }
   /** Shared by the partitions of one call, so that only one decompressed batch is held at a time. */
-  readonly inflating: Gate
+  readonly decompression: Gate
 }
 
 class SubscribedPartition {
@@ -132,16 +132,16 @@ class SubscribedPartition {
     const end = request.untilEnd ? await this.#offsetOf({ type: 'latest' }) : undefined
     if (end?.ok === false) return end
     const endOffset = end?.value ?? Infinity
-    while (this.#position < endOffset && !this.#isOver()) {
+    while (this.#position < endOffset && !this.#isDone()) {
       const fetched = await this.#fetch()
-      if (this.#isOver()) break
+      if (this.#isDone()) break
       if (!fetched.ok) return fetched
       if (fetched.value !== undefined) await this.#sendAll(fetched.value.records, endOffset)
     }
     return undefined
   }
 
-  #isOver(): boolean {
+  #isDone(): boolean {
     return this.#options.count.left === 0 || this.#options.signal.aborted
   }
 
@@ -181,7 +181,7 @@ class SubscribedPartition {
     const fetchOffset = this.#position
     const { topic, partition } = topicPartition
     const partitions = [{ topicId: topic.id, partition, fetchOffset, bytesMax: fetchBytesMax }]
-    const wanted = {
+    const requested = {
       waitMsMax: fetchWaitMs,
       bytesMin: 1,
       bytesMax: fetchBytesMax,
@@ -190,7 +190,7 @@ class SubscribedPartition {
     }
     const outcome = await leaders.send(
       topicPartition,
-      { api: 'fetch', request: wanted },
+      { api: 'fetch', request: requested },
       contextOf(leaderTimeoutMs),
     )
     return outcome.ok ? { ok: true, value: outcome.value.partitions[0] } : outcome
@@ -199,11 +199,11 @@ class SubscribedPartition {
   async #sendAll(slices: readonly Uint8Array[], endOffset: number): Promise<void> {
     const bytes = concatBytes(slices)
     for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
-      const wrong = verifyBatch(bytes, at)
-      if (wrong !== undefined) throw new MalformedBytesError(`a batch of the leader: ${wrong}`)
+      const invalid = verifyBatch(bytes, at)
+      if (invalid !== undefined) throw new MalformedBytesError(`a batch of the leader: ${invalid}`)
       const next = nextOffset(bytes, at)
       if (next > this.#position) await this.#sendBatch(bytes, at, endOffset)
-      if (this.#isOver()) return
+      if (this.#isDone()) return
       if (next > this.#position) this.#position = next
     }
   }
@@ -214,27 +214,27 @@ class SubscribedPartition {
       await this.#sendRecords(this.#cursor.open(bytes, at), endOffset)
       return
     }
-    await this.#options.inflating.run(async () => {
-      const plain = this.#isOver() ? undefined : await this.#inflated(bytes, at)
-      if (plain === undefined) return
+    await this.#options.decompression.run(async () => {
+      const decompressed = this.#isDone() ? undefined : await this.#decompress(bytes, at)
+      if (decompressed === undefined) return
       // A separate cursor: the reader's own would keep the decompressed bytes in memory.
-      const cursor = new RecordCursor().openInflated(bytes, at, plain.bytes)
-      await this.#sendRecords(cursor, endOffset).finally(plain.release)
+      const cursor = new RecordCursor().openInflated(bytes, at, decompressed.bytes)
+      await this.#sendRecords(cursor, endOffset).finally(decompressed.release)
     })
   }
 
   async #sendRecords(cursor: RecordCursor, endOffset: number): Promise<void> {
     const { request, sink, topicPartition, count } = this.#options
-    while (!this.#isOver() && cursor.next()) {
-      const isWanted = cursor.offset >= this.#position && cursor.offset < endOffset
-      if (!isWanted) continue
+    while (!this.#isDone() && cursor.next()) {
+      const isInRange = cursor.offset >= this.#position && cursor.offset < endOffset
+      if (!isInRange) continue
       count.left -= 1
-      const record = recordOut(this.#checked(cursor.view()), request.asText)
+      const record = recordToWire(this.#checkHeaderCount(cursor.view()), request.asText)
       await sink.send({ partition: topicPartition.partition, offset: cursor.offset, record })
     }
   }
 
-  #checked(record: RecordView): RecordView {
+  #checkHeaderCount(record: RecordView): RecordView {
     if (record.headerCount() <= headerCountMax) return record
     this.#position = record.offset
     const message = `the record has more than ${headerCountMax} headers: read it with Fetch, or subscribe from the next offset`
@@ -245,11 +245,11 @@ class SubscribedPartition {
    * Decompresses a batch. A slow client holds the result for a long time, so a large result counts against the
    * listener's budget. Returns undefined if the call has ended.
    */
-  async #inflated(bytes: Uint8Array, at: number): Promise<HeldBytes | undefined> {
+  async #decompress(bytes: Uint8Array, at: number): Promise<HeldBytes | undefined> {
     const { compressor, largeBatches, signal } = this.#options
     try {
-      const plain = await inflateBatch(compressor, bytes, at, smallBatchBytesMax)
-      return { bytes: plain, release: () => undefined }
+      const decompressed = await inflateBatch(compressor, bytes, at, smallBatchBytesMax)
+      return { bytes: decompressed, release: () => undefined }
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'too-large') throw cause
       const decompress = async (): Promise<Uint8Array> => inflateBatch(compressor, bytes, at)

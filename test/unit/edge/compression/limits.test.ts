@@ -19,12 +19,12 @@ function held(heldAboveBytes: number) {
   const counts = { held: 0, done: 0 }
   const compressor = limitedCompressor({
     ...native,
-    decompress: async (codec, packed, bytesMax) => {
+    decompress: async (codec, compressed, bytesMax) => {
       if (bytesMax > heldAboveBytes) {
         counts.held += 1
         await promise
       }
-      return native.decompress(codec, packed, bytesMax).finally(() => (counts.done += 1))
+      return native.decompress(codec, compressed, bytesMax).finally(() => (counts.done += 1))
     },
   })
   const release = (): void => {
@@ -35,8 +35,8 @@ function held(heldAboveBytes: number) {
 
 test('eight ordinary batches are decompressed at a time', async () => {
   const { compressor, counts, release } = held(0)
-  const packed = await native.compress('zstd', new Uint8Array(100))
-  const all = Array.from({ length: 20 }, async () => compressor.decompress('zstd', packed, mib))
+  const compressed = await native.compress('zstd', new Uint8Array(100))
+  const all = Array.from({ length: 20 }, async () => compressor.decompress('zstd', compressed, mib))
   await nextTurn()
   expect(counts.held).toBe(8)
   release()

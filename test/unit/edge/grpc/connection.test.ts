@@ -8,13 +8,13 @@ import {
   deferred,
   faultCodeOf,
   freePort,
-  hanging,
+  hangingHandlers,
   listenOn,
   pair,
   producedAt,
   produceOf,
   serve,
-  surroundings,
+  hostDeps,
 } from './fixture.ts'
 
 const soon = { timeoutMs: 10_000 }
@@ -79,7 +79,7 @@ test('an unresolvable host name fails with unresolved', async () => {
 test('in-flight requests fail with disconnected when the server dies', async () => {
   const started = deferred<undefined>()
   const listener = await serve(
-    hanging(
+    hangingHandlers(
       () => undefined,
       () => {
         started.resolve(undefined)
@@ -103,7 +103,7 @@ test('losing the connection aborts the handler', async () => {
   const started = deferred<undefined>()
   const aborted = deferred<string>()
   const listener = await serve(
-    hanging(
+    hangingHandlers(
       (api) => {
         aborted.resolve(api)
       },
@@ -123,8 +123,8 @@ test('losing the connection aborts the handler', async () => {
 })
 
 test('requests to a peer that accepts connections but never responds fail with timeout', async () => {
-  const mute = createServer(() => undefined)
-  const port = await listenOn(mute, 0)
+  const silentServer = createServer(() => undefined)
+  const port = await listenOn(silentServer, 0)
   const channel = connect(port)
   expect(await faultCodeOf(channel.request('produce', produceOf(1), { timeoutMs: 50 }))).toBe(
     'timeout',
@@ -132,7 +132,7 @@ test('requests to a peer that accepts connections but never responds fail with t
   expect(await faultCodeOf(channel.request('metadata', { topics: 'all' }, { timeoutMs: 50 }))).toBe(
     'timeout',
   )
-  mute.close()
+  silentServer.close()
   await channel.close()
 })
 
@@ -160,7 +160,7 @@ test('a graceful close completes the in-flight requests', async () => {
 test('a listener closes after its grace period even if a request hangs', async () => {
   const started = deferred<undefined>()
   const listener = await serve(
-    hanging(
+    hangingHandlers(
       () => undefined,
       () => {
         started.resolve(undefined)
@@ -177,7 +177,7 @@ test('a listener closes after its grace period even if a request hangs', async (
 
 test('a probe distinguishes an open port from a closed one', async () => {
   const listener = await serve({})
-  const transport = new GrpcTransport(surroundings)
+  const transport = new GrpcTransport(hostDeps)
   expect(await transport.probe('127.0.0.1', listener.endpoint.port, soon.timeoutMs)).toBe(
     'accepted',
   )

@@ -16,7 +16,7 @@ import { type ClientAuthenticator } from '../../../../src/edge/grpc/login/caller
 import { SocketListeners } from '../../../../src/edge/listener/listeners.ts'
 import { GrpcTransport, type GrpcTransportOptions } from '../../../../src/edge/grpc/transport.ts'
 import { apiNames } from '../../../../src/core/api/operations.ts'
-import { type CallerTls } from '../../../../src/edge/tls/caller.ts'
+import { type ClientTls } from '../../../../src/edge/tls/caller.ts'
 import { type ServerTls } from '../../../../src/edge/tls/entrance.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
@@ -44,7 +44,7 @@ export const clientHello: Hello = {
 }
 
 /** The host's clock, with logging disabled. */
-export const surroundings: GrpcTransportOptions = {
+export const hostDeps: GrpcTransportOptions = {
   clock: systemClock(),
   telemetry: { log: () => undefined },
 }
@@ -95,7 +95,7 @@ export async function serve(
   } = {},
 ): Promise<Listener> {
   const listeners = new SocketListeners({
-    ...surroundings,
+    ...hostDeps,
     ...(options.clock && { clock: options.clock }),
     ...(options.telemetry && { telemetry: options.telemetry }),
     serverTls: () => options.tls,
@@ -122,8 +122,8 @@ export async function serve(
 /** The dependencies of Publish and Subscribe, as in a real node. */
 export function pubSubOptions(): PubSubOptions {
   const compressor = nativeCompressor()
-  const transport = new GrpcTransport(surroundings)
-  const ports = { ...surroundings, entropy: systemEntropy(), transport, compressor }
+  const transport = new GrpcTransport(hostDeps)
+  const ports = { ...hostDeps, entropy: systemEntropy(), transport, compressor }
   return { openLeaders: partitionLeaders(ports), compressor }
 }
 
@@ -133,18 +133,18 @@ export function connect(
   {
     tls,
     authenticator,
-    clock = surroundings.clock,
+    clock = hostDeps.clock,
     ...options
   }: Partial<ConnectOptions> & {
-    readonly tls?: CallerTls
+    readonly tls?: ClientTls
     readonly authenticator?: ClientAuthenticator
     readonly clock?: Clock
   } = {},
 ): Channel {
   const transport = new GrpcTransport({
-    ...surroundings,
+    ...hostDeps,
     clock,
-    callerTls: () => tls,
+    tlsFor: () => tls,
     authenticatorFor: () => authenticator,
   })
   return transport.connect({
@@ -211,7 +211,7 @@ export async function faultCodeOf(promise: Promise<unknown>): Promise<unknown> {
 }
 
 /** Handlers that never respond. They report when a request starts and when its signal aborts. */
-export function hanging(
+export function hangingHandlers(
   aborted: (api: ApiName) => void,
   started: () => void = () => undefined,
 ): Handlers {

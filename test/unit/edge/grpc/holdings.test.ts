@@ -20,7 +20,7 @@ import type * as wire from '../../../../src/edge/grpc/messages.ts'
 import type { Written } from '../../../../src/edge/grpc/messages.ts'
 import { messageCodec } from '../../../../src/edge/grpc/proto.ts'
 import { guardFrames } from '../../../../src/edge/grpc/frame-guard.ts'
-import { Holdings, type ConnectionShare } from '../../../../src/edge/listener/holdings.ts'
+import { MemoryPool, type ConnectionMemory } from '../../../../src/edge/listener/holdings.ts'
 import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import {
   clientHello,
@@ -29,7 +29,7 @@ import {
   producedAt,
   produceOf,
   serve,
-  surroundings,
+  hostDeps,
   topic,
 } from './fixture.ts'
 
@@ -37,59 +37,69 @@ const kib = 1024
 const mib = 1024 * kib
 const soon = { timeoutMs: 20_000 }
 
-function holdingsOf(bytesMax: number, clock: Clock = surroundings.clock): Holdings {
-  return new Holdings({ clock, bytesMax, connectionBytesMax: 32 * mib, stallMsMax: 1000 })
+function poolOf(bytesMax: number, clock: Clock = hostDeps.clock): MemoryPool {
+  return new MemoryPool({ clock, bytesMax, connectionBytesMax: 32 * mib, stallMsMax: 1000 })
 }
 
 test('a connection may hold one frame larger than its limit, but nothing in addition', () => {
-  const share = holdingsOf(128 * mib).open()
-  expect(share.take(64 * mib)).toBe(true)
-  expect(share.take(1)).toBe(false)
-  expect(share.isFull()).toBe(true)
-  share.add(-64 * mib)
-  expect([share.take(31 * mib), share.take(2 * mib), share.take(mib)]).toEqual([true, false, true])
+  const memory = poolOf(128 * mib).open()
+  expect(memory.tryReserve(64 * mib)).toBe(true)
+  expect(memory.tryReserve(1)).toBe(false)
+  expect(memory.isFull()).toBe(true)
+  memory.add(-64 * mib)
+  expect([memory.tryReserve(31 * mib), memory.tryReserve(2 * mib), memory.tryReserve(mib)]).toEqual(
+    [true, false, true],
+  )
 })
 
 test('unauthenticated connections share a small budget, in which a short SASL message always fits', () => {
-  const holdings = holdingsOf(16 * mib)
-  const known = holdings.open()
+  const memoryPool = poolOf(16 * mib)
+  const known = memoryPool.open()
   const [first, second] = [
-    holdings.open({ requiresSasl: true }),
-    holdings.open({ requiresSasl: true }),
+    memoryPool.open({ requiresSasl: true }),
+    memoryPool.open({ requiresSasl: true }),
   ]
   expect(known.fairBytes()).toBe((16 * mib) / 3)
-  expect([first.take(mib), second.take(100 * kib), second.take(kib)]).toEqual([true, false, true])
+  expect([first.tryReserve(mib), second.tryReserve(100 * kib), second.tryReserve(kib)]).toEqual([
+    true,
+    false,
+    true,
+  ])
   const taken: boolean[] = []
-  second.wait(() => taken.push(second.take(100 * kib)) > 0)
-  first.admit()
+  second.wait(() => taken.push(second.tryReserve(100 * kib)) > 0)
+  first.markAuthenticated()
   expect(taken).toEqual([true])
   expect(known.fairBytes()).toBe((16 * mib) / 6)
 })
 
 test('a frame that needs most of the pool waits until others hold little, and leaves them some memory', () => {
-  const holdings = holdingsOf(120 * mib)
-  const [large, other] = [holdings.open(), holdings.open()]
+  const memoryPool = poolOf(120 * mib)
+  const [large, other] = [memoryPool.open(), memoryPool.open()]
   other.add(21 * mib)
-  expect(large.take(100 * mib)).toBe(false)
+  expect(large.tryReserve(100 * mib)).toBe(false)
   other.add(-2 * mib)
-  expect(large.take(100 * mib)).toBe(true)
-  expect([other.take(mib), other.take(mib), other.take(mib)]).toEqual([true, false, false])
+  expect(large.tryReserve(100 * mib)).toBe(true)
+  expect([other.tryReserve(mib), other.tryReserve(mib), other.tryReserve(mib)]).toEqual([
+    true,
+    false,
+    false,
+  ])
 })
 
 test('when the pool is exhausted, each connection still gets exactly its fair share', () => {
-  const holdings = holdingsOf(12 * mib)
-  const [greedy, ...others] = Array.from({ length: 4 }, () => holdings.open())
-  expect(greedy?.take(8 * mib)).toBe(true)
+  const memoryPool = poolOf(12 * mib)
+  const [greedy, ...others] = Array.from({ length: 4 }, () => memoryPool.open())
+  expect(greedy?.tryReserve(8 * mib)).toBe(true)
   for (const other of others) {
-    expect(other.take(mib)).toBe(true)
-    expect(other.take(mib)).toBe(false)
+    expect(other.tryReserve(mib)).toBe(true)
+    expect(other.tryReserve(mib)).toBe(false)
   }
-  expect(holdings.bytes).toBe(11 * mib)
+  expect(memoryPool.bytes).toBe(11 * mib)
 })
 
 test('unread responses pause the connections above their fair share until memory is released', () => {
-  const holdings = holdingsOf(12 * mib)
-  const [greedy, modest] = [holdings.open(), holdings.open()]
+  const memoryPool = poolOf(12 * mib)
+  const [greedy, modest] = [memoryPool.open(), memoryPool.open()]
   let notifiedCount = 0
   greedy.watch(() => {
     notifiedCount += 1
@@ -103,21 +113,21 @@ test('unread responses pause the connections above their fair share until memory
 })
 
 test('a waiting connection proceeds when memory is released, and closing a connection releases all its memory', () => {
-  const holdings = holdingsOf(6 * mib)
-  const [first, second] = [holdings.open(), holdings.open()]
-  first.take(4 * mib)
+  const memoryPool = poolOf(6 * mib)
+  const [first, second] = [memoryPool.open(), memoryPool.open()]
+  first.tryReserve(4 * mib)
   let taken = 0
-  const retry = (share: ConnectionShare) => () => {
-    if (!share.take(3 * mib)) return false
+  const retry = (memory: ConnectionMemory) => () => {
+    if (!memory.tryReserve(3 * mib)) return false
     taken += 1
     return true
   }
-  expect(second.take(3 * mib)).toBe(false)
+  expect(second.tryReserve(3 * mib)).toBe(false)
   second.wait(retry(second))
   first.add(-mib)
   expect(taken).toBe(0)
   first.close()
-  expect([taken, holdings.bytes]).toEqual([1, 3 * mib])
+  expect([taken, memoryPool.bytes]).toEqual([1, 3 * mib])
 })
 
 test('a stalled partial frame is dropped while other connections wait for memory', () => {
@@ -127,16 +137,16 @@ test('a stalled partial frame is dropped while other connections wait for memory
     due.push(wake)
     return { cancel: () => undefined }
   }
-  const holdings = holdingsOf(1.5 * mib, { ...surroundings.clock, nowMs: () => nowMs, after })
-  const [resting, waiting] = [holdings.open(), holdings.open()]
+  const memoryPool = poolOf(1.5 * mib, { ...hostDeps.clock, nowMs: () => nowMs, after })
+  const [stalled, waiting] = [memoryPool.open(), memoryPool.open()]
   const ended: string[] = []
-  resting.take(mib)
+  stalled.tryReserve(mib)
   for (const [name, movedAtMs] of [
     ['rests', 0],
     ['moves', 900],
     ['not read here', Infinity],
   ] as const)
-    resting.arrive({ movedAtMs: () => movedAtMs, end: () => ended.push(name) })
+    stalled.trackFrame({ progressAtMs: () => movedAtMs, end: () => ended.push(name) })
   expect(due).toHaveLength(0)
   waiting.wait(() => false)
   nowMs = 1000
@@ -151,16 +161,16 @@ test('the stall timer of a frame restarts when the frame gets its memory', async
     due.push(wake)
     return { cancel: () => undefined }
   }
-  const clock = { ...surroundings.clock, nowMs: () => nowMs, after }
-  const holdings = holdingsOf(1.5 * mib, clock)
-  const [full, mine, third] = [holdings.open(), holdings.open(), holdings.open()]
-  full.take(mib)
+  const clock = { ...hostDeps.clock, nowMs: () => nowMs, after }
+  const memoryPool = poolOf(1.5 * mib, clock)
+  const [full, mine, third] = [memoryPool.open(), memoryPool.open(), memoryPool.open()]
+  full.tryReserve(mib)
   const server = createServer()
   let closedCount = 0
   server.on('stream', (stream) => {
     stream.on('error', () => undefined)
     const bounds = { frameBytesMax: mib, callerBytesMax: mib }
-    guardFrames(stream, { share: mine, countUnread: () => true, ...bounds, clock })
+    guardFrames(stream, { memory: mine, countUnread: () => true, ...bounds, clock })
     stream.on('close', () => {
       closedCount += 1
     })
@@ -175,7 +185,7 @@ test('the stall timer of a frame restarts when the frame gets its memory', async
   }, waitTimeoutMs)
   nowMs = 5000
   full.close()
-  expect(holdings.bytes).toBe(768 * kib - 1)
+  expect(memoryPool.bytes).toBe(768 * kib - 1)
   third.wait(() => false)
   due.shift()?.()
   await new Promise((resolve) => session.ping(resolve))
@@ -239,7 +249,7 @@ function framed(message: {
 }
 
 /** Resolves with `count()` once it stays unchanged during a hundred requests on another connection. */
-async function atRest(count: () => number, port: number): Promise<number> {
+async function stableCount(count: () => number, port: number): Promise<number> {
   const channel = connect(port)
   let seen = Number.NaN
   while (seen !== count()) {
@@ -288,7 +298,7 @@ test('incomplete frames on a hundred streams use little memory and block no othe
   }, waitTimeoutMs)
   for (let count = 0; count < 100; count++) begin(session, mib, mib - 1)
   const { port } = listener.endpoint
-  expect(await atRest(() => session.socket.bytesWritten, port)).toBeGreaterThan(mib)
+  expect(await stableCount(() => session.socket.bytesWritten, port)).toBeGreaterThan(mib)
   expect(unreadBytes()).toBeGreaterThan(mib)
   // A fifth of the limit, plus one socket read.
   expect(unreadBytes()).toBeLessThanOrEqual(2.5 * mib)
@@ -327,12 +337,14 @@ test('a hundred concurrent large Publish calls get backpressure, not rejections'
     { heldBytesMax: 45 * mib, hasPubSub: true },
   )
   const { port } = listener.endpoint
-  const plain = new Client(`127.0.0.1:${port}`, credentials.createInsecure())
-  const published = Promise.all(Array.from({ length: 100 }, async () => publish(plain, 900 * kib)))
-  expect(await atRest(unreadBytes, port)).toBeGreaterThan(mib)
+  const pubSubClient = new Client(`127.0.0.1:${port}`, credentials.createInsecure())
+  const published = Promise.all(
+    Array.from({ length: 100 }, async () => publish(pubSubClient, 900 * kib)),
+  )
+  expect(await stableCount(unreadBytes, port)).toBeGreaterThan(mib)
   release()
   expect(new Set(await published)).toEqual(new Set([status.OK]))
-  plain.close()
+  pubSubClient.close()
   await listener.close({ graceMs: 0 })
 })
 
@@ -389,8 +401,8 @@ test('a Publish request counts against the pool until it completes', async () =>
     { heldBytesMax: 2 * mib, hasPubSub: true },
   )
   const { port } = listener.endpoint
-  const plain = new Client(`127.0.0.1:${port}`, credentials.createInsecure())
-  const published = publish(plain, 900 * kib)
+  const pubSubClient = new Client(`127.0.0.1:${port}`, credentials.createInsecure())
+  const published = publish(pubSubClient, 900 * kib)
   await vi.waitFor(() => {
     expect(requestCount).toBe(1)
   }, waitTimeoutMs)
@@ -401,7 +413,7 @@ test('a Publish request counts against the pool until it completes', async () =>
   release()
   await published
   expect((await large).ok).toBe(true)
-  plain.close()
+  pubSubClient.close()
   await first.close()
   await second.close()
   await listener.close({ graceMs: 0 })
@@ -417,14 +429,14 @@ test("a client that reads no responses is paused at its connection's memory limi
     logStartOffset: offset(0),
   }
   const response = { ok: true as const, value: { partitions: [partition] } }
-  const ofConsumer = {
+  const consumerRequest = {
     waitMsMax: 0,
     bytesMin: 1,
     bytesMax: mib,
     isolation: 'uncommitted' as const,
     partitions: [],
   }
-  const ofFollower = {
+  const followerRequest = {
     replicaId: nodeId(2),
     brokerEpoch: brokerEpoch(1),
     sessionId: 1,
@@ -436,12 +448,12 @@ test("a client that reads no responses is paused at its connection's memory limi
     positions: [],
     forgotten: [],
   }
-  await stalls('fetch', ofConsumer, response)
-  await stalls('replica-fetch', ofFollower, response)
+  await expectBackpressure('fetch', consumerRequest, response)
+  await expectBackpressure('replica-fetch', followerRequest, response)
 })
 
 /** Twenty streams of one connection each send fifty requests and read none of the 1 MiB responses. */
-async function stalls<A extends 'fetch' | 'replica-fetch'>(
+async function expectBackpressure<A extends 'fetch' | 'replica-fetch'>(
   api: A,
   request: Apis[A]['request'],
   response: Outcome<Apis[A]['response']>,
@@ -466,7 +478,7 @@ async function stalls<A extends 'fetch' | 'replica-fetch'>(
       stream.write(framed(frame))
     }
   }
-  const heldCount = await atRest(() => requestCount, listener.endpoint.port)
+  const heldCount = await stableCount(() => requestCount, listener.endpoint.port)
   expect(heldCount).toBeGreaterThanOrEqual(20)
   // The connection's 32 MiB, plus what fits in its windows, plus one request of read-ahead per stream.
   expect(heldCount).toBeLessThanOrEqual(32 + 20 + 2)

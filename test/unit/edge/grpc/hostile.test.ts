@@ -26,7 +26,7 @@ import {
   producedAt,
   produceOf,
   serve,
-  surroundings,
+  hostDeps,
 } from './fixture.ts'
 
 const soon = { timeoutMs: 10_000 }
@@ -161,15 +161,15 @@ test('a malformed request is rejected under its correlation ID, and the stream c
 test('the handshake timeout closes a silent connection but not an active one', async () => {
   const handshakeEnds = new Set<() => void>()
   const clock: Clock = {
-    ...surroundings.clock,
+    ...hostDeps.clock,
     after: (delayMs, work) => {
-      if (delayMs !== handshakeMsMax) return surroundings.clock.after(delayMs, work)
+      if (delayMs !== handshakeMsMax) return hostDeps.clock.after(delayMs, work)
       handshakeEnds.add(work)
       return { cancel: () => handshakeEnds.delete(work) }
     },
   }
   const listeners = new SocketListeners({
-    ...surroundings,
+    ...hostDeps,
     clock,
     messageBytesMax: 1,
     heldBytesMax: 1024 * 1024,

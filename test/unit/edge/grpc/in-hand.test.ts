@@ -10,7 +10,7 @@ import { nativeCompressor } from '../../../../src/edge/compression/codecs.ts'
 import { connectionBytesMax } from '../../../../src/edge/listener/limits.ts'
 import { Repacker, type RepackFor } from '../../../../src/engine/partitions/repacker.ts'
 import { SteadyTime } from '../../../../src/engine/runtime/steady-time.ts'
-import { connect, producedAt, serve, surroundings, topic } from './fixture.ts'
+import { connect, producedAt, serve, hostDeps, topic } from './fixture.ts'
 
 const config = {
   'compression.type': 'gzip',
@@ -19,17 +19,17 @@ const config = {
 } as never
 
 test('cancelled requests count against the limit while the broker still holds their records', async () => {
-  const { clock } = surroundings
+  const { clock } = hostDeps
   const time = new SteadyTime(clock)
   const repacker = new Repacker({ clock, time, compressor: nativeCompressor() })
   let heldBytes = 0
-  let mostBytes = 0
+  let peakBytes = 0
   const listener = await serve({
     // Recompress the records, as the broker does for a topic with a configured codec.
     produce: async ({ partitions }, { deadlineAtMs }) => {
       const bytes = partitions.reduce((sum, { records }) => sum + records.length, 0)
       heldBytes += bytes
-      mostBytes = Math.max(mostBytes, heldBytes)
+      peakBytes = Math.max(peakBytes, heldBytes)
       const partition: RepackFor = { key: 'p', config: () => config, deadlineAtMs }
       for (const { records } of partitions) await repacker.run(partition, records, () => undefined)
       heldBytes -= bytes
@@ -62,7 +62,7 @@ test('cancelled requests count against the limit while the broker still holds th
   }, 50_000)
   await channel.close()
   await listener.close({ graceMs: 0 })
-  expect(mostBytes).toBeLessThanOrEqual(connectionBytesMax)
+  expect(peakBytes).toBeLessThanOrEqual(connectionBytesMax)
 }, 60_000)
 
 test("unary requests count against the connection's memory limit, as stream requests do", async () => {
@@ -80,12 +80,12 @@ test("unary requests count against the connection's memory limit, as stream requ
       .request('create-topics', { topics, validateOnly: false }, { timeoutMs: 60_000 })
       .catch(() => undefined)
   let before = 0
-  const looks = { interval: 300, timeout: 20_000 }
+  const polling = { interval: 300, timeout: 20_000 }
   await vi.waitFor(() => {
-    const isAtRest = bytes > 0 && bytes === before
+    const isStable = bytes > 0 && bytes === before
     before = bytes
-    expect(isAtRest).toBe(true) // No more requests are admitted.
-  }, looks)
+    expect(isStable).toBe(true) // No more requests are admitted.
+  }, polling)
   await channel.close()
   await listener.close({ graceMs: 0 })
   expect(bytes).toBeLessThanOrEqual(connectionBytesMax)

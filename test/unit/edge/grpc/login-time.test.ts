@@ -12,7 +12,7 @@ import { systemPasswords } from '../../../../src/edge/system/system-passwords.ts
 import { newCredential } from '../../../../src/engine/client/security-admin.ts'
 import { NodeAuthenticator } from '../../../../src/engine/node/logins.ts'
 import { type Channel } from '../../../../src/engine/ports/transport.ts'
-import { type Handlers, connect, producedAt, produceOf, serve, surroundings } from './fixture.ts'
+import { type Handlers, connect, producedAt, produceOf, serve, hostDeps } from './fixture.ts'
 
 const password = 'ann’s own'
 const credential = await newCredential(systemPasswords, 'SCRAM-SHA-512', {
@@ -30,13 +30,13 @@ async function open(
   readonly call: () => Promise<string>
   /** Restarts the listener, which closes all connections. */
   readonly restart: () => Promise<void>
-  readonly pass: (ms: number, ofClient?: number) => void
+  readonly advance: (ms: number, clientMs?: number) => void
   readonly removeUser: () => void
   readonly authenticationCount: () => number
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }> {
-  const { clock } = surroundings
-  const passedMs = { server: 0, client: 0 }
+  const { clock } = hostDeps
+  const elapsedMs = { server: 0, client: 0 }
   let authenticationCount = 0
   let hasUser = true
   const logins = new NodeAuthenticator({
@@ -52,7 +52,7 @@ async function open(
     'unregister-broker': async () => Promise.resolve({ ok: true, value: { brokerId: nodeId(1) } }),
   }
   const options = {
-    clock: { ...clock, nowMs: () => clock.nowMs() + passedMs.server },
+    clock: { ...clock, nowMs: () => clock.nowMs() + elapsedMs.server },
     loginMsMax: () => 60_000,
     logins: {
       mechanisms: logins.mechanisms,
@@ -65,7 +65,7 @@ async function open(
   let listener = await serve(handlers, options)
   const { port } = listener.endpoint
   const channel = connect(port, {
-    clock: { ...clock, nowMs: () => clock.nowMs() + passedMs.client },
+    clock: { ...clock, nowMs: () => clock.nowMs() + elapsedMs.client },
     authenticator,
   })
   const resultOf = async (requested: Promise<{ ok: boolean; code?: string }>): Promise<string> =>
@@ -84,9 +84,9 @@ async function open(
       await listener.close({ graceMs: 0 })
       listener = await serve(handlers, { ...options, port })
     },
-    pass: (ms, ofClient = ms) => {
-      passedMs.server += ms
-      passedMs.client += ofClient
+    advance: (ms, clientMs = ms) => {
+      elapsedMs.server += ms
+      elapsedMs.client += clientMs
     },
     removeUser: () => {
       hasUser = false
@@ -109,46 +109,46 @@ test.each(['INSIDE', 'inside'])(
     }
     const parsed = parseSettings([{ source: 'file', where: 'a test', values }])
     const authenticator = parsed.ok ? nodeAuthenticator(parsed.settings)(name) : undefined
-    await using caller = await open(present(authenticator, 'a login'))
-    expect(await caller.call()).toBe('done')
-    expect(caller.authenticationCount()).toBe(1)
+    await using client = await open(present(authenticator, 'a login'))
+    expect(await client.call()).toBe('done')
+    expect(client.authenticationCount()).toBe(1)
   },
 )
 
 test('a client reauthenticates before its session expires, and its stream stays open', async () => {
-  await using caller = await open()
-  expect(await caller.send()).toBe('done')
-  caller.pass(40_000)
-  expect(await caller.send()).toBe('done')
-  expect(caller.authenticationCount()).toBe(1)
-  caller.pass(9000)
-  expect(await Promise.all([caller.send(), caller.send()])).toEqual(['done', 'done'])
-  expect(caller.authenticationCount()).toBe(2)
-  caller.pass(600_000)
-  expect(await caller.send()).toBe('done')
-  expect(caller.authenticationCount()).toBe(3)
+  await using client = await open()
+  expect(await client.send()).toBe('done')
+  client.advance(40_000)
+  expect(await client.send()).toBe('done')
+  expect(client.authenticationCount()).toBe(1)
+  client.advance(9000)
+  expect(await Promise.all([client.send(), client.send()])).toEqual(['done', 'done'])
+  expect(client.authenticationCount()).toBe(2)
+  client.advance(600_000)
+  expect(await client.send()).toBe('done')
+  expect(client.authenticationCount()).toBe(3)
 })
 
 test('a client that misses the expiry is disconnected, and authenticates on a new connection', async () => {
-  await using caller = await open()
-  expect(await caller.send()).toBe('done')
-  caller.pass(60_000, 0)
-  expect(await caller.send()).toBe('disconnected')
-  expect(await caller.send()).toBe('done')
+  await using client = await open()
+  expect(await client.send()).toBe('done')
+  client.advance(60_000, 0)
+  expect(await client.send()).toBe('disconnected')
+  expect(await client.send()).toBe('done')
 })
 
 test('a client whose idle connection was closed authenticates on a new connection', async () => {
-  await using caller = await open()
-  expect(await caller.call()).toBe('done')
-  await caller.restart()
-  expect(await caller.call()).toBe('done')
+  await using client = await open()
+  expect(await client.call()).toBe('done')
+  await client.restart()
+  expect(await client.call()).toBe('done')
 })
 
 test('a deleted user loses access when the session expires', async () => {
-  await using caller = await open()
-  expect(await caller.send()).toBe('done')
-  caller.removeUser()
-  expect(await caller.send()).toBe('done')
-  caller.pass(60_000)
-  expect(await caller.send()).toBe('SASL_AUTHENTICATION_FAILED')
+  await using client = await open()
+  expect(await client.send()).toBe('done')
+  client.removeUser()
+  expect(await client.send()).toBe('done')
+  client.advance(60_000)
+  expect(await client.send()).toBe('SASL_AUTHENTICATION_FAILED')
 })

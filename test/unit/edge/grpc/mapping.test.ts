@@ -17,7 +17,7 @@ import { arbitraries, hello } from './arbitraries.ts'
 const runs = { numRuns: 200 }
 
 test.each(apiNames)('every field of a %s request and response survives a round trip', (api) => {
-  survives(api)
+  expectRoundTrip(api)
 })
 
 test.each([
@@ -182,7 +182,7 @@ test.each(apiNames)('a corrupt %s request either decodes or throws a decoding er
 })
 
 // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
-function survives<A extends ApiName>(api: A): void {
+function expectRoundTrip<A extends ApiName>(api: A): void {
   const mapping: Mapping<A> = mappings[api]
   const { request, response } = arbitraries[api]
   fc.assert(

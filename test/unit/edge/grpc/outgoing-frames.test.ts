@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { Client, credentials } from '@grpc/grpc-js'
 import { expect, test } from 'vitest'
 import { asBuffer, type WireMessage } from '../../../../src/edge/grpc/codec/wire-bytes.ts'
-import { honestWrites, OutgoingFrames } from '../../../../src/edge/grpc/outgoing-frames.ts'
+import { unbufferedWriteOptions, FramePool } from '../../../../src/edge/grpc/outgoing-frames.ts'
 import { asIs } from '../../../bench/floor/bare-grpc.ts'
 import { bytesPath, serveBytes } from './byte-server.ts'
 
@@ -13,8 +13,8 @@ const kib = 1024
 async function echoServer(): ReturnType<typeof serveBytes> {
   return serveBytes((call) => {
     call.on('data', (bytes: Buffer) => {
-      const isWhole = bytes.every((byte) => byte === bytes[0])
-      call.write(Buffer.from(`${bytes.length} of ${isWhole ? (bytes[0] ?? '?') : 'several'}`))
+      const isUniform = bytes.every((byte) => byte === bytes[0])
+      call.write(Buffer.from(`${bytes.length} of ${isUniform ? (bytes[0] ?? '?') : 'several'}`))
     })
     call.on('end', () => {
       call.end()
@@ -24,8 +24,12 @@ async function echoServer(): ReturnType<typeof serveBytes> {
 
 test('large frames arrive intact and reuse a few slabs, and small frames use none', async () => {
   const { port, server } = await echoServer()
-  const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), honestWrites)
-  const frames = new OutgoingFrames()
+  const client = new Client(
+    `127.0.0.1:${port}`,
+    credentials.createInsecure(),
+    unbufferedWriteOptions,
+  )
+  const frames = new FramePool()
   frames.install(client)
   const memory = new Set<ArrayBufferLike>()
   const messageOf = (byte: number, length: number): WireMessage => ({

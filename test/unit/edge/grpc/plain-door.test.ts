@@ -21,17 +21,17 @@ import type * as wire from '../../../../src/edge/grpc/messages.ts'
 import type { Written } from '../../../../src/edge/grpc/messages.ts'
 import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
 import { type Listener, type ListenOptions } from '../../../../src/engine/ports/transport.ts'
-import { type Handlers, cluster, handlerOf, pubSubOptions, surroundings, topic } from './fixture.ts'
+import { type Handlers, cluster, handlerOf, pubSubOptions, hostDeps, topic } from './fixture.ts'
 
 test('a subscriber receives the key, value, headers and timestamp of a published record', async () => {
-  await using house = await open({ leaders: [1] })
+  await using fixture = await open({ leaders: [1] })
   const record = {
     keyText: 'k',
     valueText: 'wert ß',
     headers: [{ name: 'h', valueText: '1' }, { name: 'none' }],
     timestampMs: 1234,
   }
-  const published = await house.publish({
+  const published = await fixture.publish({
     topic: 'flights',
     records: [record, { valueBytes: Buffer.from([255, 0]) }],
   })
@@ -39,7 +39,7 @@ test('a subscriber receives the key, value, headers and timestamp of a published
     { partition: 0, offset: 0 },
     { partition: 0, offset: 1 },
   ])
-  const items = await house.subscribe({
+  const items = await fixture.subscribe({
     topic: 'flights',
     from: 'OFFSET_POSITION_EARLIEST',
     untilEnd: true,
@@ -57,14 +57,14 @@ test('a subscriber receives the key, value, headers and timestamp of a published
 })
 
 test('keys are partitioned as in Kafka, and records reach the leader on any broker', async () => {
-  await using house = await open({ leaders: [1, 2, 1] })
+  await using fixture = await open({ leaders: [1, 2, 1] })
   const keys = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
   const records = keys.map((keyText) => ({ keyText, valueText: keyText }))
-  const { response } = await house.publish({ topic: 'flights', records })
+  const { response } = await fixture.publish({ topic: 'flights', records })
   expect(response?.records.map(({ partition }) => partition)).toEqual(
     keys.map((key) => partitionOfKey(Buffer.from(key), 3)),
   )
-  const items = await house.subscribe({
+  const items = await fixture.subscribe({
     topic: 'flights',
     from: 'OFFSET_POSITION_EARLIEST',
     untilEnd: true,
@@ -74,47 +74,47 @@ test('keys are partitioned as in Kafka, and records reach the leader on any brok
 })
 
 test('a subscription starts at an offset or at the log end, and stops after the requested count', async () => {
-  await using house = await open({ leaders: [1] })
+  await using fixture = await open({ leaders: [1] })
   const publish = async (texts: readonly string[]): Promise<unknown> =>
-    house.publish({
+    fixture.publish({
       topic: 'flights',
       partition: 0,
       records: texts.map((valueText) => ({ valueText })),
     })
   await publish(['0', '1', '2', '3', '4'])
-  const fromThree = await house.subscribe({ topic: 'flights', fromOffset: 3, recordCountMax: 1 })
+  const fromThree = await fixture.subscribe({ topic: 'flights', fromOffset: 3, recordCountMax: 1 })
   expect(fromThree.map(({ record }) => record?.offset)).toEqual([3])
-  const fromEnd = house.subscribe({ topic: 'flights', recordCountMax: 1 })
-  await house.fetched()
+  const fromEnd = fixture.subscribe({ topic: 'flights', recordCountMax: 1 })
+  await fixture.nextFetch()
   await publish(['5'])
   expect((await fromEnd).map(({ record }) => record?.offset)).toEqual([5])
 })
 
 test('an unknown topic, an unknown partition and an empty request are rejected', async () => {
-  await using house = await open({ leaders: [1] })
+  await using fixture = await open({ leaders: [1] })
   const records = [{ valueText: 'x' }]
-  expect((await house.publish({ topic: 'nothing', records })).refusal).toMatchObject({
+  expect((await fixture.publish({ topic: 'nothing', records })).refusal).toMatchObject({
     code: 'UNKNOWN_TOPIC_OR_PARTITION',
     outcome: 'OUTCOME_REFUSED',
     message: 'There is no topic nothing.',
   })
-  expect((await house.publish({ topic: 'flights', partition: 9, records })).refusal?.message).toBe(
-    'The topic flights has partitions 0 to 0, not 9.',
-  )
-  expect((await house.publish({ topic: 'flights', records: [] })).refusal?.code).toBe(
+  expect(
+    (await fixture.publish({ topic: 'flights', partition: 9, records })).refusal?.message,
+  ).toBe('The topic flights has partitions 0 to 0, not 9.')
+  expect((await fixture.publish({ topic: 'flights', records: [] })).refusal?.code).toBe(
     'INVALID_REQUEST',
   )
-  const [item] = await house.subscribe({ topic: 'nothing' })
+  const [item] = await fixture.subscribe({ topic: 'nothing' })
   expect(item?.refusal?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION')
 })
 
 test('Publish waits for a leader until its deadline', async () => {
-  await using house = await open({ leaders: [undefined] })
-  const patient = house.publish({ topic: 'flights', records: [{ valueText: 'x' }] })
-  house.lead(0, 1)
-  expect((await patient).response?.records).toEqual([{ partition: 0, offset: 0 }])
-  house.lead(0, undefined)
-  const late = await house
+  await using fixture = await open({ leaders: [undefined] })
+  const pending = fixture.publish({ topic: 'flights', records: [{ valueText: 'x' }] })
+  fixture.setLeader(0, 1)
+  expect((await pending).response?.records).toEqual([{ partition: 0, offset: 0 }])
+  fixture.setLeader(0, undefined)
+  const late = await fixture
     .publish({ topic: 'flights', records: [{ valueText: 'x' }] }, 200)
     .catch((cause: unknown) => cause)
   const result = late instanceof Error && 'code' in late ? late.code : late
@@ -124,14 +124,14 @@ test('Publish waits for a leader until its deadline', async () => {
 })
 
 test('a subscription ends when the client cancels it or the listener closes', async () => {
-  await using house = await open({ leaders: [1] })
-  const left = house.subscription({ topic: 'flights' })
-  await house.fetched()
-  left.call.cancel()
-  await left.done.catch(() => undefined)
-  const held = house.subscription({ topic: 'flights' })
-  await house.fetched()
-  await house.listeners[0]?.close({ graceMs: 10_000 })
+  await using fixture = await open({ leaders: [1] })
+  const cancelled = fixture.subscription({ topic: 'flights' })
+  await fixture.nextFetch()
+  cancelled.call.cancel()
+  await cancelled.done.catch(() => undefined)
+  const held = fixture.subscription({ topic: 'flights' })
+  await fixture.nextFetch()
+  await fixture.listeners[0]?.close({ graceMs: 10_000 })
   expect(await held.done).toEqual([])
 })
 
@@ -139,9 +139,9 @@ test.each([
   [[0], 'OUTCOME_UNKNOWN'],
   [[0, 1], 'OUTCOME_REFUSED'],
 ])('if partitions %j of two reject a Publish, the outcome is %s', async (rejecting, outcome) => {
-  await using house = await open({ leaders: [1, 1], rejecting })
+  await using fixture = await open({ leaders: [1, 1], rejecting })
   const records = ['a', 'b', 'c', 'd', 'e', 'f'].map((keyText) => ({ keyText }))
-  const { refusal: rejection } = await house.publish({ topic: 'flights', records })
+  const { refusal: rejection } = await fixture.publish({ topic: 'flights', records })
   expect(rejection).toMatchObject({ code: 'INVALID_RECORD', outcome })
 })
 
@@ -156,15 +156,15 @@ test.each([
   }
   const sessionLifetimeMsMax = (mechanism: string): number =>
     mechanism === 'OAUTHBEARER' ? mechanismMs : 0
-  await using house = await open({ leaders: [1], sasl: { authenticator, sessionLifetimeMsMax } })
-  const items = await house.subscribe({ topic: 'flights' })
+  await using fixture = await open({ leaders: [1], sasl: { authenticator, sessionLifetimeMsMax } })
+  const items = await fixture.subscribe({ topic: 'flights' })
   expect(items.map(({ refusal: rejection }) => rejection?.code)).toEqual([
     'SASL_AUTHENTICATION_FAILED',
   ])
   expect(items[0]?.refusal?.message).toContain('has expired: subscribe again')
 })
 
-interface House extends AsyncDisposable {
+interface PubSubFixture extends AsyncDisposable {
   readonly listeners: readonly Listener[]
   readonly publish: (
     request: Written<wire.PublishRequest>,
@@ -177,9 +177,9 @@ interface House extends AsyncDisposable {
     readonly call: { cancel: () => void }
     readonly done: Promise<readonly wire.SubscribeAnswer[]>
   }
-  readonly lead: (partition: number, node: number | undefined) => void
+  readonly setLeader: (partition: number, node: number | undefined) => void
   /** Resolves when the next fetch arrives. */
-  readonly fetched: () => Promise<void>
+  readonly nextFetch: () => Promise<void>
 }
 
 /** Starts two nodes and connects to node 1. `leaders` has the leader of each partition of the topic `flights`. */
@@ -189,14 +189,14 @@ async function open(options: {
   readonly rejecting?: readonly number[]
   /** If set, subscriptions send a Bearer token. */
   readonly sasl?: Pick<ListenOptions, 'authenticator' | 'sessionLifetimeMsMax'>
-}): Promise<House> {
+}): Promise<PubSubFixture> {
   const leaders = [...options.leaders]
   const logs = leaders.map(() => ({ batches: [] as Uint8Array[], end: 0 }))
   const endpoints: Endpoint[] = []
   const waiters: (() => void)[] = []
   const listenOf = async (node: NodeId): Promise<Listener> =>
     new SocketListeners({
-      ...surroundings,
+      ...hostDeps,
       messageBytesMax: 1024 * 1024,
       heldBytesMax: 128 * 1024 * 1024,
       pubSub: pubSubOptions(),
@@ -318,7 +318,7 @@ async function open(options: {
   const client = new Client(`127.0.0.1:${endpoints[0]?.port ?? 0}`, credentials.createInsecure(), {
     'grpc.use_local_subchannel_pool': 1,
   })
-  const subscription: House['subscription'] = (request) => {
+  const subscription: PubSubFixture['subscription'] = (request) => {
     const metadata = new Metadata()
     if (options.sasl !== undefined) metadata.set('authorization', 'Bearer token')
     const call = client.makeServerStreamRequest(
@@ -365,10 +365,10 @@ async function open(options: {
           },
         )
       }),
-    lead: (partition, node) => {
+    setLeader: (partition, node) => {
       leaders[partition] = node
     },
-    fetched: async () =>
+    nextFetch: async () =>
       new Promise((resolve) => {
         waiters.push(resolve)
       }),

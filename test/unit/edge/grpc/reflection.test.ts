@@ -142,8 +142,8 @@ test('the generated types are up to date with the .proto files', () => {
   const script = join(root, 'scripts/generate-grpc-types.ts')
   execFileSync(process.execPath, [script, join(out, 'messages.ts')])
   for (const name of ['messages.ts', 'protos.ts']) {
-    const kept = readFileSync(join(root, 'src/edge/grpc', name), 'utf8')
-    expect(readFileSync(join(out, name), 'utf8')).toBe(kept)
+    const committed = readFileSync(join(root, 'src/edge/grpc', name), 'utf8')
+    expect(readFileSync(join(out, name), 'utf8')).toBe(committed)
   }
 })
 
@@ -151,11 +151,11 @@ test('every service, message, field, enum and value in the .proto files has a co
   const directory = new URL('../../../../proto/sluice/v1', import.meta.url).pathname
   for (const name of readdirSync(directory)) {
     const lines = readFileSync(join(directory, name), 'utf8').split('\n')
-    const bare = lines.filter((line, index) => {
+    const undocumented = lines.filter((line, index) => {
       const declares = /^\s*(service|message|enum|rpc)\s|^\s+[\w.<>, ]+ = \d+;/.test(line)
       return declares && !/^\s*\/\//.test(lines[index - 1] ?? '')
     })
-    expect({ name, bare }).toEqual({ name, bare: [] })
+    expect({ name, bare: undocumented }).toEqual({ name, bare: [] })
   }
 })
 

@@ -8,7 +8,11 @@ import { pair, topic } from './fixture.ts'
 
 test('concurrent large responses arrive intact, and their read buffers are freed', async () => {
   const topicPartition = { topicId: topic, partition: partitionIndex(0) }
-  const ends = { highWatermark: offset(9), lastStableOffset: offset(9), logStartOffset: offset(0) }
+  const offsets = {
+    highWatermark: offset(9),
+    lastStableOffset: offset(9),
+    logStartOffset: offset(0),
+  }
   const bytesMax = 900_000
   const reads: Uint8Array[] = []
   await using both = await pair({
@@ -16,7 +20,7 @@ test('concurrent large responses arrive intact, and their read buffers are freed
       const read = new Uint8Array(bytesMax).fill(requested?.fetchOffset ?? 0)
       lend(read.buffer, [read])
       reads.push(read)
-      const partitions = [{ ...topicPartition, ...ends, records: [read] }]
+      const partitions = [{ ...topicPartition, ...offsets, records: [read] }]
       return Promise.resolve({ ok: true, value: { partitions } })
     },
   })

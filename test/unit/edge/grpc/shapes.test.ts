@@ -6,18 +6,18 @@ import { expect, test } from 'vitest'
 import { apis, type ApiName } from '../../../../src/core/api/apis.ts'
 import { apiNames } from '../../../../src/core/api/operations.ts'
 import { type Kind } from '../../../../src/core/api/shape.ts'
-import { exceptions } from '../../../../src/edge/grpc/mapping/exceptions.ts'
+import { fieldOverrides } from '../../../../src/edge/grpc/mapping/exceptions.ts'
 import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import { type WireTypes, wireTypesOf } from '../../../../src/edge/grpc/mapping/wire-types.ts'
 
-const wholeNumbers = ['int32', 'uint32', 'int64', 'uint64']
+const integerTypes = ['int32', 'uint32', 'int64', 'uint64']
 const typesOfKinds: Readonly<Partial<Record<Kind['is'], readonly string[]>>> = {
   text: ['string'],
   id: ['string'],
   flag: ['bool'],
   mark: ['bool'],
   real: ['double'],
-  number: wholeNumbers,
+  number: integerTypes,
   bytes: ['bytes'],
   'own-bytes': ['bytes'],
   records: ['bytes'],
@@ -27,7 +27,7 @@ const typesOfKinds: Readonly<Partial<Record<Kind['is'], readonly string[]>>> = {
 }
 
 /** Protobuf fields that represent a differently named field of the shape. */
-const standIns: Readonly<Record<string, readonly string[]>> = {
+const substituteFields: Readonly<Record<string, readonly string[]>> = {
   MetadataRequest: ['scope', 'names'],
   ListOffsetsRequest: ['questions'],
   OffsetForLeaderEpochRequest: ['questions'],
@@ -39,28 +39,28 @@ const standIns: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Returns a description of each difference between a shape and its message. */
-function misfits(kind: Kind, name: string, types: WireTypes): readonly string[] {
+function mismatches(kind: Kind, name: string, types: WireTypes): readonly string[] {
   const fields = types[name]?.fields
   if (kind.is !== 'shape' || fields === undefined) return [`${name} is not a message with a shape`]
   const sent = Object.entries(kind.fields).filter(([, each]) => !('isKafkaOnly' in each))
   const names = new Set(sent.map(([key]) => key))
-  const known = new Set([...names, ...(standIns[name] ?? [])])
+  const known = new Set([...names, ...(substituteFields[name] ?? [])])
   // An optional list has a sibling `all` flag.
   if (names.has('partitions') || names.has('topics') || names.has('names')) known.add('all')
   const unknown = Object.keys(fields).filter((key) => !known.has(key))
   return [
     ...unknown.map((key) => `the shape of ${name} lacks ${key}`),
     ...sent.flatMap(([key, each]) => {
-      const own = exceptions[`${name}.${key}`]
-      if (own !== undefined && 'write' in own) return []
-      const field = fields[own?.name ?? key]
+      const override = fieldOverrides[`${name}.${key}`]
+      if (override !== undefined && 'write' in override) return []
+      const field = fields[override?.name ?? key]
       if (field === undefined) return [`${name} lacks ${key}`]
-      return valueMisfits(each, { path: `${name}.${key}`, type: field.type, types })
+      return valueMismatches(each, { path: `${name}.${key}`, type: field.type, types })
     }),
   ]
 }
 
-function valueMisfits(
+function valueMismatches(
   kind: Kind,
   at: { readonly path: string; readonly type: string; readonly types: WireTypes },
 ): readonly string[] {
@@ -70,9 +70,9 @@ function valueMisfits(
   const inside = isBox ? (only[0]?.type ?? type) : type
   if (kind.is === 'list') {
     const isBoxOfItems = isBox && kind.of.is === 'shape' && Object.keys(kind.of.fields).length === 1
-    return valueMisfits(kind.of, { ...at, type: isBoxOfItems ? type : inside })
+    return valueMismatches(kind.of, { ...at, type: isBoxOfItems ? type : inside })
   }
-  if (kind.is === 'shape') return misfits(kind, type, types)
+  if (kind.is === 'shape') return mismatches(kind, type, types)
   if (kind.is === 'either') return type === 'Acks' ? [] : [`${path} needs a field override`]
   if (kind.is === 'word')
     return type === 'string' || types[type]?.values !== undefined
@@ -93,8 +93,8 @@ test.each(apiNames)(
     const types = wireTypesOf(mappings[api].file)
     const { request, response } = apis[api]
     expect([
-      ...misfits(request, messageName(api, 'Request'), types),
-      ...misfits(response, messageName(api, 'Response'), types),
+      ...mismatches(request, messageName(api, 'Request'), types),
+      ...mismatches(response, messageName(api, 'Response'), types),
     ]).toEqual([])
   },
 )

@@ -8,7 +8,7 @@ import { helloFrame, requestFrame } from '../../../../src/edge/grpc/codec/frame.
 import { responseStallMsMax } from '../../../../src/edge/grpc/limits.ts'
 import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
-import { clientHello, waitTimeoutMs, serve, surroundings, topic } from './fixture.ts'
+import { clientHello, waitTimeoutMs, serve, hostDeps, topic } from './fixture.ts'
 
 const mib = 1024 * 1024
 const partition = {
@@ -31,7 +31,7 @@ const request = {
 function skippingClock(): { readonly clock: Clock; readonly skip: (ms: number) => void } {
   let skippedMs = 0
   let due: (() => void)[] = []
-  const { clock } = surroundings
+  const { clock } = hostDeps
   return {
     clock: {
       ...clock,
@@ -76,24 +76,24 @@ test.each(cases)(
       }
       return { send, stream }
     }
-    const [deaf, reader] = [open(), open()]
+    const [stalled, reader] = [open(), open()]
     let read = 0
     reader.stream.on('data', (chunk: Buffer) => {
       read += chunk.length
     })
-    for (let id = 1; id <= 4; id++) deaf.send(id)
-    if (isDone === true) deaf.stream.end()
+    for (let id = 1; id <= 4; id++) stalled.send(id)
+    if (isDone === true) stalled.stream.end()
     reader.send(1)
     await vi.waitFor(() => {
       expect(read).toBeGreaterThan(mib)
     }, waitTimeoutMs)
     skip(responseStallMsMax / 2)
     await new Promise((resolve) => session.ping(resolve))
-    expect(deaf.stream.closed).toBe(false)
+    expect(stalled.stream.closed).toBe(false)
     skip(responseStallMsMax * 3)
-    deaf.stream.resume() // Node reports the reset only after the buffered data is read.
+    stalled.stream.resume() // Node reports the reset only after the buffered data is read.
     await vi.waitFor(() => {
-      expect(deaf.stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
+      expect(stalled.stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
     }, waitTimeoutMs)
     reader.send(2)
     await vi.waitFor(() => {

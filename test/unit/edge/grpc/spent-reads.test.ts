@@ -5,76 +5,76 @@ import { Readable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Client, credentials } from '@grpc/grpc-js'
 import { expect, test } from 'vitest'
-import { returnReads, returnReadsOfCallers } from '../../../../src/edge/grpc/spent-reads.ts'
+import { freeReadBuffers, freeClientReadBuffers } from '../../../../src/edge/grpc/spent-reads.ts'
 import { asIs } from '../../../bench/floor/bare-grpc.ts'
 import { bytesPath, serveBytes } from './byte-server.ts'
 
 const kib = 1024
-const headBytes = 9
+const headerBytes = 9
 
 /** A stream tracked by `returnReads`. `deliver` emits a chunk of a 64 KiB read, as Node does. */
-function watched(): { readonly give: (read: Buffer, from: number, to: number) => void } {
+function watched(): { readonly deliver: (read: Buffer, from: number, to: number) => void } {
   const stream = new Readable({ read: () => undefined })
-  returnReads(stream)
+  freeReadBuffers(stream)
   return {
-    give: (read, from, to) => {
+    deliver: (read, from, to) => {
       stream.emit('data', read.subarray(from, to))
     },
   }
 }
 
 /** A read buffer of zeros, except for the prefix of a gRPC message of this length at `at`. */
-function readWith(messageBytes: number, at = headBytes): Buffer {
+function readWith(messageBytes: number, at = headerBytes): Buffer {
   const read = Buffer.from(new ArrayBuffer(64 * kib))
   read.writeUInt32BE(messageBytes, at + 1)
   return read
 }
 
-function isGivenBack(read: Buffer): boolean {
+function isFreed(read: Buffer): boolean {
   return read.length === 0
 }
 
 test('read buffers are freed after the event loop turn in which their message completes', async () => {
-  const { give } = watched()
+  const { deliver } = watched()
   const [first, second, third] = [readWith(150_000), readWith(0), readWith(0)]
-  give(first, headBytes, 16_393)
-  give(first, 16_402, first.length)
-  give(second, 0, second.length)
-  give(third, 0, 8000)
+  deliver(first, headerBytes, 16_393)
+  deliver(first, 16_402, first.length)
+  deliver(second, 0, second.length)
+  deliver(third, 0, 8000)
   await nextTurn()
-  expect([first, second, third].map(isGivenBack)).toEqual([false, false, false])
-  const arrivedBytes = 16_393 - headBytes + (first.length - 16_402) + second.length + 8000
-  give(third, 8000 + headBytes, 8000 + headBytes + 150_005 - arrivedBytes)
-  expect([first, second, third].map(isGivenBack)).toEqual([false, false, false])
+  expect([first, second, third].map(isFreed)).toEqual([false, false, false])
+  const arrivedBytes = 16_393 - headerBytes + (first.length - 16_402) + second.length + 8000
+  deliver(third, 8000 + headerBytes, 8000 + headerBytes + 150_005 - arrivedBytes)
+  expect([first, second, third].map(isFreed)).toEqual([false, false, false])
   await nextTurn()
-  expect([first, second, third].map(isGivenBack)).toEqual([true, true, false])
+  expect([first, second, third].map(isFreed)).toEqual([true, true, false])
 })
 
 test('a read buffer in which a message starts is kept until that message completes', async () => {
-  const { give } = watched()
-  const bodyBytes = 64 * kib - headBytes - 5 - 1
+  const { deliver } = watched()
+  const bodyBytes = 64 * kib - headerBytes - 5 - 1
   const read = readWith(bodyBytes)
-  give(read, headBytes, read.length) // Its last byte starts the next message.
+  deliver(read, headerBytes, read.length) // Its last byte starts the next message.
   await nextTurn()
-  expect(isGivenBack(read)).toBe(false)
-  give(Buffer.from([0, 0, 0, 1, 7]), 0, 5)
+  expect(isFreed(read)).toBe(false)
+  deliver(Buffer.from([0, 0, 0, 1, 7]), 0, 5)
   await nextTurn()
-  expect(isGivenBack(read)).toBe(true)
+  expect(isFreed(read)).toBe(true)
 })
 
 test("a read buffer with other data before, between or after the stream's chunks is not freed", async () => {
-  const whole = 64 * kib
+  const readBytes = 64 * kib
   for (const pieces of [
-    [[headBytes, 30_000], [30_010, whole]], // prettier-ignore
-    [[headBytes + 1, whole]],
-    [[headBytes, whole - 1]],
+    [[headerBytes, 30_000], [30_010, readBytes]], // prettier-ignore
+    [[headerBytes + 1, readBytes]],
+    [[headerBytes, readBytes - 1]],
   ] as const) {
-    const { give } = watched()
+    const { deliver } = watched()
     const read = readWith(1000, pieces[0][0])
-    for (const [from, to] of pieces) give(read, from, to)
-    give(readWith(1), headBytes, whole)
+    for (const [from, to] of pieces) deliver(read, from, to)
+    deliver(readWith(1), headerBytes, readBytes)
     await nextTurn()
-    expect(isGivenBack(read)).toBe(false)
+    expect(isFreed(read)).toBe(false)
   }
 })
 
@@ -87,13 +87,13 @@ test('messages on several streams of one connection arrive intact, and read buff
       call.end()
     })
   })
-  returnReadsOfCallers()
+  freeClientReadBuffers()
   const reads = new Set<ArrayBufferLike>()
-  const look = (message: unknown): void => {
+  const onStream = (message: unknown): void => {
     const { stream } = message as { readonly stream: Readable }
-    stream.on('data', (piece: Buffer) => reads.add(piece.buffer))
+    stream.on('data', (chunk: Buffer) => reads.add(chunk.buffer))
   }
-  subscribe('http2.client.stream.created', look)
+  subscribe('http2.client.stream.created', onStream)
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), {
     'grpc.primary_user_agent': 'sluice',
   })
@@ -111,10 +111,10 @@ test('messages on several streams of one connection arrive intact, and read buff
     })
     await Promise.all(sums)
     await nextTurn()
-    const backCount = [...reads].filter(({ byteLength }) => byteLength === 0).length
-    expect(backCount).toBeGreaterThan(0)
+    const freedCount = [...reads].filter(({ byteLength }) => byteLength === 0).length
+    expect(freedCount).toBeGreaterThan(0)
   } finally {
-    unsubscribe('http2.client.stream.created', look)
+    unsubscribe('http2.client.stream.created', onStream)
     client.close()
     server.forceShutdown()
   }

@@ -16,12 +16,12 @@ const soon = { timeoutMs: 20_000 }
 
 test("EndTransaction requests share one stream, so more can be in flight than the connection's stream limit", async () => {
   const count = connectionStreamCountMax + 1
-  const allCame = deferred<undefined>()
-  let cameCount = 0
+  const allArrived = deferred<undefined>()
+  let arrivedCount = 0
   await using both = await pair({
     'end-transaction': async () => {
-      if (++cameCount === count) allCame.resolve(undefined)
-      await allCame.promise
+      if (++arrivedCount === count) allArrived.resolve(undefined)
+      await allArrived.promise
       return ended
     },
   })

@@ -19,7 +19,7 @@ import {
 import { apiNames } from '../../../../src/core/api/operations.ts'
 import { arbitraries } from './arbitraries.ts'
 import {
-  hanging,
+  hangingHandlers,
   listenOn,
   clientHello,
   cluster,
@@ -30,13 +30,13 @@ import {
   produceOf,
   producedAt,
   serve,
-  surroundings,
+  hostDeps,
 } from './fixture.ts'
 
 const soon = { timeoutMs: 10_000 }
 
 test.each(apiNames)('a %s request and its response cross the transport unchanged', async (api) => {
-  await travels(api)
+  await expectRoundTrip(api)
 })
 
 test('a rejection arrives as a value, on streams and on unary calls', async () => {
@@ -114,7 +114,7 @@ test("the request context has the caller's identity, the listener and the deadli
     },
     { hello: { ...clientHello, broker }, role: 'broker' },
   )
-  const nowMs = surroundings.clock.nowMs()
+  const nowMs = hostDeps.clock.nowMs()
   await both.channel.request('produce', produceOf(1), { timeoutMs: 5000 })
   await both.channel.request('metadata', { topics: 'none' }, { timeoutMs: 5000 })
   expect(seen).toHaveLength(2)
@@ -149,7 +149,7 @@ test('the channel knows its peer after a stream request or a unary call', async 
 test('a request without a response fails with timeout, and its handler is aborted', async () => {
   const aborted = deferred<string>()
   let startedCount = 0
-  await using both = await pair(hanging(aborted.resolve, () => (startedCount += 1)))
+  await using both = await pair(hangingHandlers(aborted.resolve, () => (startedCount += 1)))
   // On a busy host the timeout may expire before the connection is established, in which case no handler runs.
   for (let timeoutMs = 50; startedCount === 0; timeoutMs *= 2) {
     const requested = both.channel.request('metadata', { topics: 'all' }, { timeoutMs })
@@ -181,7 +181,7 @@ test('an aborted request fails with cancelled and aborts its handler, on streams
     const started = deferred<undefined>()
     const aborted = deferred<string>()
     await using both = await pair(
-      hanging(
+      hangingHandlers(
         (which) => {
           aborted.resolve(which)
         },
@@ -231,10 +231,10 @@ test('a Hello without a common protocol version is rejected with both ranges', a
 })
 
 test('a Hello without a cluster ID is accepted', async () => {
-  const anybody: Hello = { protocolMin: 1, protocolMax: 1, clientId: 'test', features: [] }
+  const clusterless: Hello = { protocolMin: 1, protocolMax: 1, clientId: 'test', features: [] }
   await using both = await pair(
     { produce: async () => Promise.resolve(producedAt(1)) },
-    { hello: anybody },
+    { hello: clusterless },
   )
   expect(await both.channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
 })
@@ -344,8 +344,8 @@ test('a controller accepts the registration of a broker with 40,000 unclean logs
 })
 
 test('requests to a peer that does not read fail with overloaded instead of queueing without limit', async () => {
-  const stop = createServer(() => undefined)
-  const port = await listenOn(stop, 0)
+  const silentServer = createServer(() => undefined)
+  const port = await listenOn(silentServer, 0)
   const channel = connect(port)
   const requests = Array.from({ length: 40 }, async () =>
     faultCodeOf(channel.request('produce', produceOf(1024 * 1024), { timeoutMs: 300 })),
@@ -353,12 +353,12 @@ test('requests to a peer that does not read fail with overloaded instead of queu
   const codes = await Promise.all(requests)
   expect(codes.filter((code) => code === 'overloaded').length).toBeGreaterThan(5)
   expect(codes.filter((code) => code === 'timeout').length).toBeGreaterThan(20)
-  stop.close()
+  silentServer.close()
   await channel.close()
 })
 
 // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
-async function travels<A extends ApiName>(api: A): Promise<void> {
+async function expectRoundTrip<A extends ApiName>(api: A): Promise<void> {
   const [request] = fc.sample(arbitraries[api].request, { numRuns: 1, seed: 42 })
   const [response] = fc.sample(arbitraries[api].response, { numRuns: 1, seed: 43 })
   if (request === undefined || response === undefined) throw new Error('no sample')

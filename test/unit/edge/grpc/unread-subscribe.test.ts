@@ -115,13 +115,13 @@ test('an unread Subscribe call stays within the memory limit for connections', a
   head.writeUInt32BE(body.length, 1)
   stream.end(Buffer.concat([head, body]))
   let [held, heldBefore] = [0, -1]
-  const looks = { interval: 300, timeout: 20_000 }
+  const polling = { interval: 300, timeout: 20_000 }
   await vi.waitFor(() => {
     heldBefore = held
     held = process.memoryUsage().arrayBuffers - before
     expect(fetchedCount).toBeGreaterThanOrEqual(partitionCount)
     expect(held).toBe(heldBefore) // No more batches are decompressed.
-  }, looks)
+  }, polling)
   session.destroy()
   await listener.close({ graceMs: 0 })
   expect(held / mib).toBeLessThan(128 + 32)

@@ -64,13 +64,13 @@ test('only one SETTINGS frame is unacknowledged at a time, and the latest window
   }
   const session = { settings, destroyed: false, closed: false }
   const announce = windowAnnouncer(session as unknown as ServerHttp2Session)
-  const heard: number[] = []
-  for (const windowBytes of [4, 2, 1]) announce(windowBytes, () => heard.push(windowBytes))
-  expect([sent, heard]).toEqual([[4], []])
+  const acknowledged: number[] = []
+  for (const windowBytes of [4, 2, 1]) announce(windowBytes, () => acknowledged.push(windowBytes))
+  expect([sent, acknowledged]).toEqual([[4], []])
   acknowledge.shift()?.()
-  expect([sent, heard]).toEqual([[4, 1], [4]])
+  expect([sent, acknowledged]).toEqual([[4, 1], [4]])
   acknowledge.shift()?.()
-  expect([sent, heard]).toEqual([
+  expect([sent, acknowledged]).toEqual([
     [4, 1],
     [4, 1],
   ])

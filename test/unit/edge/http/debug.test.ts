@@ -2,7 +2,7 @@
 import { request } from 'node:http'
 import { afterAll, expect, test } from 'vitest'
 import { debugRoutes } from '../../../../src/edge/http/debug.ts'
-import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
+import { openHttpListener } from '../../../../src/edge/http/health-server.ts'
 import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
 import { WebServer } from '../../../../src/edge/http/web-door.ts'
 import { WebAuthenticator } from '../../../../src/edge/http/web-logins.ts'
@@ -18,17 +18,17 @@ const server = new WebServer({
     allowsPlaintextAuth: false,
     hostNames: ['sluice.example.com'],
   },
-  logins: new WebAuthenticator({ clock: systemClock(), logins: undefined, takeKey: () => true }),
+  logins: new WebAuthenticator({ clock: systemClock(), logins: undefined, consumeKey: () => true }),
   telemetry: { log: () => undefined },
   bodyBudget: new ItemBudget(systemClock(), {
     requestCountMax: 250_000,
     inFlightCountMax: 1_000_000,
   }),
   familyOf: async () => Promise.resolve(debugRoutes),
-  reachOf: () => ({ requireOperator: async () => Promise.resolve(), secretInHeap: () => 'keys' }),
+  contextOf: () => ({ requireOperator: async () => Promise.resolve(), secretInHeap: () => 'keys' }),
   rejectionOf: () => undefined,
 })
-const { port, close } = await openHealthServer({
+const { port, close } = await openHttpListener({
   host: '127.0.0.1',
   port: 0,
   whyNotReady: () => undefined,

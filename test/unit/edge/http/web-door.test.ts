@@ -8,7 +8,7 @@ import { expect, test, vi } from 'vitest'
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { readPlain } from '../../../../src/core/security/plain.ts'
 import { type AdmissionRules } from '../../../../src/core/web/admission.ts'
-import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
+import { openHttpListener } from '../../../../src/edge/http/health-server.ts'
 import { type RouteFamily } from '../../../../src/edge/http/routes.ts'
 import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
 import { WebServer } from '../../../../src/edge/http/web-door.ts'
@@ -33,7 +33,7 @@ interface TestResponse {
   readonly text: string
 }
 
-interface Served extends AsyncDisposable {
+interface WebFixture extends AsyncDisposable {
   readonly port: number
   readonly passwords: Map<string, string>
   /** Each function completes one pending password check of the user `slow`. */
@@ -43,8 +43,8 @@ interface Served extends AsyncDisposable {
   readonly call: (path: string, testRequest?: TestRequest) => Promise<TestResponse>
 }
 
-const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
-const elsewhere = { 'x-forwarded-for': '192.0.2.1' }
+const deps = { clock: systemClock(), telemetry: { log: () => undefined } }
+const remoteHeaders = { 'x-forwarded-for': '192.0.2.1' }
 const basic = (credentials: string): string =>
   `Basic ${Buffer.from(credentials).toString('base64')}`
 
@@ -80,7 +80,10 @@ function family(audience: RouteFamily<unknown>['audience']): RouteFamily<unknown
   }
 }
 
-async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promise<Served> {
+async function serve(
+  overrides: Partial<AdmissionRules> = {},
+  tls?: ServerTls,
+): Promise<WebFixture> {
   const rules = {
     requiresCredentials: false,
     needsCertificate: false,
@@ -89,7 +92,7 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
     opensToOthers: false,
     allowsPlaintextAuth: false,
     hostNames: ['sluice.example.com'],
-    ...own,
+    ...overrides,
   }
   const passwords = new Map([['ann', 'a:b']])
   const slowChecks: (() => void)[] = []
@@ -110,24 +113,24 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
   }
   const keys = new Set(['the-key'])
   const authenticator = new WebAuthenticator({
-    clock: surroundings.clock,
+    clock: deps.clock,
     logins: rules.requiresCredentials ? users : undefined,
-    takeKey: (key) => keys.delete(key),
+    consumeKey: (key) => keys.delete(key),
   })
   const server = new WebServer({
     rules,
     logins: authenticator,
-    telemetry: surroundings.telemetry,
-    bodyBudget: new ItemBudget(surroundings.clock, {
+    telemetry: deps.telemetry,
+    bodyBudget: new ItemBudget(deps.clock, {
       requestCountMax: 250_000,
       inFlightCountMax: 1_000_000,
     }),
     familyOf: async (path) =>
       Promise.resolve(family(path.startsWith('/all') ? 'all' : path === '/page' ? 'page' : 'near')),
-    reachOf: () => undefined,
+    contextOf: () => undefined,
     rejectionOf: () => undefined,
   })
-  const { port, close } = await openHealthServer({
+  const { port, close } = await openHttpListener({
     host: '127.0.0.1',
     port: 0,
     whyNotReady: () => undefined,
@@ -135,14 +138,14 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
     handler: async (testRequest, response) => server.handle(testRequest, response),
     tls: () => tls,
   })
-  const open: Served['open'] = async (path, { body, ...options } = {}) =>
+  const open: WebFixture['open'] = async (path, { body, ...options } = {}) =>
     new Promise((resolve, reject) => {
       const send = options.ca === undefined ? request : secureRequest
       send({ host: '127.0.0.1', port, path, agent: false, ...options }, resolve)
         .on('error', reject)
         .end(body)
     })
-  const call: Served['call'] = async (path, testRequest) => {
+  const call: WebFixture['call'] = async (path, testRequest) => {
     const response = await open(path, testRequest)
     const { statusCode: status = 0, headers } = response
     return { status, headers, text: (await text(response)).trim() }
@@ -186,11 +189,11 @@ test.each([
   ['/page', { 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'document' }, 200],
   ['/page', { 'sec-fetch-site': 'same-origin', 'sec-fetch-dest': 'iframe' }, 403],
   ['/near', { origin: 'https://proxy.example.com', 'sec-fetch-site': 'same-origin' }, 200],
-  ['/near', elsewhere, 403],
-  ['/near', { ...elsewhere, authorization: 'Session made-up' }, 403],
-  ['/near', { ...elsewhere, authorization: 'Key made-up' }, 403],
-  ['/all', elsewhere, 200],
-  ['/metrics', elsewhere, 200],
+  ['/near', remoteHeaders, 403],
+  ['/near', { ...remoteHeaders, authorization: 'Session made-up' }, 403],
+  ['/near', { ...remoteHeaders, authorization: 'Key made-up' }, 403],
+  ['/all', remoteHeaders, 200],
+  ['/metrics', remoteHeaders, 200],
 ])('without authentication, %s with %j gets %d', async (path, headers, status) => {
   await using server = await serve()
   expect((await server.call(path, { headers })).status).toBe(status)
@@ -199,20 +202,20 @@ test.each([
 test('the printed key works once, and its session lasts until it is ended', async () => {
   await using server = await serve()
   const statusWith = async (authorization: string): Promise<number> =>
-    (await server.call('/near', { headers: { ...elsewhere, authorization } })).status
+    (await server.call('/near', { headers: { ...remoteHeaders, authorization } })).status
   expect(await statusWith('Key the-key')).toBe(200)
   expect(await statusWith('Key the-key')).toBe(403)
-  const session = `Session ${server.authenticator.begin('Key the-key')}`
+  const session = `Session ${server.authenticator.createSession('Key the-key')}`
   expect(await statusWith(session)).toBe(200)
-  server.authenticator.end(session)
+  server.authenticator.endSession(session)
   expect(await statusWith(session)).toBe(403)
 })
 
 test('with authentication, API routes require credentials, remote clients require TLS, and a password change ends a session', async () => {
-  using authority = new Authority()
-  const own = [{ path: authority.issue('node', { subject: '/CN=node' }), password: '' }]
-  const certificates = new Certificates({ own }, surroundings)
-  const tls = { certificates, clientAuth: 'none', nameOf: (name: string) => name } as const
+  using ca = new Authority()
+  const overrides = [{ path: ca.issue('node', { subject: '/CN=node' }), password: '' }]
+  const certificates = new Certificates({ own: overrides }, deps)
+  const tls = { certificates, clientAuth: 'none', mapPrincipal: (name: string) => name } as const
   await using server = await serve({ requiresCredentials: true }, tls)
   const ann = { authorization: basic('ann:a:b') }
 
@@ -226,11 +229,13 @@ test('with authentication, API routes require credentials, remote clients requir
     401,
   )
   expect((await server.call('/near', { headers: ann })).text).toBe('"User:ann"')
-  const headers = { ...ann, ...elsewhere }
+  const headers = { ...ann, ...remoteHeaders }
   expect((await server.call('/near', { headers })).text).toBe('{"near":"TLS_REQUIRED"}')
-  expect((await server.call('/near', { headers, ca: authority.text })).text).toBe('"User:ann"')
+  expect((await server.call('/near', { headers, ca: ca.text })).text).toBe('"User:ann"')
 
-  const session = { authorization: `Session ${server.authenticator.begin(ann.authorization)}` }
+  const session = {
+    authorization: `Session ${server.authenticator.createSession(ann.authorization)}`,
+  }
   expect((await server.call('/near', { headers: session })).text).toBe('"User:ann"')
   server.passwords.set('ann', 'another')
   expect((await server.call('/near', { headers: session })).status).toBe(401)
@@ -278,7 +283,7 @@ test('while failed authentications keep all connections busy, a new connection s
   const headOf = (credentials: string): string =>
     `GET /near HTTP/1.1\r\nhost: localhost\r\nauthorization: ${basic(credentials)}\r\n\r\n`
   const sockets: Socket[] = []
-  const tryWrong = async (count: number): Promise<void> => {
+  const sendWrongPasswords = async (count: number): Promise<void> => {
     const checkCount = server.slowChecks.length + count
     for (let index = 0; index < count; index++) {
       const socket = connect(server.port, '127.0.0.1').on('error', () => undefined)
@@ -287,10 +292,10 @@ test('while failed authentications keep all connections busy, a new connection s
     }
     await vi.waitUntil(() => server.slowChecks.length === checkCount, { timeout: 20_000 })
   }
-  await tryWrong(511)
+  await sendWrongPasswords(511)
   const late = connect(server.port, '127.0.0.1')
   await once(late, 'connect')
-  await tryWrong(1)
+  await sendWrongPasswords(1)
   late.write(headOf('ann:a:b'))
   expect(String(await Promise.race([once(late, 'data'), once(late, 'close')]))).toMatch(/ 200 /)
   for (const socket of [late, ...sockets]) socket.destroy()

@@ -5,7 +5,7 @@ import { offset } from '../../../../src/base/id.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { apiVersionsApi, metadataApi } from '../../../../src/core/wire/schemas/cluster.ts'
 import { fetchApi, produceApi } from '../../../../src/core/wire/schemas/log.ts'
-import { Frames } from '../../../../src/edge/kafka/frames.ts'
+import { FrameDecoder } from '../../../../src/edge/kafka/frames.ts'
 import { RejectionLog } from '../../../../src/edge/listener/refusals.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import {
@@ -17,7 +17,7 @@ import {
   serve,
   topic,
 } from '../grpc/fixture.ts'
-import { KafkaPeer } from './kafka-peer.ts'
+import { TestKafkaClient } from './kafka-peer.ts'
 
 const topics = {
   idOf: (name: string) => (name === 'orders' ? topic : undefined),
@@ -31,7 +31,7 @@ function requestOf(acks: number, name = 'orders', bytes = 100) {
 
 async function open(handlers: Handlers) {
   const listener = await serve(handlers, { topics })
-  const peer = await KafkaPeer.connect(listener.endpoint.port)
+  const peer = await TestKafkaClient.connect(listener.endpoint.port)
   return { listener, peer }
 }
 
@@ -49,7 +49,7 @@ test('responses are sent in request order, whichever is ready first', async () =
   })
   peer.send(produceApi, 9, 7, requestOf(-1))
   peer.send(produceApi, 9, 8, requestOf(-1))
-  expect((await peer.next()).number).toBe(7)
+  expect((await peer.next()).correlationId).toBe(7)
   const response = await peer.read(produceApi, 9)
   expect(response.responses[0]?.partitionResponses[0]).toMatchObject({
     errorCode: 0,
@@ -65,7 +65,7 @@ test('a produce with acks=0 gets no response, and closes the connection if it fa
   })
   peer.send(produceApi, 7, 1, requestOf(0))
   peer.send(apiVersionsApi, 0, 2, {} as never)
-  expect((await peer.next()).number).toBe(2)
+  expect((await peer.next()).correlationId).toBe(2)
   peer.send(produceApi, 7, 3, requestOf(0, 'nowhere'))
   await once(peer.socket, 'close')
   await listener.close({ graceMs: 0 })
@@ -131,7 +131,7 @@ test('a throttled client gets a throttle time and is unmuted afterwards, even if
     },
   }
   const listener = await serve(handlers, { topics, clock: early })
-  const peer = await KafkaPeer.connect(listener.endpoint.port)
+  const peer = await TestKafkaClient.connect(listener.endpoint.port)
   peer.send(produceApi, 9, 1, requestOf(-1))
   expect((await peer.read(produceApi, 9)).throttleTimeMs).toBeGreaterThan(0)
   peer.send(produceApi, 9, 2, requestOf(-1))
@@ -150,11 +150,11 @@ test.each([
   const { listener, peer } = await open({
     produce: async () => Promise.resolve(producedAt(4)),
   })
-  const other = await KafkaPeer.connect(listener.endpoint.port)
+  const other = await TestKafkaClient.connect(listener.endpoint.port)
   peer.socket.write(Buffer.from(hex, 'hex'))
   await once(peer.socket, 'close')
   other.send(produceApi, 9, 1, requestOf(1))
-  expect((await other.next()).number).toBe(1)
+  expect((await other.next()).correlationId).toBe(1)
   const channel = connect(listener.endpoint.port)
   expect(await channel.request('produce', produceOf(1), { timeoutMs: 5000 })).toEqual(producedAt(4))
   await channel.close()
@@ -189,10 +189,10 @@ test('large requests that arrive in chunks wait for memory, and all get a respon
   }
   const listener = await serve(handlers, { topics, heldBytesMax: 2 * 1024 * 1024 })
   const peers = await Promise.all(
-    Array.from({ length: 8 }, async () => KafkaPeer.connect(listener.endpoint.port)),
+    Array.from({ length: 8 }, async () => TestKafkaClient.connect(listener.endpoint.port)),
   )
   for (const peer of peers) peer.send(produceApi, 9, 1, requestOf(1, 'orders', 900_000))
-  for (const peer of peers) expect((await peer.next()).number).toBe(1)
+  for (const peer of peers) expect((await peer.next()).correlationId).toBe(1)
   expect(sizes).toEqual(peers.map(() => 900_000))
   for (const peer of peers) await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
@@ -202,7 +202,7 @@ test('a request may be 100 MiB, as in Kafka, and a larger one closes the connect
   const mib = 1024 * 1024
   const { listener, peer } = await open({ produce: async () => Promise.resolve(producedAt(4)) })
   peer.send(produceApi, 9, 1, requestOf(1, 'orders', 100 * mib - 200))
-  expect((await peer.next()).number).toBe(1)
+  expect((await peer.next()).correlationId).toBe(1)
   const closed = once(peer.socket, 'close')
   peer.socket.write(Buffer.from('0640000100000009', 'hex'))
   await closed
@@ -218,10 +218,10 @@ test('a fetch may return several MiB, but only 1 MiB while the node has many con
     },
   }
   const listener = await serve(handlers, { topics, heldBytesMax: 48 * 1024 ** 2 })
-  const peers: KafkaPeer[] = []
+  const peers: TestKafkaClient[] = []
   const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1024 ** 2 }]
   const fetchWith = async (maxBytes: number): Promise<void> => {
-    const peer = await KafkaPeer.connect(listener.endpoint.port)
+    const peer = await TestKafkaClient.connect(listener.endpoint.port)
     peers.push(peer)
     const fetchTopics = [{ topic: 'orders', topicId: 'A'.repeat(22), partitions }]
     peer.send(fetchApi, 12, 1, {
@@ -251,7 +251,7 @@ test('an empty topic list means all topics in Metadata v0, and none in v1', asyn
   })
   peer.send(metadataApi, 0, 1, { topics: [], includeTopicAuthorizedOperations: false })
   await once(peer.socket, 'close')
-  const newer = await KafkaPeer.connect(listener.endpoint.port)
+  const newer = await TestKafkaClient.connect(listener.endpoint.port)
   newer.send(metadataApi, 1, 1, { topics: [], includeTopicAuthorizedOperations: false })
   await once(newer.socket, 'close')
   expect(requested).toEqual(['all', 'none'])
@@ -262,12 +262,12 @@ test('frames are decoded identically for any chunk size', () => {
   const bytes = Buffer.from(`0000000a${'01'.repeat(10)}0000000c${'02'.repeat(12)}`, 'hex')
   for (let size = 1; size <= bytes.length; size++) {
     const lengths: number[] = []
-    const frames = new Frames(() => 100)
+    const frames = new FrameDecoder(() => 100)
     for (let at = 0; at < bytes.length; at += size) {
       frames.push(bytes.subarray(at, at + size), (frame) => lengths.push(frame.length))
     }
     expect(lengths).toEqual([10, 12])
-    expect(frames.arrivingBytes).toBe(0)
+    expect(frames.pendingBytes).toBe(0)
   }
 })
 
@@ -277,6 +277,6 @@ test.each([
   ['00000065', '101 bytes exceeds the limit of 100'],
 ])('the length prefix %s is rejected with its reason', (prefix, reason) => {
   expect(() => {
-    new Frames(() => 100).push(Buffer.from(prefix, 'hex'), () => undefined)
+    new FrameDecoder(() => 100).push(Buffer.from(prefix, 'hex'), () => undefined)
   }).toThrow(reason)
 })

@@ -6,24 +6,24 @@ import { codecOf, isFlexible } from '../../../../src/core/wire/codecs.ts'
 import { WireReader } from '../../../../src/core/wire/reader.ts'
 import { type Api, type Fields, type Read, type Written } from '../../../../src/core/wire/schema.ts'
 import { WireWriter } from '../../../../src/core/wire/writer.ts'
-import { Frames } from '../../../../src/edge/kafka/frames.ts'
+import { FrameDecoder } from '../../../../src/edge/kafka/frames.ts'
 
 interface ApiOf<Q extends Fields, R extends Fields> extends Api {
   readonly request: Q
   readonly response: R
 }
 
-export class KafkaPeer implements AsyncDisposable {
+export class TestKafkaClient implements AsyncDisposable {
   readonly socket: Socket
   readonly #frames: Uint8Array[] = []
   readonly #waiting: ((frame: Uint8Array) => void)[] = []
 
   private constructor(socket: Socket) {
     this.socket = socket
-    const frames = new Frames(() => 100_000_000)
+    const frames = new FrameDecoder(() => 100_000_000)
     socket.on('error', () => undefined)
-    socket.on('data', (piece) => {
-      frames.push(piece, (frame) => {
+    socket.on('data', (chunk) => {
+      frames.push(chunk, (frame) => {
         const wake = this.#waiting.shift()
         if (wake === undefined) this.#frames.push(frame)
         else wake(frame)
@@ -31,34 +31,34 @@ export class KafkaPeer implements AsyncDisposable {
     })
   }
 
-  static async connect(port: number): Promise<KafkaPeer> {
+  static async connect(port: number): Promise<TestKafkaClient> {
     const socket = connect({ port, host: '127.0.0.1' })
     await once(socket, 'connect')
-    return new KafkaPeer(socket)
+    return new TestKafkaClient(socket)
   }
 
   /** Wraps an established connection. */
-  static over(socket: Socket): KafkaPeer {
-    return new KafkaPeer(socket)
+  static over(socket: Socket): TestKafkaClient {
+    return new TestKafkaClient(socket)
   }
 
   /** Sends a request with this correlation ID. */
   send<Q extends Fields, R extends Fields>(
     api: ApiOf<Q, R>,
     version: number,
-    number: number,
+    correlationId: number,
     request: Written<Q>,
   ): void {
-    const to = new WireWriter()
-    to.int16(api.key)
-    to.int16(version)
-    to.int32(number)
-    to.text('test', false)
-    if (isFlexible(api, version)) to.uvarint(0)
-    codecOf(api, api.request, version).write(to, request)
+    const writer = new WireWriter()
+    writer.int16(api.key)
+    writer.int16(version)
+    writer.int32(correlationId)
+    writer.text('test', false)
+    if (isFlexible(api, version)) writer.uvarint(0)
+    codecOf(api, api.request, version).write(writer, request)
     const length = new WireWriter()
-    length.int32(to.length)
-    this.socket.write(concatBytes([...length.finish(), ...to.finish()]))
+    length.int32(writer.length)
+    this.socket.write(concatBytes([...length.finish(), ...writer.finish()]))
   }
 
   /** Returns the raw bytes of the next response. */
@@ -70,9 +70,9 @@ export class KafkaPeer implements AsyncDisposable {
   }
 
   /** Returns the correlation ID of the next response, and a reader for the rest. */
-  async next(): Promise<{ readonly number: number; readonly body: WireReader }> {
+  async next(): Promise<{ readonly correlationId: number; readonly body: WireReader }> {
     const body = new WireReader(await this.frame())
-    return { number: body.int32(), body }
+    return { correlationId: body.int32(), body }
   }
 
   /** Decodes the next response, which must belong to this API. */

@@ -11,8 +11,8 @@ import {
 } from '../../../../src/core/wire/schemas/security.ts'
 import { WireWriter } from '../../../../src/core/wire/writer.ts'
 import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
-import { producedAt, serve, surroundings } from '../grpc/fixture.ts'
-import { KafkaPeer } from './kafka-peer.ts'
+import { producedAt, serve, hostDeps } from '../grpc/fixture.ts'
+import { TestKafkaClient } from './kafka-peer.ts'
 
 function textOf(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes)
@@ -25,13 +25,13 @@ const logins: Authenticator = {
     mechanism === 'TWO'
       ? {
           evaluate: async (bytes) => {
-            const said = textOf(bytes)
-            if (said === 'hello')
+            const token = textOf(bytes)
+            if (token === 'hello')
               return Promise.resolve({ ok: true, value: { bytes: utf8('secret?') } })
-            if (said === 'ann' || said === 'eve')
+            if (token === 'ann' || token === 'eve')
               return Promise.resolve({
                 ok: true,
-                value: { bytes: utf8('welcome'), principal: `User:${said}` },
+                value: { bytes: utf8('welcome'), principal: `User:${token}` },
               })
             return Promise.resolve(reject('SASL_AUTHENTICATION_FAILED', 'no'))
           },
@@ -42,7 +42,7 @@ const logins: Authenticator = {
 const topics = { idOf: () => undefined, nameOf: () => undefined }
 
 /** Sends a SASL message in the format that follows this SaslHandshake version, and returns the response. */
-async function say(peer: KafkaPeer, version: number, message: string): Promise<string> {
+async function exchange(peer: TestKafkaClient, version: number, message: string): Promise<string> {
   if (version > 0) {
     peer.send(saslAuthenticateApi, 0, 2, { authBytes: utf8(message) })
     return textOf((await peer.read(saslAuthenticateApi, 0)).authBytes)
@@ -60,7 +60,7 @@ test.each([0, 1])(
       { produce: async () => Promise.resolve(producedAt(4)) },
       { logins, topics },
     )
-    const peer = await KafkaPeer.connect(listener.endpoint.port)
+    const peer = await TestKafkaClient.connect(listener.endpoint.port)
     peer.send(apiVersionsApi, 0, 1, { clientSoftwareName: 'old', clientSoftwareVersion: '1' })
     const { apiKeys } = await peer.read(apiVersionsApi, 0)
     expect(apiKeys.find(({ apiKey }) => apiKey === saslHandshakeApi.key)).toMatchObject({
@@ -72,36 +72,36 @@ test.each([0, 1])(
       errorCode: 0,
       mechanisms: ['TWO'],
     })
-    expect(await say(peer, version, 'hello')).toBe('secret?')
-    expect(await say(peer, version, 'ann')).toBe('welcome')
+    expect(await exchange(peer, version, 'hello')).toBe('secret?')
+    expect(await exchange(peer, version, 'ann')).toBe('welcome')
     peer.send(produceApi, 9, 7, { acks: 1, timeoutMs: 1000, topicData: [] })
-    expect((await peer.next()).number).toBe(7)
+    expect((await peer.next()).correlationId).toBe(7)
     await peer[Symbol.asyncDispose]()
 
-    const rejectedPeer = await KafkaPeer.connect(listener.endpoint.port)
+    const rejectedPeer = await TestKafkaClient.connect(listener.endpoint.port)
     rejectedPeer.send(saslHandshakeApi, version, 1, { mechanism: 'TWO' })
     await rejectedPeer.next()
     const closed = once(rejectedPeer.socket, 'close')
-    say(rejectedPeer, version, 'bob').catch(() => undefined)
+    exchange(rejectedPeer, version, 'bob').catch(() => undefined)
     await closed
     await listener.close({ graceMs: 0 })
   },
 )
 
 /** Opens a listener whose sessions last one second, and authenticates a client on it. */
-async function loggedIn(): Promise<{
-  readonly peer: KafkaPeer
-  readonly pass: (ms: number) => void
+async function authenticatedClient(): Promise<{
+  readonly peer: TestKafkaClient
+  readonly advance: (ms: number) => void
   readonly authenticate: (name?: string, mechanism?: string) => Promise<unknown>
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }> {
-  let passedMs = 0
-  const clock = { ...surroundings.clock, nowMs: () => passedMs }
+  let elapsedMs = 0
+  const clock = { ...hostDeps.clock, nowMs: () => elapsedMs }
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(4)) },
     { logins, topics, clock, loginMsMax: (mechanism: string) => (mechanism === 'TWO' ? 1000 : 0) },
   )
-  const peer = await KafkaPeer.connect(listener.endpoint.port)
+  const peer = await TestKafkaClient.connect(listener.endpoint.port)
   const authenticate = async (name = 'ann', mechanism = 'TWO'): Promise<unknown> => {
     peer.send(saslHandshakeApi, 1, 1, { mechanism })
     const { errorCode } = await peer.read(saslHandshakeApi, 1)
@@ -114,8 +114,8 @@ async function loggedIn(): Promise<{
   return {
     peer,
     authenticate,
-    pass: (ms) => {
-      passedMs += ms
+    advance: (ms) => {
+      elapsedMs += ms
     },
     [Symbol.asyncDispose]: async () => {
       await peer[Symbol.asyncDispose]()
@@ -127,16 +127,16 @@ async function loggedIn(): Promise<{
 const produce = { acks: 1, timeoutMs: 1000, topicData: [] }
 
 test('reauthentication keeps a connection open, and the first request after expiry closes it', async () => {
-  await using client = await loggedIn()
+  await using client = await authenticatedClient()
   const { peer } = client
-  client.pass(999)
+  client.advance(999)
   expect(await client.authenticate()).toBe(1000)
-  client.pass(999)
+  client.advance(999)
   peer.send(produceApi, 9, 7, produce)
-  expect((await peer.next()).number).toBe(7)
-  client.pass(1)
+  expect((await peer.next()).correlationId).toBe(7)
+  client.advance(1)
   expect(await client.authenticate()).toBe(1000)
-  client.pass(1000)
+  client.advance(1000)
   const closed = once(peer.socket, 'close')
   peer.send(produceApi, 9, 8, produce)
   await closed
@@ -148,7 +148,7 @@ test.each([
 ])(
   'reauthenticating with a different %s closes the connection',
   async (_, name, mechanism, code) => {
-    await using client = await loggedIn()
+    await using client = await authenticatedClient()
     const closed = once(client.peer.socket, 'close')
     expect(await client.authenticate(name, mechanism)).toBe(code)
     await closed

@@ -12,7 +12,7 @@ import { decodeRequest } from '../../../../src/edge/kafka/decode-request.ts'
 import { ServedApis } from '../../../../src/edge/kafka/served-apis.ts'
 import { kafkaFrame, kafkaLists, kafkaRequest } from '../../../limits/large-requests.ts'
 import { deferred, waitTimeoutMs, serve } from '../grpc/fixture.ts'
-import { KafkaPeer } from './kafka-peer.ts'
+import { TestKafkaClient } from './kafka-peer.ts'
 
 const topics = { idOf: () => undefined, nameOf: () => undefined }
 const served = new ServedApis(apiNames, topics)
@@ -88,7 +88,7 @@ test('too many items get INVALID_REQUEST where the response has an error code; o
     {},
     { topics, telemetry: { log: (_, __, fields) => logged.push(fields?.['why']) } },
   )
-  await using peer = await KafkaPeer.connect(listener.endpoint.port)
+  await using peer = await TestKafkaClient.connect(listener.endpoint.port)
   peer.send(listGroupsApi, 4, 1, states(requestItemCountMax + 1))
   expect(await peer.read(listGroupsApi, 4)).toMatchObject({
     errorCode: errorNumbers.INVALID_REQUEST,
@@ -117,9 +117,9 @@ test('a large request waits for the item budget with those behind it, and other 
     { topics },
   )
   const { port } = listener.endpoint
-  await using first = await KafkaPeer.connect(port)
-  await using second = await KafkaPeer.connect(port)
-  await using third = await KafkaPeer.connect(port)
+  await using first = await TestKafkaClient.connect(port)
+  await using second = await TestKafkaClient.connect(port)
+  await using third = await TestKafkaClient.connect(port)
   first.send(listGroupsApi, 4, 1, states(requestItemCountMax))
   await vi.waitFor(() => {
     expect(startedCount).toBe(1)
@@ -128,12 +128,12 @@ test('a large request waits for the item budget with those behind it, and other 
   second.send(listGroupsApi, 4, 3, states(0))
   for (const number of [4, 5]) {
     third.send(listGroupsApi, 4, number, states(0))
-    expect((await third.next()).number).toBe(number)
+    expect((await third.next()).correlationId).toBe(number)
   }
   expect(startedCount).toBe(1)
   done.resolve(undefined)
-  expect([(await second.next()).number, (await second.next()).number]).toEqual([2, 3])
+  expect([(await second.next()).correlationId, (await second.next()).correlationId]).toEqual([2, 3])
   second.send(listGroupsApi, 4, 6, states(0))
-  expect((await second.next()).number).toBe(6)
+  expect((await second.next()).correlationId).toBe(6)
   await listener.close({ graceMs: 0 })
 })

@@ -18,7 +18,7 @@ import { PendingConnections } from '../../../../src/edge/listener/strangers.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
 import { producedAt, serve } from '../grpc/fixture.ts'
-import { KafkaPeer } from '../kafka/kafka-peer.ts'
+import { TestKafkaClient } from '../kafka/kafka-peer.ts'
 
 /** A mechanism that accepts any message. */
 const logins: Authenticator = {
@@ -39,16 +39,16 @@ async function closed(socket: Socket): Promise<void> {
     )
 }
 
-async function authenticate(peer: KafkaPeer): Promise<void> {
+async function authenticate(peer: TestKafkaClient): Promise<void> {
   peer.send(saslHandshakeApi, 1, 1, { mechanism: 'ANY' })
   await peer.next()
   peer.send(saslAuthenticateApi, 0, 2, { authBytes: utf8('me') })
   await peer.next()
 }
 
-async function produce(peer: KafkaPeer): Promise<number> {
+async function produce(peer: TestKafkaClient): Promise<number> {
   peer.send(produceApi, 9, 7, { acks: 1, timeoutMs: 1000, topicData: [] })
-  return (await peer.next()).number
+  return (await peer.next()).correlationId
 }
 
 test('a flood of idle connections neither locks out new clients nor evicts authenticated ones', async () => {
@@ -58,7 +58,7 @@ test('a flood of idle connections neither locks out new clients nor evicts authe
     { logins, topics, telemetry: { log: (_, event) => events.push(event) } },
   )
   const { port } = listener.endpoint
-  const early = await KafkaPeer.connect(port)
+  const early = await TestKafkaClient.connect(port)
   await authenticate(early)
   const idle: Socket[] = []
   const extraCount = 200
@@ -69,7 +69,7 @@ test('a flood of idle connections neither locks out new clients nor evicts authe
     socket.on('error', () => undefined)
   }
   await Promise.all(idle.slice(0, extraCount).map(closed))
-  const late = await KafkaPeer.connect(port)
+  const late = await TestKafkaClient.connect(port)
   await authenticate(late)
   expect(await produce(late)).toBe(7)
   expect(await produce(early)).toBe(7)
@@ -87,34 +87,34 @@ test('unauthenticated clients that stall in a large frame take no memory from au
   const { port } = listener.endpoint
   const half = Buffer.alloc(20_000)
   half.writeInt32BE(500_000)
-  const pending: KafkaPeer[] = []
+  const pending: TestKafkaClient[] = []
   for (let count = 0; count < 40; count++) {
-    const unauthenticated = await KafkaPeer.connect(port)
+    const unauthenticated = await TestKafkaClient.connect(port)
     unauthenticated.socket.write(half)
     pending.push(unauthenticated)
   }
-  const known = await KafkaPeer.connect(port)
-  await authenticate(known)
+  const authenticated = await TestKafkaClient.connect(port)
+  await authenticate(authenticated)
   const long = longRequest(900_000)
-  known.socket.write(long)
-  expect((await known.next()).number).toBe(3)
+  authenticated.socket.write(long)
+  expect((await authenticated.next()).correlationId).toBe(3)
   // If the request had waited for memory, stalled connections would have been closed to free it.
   expect(pending.filter(({ socket }) => socket.destroyed)).toEqual([])
-  for (const peer of [known, ...pending]) await peer[Symbol.asyncDispose]()
+  for (const peer of [authenticated, ...pending]) await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
 })
 
 test('an unauthenticated client may send only small frames', async () => {
   const listener = await serve({}, { logins, topics })
   const long = longRequest(600_000)
-  const unauthenticated = await KafkaPeer.connect(listener.endpoint.port)
+  const unauthenticated = await TestKafkaClient.connect(listener.endpoint.port)
   unauthenticated.socket.write(long)
   await closed(unauthenticated.socket)
-  const known = await KafkaPeer.connect(listener.endpoint.port)
-  await authenticate(known)
-  known.socket.write(long)
-  expect((await known.next()).number).toBe(3)
-  await known[Symbol.asyncDispose]()
+  const authenticated = await TestKafkaClient.connect(listener.endpoint.port)
+  await authenticate(authenticated)
+  authenticated.socket.write(long)
+  expect((await authenticated.next()).correlationId).toBe(3)
+  await authenticated[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
 })
 
@@ -125,7 +125,7 @@ test("a connection over its address's rate quota is closed after a delay, withou
     { topics, earlyMs: () => waits.shift() ?? 0 },
   )
   const { port } = listener.endpoint
-  const [first, second] = [await KafkaPeer.connect(port), await KafkaPeer.connect(port)]
+  const [first, second] = [await TestKafkaClient.connect(port), await TestKafkaClient.connect(port)]
   await closed(second.socket)
   expect(await produce(first)).toBe(7)
   await first[Symbol.asyncDispose]()
@@ -137,7 +137,7 @@ function createTracker(): {
   readonly pending: PendingConnections
   readonly ended: string[]
   readonly add: (peer: string) => void
-  readonly pass: (ms: number) => void
+  readonly advance: (ms: number) => void
 } {
   let nowMs = 0
   const timers = new Set<{ readonly atMs: number; readonly work: () => void }>()
@@ -158,7 +158,7 @@ function createTracker(): {
     add: (peer) => {
       pending.add(peer, () => ended.push(peer))
     },
-    pass: (ms) => {
+    advance: (ms) => {
       nowMs += ms
       for (const timer of timers) if (timer.atMs <= nowMs && timers.delete(timer)) timer.work()
     },
@@ -166,14 +166,14 @@ function createTracker(): {
 }
 
 test('a client must authenticate before a deadline, which calls without authentication extend', () => {
-  const { pending, ended, add, pass } = createTracker()
+  const { pending, ended, add, advance } = createTracker()
   for (const peer of ['a:1', 'a:2', '::1:3']) add(peer)
   pending.remove('a:1')
-  pass(authenticationTimeoutMs - 1)
+  advance(authenticationTimeoutMs - 1)
   pending.renew('::1:3')
-  pass(1)
+  advance(1)
   expect(ended).toEqual(['a:2'])
-  pass(authenticationTimeoutMs)
+  advance(authenticationTimeoutMs)
   expect(ended).toEqual(['a:2', '::1:3'])
 })
 

@@ -5,7 +5,7 @@ import { type AddressInfo } from 'node:net'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { expect, test } from 'vitest'
 import { type Settings } from '../../../../src/core/config/settings.ts'
-import { AccessTokens } from '../../../../src/edge/system/access-tokens.ts'
+import { JwtValidator } from '../../../../src/edge/system/access-tokens.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { settingsWith } from '../../../golden/controller/clerk.ts'
 
@@ -27,7 +27,7 @@ test('cached keys stay valid while the issuer is down, and a new key is accepted
   }).listen(0, '127.0.0.1')
   await once(issuer, 'listening')
   const url = `http://127.0.0.1:${(issuer.address() as AddressInfo).port}/keys`
-  const tokens = new AccessTokens(settingsWith({ 'sasl.oauthbearer.jwks.endpoint.url': url }), {
+  const tokens = new JwtValidator(settingsWith({ 'sasl.oauthbearer.jwks.endpoint.url': url }), {
     clock: { ...systemClock(), nowMs: () => nowMs },
     telemetry: { log: () => undefined },
   })
@@ -70,7 +70,7 @@ test.each<[Partial<Settings>, first: string, later: string]>([
   [{ 'sasl.oauthbearer.jwks.endpoint.refresh.ms': 1000 }, 'ann', rejected],
 ])(
   'with %j a token that has just expired gives %s, and %s after its key is revoked',
-  async (settings, ...ends) => {
+  async (settings, ...expected) => {
     const { publicKey, privateKey } = await generateKeyPair('ES256')
     const token = await new SignJWT({
       sub: 'ann',
@@ -88,7 +88,7 @@ test.each<[Partial<Settings>, first: string, later: string]>([
     ).listen(0, '127.0.0.1')
     await once(issuer, 'listening')
     const url = `http://127.0.0.1:${(issuer.address() as AddressInfo).port}/keys`
-    const tokens = new AccessTokens(
+    const tokens = new JwtValidator(
       settingsWith({ ...settings, 'sasl.oauthbearer.jwks.endpoint.url': url }),
       {
         clock: { ...systemClock(), nowMs: () => nowMs, wallMs: () => 1_000_000 },
@@ -99,6 +99,6 @@ test.each<[Partial<Settings>, first: string, later: string]>([
     keys = []
     nowMs += 2000
     const outcomes = [first, await tokens.check(token)]
-    expect(outcomes.map((one) => (one.ok ? one.value.name : one.code))).toEqual(ends)
+    expect(outcomes.map((one) => (one.ok ? one.value.name : one.code))).toEqual(expected)
   },
 )

@@ -67,16 +67,16 @@ test('exactly one of several concurrent attempts acquires a stale lock', async (
   const directory = path.join(root, 'd')
   await fs.mkdir(directory)
   await fs.writeFile(path.join(directory, 'LOCK'), '999999999 1@x y\n')
-  const tries = await Promise.allSettled(
+  const attempts = await Promise.allSettled(
     Array.from({ length: 5 }, async () => files.lock(directory)),
   )
-  expect(tries.filter(({ status }) => status === 'fulfilled')).toHaveLength(1)
+  expect(attempts.filter(({ status }) => status === 'fulfilled')).toHaveLength(1)
 })
 
 test('a lock can be released on a disk that became read-only', async (context) => {
   const directory = path.join(root, 'e')
   await fs.mkdir(directory)
-  const mount = (...how: readonly string[]): boolean => spawnSync('mount', how).status === 0
+  const mount = (...args: readonly string[]): boolean => spawnSync('mount', args).status === 0
   if (!mount('-t', 'tmpfs', 'tmpfs', directory)) context.skip('only root may mount')
   try {
     const lock = await files.lock(directory)

@@ -56,8 +56,8 @@ test.each([
   ['file:DIR', /not a regular file/],
   ['file:DIR/absent', /ENOENT/],
   ['file:DIR/client.properties:constructor', /no value for constructor/],
-])('%s is rejected', async (reference, why) => {
-  await expect(read(reference)).rejects.toThrow(why)
+])('%s is rejected', async (reference, reason) => {
+  await expect(read(reference)).rejects.toThrow(reason)
 })
 
 test('no file is allowed by default', async () => {

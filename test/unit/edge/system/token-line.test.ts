@@ -3,18 +3,22 @@ import { expect, test } from 'vitest'
 import { optionsForThread, optionsInThread } from '../../../../src/edge/system/token-line.ts'
 
 /** Returns the options as a worker thread receives them. */
-function arrived(given: object): { readonly sasl: { readonly token: () => Promise<string> } } {
-  const { options, lines } = optionsForThread(given)
-  const over = structuredClone(options, { transfer: [...lines] })
-  return optionsInThread(over) as ReturnType<typeof arrived>
+function transferOptions(given: object): {
+  readonly sasl: { readonly token: () => Promise<string> }
+} {
+  const { options, transferList } = optionsForThread(given)
+  const cloned = structuredClone(options, { transfer: [...transferList] })
+  return optionsInThread(cloned) as ReturnType<typeof transferOptions>
 }
 
 test("a worker thread calls the main thread's callback for each token", async () => {
   let count = 0
-  const { sasl } = arrived({ bootstrap: 'a:1', sasl: { token: () => `token ${++count}` } })
+  const { sasl } = transferOptions({ bootstrap: 'a:1', sasl: { token: () => `token ${++count}` } })
   expect(await sasl.token()).toBe('token 1')
   expect(await sasl.token()).toBe('token 2')
-  const failing = arrived({ sasl: { token: async () => Promise.reject(new Error('no issuer')) } })
+  const failing = transferOptions({
+    sasl: { token: async () => Promise.reject(new Error('no issuer')) },
+  })
   await expect(failing.sasl.token()).rejects.toThrow('no issuer')
 })
 
@@ -24,5 +28,5 @@ test('options without a token callback are transferred unchanged', () => {
     { sasl: { token: 'abc' } },
     { sasl: { username: 'a', password: 'b' } },
   ])
-    expect(arrived(options)).toEqual(options)
+    expect(transferOptions(options)).toEqual(options)
 })

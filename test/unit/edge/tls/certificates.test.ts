@@ -10,53 +10,53 @@ import { Certificates, type CertificateOptions } from '../../../../src/edge/tls/
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { Authority } from '../../../processes/certificates.ts'
 
-const authority = new Authority()
-const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
-const node = authority.issue('node', { subject: '/CN=node-1' })
+const ca = new Authority()
+const deps = { clock: systemClock(), telemetry: { log: () => undefined } }
+const node = ca.issue('node', { subject: '/CN=node-1' })
 
 afterAll(() => {
-  authority[Symbol.dispose]()
+  ca[Symbol.dispose]()
 })
 
 function resultOf(path: string, more: Partial<CertificateOptions> & { password?: string } = {}) {
   const { password = '', ...options } = more
   try {
     const own = [{ path, password }]
-    return Object.keys(new Certificates({ own, ...options }, surroundings).newest().pem).join(',')
+    return Object.keys(new Certificates({ own, ...options }, deps).current().pem).join(',')
   } catch (cause) {
     return String(cause)
   }
 }
 
 function write(name: string, content: string | Uint8Array): string {
-  const path = join(authority.dir, name)
+  const path = join(ca.dir, name)
   writeFileSync(path, content)
   return path
 }
 
 test('PEM and PKCS12 keystores and truststores are loaded, with or without a password', () => {
   const pass = ['-passout', 'pass:secret']
-  const p12 = join(authority.dir, 'node.p12')
-  const chain = ['-certfile', authority.file]
+  const p12 = join(ca.dir, 'node.p12')
+  const chain = ['-certfile', ca.file]
   execFileSync('openssl', ['pkcs12', '-export', '-in', node, ...chain, '-out', p12, ...pass])
   expect(resultOf(node)).toBe('cert,key')
   expect(resultOf(p12, { password: 'secret' })).toBe('cert,key')
   const trusted = { path: p12, password: 'secret' }
   expect(resultOf(node, { trusted })).toBe('cert,key,ca')
   expect(resultOf(p12, { password: 'wrong' })).toContain('check its password')
-  const whole = readFileSync(p12)
-  for (const size of [1, 2, 3, 4, 100, whole.length - 1]) {
-    const path = write('cut.p12', whole.subarray(0, size))
-    const words = `${path} is a truncated PKCS12 file: it ends after ${size} bytes. Copy or export it again.`
-    expect(resultOf(path, { password: 'secret' })).toContain(words)
-    expect(resultOf(node, { trusted: { path, password: 'secret' } })).toContain(words)
+  const complete = readFileSync(p12)
+  for (const size of [1, 2, 3, 4, 100, complete.length - 1]) {
+    const path = write('cut.p12', complete.subarray(0, size))
+    const expectedMessage = `${path} is a truncated PKCS12 file: it ends after ${size} bytes. Copy or export it again.`
+    expect(resultOf(path, { password: 'secret' })).toContain(expectedMessage)
+    expect(resultOf(node, { trusted: { path, password: 'secret' } })).toContain(expectedMessage)
   }
-  const key = join(authority.dir, 'node.key')
-  const locked = execFileSync('openssl', ['pkcs8', '-topk8', '-in', key, ...pass], {
+  const key = join(ca.dir, 'node.key')
+  const encryptedKey = execFileSync('openssl', ['pkcs8', '-topk8', '-in', key, ...pass], {
     encoding: 'utf8',
   })
   const certificate = readFileSync(node, 'utf8').split('-----BEGIN PRIVATE')[0] ?? ''
-  const both = write('locked.pem', `${certificate}${locked}`)
+  const both = write('locked.pem', `${certificate}${encryptedKey}`)
   expect(resultOf(both, { keyPassword: 'secret' })).toBe('cert,key,passphrase')
   expect(resultOf(both)).toContain('the password of the key is missing or wrong')
 })
@@ -73,29 +73,29 @@ test.each<[string, (text: string) => string | Uint8Array]>([
 test('PEM that a properties file has joined into one line is loaded', () => {
   const text = readFileSync(node, 'utf8').replaceAll('\n', ' ')
   const options = { own: [{ text, name: 'ssl.keystore.key' }] }
-  expect(new Certificates(options, surroundings).newest().pem.cert).toContain('\n')
+  expect(new Certificates(options, deps).current().pem.cert).toContain('\n')
 })
 
 test('unusable files are rejected with an actionable message', () => {
   const java = write('node.jks', Buffer.from('feedfeed00000002', 'hex'))
   expect(resultOf(java)).toMatch(/keytool -importkeystore .*node\.jks .*node\.p12/)
-  expect(resultOf(join(authority.dir, 'nowhere.pem'))).toContain('cannot be read')
-  expect(resultOf(authority.file)).toContain('no private key in')
+  expect(resultOf(join(ca.dir, 'nowhere.pem'))).toContain('cannot be read')
+  expect(resultOf(ca.file)).toContain('no private key in')
   expect(resultOf(write('empty.pem', ''))).toContain('neither a certificate nor a key')
-  const other = join(authority.dir, 'other.key')
-  authority.issue('other', { subject: '/CN=other' })
-  const mixed = write('mixed.pem', authority.text + readFileSync(other, 'utf8'))
+  const other = join(ca.dir, 'other.key')
+  ca.issue('other', { subject: '/CN=other' })
+  const mixed = write('mixed.pem', ca.text + readFileSync(other, 'utf8'))
   expect(resultOf(mixed)).toContain('does not match the first certificate')
 })
 
 test('an expiring certificate is logged daily, and is reloaded when its symbolic link changes', () => {
   let nowMs = 0
   const logged: string[] = []
-  const link = join(authority.dir, 'mounted')
+  const link = join(ca.dir, 'mounted')
   // Update the files as Kubernetes updates a secret: write a new directory, then repoint a symbolic link.
   const mount = (name: string, days: number): void => {
-    mkdirSync(join(authority.dir, name))
-    authority.issue(`${name}/tls`, { subject: `/CN=${name}`, days })
+    mkdirSync(join(ca.dir, name))
+    ca.issue(`${name}/tls`, { subject: `/CN=${name}`, days })
     symlinkSync(name, `${link}.new`)
     renameSync(`${link}.new`, link)
   }
@@ -109,10 +109,10 @@ test('an expiring certificate is logged daily, and is reloaded when its symbolic
       },
     },
   )
-  for (nowMs of [3_600_000, 86_400_000, 90_000_000]) certificates.newest()
+  for (nowMs of [3_600_000, 86_400_000, 90_000_000]) certificates.current()
   mount('renewed', 90)
   nowMs += 1000
-  certificates.newest()
+  certificates.current()
   expect(logged).toEqual(['warn CN=ending', 'warn CN=ending', 'info CN=renewed'])
 })
 

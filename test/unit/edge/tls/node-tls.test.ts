@@ -7,15 +7,15 @@ import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { type NodeTls, openNodeTls } from '../../../../src/edge/tls/node-tls.ts'
 import { Authority } from '../../../processes/certificates.ts'
 
-const authority = new Authority()
-const node = authority.issue('node', { subject: '/CN=node-1' })
+const ca = new Authority()
+const node = ca.issue('node', { subject: '/CN=node-1' })
 
 afterAll(() => {
-  authority[Symbol.dispose]()
+  ca[Symbol.dispose]()
 })
 
 /** A node in the middle of a migration from plaintext to TLS, when each listener exists twice. */
-const halfway = {
+const migrating = {
   listeners: 'CLIENT://h:1,CONTROLLER://h:2,SECURE://h:3,QUORUM://h:4',
   'listener.security.protocol.map':
     'CLIENT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SSL,QUORUM:SASL_SSL',
@@ -29,21 +29,21 @@ function open(values: Readonly<Record<string, string>>): NodeTls {
 }
 
 test('outgoing TLS follows the protocol map, and an unknown listener name means the first controller listener', () => {
-  const tls = open({ ...halfway, 'ssl.keystore.location': node })
+  const tls = open({ ...migrating, 'ssl.keystore.location': node })
   const names = ['CLIENT', 'CONTROLLER', 'SECURE', 'QUORUM', 'A_FORMER_NAME', undefined]
-  const isEncrypted = names.map((name) => tls.caller(name) !== undefined)
+  const isEncrypted = names.map((name) => tls.client(name) !== undefined)
   expect(isEncrypted).toEqual([false, false, true, true, true, true])
-  expect(names.map((name) => tls.caller(name?.toLowerCase()) !== undefined)).toEqual(isEncrypted)
+  expect(names.map((name) => tls.client(name?.toLowerCase()) !== undefined)).toEqual(isEncrypted)
   expect(tls.server('CLIENT')).toBe(undefined)
   expect(tls.server('SECURE')?.clientAuth).toBe('none')
 })
 
 test('TLS versions and cipher suites follow the settings', () => {
-  const own = { ...halfway, 'ssl.keystore.location': node }
+  const own = { ...migrating, 'ssl.keystore.location': node }
   const allowedBy = (values: Readonly<Record<string, string>>): unknown =>
     open({ ...own, ...values })
       .server('SECURE')
-      ?.certificates.newest().pem
+      ?.certificates.current().pem
   expect(allowedBy({ 'ssl.enabled.protocols': 'TLSv1.3' })).toMatchObject({ minVersion: 'TLSv1.3' })
   expect(allowedBy({ 'ssl.enabled.protocols': 'TLSv1.2,TLSv1.1' })).toMatchObject({
     minVersion: 'TLSv1.2',
@@ -72,50 +72,55 @@ const effects: readonly (readonly [
   unknown,
 ])[] = [
   ['ssl.client.auth', 'required', (tls, at) => tls.server(at)?.clientAuth, 'required'],
-  ['ssl.truststore.location', authority.file, authorityCount, 1],
-  ['ssl.truststore.certificates', authority.text, authorityCount, 1],
-  ['ssl.endpoint.identification.algorithm', '', (tls, at) => tls.caller(at)?.checksHost, false],
+  ['ssl.truststore.location', ca.file, caCount, 1],
+  ['ssl.truststore.certificates', ca.text, caCount, 1],
+  [
+    'ssl.endpoint.identification.algorithm',
+    '',
+    (tls, at) => tls.client(at)?.verifiesHostname,
+    false,
+  ],
   [
     'ssl.enabled.protocols',
     'TLSv1.3',
-    (tls, at) => tls.server(at)?.certificates.newest().pem.minVersion,
+    (tls, at) => tls.server(at)?.certificates.current().pem.minVersion,
     'TLSv1.3',
   ],
   [
     'ssl.cipher.suites',
     'TLS_AES_256_GCM_SHA384',
-    (tls, at) => tls.server(at)?.certificates.newest().pem.ciphers,
+    (tls, at) => tls.server(at)?.certificates.current().pem.ciphers,
     'TLS_AES_256_GCM_SHA384',
   ],
   [
     'ssl.principal.mapping.rules',
     'RULE:^CN=(.*?),.*$/$1/',
-    (tls, at) => tls.server(at)?.nameOf('CN=ann,O=Example'),
+    (tls, at) => tls.server(at)?.mapPrincipal('CN=ann,O=Example'),
     'ann',
   ],
 ]
 
-function authorityCount(tls: NodeTls, listener: string): number | undefined {
-  return tls.server(listener)?.certificates.newest().pem.ca?.length
+function caCount(tls: NodeTls, listener: string): number | undefined {
+  return tls.server(listener)?.certificates.current().pem.ca?.length
 }
 
 test.each(effects)(
   '%s applies to all listeners, or only to the listener in its prefix',
-  (key, value, look, effect) => {
-    const countsOn = (values: Readonly<Record<string, string>>): readonly string[] => {
-      const tls = open({ ...halfway, 'ssl.keystore.location': node, ...values })
-      return ['SECURE', 'QUORUM'].filter((listener) => look(tls, listener) === effect)
+  (key, value, effectOf, effect) => {
+    const affectedListeners = (values: Readonly<Record<string, string>>): readonly string[] => {
+      const tls = open({ ...migrating, 'ssl.keystore.location': node, ...values })
+      return ['SECURE', 'QUORUM'].filter((listener) => effectOf(tls, listener) === effect)
     }
     expect(
-      [{}, { [key]: value }, { [`listener.name.secure.${key}`]: value }].map(countsOn),
+      [{}, { [key]: value }, { [`listener.name.secure.${key}`]: value }].map(affectedListeners),
     ).toEqual([[], ['SECURE', 'QUORUM'], ['SECURE']])
   },
 )
 
 test('opening a TLS listener requires a certificate, but connecting to one does not', () => {
-  expect(() => open(halfway)).toThrow('set ssl.keystore.location')
+  expect(() => open(migrating)).toThrow('set ssl.keystore.location')
   const client = { listeners: 'CLIENT://h:1', 'listener.security.protocol.map': 'CONTROLLER:SSL' }
-  expect(open(client).caller('CONTROLLER')?.checksHost).toBe(true)
+  expect(open(client).client('CONTROLLER')?.verifiesHostname).toBe(true)
 })
 
 test('a certificate and its key may be in separate files', () => {
@@ -123,8 +128,8 @@ test('a certificate and its key may be in separate files', () => {
     /^([^]*CERTIFICATE-----)([^]*)$/.exec(readFileSync(node, 'utf8')) ?? []
   writeFileSync(`${node}.crt`, certificate)
   writeFileSync(`${node}.key`, key)
-  const own = { ...halfway, 'ssl.keystore.location': `${node}.crt` }
+  const own = { ...migrating, 'ssl.keystore.location': `${node}.crt` }
   expect(() => open(own)).toThrow('key')
   const tls = open({ ...own, 'ssl.key.location': `${node}.key` })
-  expect(tls.server('SECURE')?.certificates.newest().pem.key).toContain('PRIVATE KEY')
+  expect(tls.server('SECURE')?.certificates.current().pem.key).toContain('PRIVATE KEY')
 })

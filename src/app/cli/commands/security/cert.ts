@@ -7,8 +7,8 @@ import { resolve } from 'node:path'
 import { type Command } from 'commander'
 import { subjectOf } from '../../../../core/certificate/distinguished-name.ts'
 import { commandLine } from '../../../../core/web/command-line.ts'
-import { type Issued, makeAuthority, makeCertificate } from '../../../../edge/tls/issue.ts'
-import { CertificateProblem } from '../../../../edge/tls/store.ts'
+import { type IssuedCertificate, createCa, issueCertificate } from '../../../../edge/tls/issue.ts'
+import { CertificateError } from '../../../../edge/tls/store.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
 import { wholeNumber } from '../../../operations/integers.ts'
@@ -57,7 +57,7 @@ function authority(options: CertOptions & { readonly name: string }, command: Co
       'FAILED',
       `${taken} already exists, and certificates may depend on it. Use another --dir.`,
     )
-  const made = asUsage(() => makeAuthority({ name: options.name, ...timesOf(options) }))
+  const made = asUsage(() => createCa({ name: options.name, ...timesOf(options) }))
   mkdirSync(options.dir, { recursive: true })
   writeFileSync(keyFile, made.key, { mode: 0o600, flag: 'wx' })
   writeFileSync(file, made.certificate, { flag: 'wx' })
@@ -85,7 +85,7 @@ function issue(
   const by = { certificate: readFileSync(trusted, 'utf8'), key: readFileSync(keyFile, 'utf8') }
   const file = resolve(options.dir, `${name}.pem`)
   const hosts = options.host ?? hostsIn(file)
-  const made = asUsage(() => makeCertificate(by, { name, hosts, ...timesOf(options) }))
+  const made = asUsage(() => issueCertificate(by, { name, hosts, ...timesOf(options) }))
   // Replace the file atomically, because a running node may read it at any time.
   rmSync(`${file}.new`, { force: true })
   writeFileSync(`${file}.new`, made.certificate + made.key, { mode: 0o600 })
@@ -120,15 +120,18 @@ function timesOf({ days }: CertOptions): { readonly nowMs: number; readonly vali
   }
 }
 
-function describe({ certificate }: Issued): { readonly principal: string; readonly until: string } {
+function describe({ certificate }: IssuedCertificate): {
+  readonly principal: string
+  readonly until: string
+} {
   const { raw, validToDate } = new X509Certificate(certificate)
   return { principal: `User:${subjectOf(raw)}`, until: validToDate.toISOString() }
 }
 
-function asUsage(make: () => Issued): Issued {
+function asUsage(make: () => IssuedCertificate): IssuedCertificate {
   try {
     return make()
   } catch (cause) {
-    throw cause instanceof CertificateProblem ? new CommandError('USAGE', cause.message) : cause
+    throw cause instanceof CertificateError ? new CommandError('USAGE', cause.message) : cause
   }
 }
