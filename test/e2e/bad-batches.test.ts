@@ -51,7 +51,7 @@ function batchOf(values: readonly string[], timestampMs = Date.now()): Uint8Arra
 
 /** Replaces the records of a batch with these uncompressed bytes, and recomputes the CRC. */
 function withRecords(batch: Uint8Array, records: Uint8Array): Uint8Array {
-  return header.repackBatch(batch, 0, { codec: 'none', records })
+  return header.withCompressedRecords(batch, 0, { codec: 'none', records })
 }
 
 /** Overwrites header bytes of a batch, and recomputes the CRC. */
@@ -70,7 +70,7 @@ async function bombsOf(batch: Uint8Array): Promise<readonly Uint8Array[]> {
 
 async function packedWith(codec: CompressionName, batch: Uint8Array): Promise<Uint8Array> {
   const records = await compressor.compress(codec, batch.subarray(header.batchHeaderBytes))
-  return header.repackBatch(batch, 0, { codec, records })
+  return header.withCompressedRecords(batch, 0, { codec, records })
 }
 
 /** Creates a topic with one partition, and produces all entries to it in one request. */
@@ -168,7 +168,7 @@ test('malformed records are rejected when the topic recompresses batches', async
     withRecords(two, overlapping),
     withRecords(two, records.subarray(0, records.length / 2)),
     withRecords(two, utf8('no records at all')),
-    header.repackBatch(two, 0, { codec: 'lz4', records: utf8('not lz4') }),
+    header.withCompressedRecords(two, 0, { codec: 'lz4', records: utf8('not lz4') }),
     two,
   ]) // prettier-ignore
   expect(results.map(({ error }) => error?.code)).toEqual([

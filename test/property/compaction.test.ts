@@ -18,13 +18,13 @@ import { readRecords } from '../../src/core/record/batch-reader.ts'
 import { BatchWriter } from '../../src/core/record/batch-writer.ts'
 import {
   mustKeepHeader,
-  noteKeys,
+  mapKeys,
   sealEmpty,
-  sealThinned,
-  thinBatch,
+  sealFiltered,
+  filterBatch,
   type BatchEnds,
 } from '../../src/core/replica/compaction.ts'
-import { KeyOffsets } from '../../src/core/replica/compaction-keys.ts'
+import { OffsetMap } from '../../src/core/replica/compaction-keys.ts'
 import { TransactionCleaning } from '../../src/core/replica/transaction-cleaning.ts'
 
 interface PlannedRecord {
@@ -106,12 +106,12 @@ function compact(
   ends: BatchEnds,
   { nowMs, from = 0, bytesMax = 1 << 20 }: { nowMs: number; from?: number; bytesMax?: number },
 ): { readonly kept: readonly Uint8Array[]; readonly upTo: Offset } {
-  const keys = new KeyOffsets({ bytesMax, seed: 7 })
+  const keys = new OffsetMap({ bytesMax, seed: 7 })
   const inflated = all.map((batch) => ({ batch, records: batch.subarray(batchHeaderBytes) }))
   let upTo = ends.next
   for (const each of inflated) {
     if (nextOffset(each.batch, 0) <= from) continue
-    const full = finish(noteKeys(each, keys))
+    const full = finish(mapKeys(each, keys))
     if (full === undefined) continue
     upTo = full
     break
@@ -120,9 +120,9 @@ function compact(
   const transactions = new TransactionCleaning([])
   for (const each of inflated) {
     const rules = { keys, upTo, nowMs, deleteRetentionMs: retentionMs, transactions }
-    const thinned = finish(thinBatch(each, rules))
+    const thinned = finish(filterBatch(each, rules))
     if (thinned.type === 'whole') kept.push(each.batch)
-    else if (thinned.type === 'fewer') kept.push(sealThinned(each.batch, thinned, thinned.records))
+    else if (thinned.type === 'fewer') kept.push(sealFiltered(each.batch, thinned, thinned.records))
     else if (mustKeepHeader(each.batch, ends)) kept.push(sealEmpty(each.batch))
   }
   return { kept, upTo }
@@ -279,7 +279,7 @@ test('the offset map distinguishes and finds any number of keys, whatever their 
   const key = fc.uint8Array({ maxLength: 3 })
   fc.assert(
     fc.property(fc.array(key, { maxLength: 3000 }), fc.integer(), (list, seed) => {
-      const keys = new KeyOffsets({ bytesMax: 1 << 22, seed })
+      const keys = new OffsetMap({ bytesMax: 1 << 22, seed })
       const model = new Map<string, number>()
       for (const [index, each] of list.entries()) {
         if (!keys.hasCapacity(each.length)) finish(keys.grow(each.length))

@@ -10,7 +10,7 @@ import { initProducerId } from '../../src/core/wire/apis/producer-ids.ts'
 import { consumerSubscription } from '../../src/core/wire/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../src/core/wire/versioned.ts'
 import { planned } from '../unit/core/wire/planned.ts'
-import { type BrokerStage, onBrokers } from '../unit/engine/broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../unit/engine/broker/stage.ts'
 import { startCluster } from '../unit/engine/client/start-cluster.ts'
 
 /** Any InitProducerId request. The numbers are small, so that claimed IDs collide with those of other producers. */
@@ -24,7 +24,7 @@ const request = fc.record({
 test('no two callers get the same producer ID', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(request, { minLength: 2, maxLength: 12 }), async (requests) => {
-      await onBrokers(1, async (stage) => {
+      await withBrokers(1, async (stage) => {
         await stage.request(1, 'find-coordinator', {
           type: 'transaction',
           keys: ['first', 'second'],
@@ -62,7 +62,7 @@ interface Claim {
   readonly instanceId?: string
 }
 
-type Join = (stage: BrokerStage, claim: Claim) => Promise<Outcome<{ readonly memberId: string }>>
+type Join = (stage: BrokerFixture, claim: Claim) => Promise<Outcome<{ readonly memberId: string }>>
 
 const joining = { memberEpoch: 0, rebalanceTimeoutMs: 100 }
 const classicJoin =
@@ -127,7 +127,7 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
     instance: fc.constantFrom({}, {}, { instanceId: 'one' }),
   })
   const settings = { 'offsets.topic.num.partitions': '1', 'group.initial.rebalance.delay.ms': '0' }
-  await onBrokers(
+  await withBrokers(
     1,
     async (stage) => {
       await stage.topic('t', [1])

@@ -6,14 +6,14 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { decodeProducers, encodeProducers } from '../../src/core/replica/producer-snapshot.ts'
-import { ProducerState, type ProducerClaim } from '../../src/core/replica/producer-state.ts'
+import { ProducerState, type ProducerAppend } from '../../src/core/replica/producer-state.ts'
 
 /** One record of the model's log. Undefined stands for a record without a producer ID. */
 type LogRecord =
   | { readonly id: number; readonly epoch: number; readonly sequence: number }
   | undefined
 
-const claim: fc.Arbitrary<ProducerClaim> = fc.record({
+const claim: fc.Arbitrary<ProducerAppend> = fc.record({
   producerId: fc.nat(1),
   producerEpoch: fc.nat(2),
   firstSequence: fc.nat(12),
@@ -26,7 +26,7 @@ const step = fc.oneof(
 )
 
 /** Returns the expected verdict for a batch, by scanning the whole log. */
-function expectedVerdict(log: readonly LogRecord[], wanted: ProducerClaim): string {
+function expectedVerdict(log: readonly LogRecord[], wanted: ProducerAppend): string {
   const { producerId: id, producerEpoch, firstSequence, recordCount } = wanted
   const own = log.flatMap((record, at) => (record?.id === id ? [{ ...record, at }] : []))
   const last = own.at(-1)
@@ -49,20 +49,20 @@ function expectedVerdict(log: readonly LogRecord[], wanted: ProducerClaim): stri
   return isThere ? `duplicate ${first.at}` : 'OUT_OF_ORDER_SEQUENCE_NUMBER'
 }
 
-function verdictText(state: ProducerState, wanted: ProducerClaim): string {
+function verdictText(state: ProducerState, wanted: ProducerAppend): string {
   const verdict = state.check(wanted)
   if (verdict.type === 'duplicate') return `duplicate ${verdict.baseOffset}`
   return verdict.type === 'refuse' ? verdict.code : 'accept'
 }
 
-function nextOf(log: readonly LogRecord[], id: number): ProducerClaim {
+function nextOf(log: readonly LogRecord[], id: number): ProducerAppend {
   const last = log.findLast((record) => record?.id === id)
   const firstSequence = last === undefined ? 0 : last.sequence + 1
   return { producerId: id, producerEpoch: last?.epoch ?? 0, firstSequence, recordCount: 2 }
 }
 
 /** Appends a batch to the model's log and to each state. */
-function append(log: LogRecord[], states: readonly ProducerState[], wanted: ProducerClaim): void {
+function append(log: LogRecord[], states: readonly ProducerState[], wanted: ProducerAppend): void {
   const batch = { ...wanted, baseOffset: offset(log.length), appendTimeMs: -1 }
   for (const state of states) state.replay(batch, 0)
   const { producerId: id, producerEpoch: epoch, firstSequence, recordCount } = wanted

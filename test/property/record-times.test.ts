@@ -7,10 +7,17 @@ import { expect, test } from 'vitest'
 import { crc32c } from '../../src/base/crc32c.ts'
 import { setInt32, setInt64 } from '../../src/base/fields.ts'
 import { epoch, offset, type Offset } from '../../src/base/id.ts'
-import { batchHeaderBytes, crcFrom, repackBatch } from '../../src/core/record/batch-header.ts'
+import {
+  batchHeaderBytes,
+  crcFrom,
+  withCompressedRecords,
+} from '../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../src/core/record/batch-writer.ts'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { TimeLookup, type RecordTime } from '../../src/engine/partitions/time-lookup.ts'
+import {
+  TimestampLookup,
+  type TimestampAndOffset,
+} from '../../src/engine/partitions/time-lookup.ts'
 import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
 import { simCompressor } from '../../src/sim/sim-compressor.ts'
 import { createLog, StorageFixture } from '../../src/sim/storage/storage-world.ts'
@@ -44,9 +51,9 @@ type History = typeof history extends fc.Arbitrary<infer T> ? T : never
 /** A log with a generated history, the records that are visible to consumers, and the offset where they end. */
 interface Stage {
   readonly log: PartitionLog
-  readonly records: readonly RecordTime[]
+  readonly records: readonly TimestampAndOffset[]
   readonly upTo: Offset
-  readonly lookup: TimeLookup
+  readonly lookup: TimestampLookup
 }
 
 async function onLog(of: History, work: (stage: Stage) => Promise<void>): Promise<void> {
@@ -56,7 +63,7 @@ async function onLog(of: History, work: (stage: Stage) => Promise<void>): Promis
   await world.scheduler.run(async () => {
     await world.format()
     let log = await createLog(await world.open(), 0, 'ack', 4096)
-    const all: RecordTime[] = []
+    const all: TimestampAndOffset[] = []
     const ends: Offset[] = []
     for (const { gap, times, lie, codec } of of.batches) {
       const base = log.endOffset() + gap
@@ -76,7 +83,7 @@ async function onLog(of: History, work: (stage: Stage) => Promise<void>): Promis
     }
     const upTo = ends[Math.floor((ends.length - 1) * of.endShare)] ?? offset(0)
     const records = all.filter(({ offset: at }) => at >= start && at < upTo)
-    const lookup = new TimeLookup({ compressor, clock: world.clock })
+    const lookup = new TimestampLookup({ compressor, clock: world.clock })
     await work({ log, records, upTo, lookup })
   })
 }
@@ -95,7 +102,7 @@ async function encoded(of: {
   })
   const section = plain.subarray(batchHeaderBytes)
   const records = of.codec === 'none' ? section : await compressor.compress(of.codec, section)
-  const bytes = repackBatch(plain, 0, { codec: of.codec, records })
+  const bytes = withCompressedRecords(plain, 0, { codec: of.codec, records })
   setInt64(bytes, 35, Math.max(...of.times) + of.lie)
   setInt32(bytes, 17, crc32c(bytes.subarray(crcFrom)))
   return bytes
@@ -128,7 +135,7 @@ test('the max-timestamp lookup finds the first visible record with the greatest 
         const greatestMs = Math.max(-1, ...records.map(({ timestampMs }) => timestampMs))
         const wanted =
           greatestMs < 0 ? undefined : records.find(({ timestampMs }) => timestampMs === greatestMs)
-        const found = await lookup.greatest(log, { upTo, deadlineAtMs: Infinity })
+        const found = await lookup.maxTimestamp(log, { upTo, deadlineAtMs: Infinity })
         expect(found).toEqual(wanted === undefined ? 'none' : expect.objectContaining(wanted))
       })
     }),

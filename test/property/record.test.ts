@@ -17,7 +17,7 @@ import {
 import { readRecords } from '../../src/core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../src/core/record/batch-writer.ts'
 import { decodeControlRecord } from '../../src/core/record/control-record.ts'
-import { validateClaim } from '../../src/core/record/validate.ts'
+import { validateBatches } from '../../src/core/record/validate.ts'
 
 const bytes = fc.uint8Array({ maxLength: 300 })
 const optional = fc.option(bytes, { nil: undefined })
@@ -135,7 +135,7 @@ test('arbitrary bytes from a client fail validation without throwing', () => {
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (noise, looksRight) => {
       if (looksRight && noise.length > 16) noise[16] = 2
       expect(
-        validateClaim(noise, { batchBytesMax: 1000, timestampMinMs: 0, timestampMaxMs: Infinity })
+        validateBatches(noise, { batchBytesMax: 1000, timestampMinMs: 0, timestampMaxMs: Infinity })
           .ok,
       ).toBe(false)
     }),

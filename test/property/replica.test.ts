@@ -1,15 +1,15 @@
 /** Runs random sequences of replication steps and faults on three replicas. No sequence may lose a committed record. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { Trio } from '../unit/core/replica/trio.ts'
+import { ReplicaSet } from '../unit/core/replica/trio.ts'
 
-type Step = (trio: Trio) => void
+type Step = (trio: ReplicaSet) => void
 
 const id = fc.constantFrom(1, 2, 3)
 
 function each(
   weight: number,
-  act: (trio: Trio, replica: number) => unknown,
+  act: (trio: ReplicaSet, replica: number) => unknown,
 ): fc.WeightedArbitrary<Step> {
   const arbitrary = id.map((replica): Step => (trio) => {
     act(trio, replica)
@@ -38,7 +38,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 /** The committed records that any leader has reported, as values by offset. */
 type Committed = Map<number, number>
 
-function observe(trio: Trio, committed: Committed): void {
+function observe(trio: ReplicaSet, committed: Committed): void {
   for (const { isUp, partition, log } of trio.replicas) {
     const leader = partition.leader()
     if (!isUp || leader === undefined) continue
@@ -62,7 +62,7 @@ function observe(trio: Trio, committed: Committed): void {
 test('a committed record stays on every ISR member, in any order of steps', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
-      const trio = new Trio()
+      const trio = new ReplicaSet()
       const committed: Committed = new Map()
       for (const run of steps) {
         run(trio)
@@ -76,7 +76,7 @@ test('a committed record stays on every ISR member, in any order of steps', () =
 test('a leader’s high watermark never decreases', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 80 }), (steps) => {
-      const trio = new Trio()
+      const trio = new ReplicaSet()
       const seen = new Map<object, number>()
       for (const run of steps) {
         run(trio)
@@ -95,7 +95,7 @@ test('a leader’s high watermark never decreases', () => {
 test('once faults end, all replicas catch up, join the ISR and hold the same records', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
-      const trio = new Trio()
+      const trio = new ReplicaSet()
       for (const run of steps) run(trio)
       for (let round = 0; round < 12; round++) {
         for (const { id: replica } of trio.replicas) trio.restart(replica)

@@ -4,7 +4,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
-import { decodeShare, encodeShare, shareFrom } from '../../src/core/replica/share/saved-share.ts'
+import { decodeShare, encodeShare, initialShare } from '../../src/core/replica/share/saved-share.ts'
 import {
   type Holder,
   SharePartition,
@@ -21,7 +21,7 @@ interface Open {
 
 const holders = fc.constantFrom(
   ...['ann', 'bob', 'worker'].map((memberId): Holder => {
-    return { memberId, isWorker: memberId === 'worker', lockMs, line: 0 }
+    return { memberId, isWorker: memberId === 'worker', lockMs, connectionId: 0 }
   }),
 )
 const ranges = fc
@@ -123,12 +123,12 @@ test('the same records are acquired as in the model, for any acknowledgements an
         hasDeadLetters: false,
       }
     }
-    let share = new SharePartition(shareFrom(0), facts())
+    let share = new SharePartition(initialShare(0), facts())
     const saved = () => share.saved(model.nowMs, model.nowMs)
     for (const one of all) {
       if (one.act === 'take') {
         const log = { first: offset(0), last: offset(logEndOffset - 1) }
-        expect(share.take(log, one, rules()).flatMap(each)).toEqual(
+        expect(share.acquire(log, one, rules()).flatMap(each)).toEqual(
           model.take(one.holder, one.countMax),
         )
       } else if (one.act === 'say') {
@@ -155,7 +155,7 @@ test('if the log loses its tail, the group’s end offset moves back so that new
     { first: 3, last: 8, deliveryCount: 1, phase: 'free', waitMs: 0, workerId: '' },
   ] as const
   const share = new SharePartition(
-    { ...shareFrom(10), open },
+    { ...initialShare(10), open },
     { nowMs: 0, wallMs: 0, logEndOffset: 5 },
   )
   expect(share.saved(0, 0)).toMatchObject({ endOffset: 5, open: [{ first: 3, last: 4 }] })
@@ -165,7 +165,7 @@ test('a redelivery delay is not extended when the new leader’s clock is behind
   const open = [
     { first: 0, last: 0, deliveryCount: 1, phase: 'free', waitMs: 500, workerId: '' },
   ] as const
-  const saved = { ...shareFrom(1), savedAtMs: 3_600_000, open }
+  const saved = { ...initialShare(1), savedAtMs: 3_600_000, open }
   expect(
     new SharePartition(saved, { nowMs: 7, wallMs: 0, logEndOffset: 1 }).nextDeadlineMs(7),
   ).toBe(507)

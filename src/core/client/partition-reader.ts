@@ -14,7 +14,7 @@ import {
   nextOffset,
   recordCount,
   verifyBatch,
-  wholeBatchBytes,
+  completeBatchBytes,
 } from '../record/batch-header.ts'
 import { type CompressionName } from '../record/compression.ts'
 
@@ -104,7 +104,7 @@ export class PartitionReader {
    */
   accept(run: Uint8Array): string | undefined {
     for (let at = 0; at < run.length;) {
-      const length = wholeBatchBytes(run, at)
+      const length = completeBatchBytes(run, at)
       if (length === undefined) return at === 0 ? 'not a whole batch' : undefined
       const problem = this.#acceptBatch(run, at, length)
       if (problem !== undefined) return problem

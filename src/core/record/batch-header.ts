@@ -99,13 +99,13 @@ export function deleteHorizonMs(bytes: Uint8Array, at: number): number | undefin
 }
 
 /** The codec that the attributes declare, or undefined for an unknown codec ID. */
-export function claimedCompression(bytes: Uint8Array, at: number): CompressionName | undefined {
+export function declaredCompression(bytes: Uint8Array, at: number): CompressionName | undefined {
   return compressionNames[byteAt(bytes, at + 22) & 7]
 }
 
 /** The codec of a verified batch. */
 export function compression(bytes: Uint8Array, at: number): CompressionName {
-  const name = claimedCompression(bytes, at)
+  const name = declaredCompression(bytes, at)
   assert(name !== undefined, 'a batch with an unknown codec was not rejected')
   return name
 }
@@ -181,7 +181,7 @@ export function writeBatchHeader(bytes: Uint8Array, at: number, header: BatchHea
 }
 
 /** The header fields that compaction changes. */
-export interface ThinnedHeader {
+export interface FilteredHeader {
   /** The size of the batch, including its header. */
   readonly batchBytes: number
   readonly recordCount: number
@@ -195,37 +195,37 @@ export interface ThinnedHeader {
  * Writes the header and CRC of a batch from which records were removed. Offsets, leader epoch, producer and sequence
  * numbers are copied from `source`, so that readers see no gap between batches.
  */
-export function writeThinnedHeader(
+export function writeFilteredHeader(
   bytes: Uint8Array,
   source: Uint8Array,
-  thinned: ThinnedHeader,
+  filtered: FilteredHeader,
 ): void {
   bytes.set(source.subarray(0, batchHeaderBytes))
   const kept = byteAt(source, 22) & ~(7 | 64)
-  setInt32(bytes, 8, thinned.batchBytes - lengthFrom)
+  setInt32(bytes, 8, filtered.batchBytes - lengthFrom)
   bytes[22] =
-    kept | compressionNames.indexOf(thinned.compression) | (thinned.hasDeleteHorizon ? 64 : 0)
-  setInt64(bytes, 27, thinned.baseTimestampMs)
-  setInt64(bytes, 35, thinned.maxTimestampMs)
-  setInt32(bytes, 57, thinned.recordCount)
-  setInt32(bytes, 17, crc32c(bytes.subarray(crcFrom, thinned.batchBytes)))
+    kept | compressionNames.indexOf(filtered.compression) | (filtered.hasDeleteHorizon ? 64 : 0)
+  setInt64(bytes, 27, filtered.baseTimestampMs)
+  setInt64(bytes, 35, filtered.maxTimestampMs)
+  setInt32(bytes, 57, filtered.recordCount)
+  setInt32(bytes, 17, crc32c(bytes.subarray(crcFrom, filtered.batchBytes)))
 }
 
 /**
  * Returns a copy of the batch at `at` with its records section replaced by one in another codec. All other header
  * fields are preserved, including the base offset and leader epoch.
  */
-export function repackBatch(
+export function withCompressedRecords(
   bytes: Uint8Array,
   at: number,
-  packed: { readonly codec: CompressionName; readonly records: Uint8Array },
+  compressed: { readonly codec: CompressionName; readonly records: Uint8Array },
 ): Uint8Array {
-  const length = batchHeaderBytes + packed.records.length
+  const length = batchHeaderBytes + compressed.records.length
   const batch = new Uint8Array(length)
   batch.set(bytes.subarray(at, at + batchHeaderBytes))
-  batch.set(packed.records, batchHeaderBytes)
+  batch.set(compressed.records, batchHeaderBytes)
   setInt32(batch, 8, length - lengthFrom)
-  batch[22] = (byteAt(batch, 22) & ~7) | compressionNames.indexOf(packed.codec)
+  batch[22] = (byteAt(batch, 22) & ~7) | compressionNames.indexOf(compressed.codec)
   setInt32(batch, 17, crc32c(batch.subarray(crcFrom)))
   return batch
 }
@@ -235,8 +235,8 @@ export function repackBatch(
  * undefined if the batch is valid.
  */
 export function verifyBatch(bytes: Uint8Array, at: number): string | undefined {
-  const wrong = verifyHeader(bytes, at)
-  if (wrong !== undefined) return wrong
+  const problem = verifyHeader(bytes, at)
+  if (problem !== undefined) return problem
   const covered = bytes.subarray(at + crcFrom, at + batchBytes(bytes, at))
   return crc32c(covered) === int32At(bytes, at + 17) >>> 0 ? undefined : 'wrong CRC'
 }
@@ -246,10 +246,12 @@ export const unknownCodec = 'unknown codec'
 
 /** Like `verifyBatch`, but skips the CRC. */
 export function verifyHeader(bytes: Uint8Array, at: number): string | undefined {
-  const left = bytes.length - at
-  if (left < batchHeaderBytes) return `${left} bytes left, a batch header has ${batchHeaderBytes}`
+  const remaining = bytes.length - at
+  if (remaining < batchHeaderBytes)
+    return `${remaining} bytes left, a batch header has ${batchHeaderBytes}`
   const length = batchBytes(bytes, at)
-  if (length < batchHeaderBytes || length > left) return `length ${length} with ${left} bytes left`
+  if (length < batchHeaderBytes || length > remaining)
+    return `length ${length} with ${remaining} bytes left`
   if (byteAt(bytes, at + 16) !== 2)
     return `magic ${byteAt(bytes, at + 16)}, but only 2 is supported`
   const first = int64At(bytes, at)
@@ -259,7 +261,7 @@ export function verifyHeader(bytes: Uint8Array, at: number): string | undefined 
   }
   const count = recordCount(bytes, at)
   if (count < 0 || count > delta + 1) return `${count} records with a last offset delta of ${delta}`
-  if (claimedCompression(bytes, at) === undefined) return unknownCodec
+  if (declaredCompression(bytes, at) === undefined) return unknownCodec
   return undefined
 }
 
@@ -274,7 +276,7 @@ export function forEachBatch(
 ): void {
   let at = from
   while (at < bytes.length) {
-    const length = wholeBatchBytes(bytes, at)
+    const length = completeBatchBytes(bytes, at)
     assert(length !== undefined, 'the buffer ends with a partial batch')
     visit(at, length)
     at += length
@@ -282,7 +284,7 @@ export function forEachBatch(
 }
 
 /** The size of the batch at `at`, or undefined if the batch is partial or its length field is invalid. */
-export function wholeBatchBytes(bytes: Uint8Array, at: number): number | undefined {
+export function completeBatchBytes(bytes: Uint8Array, at: number): number | undefined {
   if (bytes.length - at < batchHeaderBytes) return undefined
   const length = batchBytes(bytes, at)
   return length < batchHeaderBytes || at + length > bytes.length ? undefined : length

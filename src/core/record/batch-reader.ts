@@ -40,7 +40,7 @@ export class RecordCursor {
   recordEnd = 0
   #at = 0
   #end = 0
-  #left = 0
+  #remainingCount = 0
   #baseOffset = 0
   #baseTimestampMs = 0
   #appendTimeMs = -1
@@ -68,7 +68,7 @@ export class RecordCursor {
     this.bytes = records.bytes
     this.#at = records.from
     this.#end = records.to
-    this.#left = recordCount(header, at)
+    this.#remainingCount = recordCount(header, at)
     this.#baseOffset = baseOffset(header, at)
     this.#baseTimestampMs = baseTimestampMs(header, at)
     this.#appendTimeMs = hasLogAppendTime(header, at) ? maxTimestampMs(header, at) : -1
@@ -77,11 +77,11 @@ export class RecordCursor {
 
   /** Advances to the next record. Returns false at the end of the batch. */
   next(): boolean {
-    if (this.#left === 0) {
+    if (this.#remainingCount === 0) {
       if (this.#at !== this.#end) throw new MalformedBytesError('bytes after the last record')
       return false
     }
-    this.#left -= 1
+    this.#remainingCount -= 1
     const { bytes } = this
     // Local positions and stateless decoders are twice as fast as a stateful reader.
     const attributesAt = afterVarint(bytes, this.#at)

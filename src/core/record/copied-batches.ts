@@ -18,7 +18,7 @@ import {
   recordCount,
   unknownCodec,
   verifyBatch,
-  wholeBatchBytes,
+  completeBatchBytes,
 } from './batch-header.ts'
 import { isProducerReset } from './producer-reset.ts'
 import { markerKind } from './transaction-marker.ts'
@@ -38,14 +38,14 @@ export interface SourceEpochRange {
  * - `overlapping`: it straddles the log end offset, so the source log has diverged from this one.
  * - `unusable`: Sluice cannot store it.
  */
-export interface WrongBatch {
+export interface InvalidBatch {
   readonly ok: false
   readonly why: 'damaged' | 'overlapping' | 'unusable'
   readonly message: string
 }
 
 /** The batches to append. Empty if the log already has all of them. */
-export interface CopiedBatches {
+export interface ImportedBatches {
   readonly ok: true
   readonly batches: Uint8Array
   readonly stretches: readonly SourceEpochRange[]
@@ -58,19 +58,22 @@ const magicAt = 16
  * only if no valid batch precedes it. Batches below `endOffset` are skipped, and so is a trailing partial batch, which
  * Kafka's fetch responses may contain.
  */
-export function checkCopied(bytes: Uint8Array, endOffset: Offset): CopiedBatches | WrongBatch {
+export function validateImported(
+  bytes: Uint8Array,
+  endOffset: Offset,
+): ImportedBatches | InvalidBatch {
   const ranges: SourceEpochRange[] = []
   let [from, at, end] = [0, 0, endOffset]
   while (at + magicAt < bytes.length && at + batchBytes(bytes, at) <= bytes.length) {
-    const wrong = whatIsWrong(bytes, at, end)
-    const isOld = wrong === undefined && nextOffset(bytes, at) <= end
-    if (ranges.length > 0 && (isOld || wrong !== undefined)) break
-    if (wrong !== undefined) return wrong
-    if (isOld) from = at + batchBytes(bytes, at)
+    const invalid = findProblem(bytes, at, end)
+    const isDuplicate = invalid === undefined && nextOffset(bytes, at) <= end
+    if (ranges.length > 0 && (isDuplicate || invalid !== undefined)) break
+    if (invalid !== undefined) return invalid
+    if (isDuplicate) from = at + batchBytes(bytes, at)
     else {
       const epoch = Math.max(-1, int32At(bytes, at + 12))
-      const before = ranges.at(-1)?.epoch === epoch ? ranges.pop() : undefined
-      const startOffset = before?.startOffset ?? end
+      const previous = ranges.at(-1)?.epoch === epoch ? ranges.pop() : undefined
+      const startOffset = previous?.startOffset ?? end
       end = nextOffset(bytes, at)
       ranges.push({ epoch, startOffset, endOffset: end })
     }
@@ -80,10 +83,11 @@ export function checkCopied(bytes: Uint8Array, endOffset: Offset): CopiedBatches
 }
 
 /** The log end offset after appending all of these batches, if `validateImported` accepts them. Reads only headers. */
-export function claimedEnd(bytes: Uint8Array, endOffset: Offset): Offset {
+export function declaredEndOffset(bytes: Uint8Array, endOffset: Offset): Offset {
   let end = endOffset
   for (let at = 0; ; at += batchBytes(bytes, at)) {
-    if (wholeBatchBytes(bytes, at) === undefined || !hasValidOffsetAndEpoch(bytes, at)) return end
+    if (completeBatchBytes(bytes, at) === undefined || !hasValidOffsetAndEpoch(bytes, at))
+      return end
     if (nextOffset(bytes, at) > end) end = nextOffset(bytes, at)
   }
 }
@@ -101,23 +105,23 @@ export function firstGap(batches: Uint8Array, endOffset: Offset): Offset | undef
   return undefined
 }
 
-function whatIsWrong(bytes: Uint8Array, at: number, end: Offset): WrongBatch | undefined {
-  const wrong = (why: WrongBatch['why'], what: string): WrongBatch => ({
+function findProblem(bytes: Uint8Array, at: number, end: Offset): InvalidBatch | undefined {
+  const invalid = (why: InvalidBatch['why'], what: string): InvalidBatch => ({
     ok: false,
     why,
     message: `the batch for offset ${end} ${what}`,
   })
   const magic = bytes[at + magicAt] ?? 0
   if (magic < 2)
-    return wrong('unusable', `uses the message format of Kafka before 0.11 (magic ${magic})`)
-  const unsound = verifyBatch(bytes, at)
-  if (unsound === unknownCodec) return wrong('unusable', 'has an unknown codec')
-  if (unsound !== undefined) return wrong('damaged', `is corrupt: ${unsound}`)
+    return invalid('unusable', `uses the message format of Kafka before 0.11 (magic ${magic})`)
+  const problem = verifyBatch(bytes, at)
+  if (problem === unknownCodec) return invalid('unusable', 'has an unknown codec')
+  if (problem !== undefined) return invalid('damaged', `is corrupt: ${problem}`)
   const [base, next] = [baseOffset(bytes, at), nextOffset(bytes, at)]
-  if (base < end && end < next) return wrong('overlapping', `has offsets ${base} to ${next - 1}`)
+  if (base < end && end < next) return invalid('overlapping', `has offsets ${base} to ${next - 1}`)
   return isReplayable(bytes, at)
     ? undefined
-    : wrong('unusable', 'has a malformed producer or marker')
+    : invalid('unusable', 'has a malformed producer or marker')
 }
 
 function isReplayable(bytes: Uint8Array, at: number): boolean {

@@ -43,7 +43,7 @@ export function brokerDeadLetterHeaders(
   { reason, topic, partition, offset, group }: DeadLetterInfo,
   deliveryCount: number,
 ): readonly RecordHeader[] {
-  const facts = {
+  const fields = {
     topic,
     partition,
     offset,
@@ -51,7 +51,7 @@ export function brokerDeadLetterHeaders(
     'delivery.count': deliveryCount,
     message: reason,
   }
-  return headersOf(brokerPrefix, facts)
+  return headersOf(brokerPrefix, fields)
 }
 
 /**
@@ -71,30 +71,30 @@ export function readDeadLetter(record: {
   if (first === undefined) return undefined
   const isFromSdk = first.name.startsWith(sdkPrefix)
   const prefix = isFromSdk ? sdkPrefix : brokerPrefix
-  const facts = new Map<string, string>()
+  const fields = new Map<string, string>()
   for (const { name, value } of record.headers.slice(start))
     if (name.startsWith(prefix) && value !== undefined)
-      facts.set(name.slice(prefix.length), textOf(value))
+      fields.set(name.slice(prefix.length), textOf(value))
   const headers = record.headers.filter(
     ({ name }, index) => index < start || !name.startsWith(prefix),
   )
   // KIP-1191 has no marker for omitted content, so an entirely empty record counts as omitted.
   const isEmpty = record.key === undefined && record.value === undefined && headers.length === 0
   return {
-    reason: facts.get(isFromSdk ? 'reason' : 'message') ?? '',
-    topic: facts.get('topic') ?? '',
-    partition: Number(facts.get('partition')),
-    group: facts.get('group'),
-    hasContent: isFromSdk ? !facts.has('lacks') : !isEmpty,
+    reason: fields.get(isFromSdk ? 'reason' : 'message') ?? '',
+    topic: fields.get('topic') ?? '',
+    partition: Number(fields.get('partition')),
+    group: fields.get('group'),
+    hasContent: isFromSdk ? !fields.has('lacks') : !isEmpty,
     headers,
   }
 }
 
 function headersOf(
   prefix: string,
-  facts: Readonly<Record<string, unknown>>,
+  fields: Readonly<Record<string, unknown>>,
 ): readonly RecordHeader[] {
-  return Object.entries(facts).map(([name, fact]) => {
-    return { name: prefix + name, value: utf8(String(fact)) }
+  return Object.entries(fields).map(([name, value]) => {
+    return { name: prefix + name, value: utf8(String(value)) }
   })
 }

@@ -60,12 +60,12 @@ export class EpochHistory {
 
   /** Advances the log start offset. The epoch that covers `startOffset` now starts there, unless the log is empty. */
   truncateStart(startOffset: Offset, endOffset: Offset): void {
-    const inForce = this.#entries.findLast((entry) => entry.startOffset <= startOffset)
+    const covering = this.#entries.findLast((entry) => entry.startOffset <= startOffset)
     const later = this.#entries.filter((entry) => entry.startOffset > startOffset)
     this.#entries =
-      inForce === undefined || startOffset >= endOffset
+      covering === undefined || startOffset >= endOffset
         ? later
-        : [{ epoch: inForce.epoch, startOffset }, ...later]
+        : [{ epoch: covering.epoch, startOffset }, ...later]
   }
 
   /**

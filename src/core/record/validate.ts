@@ -36,14 +36,14 @@ export interface BatchRejection {
   readonly wrongRecords?: readonly number[]
 }
 
-export interface ClaimedBatches {
+export interface ValidatedBatches {
   readonly ok: true
   readonly batchCount: number
   readonly recordCount: number
 }
 
 /** The topic's limits for a batch. */
-export interface ClaimLimits {
+export interface BatchLimits {
   readonly batchBytesMax: number
   /** The range of valid timestamps, in ms since the Unix epoch. -1 is always accepted. */
   readonly timestampMinMs: number
@@ -60,10 +60,10 @@ const recordBytesMin = 7
 export const tooOldAdvice = 'correct the producer’s clock or raise message.timestamp.before.max.ms'
 
 /** Validates one or more consecutive complete batches. */
-export function validateClaim(
+export function validateBatches(
   bytes: Uint8Array,
-  limits: ClaimLimits,
-): ClaimedBatches | BatchRejection {
+  limits: BatchLimits,
+): ValidatedBatches | BatchRejection {
   if (bytes.length === 0)
     return rejectBatch('INVALID_RECORD', 'no batch was sent: send at least one')
   let records = 0
@@ -95,17 +95,17 @@ export function rejectBatch(code: BatchRejection['code'], message: string): Batc
 function validateOne(
   bytes: Uint8Array,
   at: number,
-  limits: ClaimLimits,
+  limits: BatchLimits,
 ): BatchRejection | undefined {
   const { batchBytesMax } = limits
-  const wrong = verifyBatch(bytes, at)
-  if (wrong === unknownCodec) {
+  const problem = verifyBatch(bytes, at)
+  if (problem === unknownCodec) {
     const known = 'use none, gzip, snappy, lz4 or zstd'
     return rejectBatch('UNSUPPORTED_COMPRESSION_TYPE', `has an unknown codec; ${known}`)
   }
-  if (wrong !== undefined) {
-    const next = 're-encode it; if that also fails, check for corruption in transit'
-    return rejectBatch('CORRUPT_MESSAGE', `is not a valid record batch: ${wrong}; ${next}`)
+  if (problem !== undefined) {
+    const advice = 're-encode it; if that also fails, check for corruption in transit'
+    return rejectBatch('CORRUPT_MESSAGE', `is not a valid record batch: ${problem}; ${advice}`)
   }
   const length = batchBytes(bytes, at)
   if (length > batchBytesMax) {
@@ -127,50 +127,50 @@ function validateOne(
     const message = `claims ${count} records in ${length} bytes: correct the record count`
     return rejectBatch('INVALID_RECORD', message)
   }
-  return validateMarks(bytes, at) ?? validateTimes(bytes, at, limits)
+  return validateAttributes(bytes, at) ?? validateTimestamps(bytes, at, limits)
 }
 
 /** Rejects attributes that only brokers may set, and producer IDs that no cluster allocates. */
-function validateMarks(bytes: Uint8Array, at: number): BatchRejection | undefined {
+function validateAttributes(bytes: Uint8Array, at: number): BatchRejection | undefined {
   if (isControl(bytes, at)) {
-    const own = 'which only brokers can write: clear that bit'
-    return rejectBatch('INVALID_RECORD', `is marked as a control batch, ${own}`)
+    const advice = 'which only brokers can write: clear that bit'
+    return rejectBatch('INVALID_RECORD', `is marked as a control batch, ${advice}`)
   }
   if (isTransactional(bytes, at) && producerId(bytes, at) < 0) {
-    const next = 'call InitProducerId first'
-    return rejectBatch('INVALID_RECORD', `is transactional but has no producer ID: ${next}`)
+    const advice = 'call InitProducerId first'
+    return rejectBatch('INVALID_RECORD', `is transactional but has no producer ID: ${advice}`)
   }
   if (deleteHorizonMs(bytes, at) !== undefined) {
-    const own = 'which only compaction sets: clear that bit'
-    return rejectBatch('INVALID_RECORD', `has a delete horizon, ${own}`)
+    const advice = 'which only compaction sets: clear that bit'
+    return rejectBatch('INVALID_RECORD', `has a delete horizon, ${advice}`)
   }
   if (!Number.isSafeInteger(producerId(bytes, at))) {
-    const next = 'request one with InitProducerId'
-    return rejectBatch('INVALID_RECORD', `has a producer ID that was never allocated: ${next}`)
+    const advice = 'request one with InitProducerId'
+    return rejectBatch('INVALID_RECORD', `has a producer ID that was never allocated: ${advice}`)
   }
   return undefined
 }
 
-function validateTimes(
+function validateTimestamps(
   bytes: Uint8Array,
   at: number,
-  { timestampMinMs, timestampMaxMs }: ClaimLimits,
+  { timestampMinMs, timestampMaxMs }: BatchLimits,
 ): BatchRejection | undefined {
   const first = baseTimestampMs(bytes, at)
-  const greatest = maxTimestampMs(bytes, at)
-  if (hasLogAppendTime(bytes, at) || !isTimestamp(first) || !isTimestamp(greatest)) {
-    const next = 'send CreateTime in ms since the Unix epoch, or -1'
-    return rejectBatch('INVALID_TIMESTAMP', `has an invalid timestamp or timestamp type: ${next}`)
+  const max = maxTimestampMs(bytes, at)
+  if (hasLogAppendTime(bytes, at) || !isTimestamp(first) || !isTimestamp(max)) {
+    const advice = 'send CreateTime in ms since the Unix epoch, or -1'
+    return rejectBatch('INVALID_TIMESTAMP', `has an invalid timestamp or timestamp type: ${advice}`)
   }
-  const latest = Math.max(first, greatest)
+  const latest = Math.max(first, max)
   if (latest > timestampMaxMs) {
-    const next = 'correct the producer’s clock or raise message.timestamp.after.max.ms'
+    const advice = 'correct the producer’s clock or raise message.timestamp.after.max.ms'
     return rejectBatch(
       'INVALID_TIMESTAMP',
-      `has timestamp ${latest}, too far in the future: ${next}`,
+      `has timestamp ${latest}, too far in the future: ${advice}`,
     )
   }
-  const earliest = Math.min(first, greatest)
+  const earliest = Math.min(first, max)
   if (earliest !== -1 && earliest < timestampMinMs) {
     const found = `has timestamp ${earliest}, too far in the past`
     return rejectBatch('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)

@@ -8,15 +8,15 @@
  */
 import { type Offset } from '../../base/id.ts'
 
-const firstKeyCount = 1024
-const firstKeysBytes = 16 * 1024
+const initialKeyCount = 1024
+const initialKeysBytes = 16 * 1024
 /** Two slots of 4 bytes, an offset of 8, a hash of 4 and a key end of 4. */
 const entryBytes = 24
 /** How many bytes are copied, and how many entries rehashed, between two yields while the map grows. */
 const stepBytes = 256 * 1024
 const stepCount = 8192
 
-export class KeyOffsets {
+export class OffsetMap {
   readonly #bytesMax: number
   readonly #seed: number
   /** The index of an entry plus 1, or 0 for a free slot. */
@@ -31,11 +31,11 @@ export class KeyOffsets {
   constructor(options: { readonly bytesMax: number; readonly seed: number }) {
     this.#bytesMax = options.bytesMax
     this.#seed = options.seed | 0
-    this.#slots = new Int32Array(firstKeyCount * 2)
-    this.#hashes = new Int32Array(firstKeyCount)
-    this.#offsets = new Float64Array(firstKeyCount)
-    this.#keyEnds = new Uint32Array(firstKeyCount)
-    this.#keys = new Uint8Array(firstKeysBytes)
+    this.#slots = new Int32Array(initialKeyCount * 2)
+    this.#hashes = new Int32Array(initialKeyCount)
+    this.#offsets = new Float64Array(initialKeyCount)
+    this.#keyEnds = new Uint32Array(initialKeyCount)
+    this.#keys = new Uint8Array(initialKeysBytes)
   }
 
   count(): number {

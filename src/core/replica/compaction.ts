@@ -26,15 +26,15 @@ import {
   nextOffset,
   producerId,
   recordCount,
-  writeThinnedHeader,
+  writeFilteredHeader,
 } from '../record/batch-header.ts'
 import { RecordCursor } from '../record/batch-reader.ts'
 import { varintBytesOf, writeVarint } from '../record/batch-writer.ts'
-import { type KeyOffsets } from './compaction-keys.ts'
+import { type OffsetMap } from './compaction-keys.ts'
 import { type TransactionCleaning } from './transaction-cleaning.ts'
 
 /** The number of records between two yields. */
-const pauseRecordCount = 256
+const yieldRecordCount = 256
 
 /** A verified batch and its decompressed records section. */
 export interface InflatedBatch {
@@ -43,9 +43,9 @@ export interface InflatedBatch {
 }
 
 /** The inputs of the second pass. */
-export interface SurvivalRules {
+export interface RetentionRules {
   /** The latest offset of each key below `upTo`. */
-  readonly keys: KeyOffsets
+  readonly keys: OffsetMap
   readonly upTo: Offset
   /** Milliseconds since the Unix epoch. */
   readonly nowMs: number
@@ -56,7 +56,7 @@ export interface SurvivalRules {
 }
 
 /** The result of filtering a batch: unchanged (`whole`), emptied, or with fewer records and a new header. */
-export type Thinned =
+export type FilterResult =
   | { readonly type: 'whole' }
   | { readonly type: 'empty' }
   | {
@@ -79,9 +79,9 @@ export interface BatchEnds {
 }
 
 /** Adds the keys of a batch to the offset map. If the map fills up, returns the first offset that was not added. */
-export function* noteKeys(
+export function* mapKeys(
   { batch, records }: InflatedBatch,
-  keys: KeyOffsets,
+  keys: OffsetMap,
 ): Generator<undefined, Offset | undefined> {
   if (isControl(batch, 0)) return undefined
   const cursor = new RecordCursor().openInflated(batch, 0, records)
@@ -90,18 +90,18 @@ export function* noteKeys(
     const { keyBytes } = cursor
     if (keyBytes >= 0 && !keys.hasCapacity(keyBytes)) yield* keys.grow(keyBytes)
     if (keyBytes >= 0 && !keys.put(cursor.bytes, cursor.keyAt, keyBytes, offset)) return offset
-    if (count % pauseRecordCount === 0) yield
+    if (count % yieldRecordCount === 0) yield
   }
   return undefined
 }
 
 /** Applies the retention rules to one batch. */
-export function* thinBatch(
+export function* filterBatch(
   { batch, records }: InflatedBatch,
-  rules: SurvivalRules,
-): Generator<undefined, Thinned> {
+  rules: RetentionRules,
+): Generator<undefined, FilterResult> {
   const isMarker = isControl(batch, 0)
-  if (isMarker && !rules.transactions.isDone(batch)) return { type: 'whole' }
+  if (isMarker && !rules.transactions.isMarkerObsolete(batch)) return { type: 'whole' }
   if (rules.transactions.isAborted(batch)) return { type: 'empty' }
   const horizonMs = deleteHorizonMs(batch, 0)
   const isPastHorizon =
@@ -110,37 +110,37 @@ export function* thinBatch(
   /** Alternating start and end positions of runs of retained records. */
   const ranges: number[] = []
   let count = 0
-  let greatestMs = -1
+  let maxMs = -1
   let hasTombstone = false
   let from = 0
   for (let seen = 1; cursor.next(); seen++) {
-    if (isMarker ? !isPastHorizon : survives(cursor, rules, isPastHorizon)) {
+    if (isMarker ? !isPastHorizon : shouldRetain(cursor, rules, isPastHorizon)) {
       if (ranges.at(-1) === from) ranges[ranges.length - 1] = cursor.recordEnd
       else ranges.push(from, cursor.recordEnd)
       count += 1
-      greatestMs = Math.max(greatestMs, cursor.timestampMs)
+      maxMs = Math.max(maxMs, cursor.timestampMs)
       // Beyond `upTo`, older values of the key may remain, so a later compaction sets the horizon of those tombstones.
       hasTombstone ||= isMarker || (cursor.valueBytes < 0 && cursor.offset < rules.upTo)
     }
     from = cursor.recordEnd
-    if (seen % pauseRecordCount === 0) yield
+    if (seen % yieldRecordCount === 0) yield
   }
-  if (count > 0 && !isMarker) rules.transactions.kept(batch)
+  if (count > 0 && !isMarker) rules.transactions.markRetained(batch)
   // A later horizon than this one was set by a clock that was ahead, and is replaced.
   const newHorizonMs = rules.nowMs + rules.deleteRetentionMs
   const needsHorizon = hasTombstone && (horizonMs === undefined || horizonMs > newHorizonMs)
   if (count === recordCount(batch, 0) && !needsHorizon)
     return count === 0 ? { type: 'empty' } : { type: 'whole' }
   if (count === 0) return { type: 'empty' }
-  const kept = yield* joined(records, ranges)
+  const kept = yield* concatRanges(records, ranges)
   const base = baseTimestampMs(batch, 0)
   const newBase = needsHorizon ? newHorizonMs : base
   return {
     type: 'fewer',
-    records: needsHorizon ? yield* shifted(kept, base - newBase) : kept,
+    records: needsHorizon ? yield* shiftTimestamps(kept, base - newBase) : kept,
     recordCount: count,
     baseTimestampMs: newBase,
-    maxTimestampMs: hasLogAppendTime(batch, 0) ? maxTimestampMs(batch, 0) : greatestMs,
+    maxTimestampMs: hasLogAppendTime(batch, 0) ? maxTimestampMs(batch, 0) : maxMs,
     hasDeleteHorizon: needsHorizon || horizonMs !== undefined,
   }
 }
@@ -154,22 +154,22 @@ export function mustKeepHeader(batch: Uint8Array, ends: BatchEnds): boolean {
 }
 
 /** Builds the filtered batch. `compressed` is `filtered.records`, compressed with the batch's codec. */
-export function sealThinned(
+export function sealFiltered(
   batch: Uint8Array,
-  thinned: Extract<Thinned, { readonly type: 'fewer' }>,
-  packed: Uint8Array,
+  filtered: Extract<FilterResult, { readonly type: 'fewer' }>,
+  compressed: Uint8Array,
 ): Uint8Array {
-  const bytes = new Uint8Array(batchHeaderBytes + packed.length)
-  bytes.set(packed, batchHeaderBytes)
+  const bytes = new Uint8Array(batchHeaderBytes + compressed.length)
+  bytes.set(compressed, batchHeaderBytes)
   const codec = compression(batch, 0)
-  writeThinnedHeader(bytes, batch, { ...thinned, compression: codec, batchBytes: bytes.length })
+  writeFilteredHeader(bytes, batch, { ...filtered, compression: codec, batchBytes: bytes.length })
   return bytes
 }
 
 /** Builds a copy of the batch that has only its header. */
 export function sealEmpty(batch: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(batchHeaderBytes)
-  writeThinnedHeader(bytes, batch, {
+  writeFilteredHeader(bytes, batch, {
     batchBytes: batchHeaderBytes,
     recordCount: 0,
     baseTimestampMs: -1,
@@ -180,14 +180,21 @@ export function sealEmpty(batch: Uint8Array): Uint8Array {
   return bytes
 }
 
-function survives(cursor: RecordCursor, rules: SurvivalRules, isPastHorizon: boolean): boolean {
+function shouldRetain(
+  cursor: RecordCursor,
+  rules: RetentionRules,
+  isPastHorizon: boolean,
+): boolean {
   if (cursor.offset >= rules.upTo) return true
   if (cursor.keyBytes < 0) return false
   if (cursor.valueBytes < 0 && isPastHorizon) return false
   return cursor.offset >= rules.keys.find(cursor.bytes, cursor.keyAt, cursor.keyBytes)
 }
 
-function* joined(records: Uint8Array, ranges: readonly number[]): Generator<undefined, Uint8Array> {
+function* concatRanges(
+  records: Uint8Array,
+  ranges: readonly number[],
+): Generator<undefined, Uint8Array> {
   let length = 0
   for (let index = 0; index < ranges.length; index += 2)
     length += (ranges[index + 1] ?? 0) - (ranges[index] ?? 0)
@@ -197,14 +204,14 @@ function* joined(records: Uint8Array, ranges: readonly number[]): Generator<unde
     const range = records.subarray(ranges[index], ranges[index + 1])
     bytes.set(range, at)
     at += range.length
-    if (index % (2 * pauseRecordCount) === 0) yield
+    if (index % (2 * yieldRecordCount) === 0) yield
   }
   return bytes
 }
 
 /** Adds `byMs` to each timestamp delta, to compensate for a change of the base timestamp. */
-function* shifted(records: Uint8Array, byMs: number): Generator<undefined, Uint8Array> {
-  const bytes = new Uint8Array(records.length + (yield* growthOf(records)))
+function* shiftTimestamps(records: Uint8Array, byMs: number): Generator<undefined, Uint8Array> {
+  const bytes = new Uint8Array(records.length + (yield* maxGrowthBytes(records)))
   const source = { bytes: records, at: 0 }
   let to = 0
   for (let count = 1; source.at < records.length; count++) {
@@ -218,20 +225,20 @@ function* shifted(records: Uint8Array, byMs: number): Generator<undefined, Uint8
     bytes.set(records.subarray(source.at, end), to)
     to += end - source.at
     source.at = end
-    if (count % pauseRecordCount === 0) yield
+    if (count % yieldRecordCount === 0) yield
   }
   return bytes.subarray(0, to)
 }
 
 /** How much shifting can enlarge the records: 9 bytes for each timestamp delta and 1 for each length. */
-function* growthOf(records: Uint8Array): Generator<undefined, number> {
+function* maxGrowthBytes(records: Uint8Array): Generator<undefined, number> {
   const source = { bytes: records, at: 0 }
   let count = 0
   while (source.at < records.length) {
     const length = takeVarint(source)
     source.at += length
     count += 1
-    if (count % pauseRecordCount === 0) yield
+    if (count % yieldRecordCount === 0) yield
   }
   return count * 10
 }

@@ -30,7 +30,7 @@ export class Confirmations {
   }
 
   /** The latest round, or undefined if the follower has confirmed it. */
-  owedBy(id: NodeId): number | undefined {
+  pendingRound(id: NodeId): number | undefined {
     return this.#round > (this.#confirmed.get(id) ?? 0) ? this.#round : undefined
   }
 
@@ -46,7 +46,7 @@ export class Confirmations {
   }
 
   /** The followers that have had a confirmation pending since before `atMs`. */
-  *owingSince(atMs: number): Generator<NodeId> {
+  *overdueSince(atMs: number): Generator<NodeId> {
     for (const [id, requestedAtMs] of this.#requestedAtMs) if (requestedAtMs < atMs) yield id
   }
 }

@@ -9,14 +9,14 @@ import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { type Leader } from './leader.ts'
 
 /** The leader side or the follower side of one replica's replication. */
-interface ThrottledEnd {
+interface ReplicationSide {
   readonly registration: PartitionRegistration
   readonly partition: PartitionIndex
   readonly followerId: NodeId
   /** The broker on this side. */
   readonly brokerId: NodeId
   /** The topic's list of throttled replicas for this side. Each item is `PARTITION:BROKER` or `*`. */
-  readonly named: readonly string[]
+  readonly throttledReplicas: readonly string[]
 }
 
 /** Whether the quota of the broker on this side applies to the replica. */
@@ -25,19 +25,19 @@ export function isThrottled({
   partition,
   followerId,
   brokerId,
-  named,
-}: ThrottledEnd): boolean {
+  throttledReplicas,
+}: ReplicationSide): boolean {
   if (registration.isr.includes(followerId)) return false
   if (registration.addingReplicas.includes(followerId)) return true
-  if (named.length === 0) return false
-  return named.includes('*') || named.includes(`${partition}:${brokerId}`)
+  if (throttledReplicas.length === 0) return false
+  return throttledReplicas.includes('*') || throttledReplicas.includes(`${partition}:${brokerId}`)
 }
 
 /**
  * Whether the leader may delay records for a follower. A follower that has reached the high watermark may join the ISR
  * at any moment, so it is not delayed.
  */
-export function mayWait(leader: Leader, followerId: NodeId, fetchOffset: Offset): boolean {
+export function mayDelay(leader: Leader, followerId: NodeId, fetchOffset: Offset): boolean {
   return (
     fetchOffset < leader.highWatermark() &&
     leader.hasEnoughInSync() &&

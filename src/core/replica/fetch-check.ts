@@ -74,20 +74,20 @@ function checkPosition(
     if (fetchOffset > end) return reject('OFFSET_OUT_OF_RANGE', `the log ends at ${end}`)
     // An empty log has no epoch to compare, so after an unclean election it could hide a gap. A position that was
     // accepted once stays valid, because the leader may be about to add the replica to the ISR on that basis.
-    const wasTaken = leader.follower(fetcher.replicaId)?.durableOffset === fetchOffset
-    if (wasTaken || leader.countsOn(fetcher.replicaId)) return { type: 'serve' }
+    const wasAccepted = leader.follower(fetcher.replicaId)?.durableOffset === fetchOffset
+    if (wasAccepted || leader.isElectable(fetcher.replicaId)) return { type: 'serve' }
     return reject(
       'OFFSET_OUT_OF_RANGE',
       `an empty replica must start at the log start offset, ${start}`,
     )
   }
-  const agreed = log.epochs().endOffsetFor(lastFetchedEpoch, end)
-  if (agreed === undefined) {
+  const common = log.epochs().endOffsetFor(lastFetchedEpoch, end)
+  if (common === undefined) {
     const diverging = { type: 'diverging', epoch: lastFetchedEpoch, endOffset: start } as const
     return rejectUnverifiable(start, { position, fetcher }, leader) ?? diverging
   }
-  if (agreed.epoch === lastFetchedEpoch && fetchOffset <= agreed.endOffset) return { type: 'serve' }
-  return { type: 'diverging', ...agreed }
+  if (common.epoch === lastFetchedEpoch && fetchOffset <= common.endOffset) return { type: 'serve' }
+  return { type: 'diverging', ...common }
 }
 
 /**
@@ -102,13 +102,13 @@ function rejectUnverifiable(
 ): FetchVerdict | undefined {
   const { highWatermark, lastFetchedEpoch } = position
   const { leaderEpoch, uncleanElectionCount } = leader.registration()
-  const isProven =
+  const isVerified =
     // An unclean election may have lost records that are below the follower's high watermark.
     (highWatermark >= start && uncleanElectionCount === 0) ||
     lastFetchedEpoch === leaderEpoch ||
     leader.follower(replicaId)?.durableOffset === start ||
-    leader.countsOn(replicaId)
-  if (isProven) return undefined
+    leader.isElectable(replicaId)
+  if (isVerified) return undefined
   return reject('OFFSET_OUT_OF_RANGE', `the records before ${start} cannot be compared`)
 }
 

@@ -38,8 +38,8 @@ const partitionCountMax = 4000
 
 /** The follower's side of a session. Tracks which positions have to be sent. */
 export class FollowerSession {
-  readonly #members = new Map<string, PartitionId>()
-  readonly #due = new Set<string>()
+  readonly #partitions = new Map<string, PartitionId>()
+  readonly #dirty = new Set<string>()
   readonly #forgotten = new Map<string, PartitionId>()
   #sessionEpoch = 0
   #sequence = 0
@@ -48,17 +48,17 @@ export class FollowerSession {
   add({ topicId, partition }: PartitionId): void {
     const id = { topicId, partition }
     const key = partitionKey(id)
-    this.#members.set(key, id)
+    this.#partitions.set(key, id)
     this.#forgotten.delete(key)
-    this.#due.add(key)
+    this.#dirty.add(key)
   }
 
   /** Removes a partition from the session. Returns true if it was there. */
   remove({ topicId, partition }: PartitionId): boolean {
     const id = { topicId, partition }
     const key = partitionKey(id)
-    if (!this.#members.delete(key)) return false
-    this.#due.delete(key)
+    if (!this.#partitions.delete(key)) return false
+    this.#dirty.delete(key)
     // Callers pass larger objects, so copy only the two fields that go on the wire.
     this.#forgotten.set(key, { topicId: id.topicId, partition: id.partition })
     return true
@@ -67,7 +67,7 @@ export class FollowerSession {
   /** Marks a position to be sent, because it may have changed or the leader is waiting for it. */
   touch(id: PartitionId): void {
     const key = partitionKey(id)
-    if (this.#members.has(key)) this.#due.add(key)
+    if (this.#partitions.has(key)) this.#dirty.add(key)
   }
 
   /** Starts a new session epoch. The next request is a full fetch. */
@@ -75,16 +75,16 @@ export class FollowerSession {
     this.#sessionEpoch += 1
     this.#sequence = 0
     this.#forgotten.clear()
-    for (const key of this.#members.keys()) this.#due.add(key)
+    for (const key of this.#partitions.keys()) this.#dirty.add(key)
   }
 
   /** Builds the next request. A partition that has no position now is omitted until `touch` is called for it. */
   plan(positionOf: (id: PartitionId) => ReplicaPosition | undefined): PlannedFetch {
     const positions = []
-    for (const key of this.#due) {
+    for (const key of this.#dirty) {
       if (positions.length === partitionCountMax) break
-      this.#due.delete(key)
-      const id = this.#members.get(key)
+      this.#dirty.delete(key)
+      const id = this.#partitions.get(key)
       const position = id === undefined ? undefined : positionOf(id)
       if (position !== undefined) positions.push(position)
     }
@@ -106,7 +106,7 @@ export class FollowerSession {
 
   /** True if the last request could not hold all pending changes. */
   hasMore(): boolean {
-    return this.#due.size > 0 || this.#forgotten.size > 0
+    return this.#dirty.size > 0 || this.#forgotten.size > 0
   }
 }
 

@@ -44,19 +44,19 @@ export function withMarkers(
 }
 
 function hideIn(slice: Uint8Array, aborted: readonly AbortedRange[]): readonly Uint8Array[] {
-  const shown: Uint8Array[] = []
+  const visible: Uint8Array[] = []
   let from = 0
   for (let at = 0; at < slice.length;) {
     const end = at + batchBytes(slice, at)
     if (isAborted(slice, at, aborted)) {
-      if (from < at) shown.push(slice.subarray(from, at))
-      shown.push(sealEmpty(slice.subarray(at, end)))
+      if (from < at) visible.push(slice.subarray(from, at))
+      visible.push(sealEmpty(slice.subarray(at, end)))
       from = end
     }
     at = end
   }
   if (from === 0) return [slice]
-  return from < slice.length ? [...shown, slice.subarray(from)] : shown
+  return from < slice.length ? [...visible, slice.subarray(from)] : visible
 }
 
 function isAborted(bytes: Uint8Array, at: number, aborted: readonly AbortedRange[]): boolean {

@@ -24,7 +24,7 @@ export interface FollowerProgress {
 }
 
 /** A broker's state in the metadata image. */
-export interface BrokerFacts {
+export interface BrokerInfo {
   readonly epoch: BrokerEpoch
   /** Neither fenced nor in controlled shutdown (KIP-841). */
   readonly isActive: boolean
@@ -33,14 +33,14 @@ export interface BrokerFacts {
 }
 
 /** The inputs of `planIsr`. */
-export interface IsrSituation {
+export interface IsrContext {
   readonly localId: NodeId
   readonly replicas: readonly NodeId[]
   /** The log directory of each replica, in the order of `replicas`. */
   readonly directories: readonly DirectoryId[]
   readonly isr: readonly NodeId[]
   readonly followers: ReadonlyMap<NodeId, FollowerProgress>
-  readonly brokers: (id: NodeId) => BrokerFacts | undefined
+  readonly brokers: (id: NodeId) => BrokerInfo | undefined
   readonly logStartOffset: Offset
   readonly highWatermark: Offset
   readonly epochStartOffset: Offset
@@ -50,39 +50,39 @@ export interface IsrSituation {
 }
 
 /** Returns the ISR to propose, or undefined if the current one should stay. */
-export function planIsr(situation: IsrSituation): readonly NodeId[] | undefined {
-  const kept = situation.isr.filter(
-    (id) => id === situation.localId || !mustLeave(situation.followers.get(id), situation),
+export function planIsr(context: IsrContext): readonly NodeId[] | undefined {
+  const kept = context.isr.filter(
+    (id) => id === context.localId || !mustLeave(context.followers.get(id), context),
   )
-  const joining = situation.replicas.filter(
-    (id) => !situation.isr.includes(id) && id !== situation.localId && mayJoin(id, situation),
+  const joining = context.replicas.filter(
+    (id) => !context.isr.includes(id) && id !== context.localId && mayJoin(id, context),
   )
-  if (kept.length === situation.isr.length && joining.length === 0) return undefined
+  if (kept.length === context.isr.length && joining.length === 0) return undefined
   return [...kept, ...joining]
 }
 
-function mustLeave(follower: FollowerProgress | undefined, situation: IsrSituation): boolean {
+function mustLeave(follower: FollowerProgress | undefined, context: IsrContext): boolean {
   if (follower === undefined) return false
   if (follower.isSuspect || follower.isCorrupt) return true
   // An ISR member once had everything below the high watermark, so its disk has lost records.
-  if ((follower.durableOffset ?? Infinity) < situation.highWatermark) return true
-  const hasAll =
-    follower.durableOffset !== undefined && follower.durableOffset >= situation.endOffset
-  return !hasAll && situation.nowMs - follower.caughtUpAtMs > situation.lagMsMax
+  if ((follower.durableOffset ?? Infinity) < context.highWatermark) return true
+  const isCaughtUp =
+    follower.durableOffset !== undefined && follower.durableOffset >= context.endOffset
+  return !isCaughtUp && context.nowMs - follower.caughtUpAtMs > context.lagMsMax
 }
 
 /**
  * A replica may join once its durable offset has reached both the high watermark and the start of the leader epoch, its
  * log start offset has reached the leader's, and the controller would accept it.
  */
-function mayJoin(id: NodeId, situation: IsrSituation): boolean {
-  const follower = situation.followers.get(id)
-  if (follower?.durableOffset === undefined || mustLeave(follower, situation)) return false
+function mayJoin(id: NodeId, context: IsrContext): boolean {
+  const follower = context.followers.get(id)
+  if (follower?.durableOffset === undefined || mustLeave(follower, context)) return false
   return (
-    follower.durableOffset >= situation.highWatermark &&
-    follower.durableOffset >= situation.epochStartOffset &&
-    follower.logStartOffset >= situation.logStartOffset &&
-    isEligible(id, follower, situation)
+    follower.durableOffset >= context.highWatermark &&
+    follower.durableOffset >= context.epochStartOffset &&
+    follower.logStartOffset >= context.logStartOffset &&
+    isEligible(id, follower, context)
   )
 }
 
@@ -90,15 +90,15 @@ function mayJoin(id: NodeId, situation: IsrSituation): boolean {
  * The controller accepts a replica if its broker is active, its log directory is online, and the registered broker
  * epoch is the one that the leader saw in its fetches.
  */
-function isEligible(id: NodeId, follower: FollowerProgress, situation: IsrSituation): boolean {
-  const broker = situation.brokers(id)
-  const directoryId = situation.directories[situation.replicas.indexOf(id)]
-  return serves(broker, directoryId) && broker?.epoch === follower.brokerEpoch
+function isEligible(id: NodeId, follower: FollowerProgress, context: IsrContext): boolean {
+  const broker = context.brokers(id)
+  const directoryId = context.directories[context.replicas.indexOf(id)]
+  return isReplicaOnline(broker, directoryId) && broker?.epoch === follower.brokerEpoch
 }
 
 /** Whether the broker is active and the replica's log directory is online. */
-export function serves(
-  broker: BrokerFacts | undefined,
+export function isReplicaOnline(
+  broker: BrokerInfo | undefined,
   directoryId: DirectoryId | undefined,
 ): boolean {
   return (

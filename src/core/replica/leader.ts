@@ -21,10 +21,10 @@ import {
 } from '../../base/id.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { Confirmations } from './confirmations.ts'
-import { planIsr, serves, type BrokerFacts, type FollowerProgress } from './isr-change.ts'
+import { planIsr, isReplicaOnline, type BrokerInfo, type FollowerProgress } from './isr-change.ts'
 import { type LogView } from './log-view.ts'
 
-export interface LeaderStart {
+export interface LeaderOptions {
   readonly localId: NodeId
   readonly log: LogView
   readonly registration: PartitionRegistration
@@ -56,7 +56,7 @@ export interface IsrProposal {
 
 /** The metadata, time and settings that ISR decisions depend on. */
 export interface IsrInputs {
-  readonly brokers: (id: NodeId) => BrokerFacts | undefined
+  readonly brokers: (id: NodeId) => BrokerInfo | undefined
   readonly nowMs: number
   readonly lagMsMax: number
 }
@@ -75,12 +75,12 @@ export class Leader {
   #highWatermark: Offset
   #proposal: IsrProposal | undefined
   /** The end of the last records that were produced with `acks` 0 or 1. */
-  #promisedOffset: Offset
+  #unreplicatedAckOffset: Offset
   /** Since when the leader has been isolated (see `#isIsolated`) without receiving a fetch. */
-  #aloneSinceMs: number | undefined
-  #isHandingOver = false
+  #isolatedSinceMs: number | undefined
+  #isTransferring = false
 
-  constructor(start: LeaderStart) {
+  constructor(start: LeaderOptions) {
     this.#localId = start.localId
     this.#log = start.log
     this.#registration = start.registration
@@ -88,9 +88,9 @@ export class Leader {
     this.#highWatermark = start.highWatermark
     this.epochStartOffset = start.log.endOffset()
     // The `acks` of records from this replica's own earlier epochs is unknown, so assume the worst.
-    this.#promisedOffset = start.hasFollowed ? offset(0) : this.epochStartOffset
-    for (const id of start.registration.replicas) this.#meet(id, start.nowMs)
-    this.advance()
+    this.#unreplicatedAckOffset = start.hasFollowed ? offset(0) : this.epochStartOffset
+    for (const id of start.registration.replicas) this.#addFollower(id, start.nowMs)
+    this.advanceHighWatermark()
   }
 
   /** Records below this offset are on every member of the maximal ISR and are visible to consumers. */
@@ -104,7 +104,7 @@ export class Leader {
    */
   lowWatermark(): Offset {
     let low = this.#log.startOffset()
-    for (const id of this.#counted()) {
+    for (const id of this.#electableReplicas()) {
       const start = this.#followers.get(id)?.logStartOffset
       if (start !== undefined && start < low) low = start
     }
@@ -130,13 +130,14 @@ export class Leader {
   mayRebuild(id: NodeId, durable: Offset): boolean {
     const follower = this.#followers.get(id)
     const known = follower?.durableOffset ?? durable
-    const lacks = follower?.isCorrupt === true || Math.max(known, durable) < this.#highWatermark
-    return lacks && !this.countsOn(id)
+    const isIncomplete =
+      follower?.isCorrupt === true || Math.max(known, durable) < this.#highWatermark
+    return isIncomplete && !this.isElectable(id)
   }
 
   /** Whether a replica can become the next leader, because it is in the maximal ISR or the ELR. */
-  countsOn(id: NodeId): boolean {
-    return this.#counted().includes(id)
+  isElectable(id: NodeId): boolean {
+    return this.#electableReplicas().includes(id)
   }
 
   /** Whether the ISR is large enough for an `acks=all` produce. */
@@ -157,18 +158,18 @@ export class Leader {
     if (registration.partitionEpoch > this.#registration.partitionEpoch) this.#proposal = undefined
     this.#registration = registration
     this.#minIsrCount = minIsrCount
-    for (const id of registration.replicas) this.#meet(id, nowMs)
+    for (const id of registration.replicas) this.#addFollower(id, nowMs)
     for (const id of this.#followers.keys()) {
       if (!registration.replicas.includes(id)) this.#followers.delete(id)
     }
-    this.advance()
+    this.advanceHighWatermark()
   }
 
   /** Discards the acknowledgements of a broker's previous incarnation when it registers again. */
   brokerRegistered(id: NodeId, brokerEpoch: BrokerEpoch, nowMs: number): void {
     const follower = this.#followers.get(id)
     if (follower?.brokerEpoch === undefined || follower.brokerEpoch >= brokerEpoch) return
-    this.#followers.set(id, this.#fresh(nowMs, brokerEpoch))
+    this.#followers.set(id, this.#initialProgress(nowMs, brokerEpoch))
   }
 
   /** True if a later broker epoch of this follower has been seen. */
@@ -182,10 +183,10 @@ export class Leader {
     const before = this.#followers.get(fetch.brokerId)
     assert(before !== undefined, 'a fetch from a non-replica was not rejected')
     assert(!this.isStale(fetch.brokerId, fetch.brokerEpoch), 'a stale fetch was not rejected')
-    this.#aloneSinceMs = undefined
+    this.#isolatedSinceMs = undefined
     const lowBefore = this.lowWatermark()
     const isSameIncarnation = before.brokerEpoch === fetch.brokerEpoch
-    const known = isSameIncarnation ? before : this.#fresh(fetch.nowMs, fetch.brokerEpoch)
+    const known = isSameIncarnation ? before : this.#initialProgress(fetch.nowMs, fetch.brokerEpoch)
     const end = this.#log.endOffset()
     let caughtUpAtMs = known.caughtUpAtMs
     if (fetch.durableOffset >= end) caughtUpAtMs = fetch.nowMs
@@ -200,7 +201,7 @@ export class Leader {
       isSuspect: false,
       isCorrupt: false,
     })
-    return this.advance() || this.lowWatermark() > lowBefore
+    return this.advanceHighWatermark() || this.lowWatermark() > lowBefore
   }
 
   /** Marks a follower's log as corrupt, until a later fetch no longer reports that. */
@@ -212,7 +213,7 @@ export class Leader {
     const before = this.#followers.get(brokerId)
     assert(before !== undefined, 'a fetch from a non-replica was not rejected')
     const isSameIncarnation = before.brokerEpoch === brokerEpoch
-    const known = isSameIncarnation ? before : this.#fresh(nowMs, brokerEpoch)
+    const known = isSameIncarnation ? before : this.#initialProgress(nowMs, brokerEpoch)
     this.#followers.set(brokerId, { ...known, isCorrupt: true })
   }
 
@@ -225,8 +226,8 @@ export class Leader {
   }
 
   /** Notes that producers consider the records below `end` written, whether or not they are replicated. */
-  promised(end: Offset): void {
-    if (end > this.#promisedOffset) this.#promisedOffset = end
+  ackedWithoutReplication(end: Offset): void {
+    if (end > this.#unreplicatedAckOffset) this.#unreplicatedAckOffset = end
   }
 
   /** Marks a follower as probably down. Returns true if it was not marked before. */
@@ -238,7 +239,7 @@ export class Leader {
   }
 
   /** Advances the high watermark as far as the maximal ISR allows. Returns true if it changed. */
-  advance(): boolean {
+  advanceHighWatermark(): boolean {
     if (!this.hasEnoughInSync()) return false
     let durable = this.#log.durableOffset()
     for (const id of this.maximalIsr()) {
@@ -255,9 +256,10 @@ export class Leader {
   /** Starts and returns an ISR change. Returns undefined if none is needed or one is already pending. */
   decideIsr(inputs: IsrInputs): IsrProposal | undefined {
     // A fully caught-up follower never counts as lagging, but it blocks reads if it stops confirming them.
-    for (const id of this.confirmations.owingSince(inputs.nowMs - inputs.lagMsMax)) this.suspect(id)
-    if (this.#proposal !== undefined || this.#isAtRest()) return undefined
-    const lacking = this.#lacking()
+    for (const id of this.confirmations.overdueSince(inputs.nowMs - inputs.lagMsMax))
+      this.suspect(id)
+    if (this.#proposal !== undefined || this.#isFullyReplicated()) return undefined
+    const lacking = this.#findIncompleteReplica()
     const planned = planIsr({
       localId: this.#localId,
       replicas: this.#registration.replicas,
@@ -289,18 +291,18 @@ export class Leader {
    * has fetched for half of `lagMsMax`, the faulty link is probably the leader's. The leader stays while it may have
    * uncommitted records that were produced with `acks` 0 or 1, because the next leader would truncate them.
    */
-  decideHandOver({ brokers, nowMs, lagMsMax }: IsrInputs): boolean {
-    if (this.#isHandingOver) return false
-    const isAlone = this.#isAloneAmong(brokers)
-    this.#aloneSinceMs = isAlone ? (this.#aloneSinceMs ?? nowMs) : undefined
-    const isLong = nowMs - (this.#aloneSinceMs ?? nowMs) >= lagMsMax / 2
-    this.#isHandingOver = isLong && this.#promisedOffset <= this.#highWatermark
-    return this.#isHandingOver
+  decideLeadershipTransfer({ brokers, nowMs, lagMsMax }: IsrInputs): boolean {
+    if (this.#isTransferring) return false
+    const isIsolated = this.#isIsolated(brokers)
+    this.#isolatedSinceMs = isIsolated ? (this.#isolatedSinceMs ?? nowMs) : undefined
+    const isOverdue = nowMs - (this.#isolatedSinceMs ?? nowMs) >= lagMsMax / 2
+    this.#isTransferring = isOverdue && this.#unreplicatedAckOffset <= this.#highWatermark
+    return this.#isTransferring
   }
 
   /** Whether a leadership transfer was decided. Another broker may already lead, so this one must reject produces. */
-  isHandingOver(): boolean {
-    return this.#isHandingOver
+  isTransferringLeadership(): boolean {
+    return this.#isTransferring
   }
 
   /** The pending ISR change. */
@@ -312,7 +314,7 @@ export class Leader {
   proposalRefused(proposal: IsrProposal): boolean {
     if (this.#proposal !== proposal) return false
     this.#proposal = undefined
-    return this.advance()
+    return this.advanceHighWatermark()
   }
 
   /**
@@ -320,7 +322,7 @@ export class Leader {
    * follower's corruption report is needed too: after all replicas restart, the high watermark stays at the log start
    * offset until enough of them are in sync.
    */
-  #lacking(): NodeId | undefined {
+  #findIncompleteReplica(): NodeId | undefined {
     const { isr, elr } = this.#registration
     return [...elr, ...isr].find((id) => {
       const follower = this.#followers.get(id)
@@ -331,7 +333,7 @@ export class Leader {
   }
 
   /** Whether every replica is in the ISR, healthy and caught up. This is the fast path for most partitions. */
-  #isAtRest(): boolean {
+  #isFullyReplicated(): boolean {
     const { isr, replicas } = this.#registration
     if (isr.length < replicas.length) return false
     const end = this.#log.endOffset()
@@ -344,16 +346,16 @@ export class Leader {
    * Whether the leader is the whole ISR, below the minimum and without a pending change, while the other online
    * replicas would reach the minimum on their own and include an ELR member.
    */
-  #isAloneAmong(brokers: IsrInputs['brokers']): boolean {
+  #isIsolated(brokers: IsrInputs['brokers']): boolean {
     const { isr, elr, replicas, directories } = this.#registration
     if (isr.length > 1 || this.hasEnoughInSync() || this.#proposal !== undefined) return false
     const serving = replicas.filter(
-      (id, at) => id !== this.#localId && serves(brokers(id), directories[at]),
+      (id, at) => id !== this.#localId && isReplicaOnline(brokers(id), directories[at]),
     )
     return serving.length >= this.#minIsrCount && serving.some((id) => elr.includes(id))
   }
 
-  #counted(): readonly NodeId[] {
+  #electableReplicas(): readonly NodeId[] {
     const { elr } = this.#registration
     return elr.length === 0 ? this.maximalIsr() : [...this.maximalIsr(), ...elr]
   }
@@ -362,12 +364,12 @@ export class Leader {
     return this.#followers.get(id)?.brokerEpoch ?? inputs.brokers(id)?.epoch
   }
 
-  #meet(id: NodeId, nowMs: number): void {
+  #addFollower(id: NodeId, nowMs: number): void {
     if (id === this.#localId || this.#followers.has(id)) return
-    this.#followers.set(id, this.#fresh(nowMs, undefined))
+    this.#followers.set(id, this.#initialProgress(nowMs, undefined))
   }
 
-  #fresh(nowMs: number, brokerEpoch: BrokerEpoch | undefined): FollowerProgress {
+  #initialProgress(nowMs: number, brokerEpoch: BrokerEpoch | undefined): FollowerProgress {
     return {
       brokerEpoch,
       durableOffset: undefined,

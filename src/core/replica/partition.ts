@@ -23,14 +23,14 @@ export interface FollowedLeader {
 }
 
 /** The partition's state in a metadata image. */
-export interface PartitionNews {
+export interface PartitionUpdate {
   readonly registration: PartitionRegistration
   readonly minIsrCount: number
   /**
    * Whether the image contains this incarnation's broker registration. At startup a broker first replays older images,
    * which it must not act on.
    */
-  readonly isPresent: boolean
+  readonly isUpToDate: boolean
   readonly nowMs: number
 }
 
@@ -49,7 +49,7 @@ export class Partition {
   #following: FollowedLeader | undefined
   #highWatermark: Offset
   /** The highest leader epoch in which this replica must not append as leader. */
-  #spentEpoch = -1
+  #retiredEpoch = -1
   #hasFollowed = false
 
   constructor(options: { readonly localId: NodeId; readonly log: LogView }) {
@@ -78,8 +78,8 @@ export class Partition {
   }
 
   /** Applies the latest committed state. Returns true if the role or the leader epoch changed. */
-  replay(news: PartitionNews): boolean {
-    const { registration } = news
+  replay(update: PartitionUpdate): boolean {
+    const { registration } = update
     const before = this.#registration
     assert(
       before === undefined ||
@@ -88,17 +88,17 @@ export class Partition {
       'the leader epoch or partition epoch decreased',
     )
     this.#registration = registration
-    const isLed = registration.leader === this.#localId
-    if (isLed && !news.isPresent) this.#spend(registration.leaderEpoch)
-    const leads = isLed && registration.leaderEpoch > this.#spentEpoch
+    const isNamedLeader = registration.leader === this.#localId
+    if (isNamedLeader && !update.isUpToDate) this.#retireEpoch(registration.leaderEpoch)
+    const leads = isNamedLeader && registration.leaderEpoch > this.#retiredEpoch
     if (leads && this.#leader !== undefined && this.#leadsEpoch(registration.leaderEpoch)) {
-      this.#leader.replay(registration, news.minIsrCount, news.nowMs)
+      this.#leader.replay(registration, update.minIsrCount, update.nowMs)
       return false
     }
-    const following = news.isPresent ? followingOf(registration, this.#localId) : undefined
+    const following = update.isUpToDate ? followingOf(registration, this.#localId) : undefined
     const wasSame = !leads && this.#leader === undefined && this.#follows(following)
     this.#endLeadership()
-    if (leads) this.#lead(news)
+    if (leads) this.#becomeLeader(update)
     else this.#following = following
     this.#hasFollowed = !leads && (this.#hasFollowed || following !== undefined)
     return !wasSame
@@ -110,7 +110,8 @@ export class Partition {
    */
   storageFailed(): boolean {
     const epoch = this.#registration?.leaderEpoch
-    if (epoch !== undefined && this.#registration?.leader === this.#localId) this.#spend(epoch)
+    if (epoch !== undefined && this.#registration?.leader === this.#localId)
+      this.#retireEpoch(epoch)
     if (this.#leader === undefined) return false
     this.#endLeadership()
     return true
@@ -138,8 +139,8 @@ export class Partition {
   /** Clamps the high watermark to the log, which may have become shorter. */
   truncated(): void {
     assert(this.#leader === undefined, 'a leader truncated its log')
-    const inside = Math.min(this.#highWatermark, this.#log.endOffset())
-    this.#highWatermark = offset(Math.max(inside, this.#log.startOffset()))
+    const clamped = Math.min(this.#highWatermark, this.#log.endOffset())
+    this.#highWatermark = offset(Math.max(clamped, this.#log.startOffset()))
   }
 
   #leadsEpoch(epoch: Epoch): boolean {
@@ -153,18 +154,18 @@ export class Partition {
     )
   }
 
-  #lead(news: PartitionNews): void {
+  #becomeLeader(update: PartitionUpdate): void {
     // The follower's high watermark included writes in flight, and the log may have been reopened without them.
     this.truncated()
     this.#following = undefined
     this.#leader = new Leader({
       localId: this.#localId,
       log: this.#log,
-      registration: news.registration,
-      minIsrCount: news.minIsrCount,
+      registration: update.registration,
+      minIsrCount: update.minIsrCount,
       highWatermark: this.#highWatermark,
       hasFollowed: this.#hasFollowed,
-      nowMs: news.nowMs,
+      nowMs: update.nowMs,
     })
   }
 
@@ -174,8 +175,8 @@ export class Partition {
     this.#leader = undefined
   }
 
-  #spend(epoch: Epoch): void {
-    this.#spentEpoch = Math.max(this.#spentEpoch, epoch)
+  #retireEpoch(epoch: Epoch): void {
+    this.#retiredEpoch = Math.max(this.#retiredEpoch, epoch)
   }
 }
 

@@ -58,7 +58,7 @@ export function encodeProducers(state: ProducerState, nowMs: number): Uint8Array
   if (hasTransactions) writeTransactions(writer, state.transactions.entries())
   if (hasEpochs) for (const { coordinatorEpoch = 0 } of entries) writer.int32(coordinatorEpoch)
   if (hasSkipped) {
-    for (const { mayBeFurther } of entries) writer.uint8(mayBeFurther === true ? 1 : 0)
+    for (const { isSequenceUnknown } of entries) writer.uint8(isSequenceUnknown === true ? 1 : 0)
     writer.varint(state.skipped().length)
     for (const { first, next, openFrom = -1 } of state.skipped())
       writer.int64(first).int64(next).int64(openFrom)
@@ -93,7 +93,7 @@ export function decodeProducers(
     if (reader.remaining > 0)
       entries = entries.map((entry) => ({ ...entry, coordinatorEpoch: reader.int32() }))
     if (format === formats.withSkipped)
-      entries = entries.map((entry) => ({ ...entry, mayBeFurther: reader.uint8() === 1 }))
+      entries = entries.map((entry) => ({ ...entry, isSequenceUnknown: reader.uint8() === 1 }))
     const skipped = format === formats.withSkipped ? readMany(reader, 24, readSkipped) : []
     return ProducerState.restore({ ...at, mayHaveForgotten, transactions, skipped }, entries)
   } catch (cause) {

@@ -35,7 +35,7 @@ import { markerCoordinatorEpoch, markerKind } from '../record/transaction-marker
 import { Transactions } from './transactions.ts'
 
 /** The producer and sequence numbers of one or more consecutive batches. */
-export interface ProducerClaim {
+export interface ProducerAppend {
   readonly producerId: number
   readonly producerEpoch: number
   readonly firstSequence: number
@@ -43,7 +43,7 @@ export interface ProducerClaim {
 }
 
 /** A batch of an idempotent producer in the log. */
-export interface ProducerBatch extends ProducerClaim {
+export interface ProducerBatch extends ProducerAppend {
   readonly baseOffset: Offset
   /** The LogAppendTime, or -1 for CreateTime. */
   readonly appendTimeMs: number
@@ -62,7 +62,7 @@ export interface ProducerEntry {
   /** The highest coordinator epoch in the producer's markers. Default: 0. */
   readonly coordinatorEpoch?: number
   /** The producer's next sequence number is unknown. */
-  readonly mayBeFurther?: boolean
+  readonly isSequenceUnknown?: boolean
 }
 
 /** A corrupt range that replay has skipped. */
@@ -73,18 +73,18 @@ export interface SkippedRange {
   readonly openFrom: Offset | undefined
 }
 
-export type ClaimError = 'OUT_OF_ORDER_SEQUENCE_NUMBER' | 'INVALID_PRODUCER_EPOCH'
+export type SequenceError = 'OUT_OF_ORDER_SEQUENCE_NUMBER' | 'INVALID_PRODUCER_EPOCH'
 
 /** The result of the sequence check. */
-export type ClaimVerdict =
+export type SequenceVerdict =
   | { readonly type: 'accept' }
   | { readonly type: 'duplicate'; readonly baseOffset: Offset; readonly appendTimeMs: number }
-  | { readonly type: 'refuse'; readonly code: ClaimError; readonly message: string }
+  | { readonly type: 'refuse'; readonly code: SequenceError; readonly message: string }
 
-interface Remembered {
+interface TrackedProducer {
   epoch: number
   /** Some of the producer's batches may have been unreadable, so its next sequence number is unknown. */
-  mayBeFurther: boolean
+  isSequenceUnknown: boolean
   /** The highest coordinator epoch in the producer's markers. A data batch of another producer epoch resets it. */
   coordinatorEpoch?: number
   seenAtMs: number
@@ -98,7 +98,7 @@ const rangeRecordsMax = 1 << 30
 
 export class ProducerState {
   readonly transactions: Transactions
-  readonly #producers = new Map<number, Remembered>()
+  readonly #producers = new Map<number, TrackedProducer>()
   #endOffset: Offset
   #mayHaveForgotten: boolean
   #skipped: readonly SkippedRange[] = []
@@ -124,7 +124,12 @@ export class ProducerState {
     const state = new ProducerState(at.endOffset, at.mayHaveForgotten, at.transactions)
     state.#skipped = at.skipped ?? []
     for (const { producerId: id, producerEpoch: epoch, idleMs, ...rest } of entries)
-      state.#producers.set(id, { epoch, mayBeFurther: false, seenAtMs: at.nowMs - idleMs, ...rest })
+      state.#producers.set(id, {
+        epoch,
+        isSequenceUnknown: false,
+        seenAtMs: at.nowMs - idleMs,
+        ...rest,
+      })
     return state
   }
 
@@ -143,7 +148,7 @@ export class ProducerState {
   }
 
   /** Notes that producers may be missing from now on. */
-  haveForgotten(): void {
+  markIncomplete(): void {
     this.#mayHaveForgotten = true
   }
 
@@ -153,15 +158,19 @@ export class ProducerState {
    */
   entries(nowMs: number): readonly ProducerEntry[] {
     const hasSkipped = this.#skipped.length > 0
-    const kept = [...this.#producers].filter(([, { mayBeFurther }]) => hasSkipped || !mayBeFurther)
-    return kept.map(([id, { epoch, seenAtMs, ranges, coordinatorEpoch = 0, mayBeFurther }]) => ({
-      producerId: id,
-      producerEpoch: epoch,
-      idleMs: Math.max(0, nowMs - seenAtMs),
-      ranges,
-      ...(coordinatorEpoch > 0 && { coordinatorEpoch }),
-      ...(mayBeFurther && { mayBeFurther }),
-    }))
+    const kept = [...this.#producers].filter(
+      ([, { isSequenceUnknown }]) => hasSkipped || !isSequenceUnknown,
+    )
+    return kept.map(
+      ([id, { epoch, seenAtMs, ranges, coordinatorEpoch = 0, isSequenceUnknown }]) => ({
+        producerId: id,
+        producerEpoch: epoch,
+        idleMs: Math.max(0, nowMs - seenAtMs),
+        ranges,
+        ...(coordinatorEpoch > 0 && { coordinatorEpoch }),
+        ...(isSequenceUnknown && { isSequenceUnknown }),
+      }),
+    )
   }
 
   /** Returns the producers for DescribeProducers, which operators use to find hanging transactions. */
@@ -205,31 +214,31 @@ export class ProducerState {
   }
 
   /** Validates the producer epoch and sequence numbers. Has no side effects. */
-  check(claim: ProducerClaim): ClaimVerdict {
-    const known = this.#producers.get(claim.producerId)
-    const { firstSequence } = claim
+  check(append: ProducerAppend): SequenceVerdict {
+    const known = this.#producers.get(append.producerId)
+    const { firstSequence } = append
     if (known === undefined) {
       // As in Kafka, a forgotten producer may resume at any sequence number.
       if (firstSequence === 0 || this.#mayHaveForgotten) return { type: 'accept' }
-      return outOfOrder(claim, 0)
+      return outOfOrder(append, 0)
     }
-    if (claim.producerEpoch < known.epoch) {
-      const message = `epoch ${claim.producerEpoch} of producer ${claim.producerId}, which is at ${known.epoch}`
+    if (append.producerEpoch < known.epoch) {
+      const message = `epoch ${append.producerEpoch} of producer ${append.producerId}, which is at ${known.epoch}`
       return { type: 'refuse', code: 'INVALID_PRODUCER_EPOCH', message }
     }
-    if (claim.producerEpoch > known.epoch) {
-      const mayGoOn = firstSequence === 0 || known.mayBeFurther
-      return mayGoOn ? { type: 'accept' } : outOfOrder(claim, 0)
+    if (append.producerEpoch > known.epoch) {
+      const isAllowed = firstSequence === 0 || known.isSequenceUnknown
+      return isAllowed ? { type: 'accept' } : outOfOrder(append, 0)
     }
     const next = nextSequenceOf(known)
     if (firstSequence === next) return { type: 'accept' }
-    const duplicate = duplicateOf(claim, known.ranges)
-    if (duplicate === undefined && known.mayBeFurther) return { type: 'accept' }
-    return duplicate ?? outOfOrder(claim, next)
+    const duplicate = duplicateOf(append, known.ranges)
+    if (duplicate === undefined && known.isSequenceUnknown) return { type: 'accept' }
+    return duplicate ?? outOfOrder(append, next)
   }
 
   /** Applies stamped batches that are already in the log, without validating them. */
-  replayRun(bytes: Uint8Array, nowMs: number): void {
+  replayBatches(bytes: Uint8Array, nowMs: number): void {
     forEachBatch(bytes, (at) => {
       const id = producerId(bytes, at)
       if (id >= 0 && Number.isSafeInteger(id)) {
@@ -237,7 +246,7 @@ export class ProducerState {
         else {
           // An empty batch was left by compaction, so its transaction has already ended.
           if (isTransactional(bytes, at) && recordCount(bytes, at) > 0)
-            this.transactions.wrote({
+            this.transactions.applyBatch({
               producerId: id,
               producerEpoch: producerEpoch(bytes, at),
               first: baseOffset(bytes, at),
@@ -256,12 +265,12 @@ export class ProducerState {
     if (known?.epoch !== epoch) {
       this.#producers.set(id, {
         epoch,
-        mayBeFurther: false,
+        isSequenceUnknown: false,
         seenAtMs: nowMs,
         ranges: [range],
       })
     } else {
-      known.mayBeFurther = false
+      known.isSequenceUnknown = false
       known.seenAtMs = nowMs
       known.ranges = withRange(known.ranges, range)
     }
@@ -275,7 +284,7 @@ export class ProducerState {
     const id = producerId(bytes, at)
     const epoch = producerEpoch(bytes, at)
     const isCommit = kind === 'commit'
-    this.transactions.marked({ producerId: id, last: baseOffset(bytes, at), isCommit })
+    this.transactions.applyMarker({ producerId: id, last: baseOffset(bytes, at), isCommit })
     const known = this.#producers.get(id)
     const coordinatorEpoch = Math.max(
       known?.coordinatorEpoch ?? 0,
@@ -283,7 +292,7 @@ export class ProducerState {
     )
     const kept =
       known === undefined || epoch > known.epoch
-        ? { epoch, mayBeFurther: false, ranges: [] }
+        ? { epoch, isSequenceUnknown: false, ranges: [] }
         : known
     this.#producers.set(id, { ...kept, coordinatorEpoch, seenAtMs: nowMs })
   }
@@ -291,7 +300,7 @@ export class ProducerState {
   /**
    * Copies the producers of a state at the same offset that has also seen earlier records. Transactions are unchanged.
    */
-  learnFrom(other: ProducerState): void {
+  mergeFrom(other: ProducerState): void {
     for (const [id, known] of other.#producers) this.#producers.set(id, known)
   }
 
@@ -316,7 +325,7 @@ export class ProducerState {
     this.#skipped = [...this.#skipped, { first: this.#endOffset, next: endOffset, openFrom }]
     this.#endOffset = endOffset
     this.#mayHaveForgotten = true
-    for (const known of this.#producers.values()) known.mayBeFurther = true
+    for (const known of this.#producers.values()) known.isSequenceUnknown = true
   }
 
   /** Removes producers that have been idle for `idleMsMax`, unless they have an open transaction. */
@@ -333,7 +342,7 @@ export class ProducerState {
  * Extracts the producer and sequence numbers of verified batches. Returns `none` if they have no producer ID, and
  * undefined if they are not consecutive batches of one producer.
  */
-export function claimOf(bytes: Uint8Array): ProducerClaim | 'none' | undefined {
+export function producerAppendOf(bytes: Uint8Array): ProducerAppend | 'none' | undefined {
   const id = producerId(bytes, 0)
   const epoch = producerEpoch(bytes, 0)
   const firstSequence = baseSequence(bytes, 0)
@@ -363,21 +372,21 @@ function batchAt(bytes: Uint8Array, at: number): ProducerBatch {
   }
 }
 
-function nextSequenceOf({ ranges }: Remembered): number {
+function nextSequenceOf({ ranges }: TrackedProducer): number {
   const last = ranges.at(-1)
   return last === undefined ? 0 : sequencePlus(last.firstSequence, last.recordCount)
 }
 
 /** Finds the original offset of a retry. One range must contain all of its records. */
 function duplicateOf(
-  claim: ProducerClaim,
+  append: ProducerAppend,
   ranges: readonly SequenceRange[],
-): ClaimVerdict | undefined {
+): SequenceVerdict | undefined {
   for (const range of ranges) {
-    const ahead = sequenceDistance(range.firstSequence, claim.firstSequence)
-    if (ahead + claim.recordCount > range.recordCount) continue
+    const distance = sequenceDistance(range.firstSequence, append.firstSequence)
+    if (distance + append.recordCount > range.recordCount) continue
     const { appendTimeMs } = range
-    return { type: 'duplicate', baseOffset: offset(range.baseOffset + ahead), appendTimeMs }
+    return { type: 'duplicate', baseOffset: offset(range.baseOffset + distance), appendTimeMs }
   }
   return undefined
 }
@@ -411,9 +420,9 @@ function continues(last: SequenceRange, next: SequenceRange): boolean {
   )
 }
 
-function outOfOrder(claim: ProducerClaim, next: number): ClaimVerdict {
+function outOfOrder(append: ProducerAppend, next: number): SequenceVerdict {
   const message =
-    `sequence ${claim.firstSequence} of producer ${claim.producerId} ` +
-    `in epoch ${claim.producerEpoch}, expected ${next}`
+    `sequence ${append.firstSequence} of producer ${append.producerId} ` +
+    `in epoch ${append.producerEpoch}, expected ${next}`
   return { type: 'refuse', code: 'OUT_OF_ORDER_SEQUENCE_NUMBER', message }
 }

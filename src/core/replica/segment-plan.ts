@@ -36,18 +36,19 @@ export function planRetention(
     retentionMs >= 0 && ageOf(String(next), storedTimeOf(maxTimestampMs)) > retentionMs
   // Query every segment, because the first query starts tracking its age.
   const expired = candidates.map(isExpired)
-  const young = candidates.findIndex(
+  const firstUnexpired = candidates.findIndex(
     ({ maxTimestampMs }, at) => maxTimestampMs >= 0 && expired[at] === false,
   )
-  let goneCount = expired.slice(0, young < 0 ? undefined : young).lastIndexOf(true) + 1
+  let deleteCount =
+    expired.slice(0, firstUnexpired < 0 ? undefined : firstUnexpired).lastIndexOf(true) + 1
   if (retentionBytes >= 0) {
-    const kept = segments.slice(goneCount)
+    const kept = segments.slice(deleteCount)
     let extraBytes = kept.reduce((sum, { bytes }) => sum + bytes, -retentionBytes)
-    for (const { bytes } of candidates.slice(goneCount)) {
+    for (const { bytes } of candidates.slice(deleteCount)) {
       if (extraBytes < bytes) break
       extraBytes -= bytes
-      goneCount += 1
+      deleteCount += 1
     }
   }
-  return candidates[goneCount - 1]?.next
+  return candidates[deleteCount - 1]?.next
 }

@@ -28,12 +28,12 @@ export class TransactionCleaning {
   }
 
   /** Notes that records of this batch are retained. */
-  kept(batch: Uint8Array): void {
+  markRetained(batch: Uint8Array): void {
     if (isTransactional(batch, 0)) this.#withRecords.add(producerId(batch, 0))
   }
 
   /** Whether the control batch ends a transaction that has no records left. Call once per batch, in log order. */
-  isDone(marker: Uint8Array): boolean {
+  isMarkerObsolete(marker: Uint8Array): boolean {
     return isTransactional(marker, 0) && !this.#withRecords.delete(producerId(marker, 0))
   }
 }

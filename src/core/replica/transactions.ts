@@ -72,7 +72,7 @@ export class Transactions {
    * Whether a marker belongs to an earlier transaction than the producer's open one. Such a marker is a retry, possibly
    * from a former coordinator, and would end the wrong transaction.
    */
-  isLate({ producerId, producerEpoch, hasNewEpoch }: MarkerClaim): boolean {
+  isStaleMarker({ producerId, producerEpoch, hasNewEpoch }: MarkerRequest): boolean {
     const endedEpoch = hasNewEpoch === true ? producerEpoch - 1 : producerEpoch
     return (this.#open.get(producerId)?.producerEpoch ?? -1) > endedEpoch
   }
@@ -83,7 +83,7 @@ export class Transactions {
   }
 
   /** Applies a transactional data batch. The first one opens the transaction. */
-  wrote(batch: OpenTransaction): void {
+  applyBatch(batch: OpenTransaction): void {
     if (!this.#open.has(batch.producerId)) this.#open.set(batch.producerId, batch)
   }
 
@@ -91,7 +91,7 @@ export class Transactions {
    * Applies the marker at `last`. It has no effect without an open transaction, which happens if it is a retry or
    * compaction removed all of its records.
    */
-  marked({ producerId, last, isCommit }: Marked): void {
+  applyMarker({ producerId, last, isCommit }: AppendedMarker): void {
     const first = this.#open.get(producerId)?.first
     if (first === undefined) return
     this.#open.delete(producerId)
@@ -149,14 +149,14 @@ export class Transactions {
 }
 
 /** A marker that a coordinator requests. */
-export interface MarkerClaim {
+export interface MarkerRequest {
   readonly producerId: number
   readonly producerEpoch: number
   /** The marker carries the bumped epoch, so the transaction was written in the previous one (KIP-890). */
   readonly hasNewEpoch?: true
 }
 
-export interface Marked {
+export interface AppendedMarker {
   readonly producerId: number
   readonly last: Offset
   readonly isCommit: boolean

@@ -161,7 +161,7 @@ export class Backups {
       const before = { ...known, open, aborted }
       const bytes = piece.type === 'lost' ? fillGap({ from: at, to: next }, before) : piece.bytes
       if (piece.type === 'sound') known = piece
-      producers.replayRun(bytes, 0)
+      producers.replayBatches(bytes, 0)
       // Both calls make the producer state drop completed transactions.
       producers.transactions.lastStableOffset(next)
       producers.transactions.startMoved(next)

@@ -8,14 +8,14 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { partitionKey, type PartitionId } from '../../core/replica/fetch-plan.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
-import { type BrokerIdentity, isPresentImage } from './broker-identity.ts'
+import { type BrokerIdentity, isUpToDateImage } from './broker-identity.ts'
 
 export class AbsentLogs {
   readonly #identity: BrokerIdentity
   readonly #directories: LogDirectories
   readonly #telemetry: Telemetry
   /** Replicas that were considered complete when this process registered, but have no log in any open directory. */
-  readonly #missed = new Set<string>()
+  readonly #missing = new Set<string>()
 
   constructor(parts: {
     readonly identity: BrokerIdentity
@@ -33,10 +33,10 @@ export class AbsentLogs {
     const { nodeId } = this.#identity
     if (directories.unopened.length === 0) return false
     // An image from before startup may name a directory that the log has since left.
-    if (!isPresentImage(image, this.#identity)) return true
+    if (!isUpToDateImage(image, this.#identity)) return true
     if (directories.withId(directoryOf(image, id, nodeId)) === undefined) return true
     if (directories.find(id.topicId, id.partition) !== undefined) return false
-    return this.#isMissed(image, id) || this.#isLastResort(image, id)
+    return this.#isMissing(image, id) || this.#isLastResort(image, id)
   }
 
   /**
@@ -54,14 +54,14 @@ export class AbsentLogs {
    * The previous process may have stopped after a move but before reporting it to the controller. Registration removes
    * a broker from every ISR, so a replica that is still considered complete first appears in the ELR.
    */
-  #isMissed(image: MetadataImage, id: PartitionId): boolean {
+  #isMissing(image: MetadataImage, id: PartitionId): boolean {
     const { nodeId } = this.#identity
     const key = partitionKey(id)
     const topic = image.topics.get(id.topicId)
     const { isr = [], elr = [] } = topic?.partitions[id.partition] ?? {}
-    if (!isr.includes(nodeId) && !elr.includes(nodeId)) this.#missed.delete(key)
-    else if (elr.includes(nodeId) && !this.#missed.has(key)) {
-      this.#missed.add(key)
+    if (!isr.includes(nodeId) && !elr.includes(nodeId)) this.#missing.delete(key)
+    else if (elr.includes(nodeId) && !this.#missing.has(key)) {
+      this.#missing.add(key)
       const paths = this.#directories.unopened.map(({ path }) => path).join(', ')
       this.#telemetry.log('error', 'log-not-found', {
         topic: topic?.name,
@@ -69,7 +69,7 @@ export class AbsentLogs {
         reason: `Its records may be in ${paths}: restart this node when that directory can be opened.`,
       })
     }
-    return this.#missed.has(key)
+    return this.#missing.has(key)
   }
 }
 

@@ -15,7 +15,7 @@ export interface BrokerIdentity {
  * Whether an image is up to date, which means that it contains this incarnation's registration. Any other image
  * predates the start of this process.
  */
-export function isPresentImage(image: MetadataImage, identity: BrokerIdentity): boolean {
+export function isUpToDateImage(image: MetadataImage, identity: BrokerIdentity): boolean {
   return image.brokers.get(identity.nodeId)?.incarnationId === identity.incarnationId
 }
 

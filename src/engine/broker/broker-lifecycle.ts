@@ -21,8 +21,8 @@ import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
-import { type ControllerLink } from './controller-link.ts'
-import { type Replicas } from './replicas.ts'
+import { type NodeConnection } from './controller-link.ts'
+import { type ReplicaManager } from './replicas.ts'
 import { type RegistrationState } from './standing.ts'
 
 export interface BrokerLifecycleDeps {
@@ -31,12 +31,12 @@ export interface BrokerLifecycleDeps {
   readonly identity: BrokerIdentity
   readonly endpoints: readonly Endpoint[]
   readonly directories: LogDirectories
-  readonly replicas: Replicas
+  readonly replicas: ReplicaManager
   readonly registrationState: RegistrationState
   /** Dedicated to registration and heartbeats, so that large requests cannot delay them. */
-  readonly link: ControllerLink
+  readonly connection: NodeConnection
   /** Notified when the active controller may have changed. */
-  readonly controllerMoved: Notifier
+  readonly controllerChanged: Notifier
 }
 
 /** A permanent rejection of this broker's registration. */
@@ -46,10 +46,10 @@ export interface RegistrationRejected {
 }
 
 /** The heartbeat interval while the broker waits to be unfenced or to shut down. */
-const eagerPauseMs = 100
-const silentPauseMs = 50
+const fastHeartbeatMs = 100
+const retryBackoffMs = 50
 /** Longer than a quorum election takes. */
-const forsakenMs = 3000
+const quorumDownAfterMs = 3000
 const requestTimeoutMsMin = 1000
 /** How long after its session expires a broker may still be unfenced. */
 const sessionMarginMs = 1000
@@ -59,14 +59,14 @@ const warningIntervalMs = 30_000
 
 export class BrokerLifecycle {
   readonly #deps: BrokerLifecycleDeps
-  readonly #hurry = new Notifier()
+  readonly #shutdownRequested = new Notifier()
   #wantsShutdown = false
   #mayShutdown = false
   /** No controller has responded for so long during shutdown that the whole cluster must be stopping. */
-  #isForsaken = false
+  #isQuorumDown = false
   #rejected: RegistrationRejected | undefined
   /** Why the last registration attempt failed. */
-  #waitsFor: string | undefined
+  #pendingReason: string | undefined
   readonly #heartbeatRejections: RejectionMonitor
 
   constructor(deps: BrokerLifecycleDeps) {
@@ -80,14 +80,14 @@ export class BrokerLifecycle {
   }
 
   /** Why this broker is not registered yet, if known. */
-  whyNot(): string | undefined {
-    return this.#waitsFor
+  pendingReason(): string | undefined {
+    return this.#pendingReason
   }
 
   /** Registers and sends heartbeats until `signal` aborts or the registration is permanently rejected. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted && this.#rejected === undefined) {
-      if (await this.#register(signal)) await this.#beat(signal)
+      if (await this.#register(signal)) await this.#heartbeatLoop(signal)
     }
   }
 
@@ -98,13 +98,13 @@ export class BrokerLifecycle {
   async shutdown(timeoutMs: number): Promise<boolean> {
     this.#wantsShutdown = true
     if (this.#deps.registrationState.state() === 'running')
-      this.#deps.registrationState.become('stopping')
-    this.#hurry.notify()
+      this.#deps.registrationState.transitionTo('stopping')
+    this.#shutdownRequested.notify()
     if (this.#deps.registrationState.brokerEpoch() === undefined) return false
     const { clock } = this.#deps.ports
     const timeout = { clock, ms: timeoutMs }
     const { changed } = this.#deps.registrationState
-    await changed.until(() => this.#mayShutdown || this.#isForsaken, { timeout })
+    await changed.until(() => this.#mayShutdown || this.#isQuorumDown, { timeout })
     return this.#mayShutdown
   }
 
@@ -119,10 +119,10 @@ export class BrokerLifecycle {
     while (!signal.aborted) {
       const outcome = await this.#tryToRegister(signal)
       const nowMs = ports.clock.nowMs()
-      const isDuplicate = outcome !== 'again' && isOfNamesake(outcome)
+      const isDuplicate = outcome !== 'again' && isDuplicateRegistration(outcome)
       duplicateSinceMs = isDuplicate ? (duplicateSinceMs ?? nowMs) : undefined
-      if (this.#waitsFor !== undefined && nowMs - warnedAtMs >= warningIntervalMs) {
-        ports.telemetry.log('warn', 'broker-not-registered', { reason: this.#waitsFor })
+      if (this.#pendingReason !== undefined && nowMs - warnedAtMs >= warningIntervalMs) {
+        ports.telemetry.log('warn', 'broker-not-registered', { reason: this.#pendingReason })
         warnedAtMs = nowMs
       }
       if (outcome === 'again') {
@@ -148,7 +148,7 @@ export class BrokerLifecycle {
       }
       ports.telemetry.log('warn', 'broker-registration-refused', { ...outcome })
       this.#rejected = outcome
-      registrationState.become('stopped')
+      registrationState.transitionTo('stopped')
       return false
     }
     return false
@@ -157,7 +157,7 @@ export class BrokerLifecycle {
   async #tryToRegister(
     signal: AbortSignal,
   ): Promise<'again' | Extract<BrokerRegistered, object> | RegistrationRejected> {
-    const { identity, settings, endpoints, directories, link } = this.#deps
+    const { identity, settings, endpoints, directories, connection } = this.#deps
     const { 'broker.rack': rack, 'broker.machine': machine } = settings
     const request = {
       brokerId: identity.nodeId,
@@ -172,47 +172,48 @@ export class BrokerLifecycle {
     }
     try {
       const options = { timeoutMs: this.#responseTimeoutMs(), signal }
-      const outcome = await link.request('register-broker', request, options)
-      this.#waitsFor = outcome.ok ? undefined : reasonToWait(outcome)
+      const outcome = await connection.request('register-broker', request, options)
+      this.#pendingReason = outcome.ok ? undefined : reasonToWait(outcome)
       if (outcome.ok) return { brokerEpoch: outcome.value.brokerEpoch }
       const isFinal = fatalCodes.has(outcome.code)
       return isFinal ? { code: outcome.code, message: outcome.message } : 'again'
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
-      this.#waitsFor = cause.message
+      this.#pendingReason = cause.message
       return 'again'
     }
   }
 
   /** Sends heartbeats until the controller reports that this registration no longer exists. */
-  async #beat(signal: AbortSignal): Promise<void> {
+  async #heartbeatLoop(signal: AbortSignal): Promise<void> {
     const { settings, ports, registrationState } = this.#deps
-    let heardAtMs = ports.clock.nowMs()
+    let lastResponseAtMs = ports.clock.nowMs()
     while (!signal.aborted) {
       // Updates could cancel heartbeats indefinitely, so an overdue heartbeat must run to completion.
-      const isOverdue = ports.clock.nowMs() - heardAtMs > settings['broker.session.timeout.ms'] / 2
+      const isOverdue =
+        ports.clock.nowMs() - lastResponseAtMs > settings['broker.session.timeout.ms'] / 2
       const sentAtMs = ports.clock.nowMs()
-      const response = await this.#beatOnce(signal, isOverdue)
+      const response = await this.#heartbeatOnce(signal, isOverdue)
       if (response === 'woken') continue
       if (response === 'gone') {
-        registrationState.become('fenced')
+        registrationState.transitionTo('fenced')
         return
       }
       const nowMs = ports.clock.nowMs()
       if (response !== 'silent') {
-        heardAtMs = nowMs
-        registrationState.extend(sentAtMs + settings['broker.session.timeout.ms'])
-        this.#heard(response)
-      } else if (this.#wantsShutdown && nowMs - heardAtMs > forsakenMs) {
-        this.#isForsaken = true
+        lastResponseAtMs = nowMs
+        registrationState.extendSession(sentAtMs + settings['broker.session.timeout.ms'])
+        this.#handleResponse(response)
+      } else if (this.#wantsShutdown && nowMs - lastResponseAtMs > quorumDownAfterMs) {
+        this.#isQuorumDown = true
         registrationState.changed.notify()
-      } else if (nowMs - heardAtMs > settings['broker.session.timeout.ms']) {
+      } else if (nowMs - lastResponseAtMs > settings['broker.session.timeout.ms']) {
         // The session has expired, so the controller has fenced this broker.
-        registrationState.become('fenced')
+        registrationState.transitionTo('fenced')
       }
-      if (response === 'silent') await this.#pause(silentPauseMs, signal)
+      if (response === 'silent') await this.#pause(retryBackoffMs, signal)
       else if (registrationState.state() !== 'running' || !response.isCaughtUp) {
-        await this.#pause(eagerPauseMs, signal, { isBehind: !response.isCaughtUp })
+        await this.#pause(fastHeartbeatMs, signal, { isBehind: !response.isCaughtUp })
       }
     }
   }
@@ -222,7 +223,7 @@ export class BrokerLifecycle {
    * it was cancelled in order to send an update, which counts neither as a response nor as a failure. An overdue
    * heartbeat is neither held nor cancelled.
    */
-  async #beatOnce(
+  async #heartbeatOnce(
     signal: AbortSignal,
     isOverdue: boolean,
   ): Promise<BrokerHeartbeatResponse | 'gone' | 'silent' | 'woken'> {
@@ -241,7 +242,7 @@ export class BrokerLifecycle {
       wantsShutdown: this.#wantsShutdown,
       waitMsMax: mayHold ? holdMs : 0,
       offlineDirectoryIds: directories.offlineIds(),
-      movedReplicas: replicas.moved(),
+      movedReplicas: replicas.movedReplicas(),
       leaderless: { logs: replicas.leaderless.next() },
     }
     const outcome = await this.#send(request, signal, isOverdue)
@@ -251,7 +252,7 @@ export class BrokerLifecycle {
       return outcome.value
     }
     this.#heartbeatRejections.recordRejection(outcome)
-    return goneCodes.has(outcome.code) ? 'gone' : 'silent'
+    return unregisteredCodes.has(outcome.code) ? 'gone' : 'silent'
   }
 
   /**
@@ -262,42 +263,47 @@ export class BrokerLifecycle {
     signal: AbortSignal,
     isOverdue: boolean,
   ): Promise<Outcome<BrokerHeartbeatResponse> | 'silent' | 'woken'> {
-    const { link, controllerMoved, directories, replicas } = this.#deps
-    const over = new AbortController()
+    const { connection, controllerChanged, directories, replicas } = this.#deps
+    const cancel = new AbortController()
     const completed = new AbortController()
     const stop = (): void => {
-      over.abort('woken')
+      cancel.abort('woken')
     }
     signal.addEventListener('abort', stop, { once: true })
     // A new applied offset is also an update, because the controller waits for it before allowing a shutdown.
-    const notifiers = [this.#hurry, controllerMoved, directories.stateChanged, replicas.applied]
-    const news = isOverdue
+    const notifiers = [
+      this.#shutdownRequested,
+      controllerChanged,
+      directories.stateChanged,
+      replicas.applied,
+    ]
+    const wakeUp = isOverdue
       ? undefined
       : Notifier.any(notifiers, { signal: completed.signal }).then(stop)
     try {
       const options = {
         timeoutMs: request.waitMsMax + this.#responseTimeoutMs(),
-        signal: over.signal,
+        signal: cancel.signal,
       }
-      return await link.request('broker-heartbeat', request, options)
+      return await connection.request('broker-heartbeat', request, options)
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       return cause.code === 'cancelled' ? 'woken' : 'silent'
     } finally {
       signal.removeEventListener('abort', stop)
       completed.abort('answered')
-      await news
+      await wakeUp
     }
   }
 
-  #heard(response: BrokerHeartbeatResponse): void {
+  #handleResponse(response: BrokerHeartbeatResponse): void {
     const { registrationState } = this.#deps
     if (response.mayShutdown && this.#wantsShutdown && !this.#mayShutdown) {
       this.#mayShutdown = true
       registrationState.changed.notify()
     }
-    if (this.#wantsShutdown) registrationState.become('stopping')
-    else registrationState.become(response.isFenced ? 'fenced' : 'running')
+    if (this.#wantsShutdown) registrationState.transitionTo('stopping')
+    else registrationState.transitionTo(response.isFenced ? 'fenced' : 'running')
   }
 
   /**
@@ -315,9 +321,9 @@ export class BrokerLifecycle {
     signal: AbortSignal,
     { isBehind = false }: { readonly isBehind?: boolean } = {},
   ): Promise<void> {
-    const { ports, controllerMoved, directories, replicas, registrationState } = this.#deps
+    const { ports, controllerChanged, directories, replicas, registrationState } = this.#deps
     const timeout = { clock: ports.clock, ms }
-    const notifiers = [this.#hurry, controllerMoved, directories.stateChanged]
+    const notifiers = [this.#shutdownRequested, controllerChanged, directories.stateChanged]
     // A lagging or fenced broker reports new metadata immediately, because it or the controller is waiting for that.
     if (isBehind || registrationState.state() === 'fenced') notifiers.push(replicas.applied)
     await Notifier.any(notifiers, { signal, timeout })
@@ -336,12 +342,12 @@ const fatalCodes: ReadonlySet<ErrorCode> = new Set([
   'INVALID_CONFIG',
 ])
 
-const goneCodes: ReadonlySet<ErrorCode> = new Set([
+const unregisteredCodes: ReadonlySet<ErrorCode> = new Set([
   'STALE_BROKER_EPOCH',
   'BROKER_ID_NOT_REGISTERED',
 ])
 
-function isOfNamesake(outcome: object): boolean {
+function isDuplicateRegistration(outcome: object): boolean {
   return 'code' in outcome && outcome.code === 'DUPLICATE_BROKER_REGISTRATION'
 }
 

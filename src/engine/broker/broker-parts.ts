@@ -10,14 +10,14 @@ import { supportsExtensions } from '../../core/metadata/features.ts'
 import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
-import { LogMoves } from '../partitions/log-moves.ts'
+import { LogMoveManager } from '../partitions/log-moves.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { ProducerMaintenance } from '../partitions/producer-upkeep.ts'
 import { Purgatory } from '../partitions/purgatory.ts'
-import { Repacker } from '../partitions/repacker.ts'
-import { StorageFailures } from '../partitions/storage-failures.ts'
+import { Recompressor } from '../partitions/repacker.ts'
+import { StorageFailureHandler } from '../partitions/storage-failures.ts'
 import { TransactionVerifier } from '../partitions/transaction-entrance.ts'
-import { TimeLookup } from '../partitions/time-lookup.ts'
+import { TimestampLookup } from '../partitions/time-lookup.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Leadership, type Quorum } from '../quorum/raft-driver.ts'
@@ -33,21 +33,21 @@ import { type StoreCheck } from '../tiered/store-check.ts'
 import { MissingStore } from '../tiered/missing-store.ts'
 import { type Tiers } from '../tiered/tiers.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
-import { ControllerLink } from './controller-link.ts'
+import { NodeConnection } from './controller-link.ts'
 import { ReplicationQuotaManager } from './copy-throttle.ts'
-import { IsrChanges } from './isr-changes.ts'
-import { enlist } from './enlist.ts'
-import { PeerLinks } from './peer-links.ts'
+import { AlterPartitionManager } from './isr-changes.ts'
+import { addPartitionsToTransaction } from './enlist.ts'
+import { PeerConnections } from './peer-links.ts'
 import { Peers } from './peers.ts'
-import { ProducerIds } from './producer-ids.ts'
-import { ReplicaLinks } from './replica-links.ts'
-import { ReplicaSessions } from './replica-sessions.ts'
-import { Replicas } from './replicas.ts'
+import { ProducerIdManager } from './producer-ids.ts'
+import { ReplicaFetcherManager } from './replica-links.ts'
+import { ReplicaFetchSessions } from './replica-sessions.ts'
+import { ReplicaManager } from './replicas.ts'
 import { RegistrationState } from './standing.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
-import { makeSchedules, makeSchemaRegistry, makeTiers } from './wiring.ts'
+import { createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
 
-export interface OpenBroker {
+export interface BrokerOptions {
   readonly ports: Ports
   readonly settings: Settings
   readonly identity: BrokerIdentity
@@ -65,24 +65,24 @@ export interface OpenBroker {
 }
 
 /** The components that request handlers use. */
-export interface BrokerDeps extends Ground, Leading, ReplicationDeps {
-  readonly enlist: AddPartitionsToTransaction
+export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
+  readonly addPartitions: AddPartitionsToTransaction
   readonly verifier: TransactionVerifier
-  readonly repacker: Repacker
+  readonly recompressor: Recompressor
   readonly schemas: SchemaRegistry
-  readonly times: TimeLookup
-  readonly producerIds: ProducerIds
+  readonly timestampLookup: TimestampLookup
+  readonly producerIds: ProducerIdManager
   readonly schedules: Schedules
   /** The leader of the metadata quorum, as known to this node. */
   readonly leadership: () => Leadership
   /** Notified when `leadership` changes. */
-  readonly controllerMoved: Notifier
+  readonly controllerChanged: Notifier
   /** Reads a chunk of committed batches from the metadata log. Waits if `from` is the end of the log. */
   readonly readMetadataLog: (from: Offset) => Promise<readonly Uint8Array[]>
 }
 
 /** The components that all others are built on. */
-interface Ground {
+interface BaseDeps {
   readonly ports: Ports
   /** The wall clock that retention and expiry use. */
   readonly time: SteadyTime
@@ -98,82 +98,84 @@ interface Ground {
   readonly purgatory: Purgatory
   readonly announcer: Announcer
   readonly throttle: ReplicationQuotaManager
-  readonly peerLinks: PeerLinks
+  readonly peerConnections: PeerConnections
   /** Sends requests to partition leaders over `peerConnections`. */
   readonly leaderCalls: LeaderCalls
   /** The controller connection for forwarded client requests. */
-  readonly adminLink: ControllerLink
+  readonly adminConnection: NodeConnection
   /** The controller connection for AlterPartition only. */
-  readonly isrLink: ControllerLink
+  readonly isrConnection: NodeConnection
   /** The controller connection for registration and heartbeats only. */
-  readonly heartbeatConnection: ControllerLink
+  readonly heartbeatConnection: NodeConnection
 }
 
 /** The components that serve the partitions that this broker leads. */
-interface Leading {
-  readonly isr: IsrChanges
-  readonly storage: StorageFailures
+interface LeaderDeps {
+  readonly isr: AlterPartitionManager
+  readonly storage: StorageFailureHandler
   readonly producerMaintenance: ProducerMaintenance
   readonly appender: Appender
-  readonly sessions: ReplicaSessions
+  readonly sessions: ReplicaFetchSessions
 }
 
 /** The components that apply metadata images and replicate from other leaders. */
 interface ReplicationDeps {
-  readonly links: ReplicaLinks
-  readonly moves: LogMoves
-  readonly replicas: Replicas
+  readonly fetchers: ReplicaFetcherManager
+  readonly moves: LogMoveManager
+  readonly replicas: ReplicaManager
   /** Undefined if no object store is configured. */
   readonly tiers: Tiers | undefined
 }
 
-const waitingCountMax = 100_000
+const purgatoryCountMax = 100_000
 const wheelSlotMs = 10
 
 /** Constructs the components without starting them. */
-export function createBrokerDeps(options: OpenBroker): BrokerDeps {
+export function createBrokerDeps(options: BrokerOptions): BrokerDeps {
   const { ports, identity, quorum } = options
-  const ground = makeGround(options)
-  const leading = makeLeading(options, ground)
-  const { adminLink, registrationState } = ground
-  const schemas = makeSchemaRegistry({ ...ground, ...leading })
-  const controllerMoved = quorum.leadershipChanged
-  const enlistHere: AddPartitionsToTransaction = async (request, deadlineAtMs) =>
-    enlist(ground, request, deadlineAtMs)
+  const base = createBaseDeps(options)
+  const leaderDeps = createLeaderDeps(options, base)
+  const { adminConnection, registrationState } = base
+  const schemas = createSchemaRegistry({ ...base, ...leaderDeps })
+  const controllerChanged = quorum.leadershipChanged
+  const addPartitions: AddPartitionsToTransaction = async (request, deadlineAtMs) =>
+    addPartitionsToTransaction(base, request, deadlineAtMs)
   const deps: Omit<BrokerDeps, 'schedules'> = {
-    ...ground,
-    ...leading,
-    ...makeFollowing(options, ground, leading),
-    enlist: enlistHere,
-    verifier: new TransactionVerifier(enlistHere, { isGuarded: options.authorizer !== undefined }),
+    ...base,
+    ...leaderDeps,
+    ...createReplicationDeps(options, base, leaderDeps),
+    addPartitions,
+    verifier: new TransactionVerifier(addPartitions, {
+      isAuthorizationEnabled: options.authorizer !== undefined,
+    }),
     schemas,
-    repacker: new Repacker({ ...ports, time: ground.time }),
-    times: new TimeLookup(ports),
-    producerIds: new ProducerIds({
+    recompressor: new Recompressor({ ...ports, time: base.time }),
+    timestampLookup: new TimestampLookup(ports),
+    producerIds: new ProducerIdManager({
       clock: ports.clock,
       telemetry: ports.telemetry,
-      link: adminLink,
+      connection: adminConnection,
       registrationState,
       brokerId: identity.nodeId,
-      controllerMoved,
+      controllerChanged,
     }),
     leadership: () => quorum.leadership(),
-    controllerMoved,
+    controllerChanged,
     readMetadataLog: async (from) => quorum.committed.read(from),
   }
-  return { ...deps, schedules: makeSchedules(deps, options.authorizer) }
+  return { ...deps, schedules: createSchedules(deps, options.authorizer) }
 }
 
-function makeGround(options: OpenBroker): Ground {
+function createBaseDeps(options: BrokerOptions): BaseDeps {
   const { ports, settings, identity, directories, metadata, quorum } = options
   const { clock, telemetry, transport } = ports
   const registrationState = new RegistrationState()
   const wheel = new TimerWheel({ clock, slotMs: wheelSlotMs })
-  const purgatory = new Purgatory({ clock, wheel, countMax: waitingCountMax })
-  const newLink = (): ControllerLink =>
-    new ControllerLink({
+  const purgatory = new Purgatory({ clock, wheel, countMax: purgatoryCountMax })
+  const newConnection = (): NodeConnection =>
+    new NodeConnection({
       transport,
-      controller: () => quorum.leadership().leaderEndpoint,
+      target: () => quorum.leadership().leaderEndpoint,
       hello: () => helloOf({ identity, registrationState, directories }),
     })
   const peers = new Peers({
@@ -181,7 +183,7 @@ function makeGround(options: OpenBroker): Ground {
     localId: identity.nodeId,
     listener: settings['inter.broker.listener.name'],
   })
-  const peerLinks = new PeerLinks({
+  const peerConnections = new PeerConnections({
     transport,
     peers,
     clock,
@@ -208,22 +210,22 @@ function makeGround(options: OpenBroker): Ground {
       layers: () => metadata.current(),
     }),
     background,
-    peerLinks,
+    peerConnections,
     leaderCalls: new LeaderCalls({
       ports,
       published: metadata.published,
       closing: background.signal,
-      send: async (to, call, limits) => peerLinks.request(to, call, limits),
+      send: async (to, call, limits) => peerConnections.request(to, call, limits),
     }),
     partitions: new Partitions(),
     announcer: new Announcer(purgatory),
-    adminLink: newLink(),
-    isrLink: newLink(),
-    heartbeatConnection: newLink(),
+    adminConnection: newConnection(),
+    isrConnection: newConnection(),
+    heartbeatConnection: newConnection(),
   }
 }
 
-function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leading {
+function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps): LeaderDeps {
   const {
     ports,
     identity,
@@ -233,34 +235,34 @@ function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leadin
     purgatory,
     registrationState,
     background,
-  } = ground
+  } = base
   const { clock, entropy, telemetry } = ports
-  const isr = new IsrChanges({
+  const isr = new AlterPartitionManager({
     clock,
     entropy,
     telemetry,
     registrationState,
     announcer,
-    link: ground.isrLink,
+    connection: base.isrConnection,
     localId: identity.nodeId,
     lagMsMax: settings['replica.lag.time.max.ms'],
-    brokers: (id) => peers.facts(id),
-    mayHandOver: () => supportsExtensions(metadata.current()),
+    brokers: (id) => peers.info(id),
+    mayTransferLeadership: () => supportsExtensions(metadata.current()),
   })
-  const storage = new StorageFailures({
+  const storage = new StorageFailureHandler({
     telemetry,
     purgatory,
     announcer,
     isr,
-    canLead: (id) => id !== identity.nodeId && peers.facts(id)?.isActive === true,
+    canLead: (id) => id !== identity.nodeId && peers.info(id)?.isActive === true,
   })
   const producerMaintenance = new ProducerMaintenance({
     ports,
     background,
     hosted: () => partitions.all(),
     expirationMs: () =>
-      dynamicSetting(ground.metadata.current(), ground.viewer, 'producer.id.expiration.ms'),
-    directoryChanged: ground.directories.stateChanged,
+      dynamicSetting(base.metadata.current(), base.viewer, 'producer.id.expiration.ms'),
+    directoryChanged: base.directories.stateChanged,
   })
   const appender = new Appender({
     clock,
@@ -271,72 +273,78 @@ function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leadin
     producerMaintenance,
     registrationState,
     localId: identity.nodeId,
-    readOnly: ({ topicId }) => rejectMirrorWrite(ground.metadata.current(), topicId),
+    readOnly: ({ topicId }) => rejectMirrorWrite(base.metadata.current(), topicId),
   })
-  const sessions = new ReplicaSessions({
+  const sessions = new ReplicaFetchSessions({
     clock,
-    wheel: ground.wheel,
+    wheel: base.wheel,
     purgatory,
     background,
     partitions,
     isr,
     storage,
-    throttle: ground.throttle,
+    throttle: base.throttle,
   })
   announcer.addFollowers(sessions)
   return { isr, storage, producerMaintenance, appender, sessions }
 }
 
-function makeFollowing(
-  { settings, storeCheck }: OpenBroker,
-  ground: Ground,
-  { isr, storage, producerMaintenance }: Leading,
+function createReplicationDeps(
+  { settings, storeCheck }: BrokerOptions,
+  base: BaseDeps,
+  { isr, storage, producerMaintenance }: LeaderDeps,
 ): ReplicationDeps {
   const { ports, identity, partitions, peers, announcer, registrationState, directories, viewer } =
-    ground
-  const links = new ReplicaLinks({
+    base
+  const fetchers = new ReplicaFetcherManager({
     ports,
     registrationState,
     peers,
     announcer,
     storage,
     maintenance: producerMaintenance,
-    background: ground.background,
-    wheel: ground.wheel,
-    purgatory: ground.purgatory,
-    throttle: ground.throttle,
+    background: base.background,
+    wheel: base.wheel,
+    purgatory: base.purgatory,
+    throttle: base.throttle,
     localId: identity.nodeId,
-    hello: () => helloOf(ground),
+    hello: () => helloOf(base),
     waitMsMax: settings['replica.fetch.wait.max.ms'],
     bytesMax: settings['replica.fetch.response.max.bytes'],
   })
-  announcer.addLeaders(links)
-  const tiers = storeCheck && makeTiers({ ...ground, storage }, storeCheck)
-  const remote = tiers ?? new MissingStore(() => ground.metadata.current(), viewer)
-  const replicas = new Replicas({ ...ground, isr, links, producerMaintenance, tiers: remote })
-  const moves = new LogMoves({
+  announcer.addLeaders(fetchers)
+  const tiers = storeCheck && createTiers({ ...base, storage }, storeCheck)
+  const remote = tiers ?? new MissingStore(() => base.metadata.current(), viewer)
+  const replicas = new ReplicaManager({
+    ...base,
+    isr,
+    fetchers,
+    producerMaintenance,
+    tiers: remote,
+  })
+  const moves = new LogMoveManager({
     clock: ports.clock,
     telemetry: ports.telemetry,
     directories,
     find: (key) => partitions.withKey(key),
     bytesPerSecondMax: () =>
       dynamicSetting(
-        ground.metadata.current(),
+        base.metadata.current(),
         viewer,
         'replica.alter.log.dirs.io.max.bytes.per.second',
       ),
     awaitDirectoryAssignment: async (hosted, signal) =>
       replicas.awaitDirectoryAssignment(hosted, signal),
     moved: (hosted) => {
-      links.refresh(hosted)
+      fetchers.refresh(hosted)
       directories.stateChanged.notify()
     },
   })
-  return { links, moves, tiers, replicas }
+  return { fetchers, moves, tiers, replicas }
 }
 
 function helloOf(
-  from: Pick<Ground, 'identity' | 'registrationState' | 'directories'>,
+  from: Pick<BaseDeps, 'identity' | 'registrationState' | 'directories'>,
 ): ReturnType<typeof brokerHello> {
   const ids = from.directories.all().map(({ directoryId }) => directoryId)
   return brokerHello(from.identity, from.registrationState, ids)

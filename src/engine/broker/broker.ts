@@ -11,31 +11,31 @@ import { type StateMachine } from '../../core/term/machine.ts'
 import { GroupCoordinator, groupPlan } from '../coordinator/group-coordinator.ts'
 import { Markers } from '../coordinator/markers.ts'
 import { TransactionCoordinator, transactionPlan } from '../coordinator/transaction-coordinator.ts'
-import { Compactions } from '../partitions/compactions.ts'
+import { LogCleaner } from '../partitions/compactions.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { keepUp } from '../partitions/log-upkeep.ts'
-import { machineLog } from '../partitions/machine-log.ts'
+import { runRetention } from '../partitions/log-upkeep.ts'
+import { stateMachineLog } from '../partitions/machine-log.ts'
 import { type Metric } from '../ports/telemetry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { sweep } from '../runtime/sweep.ts'
 import { CoordinatorRuntime } from '../term/coordinator.ts'
 import { type StateMachineSpec } from '../term/seat.ts'
 import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.ts'
-import { createBrokerDeps, type BrokerDeps, type OpenBroker } from './broker-parts.ts'
-import { watchFollowers } from './follower-evidence.ts'
-import { groupProgress, type GroupPosition } from './group-progress.ts'
+import { createBrokerDeps, type BrokerDeps, type BrokerOptions } from './broker-parts.ts'
+import { detectFollowerCrashes } from './follower-evidence.ts'
+import { groupPositions, type GroupPosition } from './group-progress.ts'
 import { dispatch } from './handlers/answer.ts'
 import { type HandlerDeps } from './handlers/answering-parts.ts'
 import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
 import { forward } from './handlers/forward.ts'
-import { knowsPresent } from './handlers/not-hosted.ts'
+import { hasUpToDateImage } from './handlers/not-hosted.ts'
 import { type BrokerState } from './standing.ts'
 import { ShareCoordinator, shareStatePlan } from './share/share-keeper.ts'
-import { ShareLeader } from './share/share-leader.ts'
+import { SharePartitionManager } from './share/share-leader.ts'
 import { shareStorage } from './share/share-storage.ts'
 import { groupConfig } from '../../core/config/group-settings.ts'
-import { makeMirrors, tierChores } from './wiring.ts'
+import { createMirrors, createTierTasks } from './wiring.ts'
 
 /** The broker's status, for operators. */
 export interface BrokerStatus {
@@ -48,11 +48,11 @@ export interface BrokerStatus {
 const topicsTimeoutMs = 10_000
 
 export class Broker {
-  readonly #options: OpenBroker
+  readonly #options: BrokerOptions
   readonly #deps: HandlerDeps
   readonly #lifecycle: BrokerLifecycle
 
-  constructor(options: OpenBroker) {
+  constructor(options: BrokerOptions) {
     this.#options = options
     const { ports, settings, identity, endpoints, directories } = options
     const deps = createBrokerDeps(options)
@@ -66,7 +66,7 @@ export class Broker {
       coordinator: coordinate(deps, groupPlan),
       image: () => metadata.current(),
       authorizer: options.authorizer,
-      enlist: deps.enlist,
+      enlist: deps.addPartitions,
       makeTopics: async (topics, { onTopicMade }) => {
         const deadlineAtMs = ports.clock.nowMs() + topicsTimeoutMs
         const [rejected] = await createTopics(deps, topics, { deadlineAtMs, onTopicMade })
@@ -94,15 +94,15 @@ export class Broker {
     })
     const shares = {
       coordinator: new ShareCoordinator(deps, coordinate(deps, shareStatePlan)),
-      leader: new ShareLeader(deps),
+      leader: new SharePartitionManager(deps),
     }
-    const mirrors = makeMirrors(deps, groups, async (api, request, deadlineAtMs) =>
+    const mirrors = createMirrors(deps, groups, async (api, request, deadlineAtMs) =>
       forward(deps, api, request, { deadlineAtMs, signal: background.signal }),
     )
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
     this.#deps = { ...deps, shares, mirrors, groups, transactions, transactionTimeoutMsMax }
-    deps.peerLinks.setLocalHandler(async (...call) => this.handle(...call))
-    const { replicas, registrationState, heartbeatConnection, controllerMoved } = this.#deps
+    deps.peerConnections.setLocalHandler(async (...call) => this.handle(...call))
+    const { replicas, registrationState, heartbeatConnection, controllerChanged } = this.#deps
     this.#lifecycle = new BrokerLifecycle({
       ports,
       settings,
@@ -111,8 +111,8 @@ export class Broker {
       directories,
       replicas,
       registrationState,
-      link: heartbeatConnection,
-      controllerMoved,
+      connection: heartbeatConnection,
+      controllerChanged,
     })
   }
 
@@ -131,22 +131,29 @@ export class Broker {
     background.spawn('isr-changes', async (signal) => isr.run(signal))
     background.spawn('lag-check', async (signal) => this.#checkLag(signal))
     background.spawn('producers', async (signal) => maintenance.run(signal))
-    background.spawn('compaction', async (signal) => this.#compactions().run(signal))
-    background.spawn('log-upkeep', async (signal) => this.#keepUpLogs(signal))
+    background.spawn('compaction', async (signal) => this.#createLogCleaner().run(signal))
+    background.spawn('log-upkeep', async (signal) => this.#runRetention(signal))
     background.spawn('strays', async (signal) => this.#removeStrays(signal))
     background.spawn('log-moves', async (signal) => this.#moveLogs(signal))
-    background.spawn('directory-states', async (signal) => this.#followDirectories(signal))
+    background.spawn('directory-states', async (signal) => this.#watchDirectories(signal))
     background.spawn('groups', async (signal) => groups.run(signal))
     background.spawn('transactions', async (signal) => transactions.run(signal))
     background.spawn('share-states', async (signal) => this.#deps.shares.coordinator.run(signal))
     background.spawn('mirrors', async (signal) => this.#deps.mirrors.run(signal))
     background.spawn('schemas', async (signal) => this.#deps.schemas.run(signal))
-    background.spawn('unclean-logs', async (signal) => this.#forgetUnclean(signal))
+    background.spawn('unclean-logs', async (signal) => this.#clearUncleanReport(signal))
     this.#deps.tiers?.start(
-      tierChores(groups, this.#deps.adminLink, this.#deps.schemas, this.#deps.ports.clock),
+      createTierTasks(
+        groups,
+        this.#deps.adminConnection,
+        this.#deps.schemas,
+        this.#deps.ports.clock,
+      ),
     )
     if (!this.#options.settings['controller.crash.evidence.enable']) return
-    background.spawn('follower-evidence', async (signal) => watchFollowers(this.#deps, signal))
+    background.spawn('follower-evidence', async (signal) =>
+      detectFollowerCrashes(this.#deps, signal),
+    )
   }
 
   /** Runs a state machine on each local replica of a topic. Call at most once per topic. */
@@ -165,8 +172,8 @@ export class Broker {
   }
 
   /** Whether the latest metadata image is up to date. A restarted broker first replays older images. */
-  knowsPresent(): boolean {
-    return knowsPresent(this.#deps)
+  hasUpToDateImage(): boolean {
+    return hasUpToDateImage(this.#deps)
   }
 
   state(): BrokerState {
@@ -184,8 +191,8 @@ export class Broker {
   }
 
   /** The committed offsets and lag of the groups that this broker coordinates, for metrics. */
-  async groupProgress(): Promise<readonly GroupPosition[]> {
-    return groupProgress(this.#deps, this.#deps.groups)
+  async groupPositions(): Promise<readonly GroupPosition[]> {
+    return groupPositions(this.#deps, this.#deps.groups)
   }
 
   /** Metrics for the partitions of `__scheduled` that this broker leads. */
@@ -213,8 +220,8 @@ export class Broker {
   }
 
   /** Why the broker is not registered yet, if known. */
-  whyNot(): string | undefined {
-    return this.#lifecycle.whyNot()
+  pendingReason(): string | undefined {
+    return this.#lifecycle.pendingReason()
   }
 
   /** Requests a controlled shutdown. Returns false if leadership was not moved within `timeoutMs`. */
@@ -225,11 +232,11 @@ export class Broker {
   /** Stops immediately: completes all delayed requests and ends background tasks. The log directories stay open. */
   async close(): Promise<void> {
     const { registrationState, sessions, background, partitions, wheel } = this.#deps
-    const { heartbeatConnection, isrLink, adminLink, peerLinks } = this.#deps
-    registrationState.become('stopped')
+    const { heartbeatConnection, isrConnection, adminConnection, peerConnections } = this.#deps
+    registrationState.transitionTo('stopped')
     sessions.close()
-    const links = [heartbeatConnection, isrLink, adminLink, peerLinks]
-    await Promise.all(links.map(async (link) => link.close()))
+    const connections = [heartbeatConnection, isrConnection, adminConnection, peerConnections]
+    await Promise.all(connections.map(async (connection) => connection.close()))
     await background.close()
     for (const { producers } of partitions.all()) producers.save()
     wheel.close()
@@ -241,16 +248,16 @@ export class Broker {
       await moves.run(signal)
   }
 
-  #compactions(): Compactions {
+  #createLogCleaner(): LogCleaner {
     const { ports } = this.#options
     const { time, viewer, metadata, partitions, moves } = this.#deps
-    return new Compactions({
+    return new LogCleaner({
       ports,
       time,
       viewer,
       layers: () => metadata.current(),
       hosted: () => partitions.all(),
-      isMoving: ({ key }) => moves.isWanted(key),
+      isMoving: ({ key }) => moves.isMoving(key),
     })
   }
 
@@ -258,13 +265,13 @@ export class Broker {
   async #checkLag(signal: AbortSignal): Promise<void> {
     const { ports, settings } = this.#options
     const { partitions, isr, storage } = this.#deps
-    const look = (hosted: HostedPartition): void => {
-      isr.consider(hosted)
+    const check = (hosted: HostedPartition): void => {
+      isr.maybeUpdateIsr(hosted)
       storage.checkCorruption(hosted)
     }
     while (!signal.aborted) {
       await sleep(ports.clock, settings['replica.lag.time.max.ms'] / 4, signal)
-      await sweep(partitions.all(), look, { clock: ports.clock, signal })
+      await sweep(partitions.all(), check, { clock: ports.clock, signal })
     }
   }
 
@@ -272,23 +279,23 @@ export class Broker {
    * Logs that were opened unclean are reported at every start. Clears that report once all of them have rejoined their
    * ISRs.
    */
-  async #forgetUnclean(signal: AbortSignal): Promise<void> {
+  async #clearUncleanReport(signal: AbortSignal): Promise<void> {
     const { directories } = this.#options
     const { registrationState, replicas } = this.#deps
     const reports = directories.reports()
     const uncleanLogs = reports.flatMap((report) => report.uncleanLogs)
-    const holed = reports.filter(({ mayMissLogs }) => mayMissLogs)
-    if (uncleanLogs.length === 0 && holed.length === 0) return
+    const incomplete = reports.filter(({ mayMissLogs }) => mayMissLogs)
+    if (uncleanLogs.length === 0 && incomplete.length === 0) return
     await registrationState.changed.until(() => registrationState.isServing(), { signal })
-    const areBack = (): boolean =>
-      uncleanLogs.every((log) => replicas.isVouchedFor(log)) &&
-      holed.every(({ directoryId }) => replicas.areVouchedFor(directoryId))
-    if (await replicas.applied.until(areBack, { signal }))
+    const areRecovered = (): boolean =>
+      uncleanLogs.every((log) => replicas.isRecovered(log)) &&
+      incomplete.every(({ directoryId }) => replicas.isDirectoryRecovered(directoryId))
+    if (await replicas.applied.until(areRecovered, { signal }))
       await directories.acknowledgeReport(signal)
   }
 
   /** Pauses and resumes replication when a log directory stops or resumes accepting writes. */
-  async #followDirectories(signal: AbortSignal): Promise<void> {
+  async #watchDirectories(signal: AbortSignal): Promise<void> {
     const { stateChanged } = this.#options.directories
     while (!signal.aborted) {
       await stateChanged.wait({ signal })
@@ -296,16 +303,16 @@ export class Broker {
     }
   }
 
-  async #keepUpLogs(signal: AbortSignal): Promise<void> {
+  async #runRetention(signal: AbortSignal): Promise<void> {
     const { time, partitions, announcer } = this.#deps
-    await keepUp(
+    await runRetention(
       {
         ports: this.#options.ports,
         time,
         intervalMs: this.#options.settings['log.retention.check.interval.ms'],
         hosted: () => partitions.all(),
-        moved: (hosted) => {
-          announcer.moved(hosted)
+        onChanged: (hosted) => {
+          announcer.partitionChanged(hosted)
           announcer.flush()
         },
       },
@@ -328,8 +335,8 @@ function coordinate<M extends StateMachine<R>, R>(
   const { background, partitions, ports } = deps
   const { clock, telemetry } = ports
   const coordinator = new CoordinatorRuntime({ plan, clock, telemetry, background })
-  partitions.follow(plan.topic, (hosted) => {
-    coordinator.host(machineLog(deps, hosted))
+  partitions.watchTopic(plan.topic, (hosted) => {
+    coordinator.host(stateMachineLog(deps, hosted))
   })
   return coordinator
 }

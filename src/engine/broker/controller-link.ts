@@ -12,11 +12,11 @@ import { type Channel, type RequestOptions, type Transport } from '../ports/tran
 /** How a connection finds its target and identifies this broker. */
 export interface NodeConnectionDeps {
   readonly transport: Transport
-  readonly controller: () => Endpoint | undefined
+  readonly target: () => Endpoint | undefined
   readonly hello: () => Hello
 }
 
-export class ControllerLink {
+export class NodeConnection {
   readonly #deps: NodeConnectionDeps
   #open: { readonly key: string; readonly channel: Channel } | undefined
   #closing: Promise<void> = Promise.resolve()
@@ -32,7 +32,7 @@ export class ControllerLink {
     request: Apis[A]['request'],
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
-    const endpoint = this.#deps.controller()
+    const endpoint = this.#deps.target()
     if (this.#isClosed) throw new TransportFault('closed', 'the connection to the node is closed')
     if (endpoint === undefined) return reject('NOT_CONTROLLER', 'no active controller is known')
     return this.#channel(endpoint).request(api, request, options)

@@ -12,7 +12,7 @@ import {
 } from '../../core/config/effective-config.ts'
 import { type ThrottleSide } from '../../core/config/throttle-settings.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
-import { replicationBudget, isThrottled, mayWait } from '../../core/replica/copy-throttle.ts'
+import { replicationBudget, isThrottled, mayDelay } from '../../core/replica/copy-throttle.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Clock } from '../ports/clock.ts'
 
@@ -43,53 +43,53 @@ export class ReplicationQuotaManager {
    * How long the leader must delay this partition's records for a follower, or 0 if it is not throttled. The follower
    * accepts throttled records from `acceptsAtMs` on.
    */
-  holdMs(
+  delayMs(
     hosted: HostedPartition,
     to: {
       readonly followerId: NodeId
       readonly position: ReplicaPosition
-      readonly takesAtMs: number
+      readonly acceptsAtMs: number
     },
   ): number {
     const budget = this.#budget('leader')
-    if (!budget.isLimited() && to.takesAtMs === 0) return 0
+    if (!budget.isLimited() && to.acceptsAtMs === 0) return 0
     const nowMs = this.#deps.clock.nowMs()
     const sendMs = budget.waitMs(nowMs)
-    const takeMs = to.takesAtMs - nowMs
-    if (sendMs <= 0 && takeMs <= 0) return 0
+    const acceptMs = to.acceptsAtMs - nowMs
+    if (sendMs <= 0 && acceptMs <= 0) return 0
     const { followerId, position } = to
     const leader = hosted.state.leader()
-    if (leader === undefined || !mayWait(leader, followerId, position.fetchOffset)) return 0
+    if (leader === undefined || !mayDelay(leader, followerId, position.fetchOffset)) return 0
     return Math.max(
-      this.#concerns('leader', hosted, followerId) ? sendMs : 0,
-      this.#concerns('follower', hosted, followerId) ? takeMs : 0,
+      this.#appliesTo('leader', hosted, followerId) ? sendMs : 0,
+      this.#appliesTo('follower', hosted, followerId) ? acceptMs : 0,
     )
   }
 
   /** Charges bytes that were sent (`leader`) or received (`follower`) to the quota, if the replica is throttled. */
   count(
-    end: ThrottleSide,
+    side: ThrottleSide,
     hosted: HostedPartition,
-    copied: { readonly followerId: NodeId; readonly bytes: number },
+    transfer: { readonly followerId: NodeId; readonly bytes: number },
   ): void {
-    const budget = this.#budget(end)
-    if (!budget.isLimited() || !this.#concerns(end, hosted, copied.followerId)) return
-    budget.spend(copied.bytes, this.#deps.clock.nowMs())
+    const budget = this.#budget(side)
+    if (!budget.isLimited() || !this.#appliesTo(side, hosted, transfer.followerId)) return
+    budget.spend(transfer.bytes, this.#deps.clock.nowMs())
   }
 
-  #concerns(end: ThrottleSide, hosted: HostedPartition, followerId: NodeId): boolean {
+  #appliesTo(side: ThrottleSide, hosted: HostedPartition, followerId: NodeId): boolean {
     const registration = hosted.state.registration()
     if (registration === undefined) return false
     return isThrottled({
       registration,
       followerId,
       partition: hosted.partition,
-      brokerId: end === 'leader' ? this.#deps.localId : followerId,
-      named: hosted.config()[`${end}.replication.throttled.replicas` as const],
+      brokerId: side === 'leader' ? this.#deps.localId : followerId,
+      throttledReplicas: hosted.config()[`${side}.replication.throttled.replicas` as const],
     })
   }
 
-  #budget(end: ThrottleSide): Budget {
+  #budget(side: ThrottleSide): Budget {
     const { layers, viewer } = this.#deps
     const now = layers()
     if (now.configs !== this.#configs) {
@@ -99,6 +99,6 @@ export class ReplicationQuotaManager {
         this.#budgets[each].limit(rate < 0 ? undefined : rate)
       }
     }
-    return this.#budgets[end]
+    return this.#budgets[side]
   }
 }

@@ -17,7 +17,7 @@ export interface AddPartitionsDeps {
 const attemptTimeoutMs = 5000
 
 /** Returns the coordinator's response, or a retriable error at the deadline. */
-export async function enlist(
+export async function addPartitionsToTransaction(
   { metadata, leaderCalls }: AddPartitionsDeps,
   request: AddPartitionsToTransactionRequest,
   deadlineAtMs: number,

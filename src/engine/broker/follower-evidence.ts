@@ -9,40 +9,43 @@ import { type Ports } from '../ports/ports.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Partitions } from '../partitions/partitions.ts'
-import { type IsrChanges } from './isr-changes.ts'
+import { type AlterPartitionManager } from './isr-changes.ts'
 import { type Peers } from './peers.ts'
-import { type ReplicaSessions } from './replica-sessions.ts'
+import { type ReplicaFetchSessions } from './replica-sessions.ts'
 
 export interface CrashDetectorDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'transport'>
-  readonly sessions: ReplicaSessions
+  readonly sessions: ReplicaFetchSessions
   readonly partitions: Partitions
   readonly peers: Peers
   /** Proposes the ISR changes. */
-  readonly isr: IsrChanges
+  readonly isr: AlterPartitionManager
 }
 
 const silenceMs = 300
-const lookIntervalMs = 150
+const checkIntervalMs = 150
 /** The pause grows with the number of partitions scanned: 1 s for 20,000. */
-const lookCountPerMs = 20
+const partitionsPerPauseMs = 20
 const probeCount = 2
 const probeGapMs = 100
 const probeTimeoutMs = 100
 
 /** Runs until `signal` aborts. */
-export async function watchFollowers(deps: CrashDetectorDeps, signal: AbortSignal): Promise<void> {
+export async function detectFollowerCrashes(
+  deps: CrashDetectorDeps,
+  signal: AbortSignal,
+): Promise<void> {
   const { clock } = deps.ports
-  for (let pauseMs = lookIntervalMs; !signal.aborted;) {
+  for (let pauseMs = checkIntervalMs; !signal.aborted;) {
     await sleep(clock, pauseMs, signal)
     // A fenced broker is in no ISR and may be silent for days, so it must not trigger a partition scan.
-    const active = deps.peers.ids().filter((id) => deps.peers.facts(id)?.isActive === true)
+    const active = deps.peers.ids().filter((id) => deps.peers.info(id)?.isActive === true)
     const suspects = new Set(active.filter((id) => isSilent(deps, id)))
     const hosted = suspects.size === 0 ? [] : [...deps.partitions.all()]
-    pauseMs = Math.max(lookIntervalMs, hosted.length / lookCountPerMs)
+    pauseMs = Math.max(checkIntervalMs, hosted.length / partitionsPerPauseMs)
     for (const [id, partitions] of silentFollowers(hosted, suspects, clock.nowMs())) {
-      const isGone = (await refusesConnections(deps, id, signal)) && isSilent(deps, id)
-      if (isGone) suspect(deps, id, partitions)
+      const hasCrashed = (await refusesConnections(deps, id, signal)) && isSilent(deps, id)
+      if (hasCrashed) suspect(deps, id, partitions)
     }
   }
 }
@@ -55,7 +58,7 @@ function suspect(
   const { telemetry } = deps.ports
   telemetry.log('warn', 'follower-gone', { brokerId: id, partitionCount: partitions.length })
   for (const hosted of partitions) {
-    if (hosted.state.leader()?.suspect(id) === true) deps.isr.consider(hosted)
+    if (hosted.state.leader()?.suspect(id) === true) deps.isr.maybeUpdateIsr(hosted)
   }
 }
 

@@ -14,7 +14,7 @@ import { type BrokerDeps } from './broker-parts.ts'
 /** Limits the group partitions that one broker reports, so that a scrape stays small. */
 const partitionCountMax = 5000
 const timeoutMs = 2000
-const groupsAtOnce = 16
+const concurrencyMax = 16
 
 /** A group's committed offset in one partition. */
 export interface GroupPosition {
@@ -26,23 +26,23 @@ export interface GroupPosition {
   readonly lag?: number
 }
 
-export async function groupProgress(
-  deps: Pick<BrokerDeps, 'metadata' | 'peerLinks' | 'ports'>,
+export async function groupPositions(
+  deps: Pick<BrokerDeps, 'metadata' | 'peerConnections' | 'ports'>,
   groups: GroupCoordinator,
 ): Promise<readonly GroupPosition[]> {
   const positions = await groups.positions(partitionCountMax, timeoutMs)
   const [starts, ends] = await Promise.all([
-    endsOf(deps, positions, 'earliest'),
-    endsOf(deps, positions),
+    fetchOffsetBounds(deps, positions, 'earliest'),
+    fetchOffsetBounds(deps, positions),
   ])
-  const ofConsumers = positions.map(({ group, topic, topicId, partition, committed }) => {
+  const consumerPositions = positions.map(({ group, topic, topicId, partition, committed }) => {
     const key = partitionKey({ topicId, partition })
     const [logStart, highWatermark] = [starts.get(key), ends.get(key)]
     const position = { group, topic, partition, committed }
     if (logStart === undefined || highWatermark === undefined) return position
     return { ...position, lag: consumerLag({ committed, logStart, highWatermark }) }
   })
-  return [...ofConsumers, ...(await sharePositions(deps, groups))].slice(0, partitionCountMax)
+  return [...consumerPositions, ...(await sharePositions(deps, groups))].slice(0, partitionCountMax)
 }
 
 /** Omits share groups that do not respond in time. */
@@ -59,7 +59,7 @@ async function sharePositions(
     context,
   )
   const found = await mapBounded(
-    groupsAtOnce,
+    concurrencyMax,
     listed.ok ? listed.value.groups : [],
     async ({ groupId: group }) => {
       if (ports.clock.nowMs() >= deadlineAtMs) return []
@@ -82,8 +82,8 @@ async function sharePositions(
 }
 
 /** Fetches the latest or earliest offsets, keyed by `partitionKey`. Omits partitions whose leader returns none. */
-export async function endsOf(
-  deps: Pick<BrokerDeps, 'metadata' | 'peerLinks'>,
+export async function fetchOffsetBounds(
+  deps: Pick<BrokerDeps, 'metadata' | 'peerConnections'>,
   positions: readonly PartitionId[],
   type: 'earliest' | 'latest' = 'latest',
 ): Promise<ReadonlyMap<string, Offset>> {
@@ -102,7 +102,7 @@ export async function endsOf(
       question: { type },
     }))
     const call = { api: 'list-offsets', request: { partitions } } as const
-    const outcome = await deps.peerLinks.request(leader, call, { timeoutMs })
+    const outcome = await deps.peerConnections.request(leader, call, { timeoutMs })
     for (const each of outcome?.ok === true ? outcome.value.partitions : [])
       if (each.offset !== undefined) ends.set(partitionKey(each), each.offset)
   })

@@ -9,7 +9,7 @@
 import { type NodeId } from '../../base/id.ts'
 import { type PartitionAlteration } from '../../core/api/alter-partition.ts'
 import { type ErrorCode } from '../../core/api/error-code.ts'
-import { type BrokerFacts } from '../../core/replica/isr-change.ts'
+import { type BrokerInfo } from '../../core/replica/isr-change.ts'
 import { partitionKey } from '../../core/replica/fetch-plan.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { TransportFault } from '../ports/fault.ts'
@@ -20,7 +20,7 @@ import { Notifier } from '../runtime/bell.ts'
 import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Backoff } from '../runtime/retry.ts'
-import { type ControllerLink } from './controller-link.ts'
+import { type NodeConnection } from './controller-link.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type RegistrationState } from './standing.ts'
@@ -29,19 +29,19 @@ export interface AlterPartitionManagerDeps {
   readonly clock: Clock
   readonly entropy: Entropy
   readonly telemetry: Telemetry
-  readonly link: ControllerLink
+  readonly connection: NodeConnection
   readonly registrationState: RegistrationState
   readonly localId: NodeId
   readonly lagMsMax: number
-  readonly brokers: (id: NodeId) => BrokerFacts | undefined
+  readonly brokers: (id: NodeId) => BrokerInfo | undefined
   /** Whether all controllers support `hasAll`. An older one would mark the log of a resigning leader as unclean. */
-  readonly mayHandOver: () => boolean
+  readonly mayTransferLeadership: () => boolean
   /** Notified when dropping a rejected proposal may have advanced a high watermark. */
   readonly announcer: Announcer
 }
 
 /** Errors that guarantee that the controller did not and will not apply the change. */
-const finalCodes: ReadonlySet<ErrorCode> = new Set([
+const definiteRejections: ReadonlySet<ErrorCode> = new Set([
   'INELIGIBLE_REPLICA',
   'INVALID_REQUEST',
   'OPERATION_NOT_ATTEMPTED',
@@ -53,7 +53,7 @@ const countMaxPerRequest = 1000
 /** A larger request is logged as one summary line, because a returning broker changes all of its ISRs at once. */
 const loggedCountMax = 20
 
-export class IsrChanges {
+export class AlterPartitionManager {
   readonly #deps: AlterPartitionManagerDeps
   readonly #pending = new Map<string, HostedPartition>()
   readonly #resigning = new Map<
@@ -69,15 +69,15 @@ export class IsrChanges {
   }
 
   /** Proposes an ISR change if a follower may join or must leave. Resigns if no follower can fetch from this leader. */
-  consider(hosted: HostedPartition): void {
+  maybeUpdateIsr(hosted: HostedPartition): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
     const { brokers, lagMsMax, clock } = this.#deps
     const inputs = { brokers, lagMsMax, nowMs: clock.nowMs() }
     const proposal = leader.decideIsr(inputs)
     // The leader of a corrupt log resigns through `storage-failure-handler.ts` instead, and never with `hasAll`.
-    const isWhole = hosted.log.corruptFrom() === undefined
-    if (isWhole && this.#deps.mayHandOver() && leader.decideHandOver(inputs)) {
+    const isIntact = hosted.log.corruptFrom() === undefined
+    if (isIntact && this.#deps.mayTransferLeadership() && leader.decideLeadershipTransfer(inputs)) {
       const { topicName: topic, partition } = hosted
       this.#deps.telemetry.log('warn', 'leader-hands-over', { topic, partition })
       this.resign(hosted, leader, true)
@@ -108,7 +108,7 @@ export class IsrChanges {
   async run(signal: AbortSignal): Promise<void> {
     const backoff = new Backoff({ initialMs: 20, maxMs: 500 }, this.#deps.entropy)
     while (!signal.aborted) {
-      const alterations = this.#gather()
+      const alterations = this.#collectPending()
       const brokerEpoch = this.#deps.registrationState.brokerEpoch()
       if (alterations.length === 0) {
         await this.#added.wait({ signal })
@@ -123,15 +123,15 @@ export class IsrChanges {
   }
 
   /** Returns the changes to send, and drops those that the metadata has superseded. */
-  #gather(): readonly PartitionAlteration[] {
+  #collectPending(): readonly PartitionAlteration[] {
     const alterations: PartitionAlteration[] = []
     for (const [key, { hosted, alteration }] of this.#resigning) {
-      const now = hosted.state.registration()
-      if (hosted.isDropped() || now?.leaderEpoch !== alteration.leaderEpoch) {
+      const current = hosted.state.registration()
+      if (hosted.isDropped() || current?.leaderEpoch !== alteration.leaderEpoch) {
         this.#resigning.delete(key)
         continue
       }
-      alterations.push({ ...alteration, partitionEpoch: now.partitionEpoch })
+      alterations.push({ ...alteration, partitionEpoch: current.partitionEpoch })
     }
     for (const [key, hosted] of this.#pending) {
       if (alterations.length >= countMaxPerRequest) break
@@ -148,13 +148,13 @@ export class IsrChanges {
 
   /** Returns true if no change needs a retry. */
   async #send(alterations: readonly PartitionAlteration[], signal: AbortSignal): Promise<boolean> {
-    const { link, registrationState, localId } = this.#deps
+    const { connection, registrationState, localId } = this.#deps
     const brokerEpoch = registrationState.brokerEpoch()
     if (brokerEpoch === undefined) return false
     const request = { brokerId: localId, brokerEpoch, partitions: alterations }
     try {
       const options = { timeoutMs: requestTimeoutMs, signal }
-      const outcome = await link.request('alter-partition', request, options)
+      const outcome = await connection.request('alter-partition', request, options)
       if (!outcome.ok) {
         this.#rejections.recordRejection(outcome)
         return false
@@ -202,11 +202,11 @@ export class IsrChanges {
       this.#pending.delete(key)
       return true
     }
-    if (!finalCodes.has(code)) return false
+    if (!definiteRejections.has(code)) return false
     this.#pending.delete(key)
     // The high watermark or a read may have been waiting only for the proposed replica.
     leader.proposalRefused(proposal)
-    this.#deps.announcer.moved(hosted)
+    this.#deps.announcer.partitionChanged(hosted)
     this.#deps.announcer.flush()
     return true
   }

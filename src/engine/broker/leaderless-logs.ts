@@ -23,7 +23,7 @@ export class LeaderlessLogs {
   }
 
   /** Applies a partition's new state, which is undefined if its topic was deleted. */
-  note(id: PartitionId, registration: PartitionRegistration | undefined): void {
+  update(id: PartitionId, registration: PartitionRegistration | undefined): void {
     if (
       registration?.leader === undefined &&
       registration?.replicas.includes(this.#nodeId) === true

@@ -35,7 +35,7 @@ export class LogCreator {
 
   /** Returns undefined if the log is no longer needed or its directory is not open. */
   async create(
-    wanted: {
+    request: {
       readonly topicName: string
       readonly id: PartitionId
       readonly plan: () => LogPlan | undefined
@@ -43,22 +43,26 @@ export class LogCreator {
     signal: AbortSignal,
   ): Promise<PartitionLog | undefined> {
     const { directories, ports } = this.#deps
-    const { topicName, id } = wanted
+    const { topicName, id } = request
     while (!signal.aborted) {
-      const plan = wanted.plan()
-      const home = directories.withId(plan?.directoryId)
-      if (plan === undefined || home === undefined || home.state() === 'offline') return undefined
+      const plan = request.plan()
+      const directory = directories.withId(plan?.directoryId)
+      if (plan === undefined || directory === undefined || directory.state() === 'offline')
+        return undefined
       try {
-        const log = await directories.createLog(home, { ...id, policy: logPolicy(plan.config) })
-        this.#failing.delete(home.directoryId)
+        const log = await directories.createLog(directory, {
+          ...id,
+          policy: logPolicy(plan.config),
+        })
+        this.#failing.delete(directory.directoryId)
         return log
       } catch (cause) {
         if (!(cause instanceof StorageFault)) throw cause
-        if (!this.#failing.has(home.directoryId)) {
-          const fields = { topic: topicName, ...id, path: home.path, cause }
+        if (!this.#failing.has(directory.directoryId)) {
+          const fields = { topic: topicName, ...id, path: directory.path, cause }
           ports.telemetry.log('error', 'log-not-created', fields)
         }
-        this.#failing.add(home.directoryId)
+        this.#failing.add(directory.directoryId)
         await directories.stateChanged.wait({
           signal,
           timeout: { clock: ports.clock, ms: retryMs },

@@ -10,7 +10,7 @@ import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
 import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type RequestOptions, type Transport } from '../ports/transport.ts'
-import { ControllerLink } from './controller-link.ts'
+import { NodeConnection } from './controller-link.ts'
 import { type Peers } from './peers.ts'
 
 /** Handles a request that this broker sends to itself. */
@@ -28,12 +28,12 @@ export interface PeerConnectionsDeps {
   readonly hello: () => Hello
 }
 
-export class PeerLinks {
+export class PeerConnections {
   readonly #deps: PeerConnectionsDeps
-  readonly #links = new Map<NodeId, ControllerLink>()
+  readonly #connections = new Map<NodeId, NodeConnection>()
   #localHandler: LocalHandler | undefined
   /** One cancel function for each local request in flight. */
-  readonly #waiting = new Set<() => void>()
+  readonly #localCalls = new Set<() => void>()
 
   constructor(deps: PeerConnectionsDeps) {
     this.#deps = deps
@@ -52,7 +52,7 @@ export class PeerLinks {
     if (to === this.#deps.localId && this.#localHandler !== undefined)
       return this.#untilClosed(this.#localHandler(call.api, call.request, this.#context(options)))
     try {
-      return await this.#linkTo(to).request(call.api, call.request, options)
+      return await this.#connectionTo(to).request(call.api, call.request, options)
     } catch (cause) {
       if (cause instanceof TransportFault) return undefined
       throw cause
@@ -60,8 +60,10 @@ export class PeerLinks {
   }
 
   async close(): Promise<void> {
-    for (const end of this.#waiting) end()
-    await Promise.all(Array.from(this.#links.values(), async (link) => link.close()))
+    for (const end of this.#localCalls) end()
+    await Promise.all(
+      Array.from(this.#connections.values(), async (connection) => connection.close()),
+    )
   }
 
   #context({ timeoutMs, signal }: RequestOptions): RequestContext {
@@ -86,21 +88,21 @@ export class PeerLinks {
         resolve(undefined)
       }
     })
-    this.#waiting.add(end)
+    this.#localCalls.add(end)
     try {
       return await Promise.race([response, closed])
     } finally {
-      this.#waiting.delete(end)
+      this.#localCalls.delete(end)
     }
   }
 
-  #linkTo(id: NodeId): ControllerLink {
-    let link = this.#links.get(id)
-    if (link === undefined) {
+  #connectionTo(id: NodeId): NodeConnection {
+    let connection = this.#connections.get(id)
+    if (connection === undefined) {
       const { transport, peers, hello } = this.#deps
-      link = new ControllerLink({ transport, hello, controller: () => peers.endpoint(id) })
-      this.#links.set(id, link)
+      connection = new NodeConnection({ transport, hello, target: () => peers.endpoint(id) })
+      this.#connections.set(id, connection)
     }
-    return link
+    return connection
   }
 }

@@ -2,7 +2,7 @@
 import { type NodeId } from '../../base/id.ts'
 import { findListener } from '../../base/listener-name.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
-import { type BrokerFacts } from '../../core/replica/isr-change.ts'
+import { type BrokerInfo } from '../../core/replica/isr-change.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 
 export class Peers {
@@ -22,7 +22,7 @@ export class Peers {
   }
 
   /** The state that determines a broker's ISR eligibility. Also works for this broker. */
-  facts(id: NodeId): BrokerFacts | undefined {
+  info(id: NodeId): BrokerInfo | undefined {
     const broker = this.#metadata.current().brokers.get(id)
     if (broker === undefined) return undefined
     const { epoch, isFenced, inControlledShutdown, directoryIds } = broker

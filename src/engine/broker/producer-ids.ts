@@ -13,22 +13,22 @@ import { TransportFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type Notifier } from '../runtime/bell.ts'
 import { RejectionMonitor } from '../runtime/refusal-watch.ts'
-import { type ControllerLink } from './controller-link.ts'
+import { type NodeConnection } from './controller-link.ts'
 import { type RegistrationState } from './standing.ts'
 
 export interface ProducerIdManagerDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
-  readonly link: ControllerLink
+  readonly connection: NodeConnection
   readonly registrationState: RegistrationState
   readonly brokerId: AllocateProducerIdsRequest['brokerId']
-  readonly controllerMoved: Notifier
+  readonly controllerChanged: Notifier
 }
 
 const retryMs = 100
 const requestTimeoutMs = 2000
 
-export class ProducerIds {
+export class ProducerIdManager {
   readonly #deps: ProducerIdManagerDeps
   readonly #rejections: RejectionMonitor
   #next = 0
@@ -42,16 +42,16 @@ export class ProducerIds {
 
   /** Returns an unused producer ID. */
   async take(context: Pick<RequestContext, 'deadlineAtMs' | 'signal'>): Promise<Outcome<number>> {
-    const { clock, controllerMoved } = this.#deps
+    const { clock, controllerChanged } = this.#deps
     for (;;) {
       if (this.#next < this.#end) return { ok: true, value: this.#next++ }
-      const leftMs = context.deadlineAtMs - clock.nowMs()
-      if (leftMs <= 0 || context.signal?.aborted === true)
+      const remainingMs = context.deadlineAtMs - clock.nowMs()
+      if (remainingMs <= 0 || context.signal?.aborted === true)
         return reject('NOT_READY', 'timed out waiting for producer IDs from the controller')
       await this.#requestBlock()
       if (this.#next < this.#end) continue
-      const timeout = { clock, ms: Math.min(retryMs, leftMs) }
-      await controllerMoved.wait({ timeout, ...(context.signal && { signal: context.signal }) })
+      const timeout = { clock, ms: Math.min(retryMs, remainingMs) }
+      await controllerChanged.wait({ timeout, ...(context.signal && { signal: context.signal }) })
     }
   }
 
@@ -70,13 +70,13 @@ export class ProducerIds {
   }
 
   async #sendRequest(): Promise<void> {
-    const { link, registrationState, brokerId, telemetry } = this.#deps
+    const { connection, registrationState, brokerId, telemetry } = this.#deps
     const brokerEpoch = registrationState.brokerEpoch()
     if (brokerEpoch === undefined) return
     try {
       const request = { brokerId, brokerEpoch }
       const options = { timeoutMs: requestTimeoutMs }
-      const outcome = await link.request('allocate-producer-ids', request, options)
+      const outcome = await connection.request('allocate-producer-ids', request, options)
       if (outcome.ok) {
         this.#next = outcome.value.firstProducerId
         this.#end = this.#next + outcome.value.producerIdCount

@@ -6,14 +6,14 @@
  */
 import { type NodeId } from '../../base/id.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { ReplicaStream, type ReplicaStreamName, type ReplicaFetcherDeps } from './replica-stream.ts'
+import { ReplicaFetcher, type FetcherId, type ReplicaFetcherDeps } from './replica-stream.ts'
 
 /** The fetchers for one leader. */
-type Link = { readonly [K in ReplicaStreamName['kind']]: ReplicaStream }
+type LeaderFetchers = { readonly [K in FetcherId['kind']]: ReplicaFetcher }
 
-export class ReplicaLinks {
+export class ReplicaFetcherManager {
   readonly #deps: ReplicaFetcherDeps
-  readonly #links = new Map<NodeId, Link>()
+  readonly #fetchers = new Map<NodeId, LeaderFetchers>()
 
   constructor(deps: ReplicaFetcherDeps) {
     this.#deps = deps
@@ -22,13 +22,13 @@ export class ReplicaLinks {
   /** Starts, moves or stops fetching a partition to match its current role and leader. */
   assign(hosted: HostedPartition): void {
     const following = hosted.state.following()
-    for (const [leaderId, link] of this.#links) {
-      if (leaderId !== following?.leaderId) leave(link, hosted)
+    for (const [leaderId, fetchers] of this.#fetchers) {
+      if (leaderId !== following?.leaderId) removeFromAll(fetchers, hosted)
     }
     if (following === undefined || hosted.isDropped()) return
-    const link = this.#linkTo(following.leaderId)
-    if (link['catching-up'].has(hosted)) link['catching-up'].add(hosted)
-    else keepUp(link, hosted)
+    const fetchers = this.#fetchersFor(following.leaderId)
+    if (fetchers['catching-up'].has(hosted)) fetchers['catching-up'].add(hosted)
+    else assignByFlushMode(fetchers, hosted)
   }
 
   /**
@@ -36,49 +36,49 @@ export class ReplicaLinks {
    */
   refresh(hosted: HostedPartition): void {
     this.assign(hosted)
-    for (const link of this.#links.values())
-      for (const stream of Object.values(link)) stream.refresh(hosted)
+    for (const fetchers of this.#fetchers.values())
+      for (const fetcher of Object.values(fetchers)) fetcher.refresh(hosted)
   }
 
   /** Stops fetching a partition that is no longer hosted here. */
   remove(hosted: HostedPartition): void {
-    for (const link of this.#links.values()) leave(link, hosted)
+    for (const fetchers of this.#fetchers.values()) removeFromAll(fetchers, hosted)
   }
 
   /** Reconnects to a broker whose registration or endpoint changed. */
-  leaderMoved(id: NodeId): void {
-    for (const stream of Object.values(this.#links.get(id) ?? {})) stream.leaderMoved()
+  brokerChanged(id: NodeId): void {
+    for (const fetcher of Object.values(this.#fetchers.get(id) ?? {})) fetcher.brokerChanged()
   }
 
-  #linkTo(leaderId: NodeId): Link {
-    const known = this.#links.get(leaderId)
+  #fetchersFor(leaderId: NodeId): LeaderFetchers {
+    const known = this.#fetchers.get(leaderId)
     if (known !== undefined) return known
     const fallBehind = (hosted: HostedPartition): void => {
-      leave(link, hosted)
-      link['catching-up'].add(hosted)
+      removeFromAll(fetchers, hosted)
+      fetchers['catching-up'].add(hosted)
     }
-    const link: Link = {
-      synced: new ReplicaStream(this.#deps, { leaderId, kind: 'synced' }, fallBehind),
-      written: new ReplicaStream(this.#deps, { leaderId, kind: 'written' }, fallBehind),
-      'catching-up': new ReplicaStream(this.#deps, { leaderId, kind: 'catching-up' }, (hosted) => {
-        link['catching-up'].remove(hosted)
-        keepUp(link, hosted)
+    const fetchers: LeaderFetchers = {
+      synced: new ReplicaFetcher(this.#deps, { leaderId, kind: 'synced' }, fallBehind),
+      written: new ReplicaFetcher(this.#deps, { leaderId, kind: 'written' }, fallBehind),
+      'catching-up': new ReplicaFetcher(this.#deps, { leaderId, kind: 'catching-up' }, (hosted) => {
+        fetchers['catching-up'].remove(hosted)
+        assignByFlushMode(fetchers, hosted)
       }),
     }
-    this.#links.set(leaderId, link)
-    for (const stream of Object.values(link))
-      this.#deps.background.spawn('replica-stream', async (signal) => stream.run(signal))
-    return link
+    this.#fetchers.set(leaderId, fetchers)
+    for (const fetcher of Object.values(fetchers))
+      this.#deps.background.spawn('replica-stream', async (signal) => fetcher.run(signal))
+    return fetchers
   }
 }
 
 /** Assigns a caught-up partition to the fetcher for its flush mode, which may have changed. */
-function keepUp({ synced, written }: Link, hosted: HostedPartition): void {
-  const [stream, other] = hosted.config().flush === 'ack' ? [synced, written] : [written, synced]
+function assignByFlushMode({ synced, written }: LeaderFetchers, hosted: HostedPartition): void {
+  const [fetcher, other] = hosted.config().flush === 'ack' ? [synced, written] : [written, synced]
   other.remove(hosted)
-  stream.add(hosted)
+  fetcher.add(hosted)
 }
 
-function leave(link: Link, hosted: HostedPartition): void {
-  for (const stream of Object.values(link)) stream.remove(hosted)
+function removeFromAll(fetchers: LeaderFetchers, hosted: HostedPartition): void {
+  for (const fetcher of Object.values(fetchers)) fetcher.remove(hosted)
 }

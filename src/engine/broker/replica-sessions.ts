@@ -30,9 +30,9 @@ import { type LogRead } from '../storage/log-query.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type Purgatory } from '../partitions/purgatory.ts'
-import { type StorageFailures } from '../partitions/storage-failures.ts'
+import { type StorageFailureHandler } from '../partitions/storage-failures.ts'
 import { type ReplicationQuotaManager } from './copy-throttle.ts'
-import { type IsrChanges } from './isr-changes.ts'
+import { type AlterPartitionManager } from './isr-changes.ts'
 
 export interface ReplicaFetchSessionsDeps {
   readonly clock: Clock
@@ -40,15 +40,15 @@ export interface ReplicaFetchSessionsDeps {
   readonly purgatory: Purgatory
   readonly background: Lifecycle
   readonly partitions: Partitions
-  readonly isr: IsrChanges
-  readonly storage: StorageFailures
+  readonly isr: AlterPartitionManager
+  readonly storage: StorageFailureHandler
   readonly throttle: ReplicationQuotaManager
 }
 
-interface Parked {
+interface DelayedFetch {
   readonly bytesMax: number
   /** When the follower accepts throttled records again, or 0 if it accepts them now. */
-  readonly takesAtMs: number
+  readonly acceptsAtMs: number
   readonly respond: (response: ReplicaFetchResponse) => void
   readonly timer: WheelEntry
 }
@@ -59,22 +59,22 @@ interface PendingRound {
   readonly round: number
 }
 
-interface Collected {
+interface CollectedUpdates {
   readonly updates: readonly ReplicaFetched[]
   readonly reading?: Promise<ReplicaFetched>
   readonly pendingRounds: readonly (readonly [string, PendingRound])[]
 }
 
-interface Stream {
+interface SessionState {
   readonly session: LeaderSession
   /** The rounds that the follower's next position confirms, by partition. */
   readonly pendingRounds: Map<string, PendingRound>
-  parked: Parked | undefined
+  delayed: DelayedFetch | undefined
   /** Sends an advanced high watermark, unless records are sent first. */
   watermarkTimer: WheelEntry | undefined
   /** The throttled partitions, and the timer that rechecks them. */
-  readonly held: Set<string>
-  releasing: WheelEntry | undefined
+  readonly throttled: Set<string>
+  throttleTimer: WheelEntry | undefined
   seenAtMs: number
 }
 
@@ -85,7 +85,7 @@ interface Stream {
 const watermarkDelayMs = 10
 
 /** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
-const holdMsMax = 1000
+const throttleRecheckMs = 1000
 
 /** When a follower last fetched, and whether it has a delayed fetch. */
 export interface FollowerContact {
@@ -93,10 +93,10 @@ export interface FollowerContact {
   readonly seenAtMs: number
 }
 
-export class ReplicaSessions {
+export class ReplicaFetchSessions {
   readonly #deps: ReplicaFetchSessionsDeps
-  readonly #streams = new Map<string, Stream>()
-  readonly #due = new Set<Stream>()
+  readonly #sessions = new Map<string, SessionState>()
+  readonly #ready = new Set<SessionState>()
   #isFlushing = false
 
   constructor(deps: ReplicaFetchSessionsDeps) {
@@ -108,30 +108,30 @@ export class ReplicaSessions {
     request: ReplicaFetchRequest,
     context: RequestContext,
   ): Promise<Outcome<ReplicaFetchResponse>> {
-    const stream = this.#streamOf(request)
-    if (stream === undefined || !stream.session.accept(request)) {
+    const state = this.#sessionOf(request)
+    if (state === undefined || !state.session.accept(request)) {
       return reject('INVALID_REQUEST', 'unknown fetch session: start a new one')
     }
     const nowMs = this.#deps.clock.nowMs()
-    stream.seenAtMs = nowMs
-    stream.parked?.respond({ partitions: [] })
-    const response = this.#park(stream, request, context)
+    state.seenAtMs = nowMs
+    state.delayed?.respond({ partitions: [] })
+    const response = this.#delayFetch(state, request, context)
     // The first request of a session does not follow a response, so it may predate the pending rounds.
-    if (request.sequence === 0) stream.pendingRounds.clear()
+    if (request.sequence === 0) state.pendingRounds.clear()
     for (const position of request.positions) {
       // Confirm first, because a follower with an overdue confirmation may not join the ISR.
-      if (stream.pendingRounds.size > 0) this.#confirm(stream, position)
-      this.#acknowledge(stream, position)
+      if (state.pendingRounds.size > 0) this.#confirm(state, position)
+      this.#acknowledge(state, position)
     }
-    this.#due.add(stream)
+    this.#ready.add(state)
     this.flush()
     return { ok: true, value: await response }
   }
 
   /** Marks a partition as changed. `flush` completes the fetches that wait for it. */
   mark(hosted: HostedPartition): void {
-    for (const stream of this.#streams.values()) {
-      if (stream.session.mark(hosted.key) && stream.parked !== undefined) this.#due.add(stream)
+    for (const state of this.#sessions.values()) {
+      if (state.session.mark(hosted.key) && state.delayed !== undefined) this.#ready.add(state)
     }
   }
 
@@ -140,9 +140,9 @@ export class ReplicaSessions {
     if (this.#isFlushing) return
     this.#isFlushing = true
     try {
-      for (const stream of this.#due) {
-        this.#due.delete(stream)
-        this.#tryComplete(stream)
+      for (const state of this.#ready) {
+        this.#ready.delete(state)
+        this.#tryComplete(state)
       }
     } finally {
       this.#isFlushing = false
@@ -152,10 +152,10 @@ export class ReplicaSessions {
   /** Combines all sessions of the follower. Undefined if it has none. */
   contact(replicaId: NodeId): FollowerContact | undefined {
     let contact: FollowerContact | undefined
-    for (const { session, parked, seenAtMs } of this.#streams.values()) {
+    for (const { session, delayed, seenAtMs } of this.#sessions.values()) {
       if (session.replicaId !== replicaId) continue
       contact = {
-        isWaiting: parked !== undefined || contact?.isWaiting === true,
+        isWaiting: delayed !== undefined || contact?.isWaiting === true,
         seenAtMs: Math.max(seenAtMs, contact?.seenAtMs ?? 0),
       }
     }
@@ -164,69 +164,69 @@ export class ReplicaSessions {
 
   /** Completes all delayed fetches with an empty response. */
   close(): void {
-    for (const stream of this.#streams.values()) stream.parked?.respond({ partitions: [] })
-    this.#streams.clear()
-    this.#due.clear()
+    for (const state of this.#sessions.values()) state.delayed?.respond({ partitions: [] })
+    this.#sessions.clear()
+    this.#ready.clear()
   }
 
-  #streamOf(request: ReplicaFetchRequest): Stream | undefined {
+  #sessionOf(request: ReplicaFetchRequest): SessionState | undefined {
     const key = `${request.replicaId}/${request.sessionId}`
-    const known = this.#streams.get(key)
+    const known = this.#sessions.get(key)
     if (known !== undefined || request.sequence !== 0) return known
-    for (const [otherKey, other] of this.#streams) {
+    for (const [otherKey, other] of this.#sessions) {
       const { replicaId, brokerEpoch: epoch } = other.session
       if (replicaId === request.replicaId && epoch < request.brokerEpoch) {
-        other.parked?.respond({ partitions: [] })
-        this.#streams.delete(otherKey)
+        other.delayed?.respond({ partitions: [] })
+        this.#sessions.delete(otherKey)
       }
     }
     const session = new LeaderSession(request)
-    const stream = {
+    const state = {
       session,
       pendingRounds: new Map<string, PendingRound>(),
-      parked: undefined,
+      delayed: undefined,
       watermarkTimer: undefined,
       seenAtMs: 0,
-      held: new Set<string>(),
-      releasing: undefined,
+      throttled: new Set<string>(),
+      throttleTimer: undefined,
     }
-    this.#streams.set(key, stream)
-    return stream
+    this.#sessions.set(key, state)
+    return state
   }
 
-  async #park(
-    stream: Stream,
+  async #delayFetch(
+    state: SessionState,
     request: ReplicaFetchRequest,
     context: RequestContext,
   ): Promise<ReplicaFetchResponse> {
     const { clock, wheel } = this.#deps
-    const lateAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
+    const expiresAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
     return new Promise((resolve) => {
       const respond = (response: ReplicaFetchResponse): void => {
-        parked.timer.cancel()
-        context.signal?.removeEventListener('abort', giveUp)
-        if (stream.parked === parked) stream.parked = undefined
+        delayed.timer.cancel()
+        context.signal?.removeEventListener('abort', expire)
+        if (state.delayed === delayed) state.delayed = undefined
         resolve(response)
       }
-      const giveUp = (): void => {
+      const expire = (): void => {
         respond({ partitions: [] })
       }
       const { copyAfterMs } = request
-      const takesAtMs = copyAfterMs === 0 ? 0 : clock.nowMs() + copyAfterMs
-      const timer = wheel.at(lateAtMs, giveUp)
-      const parked = { bytesMax: request.bytesMax, takesAtMs, respond, timer }
-      stream.parked = parked
-      if (context.signal?.aborted === true) giveUp()
-      else context.signal?.addEventListener('abort', giveUp, { once: true })
+      const acceptsAtMs = copyAfterMs === 0 ? 0 : clock.nowMs() + copyAfterMs
+      const timer = wheel.at(expiresAtMs, expire)
+      const delayed = { bytesMax: request.bytesMax, acceptsAtMs, respond, timer }
+      state.delayed = delayed
+      if (context.signal?.aborted === true) expire()
+      else context.signal?.addEventListener('abort', expire, { once: true })
     })
   }
 
   /** Records the follower's durable offset, if its position is valid for the leader's log. */
-  #acknowledge(stream: Stream, position: ReplicaPosition): void {
+  #acknowledge(state: SessionState, position: ReplicaPosition): void {
     const hosted = this.#deps.partitions.withKey(partitionKey(position))
     const leader = hosted?.state.leader()
     if (hosted === undefined || leader === undefined || position.isFull === true) return
-    const { replicaId, brokerEpoch: epoch } = stream.session
+    const { replicaId, brokerEpoch: epoch } = state.session
     const fetcher = { replicaId, brokerEpoch: epoch }
     const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
     const { durableOffset, logStartOffset } = position
@@ -236,113 +236,120 @@ export class ReplicaSessions {
       leader.followerFetched({ ...fetch, durableOffset, logStartOffset })
     if (isCorruptBeforeDivergence(verdict, position)) leader.followerReportedCorruption(fetch)
     else if (verdict.type !== 'serve') return
-    this.#deps.isr.consider(hosted)
+    this.#deps.isr.maybeUpdateIsr(hosted)
     if (!hasMoved) return
-    this.#deps.purgatory.moved(hosted)
+    this.#deps.purgatory.checkAndComplete(hosted)
     this.mark(hosted)
   }
 
   /** Counts a position as the follower's confirmation of the current leader epoch. */
-  #confirm(stream: Stream, position: ReplicaPosition): void {
+  #confirm(state: SessionState, position: ReplicaPosition): void {
     const key = partitionKey(position)
-    const pending = stream.pendingRounds.get(key)
+    const pending = state.pendingRounds.get(key)
     if (pending === undefined) return
-    stream.pendingRounds.delete(key)
+    state.pendingRounds.delete(key)
     const hosted = this.#deps.partitions.withKey(key)
     if (hosted?.state.checkEpoch(position.leaderEpoch) !== 'right') return
     if (hosted.state.leader()?.confirmations !== pending.confirmations) return
-    pending.confirmations.confirm(stream.session.replicaId, pending.round)
-    this.#deps.purgatory.moved(hosted)
+    pending.confirmations.confirm(state.session.replicaId, pending.round)
+    this.#deps.purgatory.checkAndComplete(hosted)
   }
 
-  #tryComplete(stream: Stream, isForced = false): void {
-    const { parked } = stream
-    if (parked === undefined) return
-    const { updates, reading, pendingRounds: pending } = this.#collect(stream, parked)
+  #tryComplete(state: SessionState, isForced = false): void {
+    const { delayed } = state
+    if (delayed === undefined) return
+    const { updates, reading, pendingRounds: pending } = this.#collect(state, delayed)
     if (updates.length === 0 && reading === undefined) return
-    if (reading === undefined && !isForced && pending.length === 0 && updates.every(isWordOnly)) {
-      for (const partition of updates) stream.session.mark(partitionKey(partition))
-      this.#scheduleWatermarkUpdate(stream)
+    if (
+      reading === undefined &&
+      !isForced &&
+      pending.length === 0 &&
+      updates.every(hasOnlyOffsets)
+    ) {
+      for (const partition of updates) state.session.mark(partitionKey(partition))
+      this.#scheduleWatermarkUpdate(state)
       return
     }
-    stream.parked = undefined
-    for (const [key, round] of pending) stream.pendingRounds.set(key, round)
+    state.delayed = undefined
+    for (const [key, round] of pending) state.pendingRounds.set(key, round)
     // This response carries the current high watermark. A later advance starts a new delay.
-    stream.watermarkTimer?.cancel()
-    stream.watermarkTimer = undefined
+    state.watermarkTimer?.cancel()
+    state.watermarkTimer = undefined
     if (reading === undefined) {
-      parked.respond({ partitions: updates })
+      delayed.respond({ partitions: updates })
       return
     }
     // The updates are no longer marked in the session, so this response must not expire without them.
-    parked.timer.cancel()
+    delayed.timer.cancel()
     this.#deps.background.spawn('replica-read', async () => {
-      parked.respond({ partitions: [...updates, await reading] })
+      delayed.respond({ partitions: [...updates, await reading] })
     })
   }
 
-  #scheduleWatermarkUpdate(stream: Stream): void {
+  #scheduleWatermarkUpdate(state: SessionState): void {
     const { clock, wheel } = this.#deps
-    stream.watermarkTimer ??= wheel.at(clock.nowMs() + watermarkDelayMs, () => {
-      stream.watermarkTimer = undefined
-      this.#tryComplete(stream, true)
+    state.watermarkTimer ??= wheel.at(clock.nowMs() + watermarkDelayMs, () => {
+      state.watermarkTimer = undefined
+      this.#tryComplete(state, true)
     })
   }
 
   /** Collects the updates for a response. Stops at the first disk read, because its size is not known yet. */
-  #collect(stream: Stream, { bytesMax, takesAtMs }: Parked): Collected {
+  #collect(state: SessionState, { bytesMax, acceptsAtMs }: DelayedFetch): CollectedUpdates {
     const updates: ReplicaFetched[] = []
     const pending: [string, PendingRound][] = []
     let bytesLeft = bytesMax
-    for (const [key, position] of stream.session.candidates()) {
+    for (const [key, position] of state.session.candidates()) {
       if (bytesLeft <= 0) break
       const hosted = this.#deps.partitions.withKey(key)
       // A partition that is not hosted yet is marked again once it is.
-      const isHeld = hosted !== undefined && this.#hold(stream, hosted, { position, takesAtMs })
-      const news =
-        isHeld || hosted === undefined
+      const isThrottled =
+        hosted !== undefined && this.#throttle(state, hosted, { position, acceptsAtMs })
+      const update =
+        isThrottled || hosted === undefined
           ? undefined
-          : this.#look(stream, hosted, { position, bytesMax: bytesLeft })
-      stream.session.unmark(key)
-      if (news === undefined) continue
+          : this.#fetchPartition(state, hosted, { position, bytesMax: bytesLeft })
+      state.session.unmark(key)
+      if (update === undefined) continue
       const confirmations = hosted?.state.leader()?.confirmations
-      const round = confirmations?.owedBy(stream.session.replicaId)
+      const round = confirmations?.pendingRound(state.session.replicaId)
       if (confirmations && round !== undefined) pending.push([key, { confirmations, round }])
-      if (news instanceof Promise) return { updates, reading: news, pendingRounds: pending }
-      updates.push(news)
-      for (const slice of news.records) bytesLeft -= slice.length
+      if (update instanceof Promise) return { updates, reading: update, pendingRounds: pending }
+      updates.push(update)
+      for (const slice of update.records) bytesLeft -= slice.length
     }
     return { updates, pendingRounds: pending }
   }
 
   /** Postpones a throttled partition. Returns true if it did. */
-  #hold(
-    stream: Stream,
+  #throttle(
+    state: SessionState,
     hosted: HostedPartition,
-    fetch: { readonly position: ReplicaPosition; readonly takesAtMs: number },
+    fetch: { readonly position: ReplicaPosition; readonly acceptsAtMs: number },
   ): boolean {
     const { clock, throttle, wheel } = this.#deps
-    const holdMs = throttle.holdMs(hosted, { followerId: stream.session.replicaId, ...fetch })
-    if (holdMs <= 0) return false
-    stream.held.add(hosted.key)
-    stream.releasing ??= wheel.at(clock.nowMs() + Math.min(holdMs, holdMsMax), () => {
-      stream.releasing = undefined
-      for (const key of stream.held) stream.session.mark(key)
-      stream.held.clear()
-      this.#due.add(stream)
+    const delayMs = throttle.delayMs(hosted, { followerId: state.session.replicaId, ...fetch })
+    if (delayMs <= 0) return false
+    state.throttled.add(hosted.key)
+    state.throttleTimer ??= wheel.at(clock.nowMs() + Math.min(delayMs, throttleRecheckMs), () => {
+      state.throttleTimer = undefined
+      for (const key of state.throttled) state.session.mark(key)
+      state.throttled.clear()
+      this.#ready.add(state)
       this.flush()
     })
     return true
   }
 
-  #look(
-    stream: Stream,
+  #fetchPartition(
+    state: SessionState,
     hosted: HostedPartition,
-    want: { readonly position: ReplicaPosition; readonly bytesMax: number },
+    query: { readonly position: ReplicaPosition; readonly bytesMax: number },
   ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
-    const { position, bytesMax } = want
-    const { replicaId, brokerEpoch } = stream.session
-    if (position.isFull === true) return owes(hosted, replicaId) ? fetchedOf(hosted, {}) : undefined
+    const { position, bytesMax } = query
+    const { replicaId, brokerEpoch } = state.session
+    if (position.isFull === true)
+      return hasPendingRound(hosted, replicaId) ? fetchedOf(hosted, {}) : undefined
     const verdict = checkReplicaFetch(hosted.state, hosted.log, {
       position,
       fetcher: { replicaId, brokerEpoch },
@@ -358,23 +365,27 @@ export class ReplicaSessions {
           ...(mayRebuild(hosted, replicaId, position) && { mayRebuild: true }),
         })
       case 'serve':
-        this.#acknowledgeLate(stream, position, hosted)
+        this.#acknowledgeEarlyPosition(state, position, hosted)
         if (mayRebuild(hosted, replicaId, position)) return fetchedOf(hosted, { mayRebuild: true })
-        return this.#news(hosted, { position, bytesMax, followerId: replicaId })
+        return this.#readUpdate(hosted, { position, bytesMax, followerId: replicaId })
       default:
         return unreachable(verdict)
     }
   }
 
   /** Records a position that arrived before this broker became the leader. */
-  #acknowledgeLate(stream: Stream, position: ReplicaPosition, hosted: HostedPartition): void {
-    const known = hosted.state.leader()?.follower(stream.session.replicaId)
-    if (known?.durableOffset === undefined || known.brokerEpoch !== stream.session.brokerEpoch) {
-      this.#acknowledge(stream, position)
+  #acknowledgeEarlyPosition(
+    state: SessionState,
+    position: ReplicaPosition,
+    hosted: HostedPartition,
+  ): void {
+    const known = hosted.state.leader()?.follower(state.session.replicaId)
+    if (known?.durableOffset === undefined || known.brokerEpoch !== state.session.brokerEpoch) {
+      this.#acknowledge(state, position)
     }
   }
 
-  #news(
+  #readUpdate(
     hosted: HostedPartition,
     want: {
       readonly position: ReplicaPosition
@@ -386,7 +397,9 @@ export class ReplicaSessions {
     if (hosted.log.endOffset() <= fetchOffset) {
       const hasMoved =
         hosted.state.highWatermark() > highWatermark || hosted.log.startOffset() > logStartOffset
-      return hasMoved || owes(hosted, want.followerId) ? fetchedOf(hosted, {}) : undefined
+      return hasMoved || hasPendingRound(hosted, want.followerId)
+        ? fetchedOf(hosted, {})
+        : undefined
     }
     try {
       // Verify the CRCs of batches read from disk, so that corruption is not replicated.
@@ -395,7 +408,7 @@ export class ReplicaSessions {
       if (read instanceof Promise) return this.#awaitRead(hosted, read, want)
       return this.#withRecords(hosted, want.followerId, read)
     } catch (cause) {
-      return this.#unreadable(hosted, cause)
+      return this.#readError(hosted, cause)
     }
   }
 
@@ -414,7 +427,7 @@ export class ReplicaSessions {
       const message = `leader epoch ${leaderEpoch} ended`
       return fetchedOf(hosted, { error: { code: 'NOT_LEADER_OR_FOLLOWER', message } })
     } catch (cause) {
-      return this.#unreadable(hosted, cause)
+      return this.#readError(hosted, cause)
     }
   }
 
@@ -423,7 +436,7 @@ export class ReplicaSessions {
     return fetchedOf(hosted, { records: read.slices })
   }
 
-  #unreadable(hosted: HostedPartition, cause: unknown): ReplicaFetched {
+  #readError(hosted: HostedPartition, cause: unknown): ReplicaFetched {
     if (!(cause instanceof StorageFault)) throw cause
     this.#deps.storage.readFailed(hosted, cause)
     return fetchedOf(hosted, { error: { code: 'KAFKA_STORAGE_ERROR', message: cause.message } })
@@ -431,7 +444,12 @@ export class ReplicaSessions {
 }
 
 /** Whether an update has only a high watermark and a log start offset. */
-function isWordOnly({ error, diverging, mayRebuild: rebuilds, records }: ReplicaFetched): boolean {
+function hasOnlyOffsets({
+  error,
+  diverging,
+  mayRebuild: rebuilds,
+  records,
+}: ReplicaFetched): boolean {
   return error === undefined && diverging === undefined && rebuilds !== true && records.length === 0
 }
 
@@ -459,13 +477,13 @@ function mayRebuild(
   )
 }
 
-function owes(hosted: HostedPartition, followerId: NodeId): boolean {
-  return hosted.state.leader()?.confirmations.owedBy(followerId) !== undefined
+function hasPendingRound(hosted: HostedPartition, followerId: NodeId): boolean {
+  return hosted.state.leader()?.confirmations.pendingRound(followerId) !== undefined
 }
 
 function fetchedOf(
   hosted: HostedPartition,
-  news: Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild'> & {
+  update: Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild'> & {
     readonly records?: readonly Uint8Array[]
   },
 ): ReplicaFetched {
@@ -474,7 +492,7 @@ function fetchedOf(
     partition: hosted.partition,
     highWatermark: hosted.state.highWatermark(),
     logStartOffset: hosted.log.startOffset(),
-    ...news,
-    records: news.records ?? [],
+    ...update,
+    records: update.records ?? [],
   }
 }

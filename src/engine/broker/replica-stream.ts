@@ -27,7 +27,7 @@ import { type Announcer } from '../partitions/announcer.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type ProducerMaintenance } from '../partitions/producer-upkeep.ts'
 import { type Purgatory } from '../partitions/purgatory.ts'
-import { type StorageFailures } from '../partitions/storage-failures.ts'
+import { type StorageFailureHandler } from '../partitions/storage-failures.ts'
 import { type ReplicationQuotaManager } from './copy-throttle.ts'
 import { type Peers } from './peers.ts'
 import { type RegistrationState } from './standing.ts'
@@ -43,7 +43,7 @@ export interface ReplicaFetcherDeps {
   readonly waitMsMax: number
   readonly bytesMax: number
   readonly peers: Peers
-  readonly storage: StorageFailures
+  readonly storage: StorageFailureHandler
   readonly maintenance: ProducerMaintenance
   readonly purgatory: Purgatory
   readonly announcer: Announcer
@@ -51,7 +51,7 @@ export interface ReplicaFetcherDeps {
 }
 
 /** Identifies one of the fetchers for a leader. */
-export interface ReplicaStreamName {
+export interface FetcherId {
   readonly leaderId: NodeId
   /** `synced` and `written` fetch caught-up replicas. The logs of `synced` fsync before each acknowledgement. */
   readonly kind: 'synced' | 'catching-up' | 'written'
@@ -64,18 +64,18 @@ const sessionIds = { synced: 1, 'catching-up': 2, written: 3 } as const
 const responseGraceMs = 5000
 const retryMs = 200
 
-export class ReplicaStream {
+export class ReplicaFetcher {
   readonly #deps: ReplicaFetcherDeps
-  readonly #name: ReplicaStreamName
+  readonly #id: FetcherId
   readonly #session = new FollowerSession()
-  readonly #members = new Map<string, HostedPartition>()
+  readonly #partitions = new Map<string, HostedPartition>()
   readonly #sent = new Map<string, ReplicaPosition>()
   readonly #changed = new Notifier()
   readonly #rejections: RejectionMonitor
-  readonly #moveOver: (hosted: HostedPartition) => void
-  #waiting: AbortController | undefined
+  readonly #switchFetcher: (hosted: HostedPartition) => void
+  #inFlight: AbortController | undefined
   /** Makes the leader complete the fetch in flight. Undefined if there is none or this was already requested. */
-  #hurry: (() => void) | undefined
+  #wakeLeader: (() => void) | undefined
   #open: { readonly key: string; readonly channel: Channel } | undefined
 
   /**
@@ -83,13 +83,13 @@ export class ReplicaStream {
    */
   constructor(
     deps: ReplicaFetcherDeps,
-    name: ReplicaStreamName,
-    moveOver: (hosted: HostedPartition) => void,
+    id: FetcherId,
+    switchFetcher: (hosted: HostedPartition) => void,
   ) {
     this.#deps = deps
-    this.#name = name
+    this.#id = id
     this.#rejections = new RejectionMonitor(deps.ports, 'replica-fetch')
-    this.#moveOver = moveOver
+    this.#switchFetcher = switchFetcher
   }
 
   /**
@@ -97,18 +97,18 @@ export class ReplicaStream {
    * may still be in flight.
    */
   has(hosted: HostedPartition): boolean {
-    return this.#members.get(hosted.key) === hosted
+    return this.#partitions.get(hosted.key) === hosted
   }
 
   /** Starts fetching a partition in its current leader epoch. */
   add(hosted: HostedPartition): void {
     const isSent = this.#sent.get(hosted.key)?.leaderEpoch === hosted.followedEpoch()
     if (this.has(hosted) && isSent && !hosted.onlyConfirms()) return
-    this.#members.set(hosted.key, hosted)
+    this.#partitions.set(hosted.key, hosted)
     // Ignore this partition in the response that is in flight.
     this.#sent.delete(hosted.key)
     this.#session.add(hosted)
-    this.#hurry?.()
+    this.#wakeLeader?.()
     this.#changed.notify()
   }
 
@@ -123,13 +123,13 @@ export class ReplicaStream {
 
   remove(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
-    this.#members.delete(hosted.key)
+    this.#partitions.delete(hosted.key)
     this.#sent.delete(hosted.key)
     this.#session.remove(hosted)
   }
 
   /** Skips the reconnect backoff, because the leader's endpoint or broker epoch may have changed. */
-  leaderMoved(): void {
+  brokerChanged(): void {
     this.#changed.notify()
   }
 
@@ -138,7 +138,7 @@ export class ReplicaStream {
     const { clock, entropy } = this.#deps.ports
     const backoff = new Backoff({ initialMs: 25, maxMs: 500 }, entropy)
     while (!signal.aborted) {
-      if (this.#members.size === 0) {
+      if (this.#partitions.size === 0) {
         await this.#changed.wait({ signal })
         // The leader may have restarted and lost the session while this fetcher was idle.
         this.#session.restart()
@@ -148,13 +148,13 @@ export class ReplicaStream {
         await this.#changed.wait({ signal, timeout: { clock, ms: retryMs } })
         continue
       }
-      const went = await this.#exchange(signal)
-      if (went === 'well') {
+      const result = await this.#fetchOnce(signal)
+      if (result === 'well') {
         backoff.reset()
         continue
       }
       this.#session.restart()
-      if (went === 'interrupted') continue
+      if (result === 'interrupted') continue
       await this.#changed.wait({ signal, timeout: { clock, ms: backoff.nextMs() } })
     }
     await this.#open?.channel.close()
@@ -163,45 +163,45 @@ export class ReplicaStream {
   #canFetch(): boolean {
     return (
       this.#deps.registrationState.brokerEpoch() !== undefined &&
-      this.#deps.peers.endpoint(this.#name.leaderId) !== undefined
+      this.#deps.peers.endpoint(this.#id.leaderId) !== undefined
     )
   }
 
   #interrupt(): void {
     // Pass a reason, because the default one allocates an exception with a stack trace on each call.
-    this.#waiting?.abort('interrupted')
+    this.#inFlight?.abort('interrupted')
     this.#changed.notify()
   }
 
-  async #exchange(signal: AbortSignal): Promise<'well' | 'badly' | 'interrupted'> {
+  async #fetchOnce(signal: AbortSignal): Promise<'well' | 'badly' | 'interrupted'> {
     const channel = this.#channel()
     const request = this.#plan()
     if (channel === undefined || request === undefined) return 'badly'
-    const waiting = new AbortController()
+    const inFlight = new AbortController()
     const stop = (): void => {
-      waiting.abort()
+      inFlight.abort()
     }
     signal.addEventListener('abort', stop, { once: true })
-    this.#waiting = waiting
-    this.#hurry = () => {
-      this.#hurry = undefined
+    this.#inFlight = inFlight
+    this.#wakeLeader = () => {
+      this.#wakeLeader = undefined
       const empty = { ...request, ...this.#session.planEmpty(), waitMsMax: 0, bytesMax: 0 }
-      this.#deps.background.spawn('end-fetch', async () => this.#endFetch(channel, empty, waiting))
+      this.#deps.background.spawn('end-fetch', async () => this.#endFetch(channel, empty, inFlight))
     }
     try {
       const timeoutMs = this.#deps.waitMsMax + responseGraceMs
       const outcome = await channel.request('replica-fetch', request, {
         timeoutMs,
-        signal: waiting.signal,
+        signal: inFlight.signal,
       })
-      this.#waiting = undefined
-      this.#hurry = undefined
+      this.#inFlight = undefined
+      this.#wakeLeader = undefined
       if (!outcome.ok) {
         this.#log('replica-fetch-refused', { code: outcome.code, message: outcome.message })
-        this.#rejections.recordRejection(outcome, this.#name.leaderId)
+        this.#rejections.recordRejection(outcome, this.#id.leaderId)
         return 'badly'
       }
-      this.#rejections.passed(this.#name.leaderId)
+      this.#rejections.passed(this.#id.leaderId)
       await this.#apply(outcome.value.partitions)
       return 'well'
     } catch (cause) {
@@ -210,8 +210,8 @@ export class ReplicaStream {
       this.#log('replica-fetch-failed', { code: cause.code, message: cause.message })
       return 'badly'
     } finally {
-      this.#waiting = undefined
-      this.#hurry = undefined
+      this.#inFlight = undefined
+      this.#wakeLeader = undefined
       signal.removeEventListener('abort', stop)
     }
   }
@@ -223,7 +223,7 @@ export class ReplicaStream {
   async #endFetch(
     channel: Channel,
     empty: ReplicaFetchRequest,
-    parked: AbortController,
+    inFlight: AbortController,
   ): Promise<void> {
     try {
       const options = { timeoutMs: responseGraceMs, signal: this.#deps.background.signal }
@@ -231,21 +231,21 @@ export class ReplicaStream {
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
     }
-    parked.abort()
+    inFlight.abort()
   }
 
   #channel(): Channel | undefined {
-    const endpoint = this.#deps.peers.endpoint(this.#name.leaderId)
+    const endpoint = this.#deps.peers.endpoint(this.#id.leaderId)
     if (endpoint === undefined) return undefined
     const hello = this.#deps.hello()
     const key = `${endpoint.host}:${endpoint.port}/${hello.broker?.brokerEpoch ?? ''}`
     if (this.#open?.key === key) return this.#open.channel
-    const before = this.#open?.channel
+    const previous = this.#open?.channel
     const channel = this.#deps.ports.transport.connect({ ...endpoint, hello, role: 'broker' })
     this.#open = { key, channel }
     this.#session.restart()
-    if (before !== undefined)
-      this.#deps.background.spawn('close-stream', async () => before.close())
+    if (previous !== undefined)
+      this.#deps.background.spawn('close-stream', async () => previous.close())
     return channel
   }
 
@@ -253,10 +253,10 @@ export class ReplicaStream {
     const brokerEpoch = this.#deps.registrationState.brokerEpoch()
     if (brokerEpoch === undefined) return undefined
     const planned = this.#session.plan((id) => {
-      const hosted = this.#members.get(partitionKey(id))
+      const hosted = this.#partitions.get(partitionKey(id))
       const position = hosted?.position()
       if (position?.isFull === true) return position
-      if (hosted === undefined || position === undefined || this.#startsAnew(hosted))
+      if (hosted === undefined || position === undefined || this.#resetIfUnsafe(hosted))
         return undefined
       this.#sent.set(hosted.key, position)
       return position
@@ -264,7 +264,7 @@ export class ReplicaStream {
     return {
       replicaId: this.#deps.localId,
       brokerEpoch,
-      sessionId: sessionIds[this.#name.kind],
+      sessionId: sessionIds[this.#id.kind],
       waitMsMax: this.#session.hasMore() ? 0 : this.#deps.waitMsMax,
       bytesMax: this.#deps.bytesMax,
       copyAfterMs: this.#deps.throttle.fetchAfterMs(),
@@ -275,7 +275,7 @@ export class ReplicaStream {
   async #apply(partitions: readonly ReplicaFetched[]): Promise<void> {
     const writes: Promise<void>[] = []
     for (const fetched of partitions) {
-      const hosted = this.#members.get(partitionKey(fetched))
+      const hosted = this.#partitions.get(partitionKey(fetched))
       if (hosted === undefined) continue
       this.#session.touch(hosted)
       // Back off, because a leader of an older release would resend the same update immediately.
@@ -302,7 +302,7 @@ export class ReplicaStream {
       // records, so the whole log is fetched again.
       const isWhole = end >= hosted.log.supersededBy()
       this.#log('log-truncated', {
-        ...nameOf(hosted),
+        ...logFieldsOf(hosted),
         isWhole,
         from: hosted.log.endOffset(),
         to: end,
@@ -317,7 +317,7 @@ export class ReplicaStream {
   #announceChange(hosted: HostedPartition): void {
     const { announcer } = this.#deps
     announcer.refresh(hosted)
-    announcer.moved(hosted)
+    announcer.partitionChanged(hosted)
     announcer.flush()
   }
 
@@ -347,7 +347,7 @@ export class ReplicaStream {
       lastEpoch: log.lastEpoch(),
     })
     if (!planned.ok) {
-      this.#log('replica-fetch-unusable', { ...nameOf(hosted), message: planned.message })
+      this.#log('replica-fetch-unusable', { ...logFieldsOf(hosted), message: planned.message })
       this.#retryLater(hosted)
       return
     }
@@ -364,14 +364,15 @@ export class ReplicaStream {
     // The leader may have compacted records away in favour of newer committed ones that this log does not have yet.
     if (isCompacted(hosted.config()) && fetched.highWatermark > log.endOffset())
       log.raiseSuperseded(fetched.highWatermark)
-    const appends = planned.runs.map(async (run) => hosted.follow(run))
+    const appends = planned.runs.map(async (run) => hosted.appendAsFollower(run))
     // This may commit records that this broker appended when it was the leader.
-    if (state.updateFollowerHighWatermark(fetched.highWatermark)) this.#deps.purgatory.moved(hosted)
+    if (state.updateFollowerHighWatermark(fetched.highWatermark))
+      this.#deps.purgatory.checkAndComplete(hosted)
     const isBehind = planned.endOffset < fetched.highWatermark
     await Promise.all(appends)
     // This replica may have become leader meanwhile, with its high watermark waiting only for this write.
-    if (state.leader()?.advance() === true) {
-      this.#deps.announcer.moved(hosted)
+    if (state.leader()?.advanceHighWatermark() === true) {
+      this.#deps.announcer.partitionChanged(hosted)
       this.#deps.announcer.flush()
     }
     // The log start offset is capped at the log end offset. If the leader's start is beyond that, the leader rejects
@@ -380,7 +381,7 @@ export class ReplicaStream {
     if (start > log.startOffset()) await hosted.startAt(offset(start))
     if (!this.has(hosted) || hosted.followedEpoch() !== sent.leaderEpoch) {
       this.#announceChange(hosted)
-    } else if (isBehind !== (this.#name.kind === 'catching-up')) this.#moveOver(hosted)
+    } else if (isBehind !== (this.#id.kind === 'catching-up')) this.#switchFetcher(hosted)
   }
 
   /**
@@ -390,11 +391,11 @@ export class ReplicaStream {
    * lack those. An empty log is also reset if its producer state may describe records that the election lost. No
    * position is sent meanwhile, because the leader would rely on records that are about to be deleted.
    */
-  #startsAnew(hosted: HostedPartition): boolean {
+  #resetIfUnsafe(hosted: HostedPartition): boolean {
     const count = hosted.state.registration()?.uncleanElectionCount ?? 0
     if (hosted.uncleanElectionsMet >= count) return false
     const isWhole = hosted.log.endOffset() >= hosted.log.supersededBy()
-    if (isWhole && !hasUnprovenProducers(hosted, this.#deps.localId)) {
+    if (isWhole && !hasUnverifiedProducers(hosted, this.#deps.localId)) {
       hosted.uncleanElectionsMet = count
       return false
     }
@@ -410,7 +411,7 @@ export class ReplicaStream {
 
   /** Truncates a log before its corrupt range, so that the records are fetched again. */
   async #rebuild(hosted: HostedPartition, from: Offset): Promise<void> {
-    this.#log('damaged-log-cut', { ...nameOf(hosted), from: hosted.log.endOffset(), to: from })
+    this.#log('damaged-log-cut', { ...logFieldsOf(hosted), from: hosted.log.endOffset(), to: from })
     // Reset a compacted log, because the leader may have removed tombstones for records that would remain here.
     const isWhole = isCompacted(hosted.config()) || hosted.log.supersededBy() > from
     await this.#truncate(hosted, async (log) =>
@@ -419,7 +420,7 @@ export class ReplicaStream {
   }
 
   async #handleError(hosted: HostedPartition, fetched: ReplicaFetched): Promise<void> {
-    this.#log('replica-fetch-refused', { ...nameOf(hosted), ...fetched.error })
+    this.#log('replica-fetch-refused', { ...logFieldsOf(hosted), ...fetched.error })
     // Responses omit partitions without updates, so only a new epoch ends a series of rejections.
     const subject = `${hosted.topicName}-${hosted.partition} at epoch ${hosted.followedEpoch() ?? ''}`
     if (fetched.error !== undefined) this.#rejections.recordRejection(fetched.error, subject)
@@ -430,9 +431,9 @@ export class ReplicaStream {
 
   async #truncate(
     hosted: HostedPartition,
-    how: Parameters<HostedPartition['truncate']>[0],
+    operation: Parameters<HostedPartition['truncate']>[0],
   ): Promise<void> {
-    const { failure } = await hosted.truncate(how)
+    const { failure } = await hosted.truncate(operation)
     this.#announceChange(hosted)
     if (failure !== undefined) throw failure.cause
   }
@@ -448,7 +449,7 @@ export class ReplicaStream {
   }
 
   #log(event: string, fields: Readonly<Record<string, unknown>>): void {
-    this.#deps.ports.telemetry.log('debug', event, { ...this.#name, ...fields })
+    this.#deps.ports.telemetry.log('debug', event, { ...this.#id, ...fields })
   }
 }
 
@@ -456,7 +457,7 @@ export class ReplicaStream {
  * Whether an empty log has producer state that may come from a diverged history. Its position has no epoch, so the
  * leader cannot validate it as it does for other logs (`fetch-check.ts`).
  */
-function hasUnprovenProducers({ log, state }: HostedPartition, localId: NodeId): boolean {
+function hasUnverifiedProducers({ log, state }: HostedPartition, localId: NodeId): boolean {
   const registration = state.registration()
   if (log.endOffset() === 0 || registration === undefined) return false
   const { isr, elr, leaderEpoch } = registration
@@ -474,6 +475,6 @@ async function truncateBefore(log: PartitionLog, from: Offset): Promise<void> {
   }
 }
 
-function nameOf(hosted: HostedPartition): Readonly<Record<string, unknown>> {
+function logFieldsOf(hosted: HostedPartition): Readonly<Record<string, unknown>> {
   return { topic: hosted.topicName, partition: hosted.partition }
 }

@@ -52,14 +52,14 @@ import { type LogDirectories } from '../storage/log-directories.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { AbsentLogs, directoryOf } from './absent-logs.ts'
-import { type BrokerIdentity, isPresentImage } from './broker-identity.ts'
-import { HostedPartition, type HostPartition } from '../partitions/hosted-partition.ts'
+import { type BrokerIdentity, isUpToDateImage } from './broker-identity.ts'
+import { HostedPartition, type HostedPartitionOptions } from '../partitions/hosted-partition.ts'
 import { type Partitions } from '../partitions/partitions.ts'
-import { type IsrChanges } from './isr-changes.ts'
+import { type AlterPartitionManager } from './isr-changes.ts'
 import { LeaderlessLogs } from './leaderless-logs.ts'
 import { LogCreator, type LogPlan } from './log-creator.ts'
 import { type ProducerMaintenance } from '../partitions/producer-upkeep.ts'
-import { type ReplicaLinks } from './replica-links.ts'
+import { type ReplicaFetcherManager } from './replica-links.ts'
 
 export interface ReplicaManagerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
@@ -70,17 +70,17 @@ export interface ReplicaManagerDeps {
   readonly background: Lifecycle
   readonly partitions: Partitions
   readonly announcer: Announcer
-  readonly isr: IsrChanges
-  readonly links: ReplicaLinks
+  readonly isr: AlterPartitionManager
+  readonly fetchers: ReplicaFetcherManager
   readonly producerMaintenance: ProducerMaintenance
-  readonly tiers: HostPartition['tiers']
+  readonly tiers: HostedPartitionOptions['tiers']
 }
 
 const movedCountMax = 1000
 const sliceMsMax = 20
 const noConfigs = {}
 
-export class Replicas {
+export class ReplicaManager {
   readonly #deps: ReplicaManagerDeps
   readonly #partitions: Partitions
   readonly #absent: AbsentLogs
@@ -91,7 +91,7 @@ export class Replicas {
   /** Notified after each applied image. */
   readonly applied = new Notifier()
   /** Notified after each applied image, and when a log has been created. */
-  readonly #grown = new Notifier()
+  readonly #logsChanged = new Notifier()
   /** The image that was applied last or is being applied. Logs that open later start from it. */
   #image: MetadataImage = emptyImage
   #appliedOffset = emptyImage.offset
@@ -130,22 +130,22 @@ export class Replicas {
       this.#appliedOffset = publication.image.offset
       this.#deps.announcer.flush()
       this.applied.notify()
-      this.#grown.notify()
+      this.#logsChanged.notify()
     }
   }
 
   /** Waits until `untilMs` at most for a log to be created. Clients can learn of a partition before its log exists. */
-  async opened(id: PartitionId, untilMs: number): Promise<void> {
+  async awaitLog(id: PartitionId, untilMs: number): Promise<void> {
     const { metadata, ports } = this.#deps
     const isDone = (): boolean =>
       this.#partitions.find(id) !== undefined ||
       (this.#appliedOffset >= metadata.current().offset && !this.#opening.has(partitionKey(id)))
     const { clock } = ports
-    await this.#grown.until(isDone, { timeout: { clock, ms: untilMs - clock.nowMs() } })
+    await this.#logsChanged.until(isDone, { timeout: { clock, ms: untilMs - clock.nowMs() } })
   }
 
   /** The replicas whose actual directory must be reported to the controller. */
-  moved(): readonly MovedReplica[] {
+  movedReplicas(): readonly MovedReplica[] {
     return [...this.#misplaced].slice(0, movedCountMax).flatMap(({ topicId, partition, log }) => {
       const known = this.#image.topics.get(topicId)?.partitions[partition]
       if (known === undefined) return []
@@ -160,14 +160,14 @@ export class Replicas {
    */
   async awaitDirectoryAssignment(hosted: HostedPartition, signal: AbortSignal): Promise<boolean> {
     const isAssigned = (): boolean =>
-      this.#isPresent(this.#image) &&
+      this.#isUpToDate(this.#image) &&
       this.#directoryOf(this.#image, hosted) === hosted.log.directory().directoryId
-    const isOver = await this.applied.until(() => hosted.isDropped() || isAssigned(), { signal })
-    return isOver && !hosted.isDropped()
+    const isDone = await this.applied.until(() => hosted.isDropped() || isAssigned(), { signal })
+    return isDone && !hosted.isDropped()
   }
 
   /** True if this broker's replica is in the ISR or is no longer assigned to this broker. */
-  isVouchedFor(id: PartitionId): boolean {
+  isRecovered(id: PartitionId): boolean {
     const registration = this.#image.topics.get(id.topicId)?.partitions[id.partition]
     const { nodeId } = this.#deps.identity
     if (registration?.replicas.includes(nodeId) !== true) return true
@@ -175,12 +175,12 @@ export class Replicas {
   }
 
   /** Whether `isRecovered` holds for every replica that the metadata assigns to a directory. */
-  areVouchedFor(directoryId: DirectoryId): boolean {
+  isDirectoryRecovered(directoryId: DirectoryId): boolean {
     for (const { id: topicId, partitions } of this.#image.topics.values())
       for (const partition of partitions.keys()) {
         const id = { topicId, partition: partitionIndex(partition) }
-        const isThere = this.#directoryOf(this.#image, id) === directoryId
-        if (isThere && !this.isVouchedFor(id)) return false
+        const isInDirectory = this.#directoryOf(this.#image, id) === directoryId
+        if (isInDirectory && !this.isRecovered(id)) return false
       }
     return true
   }
@@ -212,12 +212,12 @@ export class Replicas {
   *#replay(image: MetadataImage, delta: MetadataDelta | 'reload'): Generator<undefined> {
     const before = this.#image
     this.#image = image
-    const isAll = delta === 'reload' || this.#concernsAll(before, delta)
+    const isAll = delta === 'reload' || this.#affectsAll(before, delta)
     if (isAll) this.#configs = new WeakMap()
-    const whole = new Set(isAll ? image.topics.keys() : configuredTopics(image, delta))
-    for (const topicId of new Set([...whole, ...(isAll ? [] : delta.topicIdsChanged)])) {
+    const fullyReplayed = new Set(isAll ? image.topics.keys() : configuredTopics(image, delta))
+    for (const topicId of new Set([...fullyReplayed, ...(isAll ? [] : delta.topicIdsChanged)])) {
       const topic = image.topics.get(topicId)
-      const known = whole.has(topicId) ? undefined : before.topics.get(topicId)
+      const known = fullyReplayed.has(topicId) ? undefined : before.topics.get(topicId)
       if (topic !== undefined) yield* this.#replayTopic(image, topic, known)
     }
     for (const topicId of delta === 'reload' ? before.topics.keys() : delta.topicIdsRemoved)
@@ -232,7 +232,7 @@ export class Replicas {
   /**
    * Whether every replica may need a new role or configuration, because this broker's epoch or configuration changed.
    */
-  #concernsAll(before: MetadataImage, delta: MetadataDelta): boolean {
+  #affectsAll(before: MetadataImage, delta: MetadataDelta): boolean {
     const { nodeId } = this.#deps.identity
     return (
       this.#image.brokers.get(nodeId)?.epoch !== before.brokers.get(nodeId)?.epoch ||
@@ -244,15 +244,15 @@ export class Replicas {
   /** Called when a directory stops or resumes accepting writes, or a log has moved between directories. */
   directoriesChanged(): void {
     for (const hosted of this.#partitions.all()) {
-      this.#deps.links.refresh(hosted)
+      this.#deps.fetchers.refresh(hosted)
       this.#trackDirectory(hosted)
       if (hosted.isPolicyDue())
         this.#deps.background.spawn('configure-log', async () => hosted.applyPolicy())
       // A directory that reopens may bring records back: followers must fetch them, and coordinators wait for their commit.
       const leader = hosted.state.leader()
       if (leader === undefined) continue
-      leader.advance()
-      this.#deps.announcer.moved(hosted)
+      leader.advanceHighWatermark()
+      this.#deps.announcer.partitionChanged(hosted)
     }
     this.#deps.announcer.flush()
   }
@@ -268,9 +268,9 @@ export class Replicas {
       if (registration === known?.partitions[index]) continue
       const id = { topicId: topic.id, partition: partitionIndex(index) }
       const hosted = this.#partitions.find(id)
-      this.leaderless.note(id, registration)
+      this.leaderless.update(id, registration)
       if (!registration.replicas.includes(nodeId)) {
-        if (hosted !== undefined) this.#leave(hosted)
+        if (hosted !== undefined) this.#handleReassigned(hosted)
       } else if (hosted === undefined) this.#open(topic.name, id)
       else this.#replayPartition(image, topic, hosted)
       yield
@@ -282,16 +282,17 @@ export class Replicas {
     for (const index of topic.partitions.keys()) {
       const id = { topicId: topic.id, partition: partitionIndex(index) }
       const hosted = this.#partitions.find(id)
-      this.leaderless.note(id, undefined)
+      this.leaderless.update(id, undefined)
       if (hosted !== undefined) this.#drop(hosted)
       yield
     }
   }
 
   #configOf(topicName: string): TopicConfig {
-    const own = this.#image.configs.get(topicResource(topicName)) ?? noConfigs
-    const config = this.#configs.get(own) ?? topicConfig(this.#image, this.#deps.viewer, topicName)
-    this.#configs.set(own, config)
+    const overrides = this.#image.configs.get(topicResource(topicName)) ?? noConfigs
+    const config =
+      this.#configs.get(overrides) ?? topicConfig(this.#image, this.#deps.viewer, topicName)
+    this.#configs.set(overrides, config)
     return config
   }
 
@@ -304,28 +305,28 @@ export class Replicas {
   #replayPartition(image: MetadataImage, topic: TopicImage, hosted: HostedPartition): void {
     const registration = topic.partitions[hosted.partition]
     if (registration === undefined) return
-    const { ports, announcer, links, background } = this.#deps
+    const { ports, announcer, fetchers, background } = this.#deps
     const config = this.#configOf(topic.name)
     // Compaction may have been enabled after the replica was reassigned away.
-    const isCleaned = isCompacted(hosted.config()) || isCompacted(config)
-    if (this.#isLeftOver(hosted, registration, isCleaned)) {
+    const mayBeCompacted = isCompacted(hosted.config()) || isCompacted(config)
+    if (this.#isLeftOver(hosted, registration, mayBeCompacted)) {
       this.#drop(hosted)
       return
     }
     this.#trackDirectory(hosted)
     hosted.isRestoring = image.configs.get(topicResource(topic.name))?.[restoreKey] !== undefined
-    hosted.knowsPresent = this.#isPresent(image)
+    hosted.knowsPresent = this.#isUpToDate(image)
     if (hosted.configure(config))
       background.spawn('configure-log', async () => hosted.applyPolicy())
     const replicaCount = originalReplicas(registration).length
     const changed = hosted.replay({
       registration,
       minIsrCount: minInsyncReplicas(image, { name: topic.name, replicaCount }),
-      isPresent: hosted.knowsPresent,
+      isUpToDate: hosted.knowsPresent,
       nowMs: ports.clock.nowMs(),
     })
-    links.assign(hosted)
-    announcer.moved(hosted)
+    fetchers.assign(hosted)
+    announcer.partitionChanged(hosted)
     if (changed) this.#logRole(hosted)
   }
 
@@ -338,10 +339,10 @@ export class Replicas {
         const broker = image.brokers.get(id)
         if (broker !== undefined) leader.brokerRegistered(id, broker.epoch, nowMs)
       }
-      this.#deps.isr.consider(hosted)
+      this.#deps.isr.maybeUpdateIsr(hosted)
       yield
     }
-    for (const id of brokerIds) this.#deps.links.leaderMoved(id)
+    for (const id of brokerIds) this.#deps.fetchers.brokerChanged(id)
   }
 
   #open(topicName: string, id: PartitionId): void {
@@ -365,7 +366,7 @@ export class Replicas {
       if (log === undefined) return
       if (this.#isReplica(this.#image, log)) this.#host(topicName, log)
       else await this.#dropLog(log, signal)
-      this.#grown.notify()
+      this.#logsChanged.notify()
     })
   }
 
@@ -391,8 +392,8 @@ export class Replicas {
   }
 
   /** Handles a replica that this image assigns to other brokers. */
-  #leave(hosted: HostedPartition): void {
-    if (this.#isPresent(this.#image)) this.#drop(hosted)
+  #handleReassigned(hosted: HostedPartition): void {
+    if (this.#isUpToDate(this.#image)) this.#drop(hosted)
     else this.#release(hosted)
   }
 
@@ -400,7 +401,7 @@ export class Replicas {
     this.#release(hosted)
     this.#dropping.add(hosted.key)
     this.#deps.background.spawn('drop-log', async (signal) => {
-      await hosted.isReleased()
+      await hosted.awaitUnpaused()
       await this.#dropLog(hosted.log, signal)
     })
   }
@@ -410,8 +411,8 @@ export class Replicas {
     this.#partitions.remove(hosted)
     this.#misplaced.delete(hosted)
     hosted.drop()
-    this.#deps.links.remove(hosted)
-    this.#deps.announcer.moved(hosted)
+    this.#deps.fetchers.remove(hosted)
+    this.#deps.announcer.partitionChanged(hosted)
   }
 
   /**
@@ -449,19 +450,20 @@ export class Replicas {
   #isLeftOver(
     { log, state, knowsPresent }: HostedPartition,
     registration: PartitionRegistration,
-    isCleaned: boolean,
+    mayBeCompacted: boolean,
   ): boolean {
-    if (!this.#isPresent(this.#image)) return false
+    if (!this.#isUpToDate(this.#image)) return false
     const before = knowsPresent ? state.registration() : undefined
     if (!mayHaveLeft(this.#deps.identity.nodeId, before, registration)) return false
     if (this.#directoryOf(this.#image, log) !== log.directory().directoryId) return true
     return (
-      log.directory().state() === 'offline' || (isCleaned && log.endOffset() > log.startOffset())
+      log.directory().state() === 'offline' ||
+      (mayBeCompacted && log.endOffset() > log.startOffset())
     )
   }
 
-  #isPresent(image: MetadataImage): boolean {
-    return isPresentImage(image, this.#deps.identity)
+  #isUpToDate(image: MetadataImage): boolean {
+    return isUpToDateImage(image, this.#deps.identity)
   }
 
   #isReplica(image: MetadataImage, id: PartitionId): boolean {

@@ -41,17 +41,17 @@ export class RegistrationState {
   }
 
   /** Records that a heartbeat extended the session until at least `sessionEndsAtMs`. */
-  extend(sessionEndsAtMs: number): void {
+  extendSession(sessionEndsAtMs: number): void {
     this.#sessionEndsAtMs = sessionEndsAtMs
   }
 
   /** Records an accepted registration. The broker stays fenced until the controller unfences it. */
   registered(epoch: BrokerEpoch): void {
     this.#epoch = epoch
-    this.become('fenced')
+    this.transitionTo('fenced')
   }
 
-  become(state: BrokerState): void {
+  transitionTo(state: BrokerState): void {
     if (this.#state === state) return
     this.#state = state
     this.changed.notify()

@@ -9,7 +9,7 @@ import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { type MirrorDeps } from '../mirror/mirror-parts.ts'
 import { Mirrors } from '../mirror/mirrors.ts'
 import { type Announcer } from '../partitions/announcer.ts'
-import { machineLog, type StateMachineLogDeps } from '../partitions/machine-log.ts'
+import { stateMachineLog, type StateMachineLogDeps } from '../partitions/machine-log.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
@@ -26,15 +26,15 @@ import { type StoreCheck } from '../tiered/store-check.ts'
 import { type TierSurroundings } from '../tiered/tier-parts.ts'
 import { type TierChores, Tiers } from '../tiered/tiers.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
-import { type ControllerLink } from './controller-link.ts'
-import { type PeerLinks } from './peer-links.ts'
-import { type ProducerIds } from './producer-ids.ts'
-import { type Replicas } from './replicas.ts'
+import { type NodeConnection } from './controller-link.ts'
+import { type PeerConnections } from './peer-links.ts'
+import { type ProducerIdManager } from './producer-ids.ts'
+import { type ReplicaManager } from './replicas.ts'
 import { type RegistrationState } from './standing.ts'
 
 const timeoutMs = 10_000
 
-interface TierGround extends Pick<
+interface TieredStorageDeps extends Pick<
   TierSurroundings,
   'ports' | 'time' | 'viewer' | 'background' | 'storage'
 > {
@@ -45,29 +45,29 @@ interface TierGround extends Pick<
   readonly announcer: Announcer
 }
 
-export function makeTiers(ground: TierGround, check: StoreCheck): Tiers {
-  const { ports, time, viewer, background, storage, announcer } = ground
-  const around: TierSurroundings = {
+export function createTiers(deps: TieredStorageDeps, check: StoreCheck): Tiers {
+  const { ports, time, viewer, background, storage, announcer } = deps
+  const context: TierSurroundings = {
     ports,
     time,
     viewer,
     background,
     storage,
-    clusterId: ground.identity.clusterId,
-    image: () => ground.metadata.current(),
-    hosted: () => ground.partitions.all(),
-    isServing: () => ground.registrationState.isServing(),
+    clusterId: deps.identity.clusterId,
+    image: () => deps.metadata.current(),
+    hosted: () => deps.partitions.all(),
+    isServing: () => deps.registrationState.isServing(),
     moved: (hosted) => {
-      announcer.moved(hosted)
+      announcer.partitionChanged(hosted)
       announcer.flush()
     },
   }
-  return new Tiers(around, check)
+  return new Tiers(context, check)
 }
 
-export function tierChores(
+export function createTierTasks(
   groups: GroupCoordinator,
-  link: ControllerLink,
+  connection: NodeConnection,
   registry: SchemaRegistry,
   clock: Clock,
 ): TierChores {
@@ -85,7 +85,7 @@ export function tierChores(
       const changes = [{ key, ...(value !== undefined && { value }) }]
       const resources = [{ resource: { type: 'cluster', name: '' }, changes }] as const
       try {
-        await link.request('alter-configs', { resources, validateOnly: false }, { timeoutMs })
+        await connection.request('alter-configs', { resources, validateOnly: false }, { timeoutMs })
       } catch (cause) {
         // The caller retries on every round until the metadata shows the change.
         if (!(cause instanceof TransportFault)) throw cause
@@ -99,10 +99,13 @@ interface SchedulingDeps
   readonly identity: BrokerIdentity
   readonly partitions: Partitions
   readonly leaderCalls: LeaderCalls
-  readonly producerIds: ProducerIds
+  readonly producerIds: ProducerIdManager
 }
 
-export function makeSchedules(deps: SchedulingDeps, authorizer: Authorizer | undefined): Schedules {
+export function createSchedules(
+  deps: SchedulingDeps,
+  authorizer: Authorizer | undefined,
+): Schedules {
   const { ports, background, viewer, metadata, identity } = deps
   const schedules = new Schedules({
     ports,
@@ -114,9 +117,9 @@ export function makeSchedules(deps: SchedulingDeps, authorizer: Authorizer | und
       deps.producerIds.take({ deadlineAtMs: ports.clock.nowMs() + timeoutMs, signal }),
     leaderCalls: deps.leaderCalls,
   })
-  deps.partitions.follow(scheduledTopic, (hosted) => {
+  deps.partitions.watchTopic(scheduledTopic, (hosted) => {
     schedules.host({
-      ...machineLog(deps, hosted),
+      ...stateMachineLog(deps, hosted),
       directory: () => hosted.log.directory().path,
       partitionEpoch: () => hosted.state.registration()?.partitionEpoch ?? -1,
       isInSync: () => hosted.state.registration()?.isr.includes(identity.nodeId) === true,
@@ -134,7 +137,7 @@ interface RegistryDeps extends StateMachineLogDeps {
   readonly leaderCalls: LeaderCalls
 }
 
-export function makeSchemaRegistry(deps: RegistryDeps): SchemaRegistry {
+export function createSchemaRegistry(deps: RegistryDeps): SchemaRegistry {
   const { ports, identity, metadata, background, partitions, leaderCalls } = deps
   return new SchemaRegistry({
     ports,
@@ -145,8 +148,8 @@ export function makeSchemaRegistry(deps: RegistryDeps): SchemaRegistry {
     coordinate: (plan) => {
       const { clock, telemetry } = ports
       const coordinator = new CoordinatorRuntime({ plan, clock, telemetry, background })
-      partitions.follow(plan.topic, (hosted) => {
-        coordinator.host(inflatedLog(machineLog(deps, hosted), ports))
+      partitions.watchTopic(plan.topic, (hosted) => {
+        coordinator.host(inflatedLog(stateMachineLog(deps, hosted), ports))
       })
       return coordinator
     },
@@ -157,11 +160,11 @@ interface MirroringDeps extends Omit<
   MirrorDeps,
   'fenceOffsets' | 'applied' | 'askController' | 'askBroker'
 > {
-  readonly replicas: Pick<Replicas, 'applied'>
-  readonly peerLinks: PeerLinks
+  readonly replicas: Pick<ReplicaManager, 'applied'>
+  readonly peerConnections: PeerConnections
 }
 
-export function makeMirrors(
+export function createMirrors(
   deps: MirroringDeps,
   groups: GroupCoordinator,
   callController: MirrorDeps['callController'],
@@ -173,6 +176,6 @@ export function makeMirrors(
     applied: deps.replicas.applied,
     callController,
     callBroker: async (to, call, timeoutMs) =>
-      deps.peerLinks.request(to, call, { timeoutMs, signal }),
+      deps.peerConnections.request(to, call, { timeoutMs, signal }),
   })
 }

@@ -14,7 +14,11 @@ import { type Budget } from '../../base/budget.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
 import { nextOffsetOf, withEpochRanges } from '../../core/mirror/history.ts'
-import { checkCopied, claimedEnd, type CopiedBatches } from '../../core/record/copied-batches.ts'
+import {
+  validateImported,
+  declaredEndOffset,
+  type ImportedBatches,
+} from '../../core/record/copied-batches.ts'
 import { encodeGap } from '../../core/record/producer-reset.ts'
 import { noTopicId } from '../../core/wire/apis/step.ts'
 import { type Read } from '../../core/wire/schema.ts'
@@ -54,7 +58,7 @@ interface FetchResult {
 
 interface Arrived {
   readonly requested: RequestedPartition
-  readonly checked: CopiedBatches
+  readonly checked: ImportedBatches
 }
 
 const responseBytesMax = 16 * 1024 * 1024
@@ -185,7 +189,7 @@ export class Fetcher {
       return undefined
     const fetchedOf = (copy: LocatedPartition): Fetched | undefined => partitions.get(nameOf(copy))
     const following = this.#inTurn(requested, 1, (copy) =>
-      claimedEnd(fetchedOf(copy)?.records ?? nothing, copy.endOffset),
+      declaredEndOffset(fetchedOf(copy)?.records ?? nothing, copy.endOffset),
     )
     const isBehind = following.some(
       (copy) => copy.endOffset < (fetchedOf(copy)?.highWatermark ?? 0),
@@ -277,7 +281,7 @@ export class Fetcher {
    * Returns the batches to append, or the metadata update that stops the partition. Returns undefined if the partition
    * backs off.
    */
-  #check(requested: RequestedPartition, fetched: Fetched): CopiedBatches | Note | undefined {
+  #check(requested: RequestedPartition, fetched: Fetched): ImportedBatches | Note | undefined {
     const { led, endOffset, requestedAt } = requested
     const { hosted, progress } = led
     if (fetched.errorCode !== 0) {
@@ -285,7 +289,7 @@ export class Fetcher {
       this.#deps.doubt()
       return undefined
     }
-    const checked = checkCopied(fetched.records ?? nothing, endOffset)
+    const checked = validateImported(fetched.records ?? nothing, endOffset)
     if (checked.ok) {
       led.goOn()
       const source = { endOffset: fetched.highWatermark, at: requestedAt }
@@ -326,11 +330,11 @@ export class Fetcher {
       'batches are appended where they were requested',
     )
     const landed = appender.appendImported(led.hosted, led.leader, batches)
-    announcer.moved(led.hosted)
+    announcer.partitionChanged(led.hosted)
     led.commitsFirst = landed.baseOffset
     this.#waitingBytes += bytes
     background.spawn('mirror-commit', async () => {
-      await appender.committed(led.hosted, landed, ports.clock.nowMs() + commitMsMax)
+      await appender.awaitCommit(led.hosted, landed, ports.clock.nowMs() + commitMsMax)
       this.#waitingBytes -= bytes
       assert(this.#waitingBytes >= 0, 'each append is counted as uncommitted once')
       this.#changed.notify()
@@ -346,7 +350,7 @@ export class Fetcher {
     const { background, announcer } = this.#deps
     const start = Math.min(sourceStart, hosted.state.highWatermark())
     // With tiered storage, the local start offset may advance only over uploaded records.
-    if (start <= hosted.log.startOffset() || hosted.old() !== undefined) return
+    if (start <= hosted.log.startOffset() || hosted.remote() !== undefined) return
     background.spawn('mirror-start', async () => {
       try {
         if (!(await hosted.startAt(offset(start)))) return
@@ -354,7 +358,7 @@ export class Fetcher {
         if (cause instanceof StorageFault) return // the log directory reports the fault, and the next response retries
         throw cause
       }
-      announcer.moved(hosted)
+      announcer.partitionChanged(hosted)
       announcer.flush()
     })
   }

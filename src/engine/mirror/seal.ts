@@ -40,8 +40,8 @@ export async function sealSome(
     } else if (led.isTakenOver) notes.push({ led, copy: { ...copy, isSealed: true } })
     else {
       led.isTakenOver = true
-      deps.appender.takeOver(hosted, led.leader)
-      deps.announcer.moved(hosted)
+      deps.appender.finishImport(hosted, led.leader)
+      deps.announcer.partitionChanged(hosted)
       deps.announcer.flush()
     }
   }
@@ -62,14 +62,14 @@ export async function findCommits(
   const upTo = led.noted().cut?.endOffset ?? hosted.state.highWatermark()
   const timestampMs = aborted.reduce((least, { sinceMs }) => Math.min(least, sinceMs), Infinity)
   try {
-    const times = hosted.old()?.times(until.deadlineAtMs) ?? hosted.log
+    const times = hosted.remote()?.times(until.deadlineAtMs) ?? hosted.log
     if (upTo <= times.startOffset()) return []
     const first = await times.batchAtTime({ timestampMs, from: times.startOffset(), upTo })
     let from =
       first === undefined ? upTo : offset(Math.max(baseOffset(first, 0), times.startOffset()))
     while (from < upTo) {
       const query = { from, upTo, bytesMax: readBytesMax, verifiesBodies: true }
-      const old = from < hosted.log.startOffset() ? hosted.old()?.read(query) : undefined
+      const old = from < hosted.log.startOffset() ? hosted.remote()?.read(query) : undefined
       const read = old ?? (await hosted.log.read(query))
       if (old?.fault !== undefined || until.clock.nowMs() > until.deadlineAtMs) return undefined
       if (old?.slices.length === 0) await sleep(until.clock, downloadPauseMs)

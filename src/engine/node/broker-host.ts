@@ -7,7 +7,7 @@
 import { incarnationId, type DirectoryId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Broker, type BrokerStatus } from '../broker/broker.ts'
-import { type OpenBroker } from '../broker/broker-parts.ts'
+import { type BrokerOptions } from '../broker/broker-parts.ts'
 import { type RegistrationRejected } from '../broker/broker-lifecycle.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -44,7 +44,7 @@ export interface BrokerHostStatus extends BrokerStatus {
 }
 
 /** The node components that a broker depends on. */
-type Surroundings = Pick<OpenBroker, 'endpoints' | 'metadata' | 'quorum' | 'authorizer'>
+type Surroundings = Pick<BrokerOptions, 'endpoints' | 'metadata' | 'quorum' | 'authorizer'>
 
 export class BrokerHost {
   readonly #options: OpenBrokerHost
@@ -98,7 +98,7 @@ export class BrokerHost {
 
   /** Explains why no broker is serving, if the reason is known here. */
   whyNot(): string | undefined {
-    if (this.#broker !== undefined) return this.#broker.whyNot()
+    if (this.#broker !== undefined) return this.#broker.pendingReason()
     const paths = this.#unopened.map(({ path }) => path).join(', ')
     return `The disk of ${paths} is full: the broker starts when there is free space.`
   }

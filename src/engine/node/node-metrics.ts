@@ -75,7 +75,7 @@ export async function brokerMetrics(
     ...(await diskMetrics(broker, image)),
     ...broker.scheduleMetrics(),
     ...broker.mirrorMetrics(),
-    ...groupMetrics(await broker.groupProgress()),
+    ...groupMetrics(await broker.groupPositions()),
   ]
 }
 

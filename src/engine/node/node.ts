@@ -455,7 +455,7 @@ export class Node {
     this.#wasPresent =
       this.#controller?.isActive() === true ||
       (this.#roles.includes('broker')
-        ? broker?.knowsPresent() === true
+        ? broker?.hasUpToDateImage() === true
         : quorum?.leadership().leaderId !== undefined &&
           quorum.highWatermark() > 0 &&
           this.#images.current().offset >= quorum.highWatermark())

@@ -37,8 +37,8 @@ export class Announcer {
   }
 
   /** Reports a change of the log end offset, durable offset, high watermark, role or epoch. */
-  moved(hosted: HostedPartition): void {
-    this.#purgatory.moved(hosted)
+  partitionChanged(hosted: HostedPartition): void {
+    this.#purgatory.checkAndComplete(hosted)
     for (const followers of this.#followers) followers.mark(hosted)
   }
 

@@ -23,7 +23,7 @@ import { type Announcer } from './announcer.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { type ProducerMaintenance } from './producer-upkeep.ts'
 import { type Purgatory } from './purgatory.ts'
-import { type StorageFailures } from './storage-failures.ts'
+import { type StorageFailureHandler } from './storage-failures.ts'
 
 /** The longest wait for followers to confirm a read. After that the client should rediscover the coordinator. */
 const confirmMsMax = 5000
@@ -42,7 +42,7 @@ export interface AppenderDeps {
   readonly background: Lifecycle
   readonly announcer: Announcer
   readonly purgatory: Purgatory
-  readonly storage: StorageFailures
+  readonly storage: StorageFailureHandler
   readonly producerMaintenance: ProducerMaintenance
   readonly registrationState: BrokerLiveness
   /** Returns a rejection for a partition that accepts only imported batches. By default every partition is writable. */
@@ -53,7 +53,7 @@ export interface AppenderDeps {
  * The offsets assigned to appended batches. Callers must wait for this `endOffset` rather than the log's. A log in a
  * failed directory rejects the batches immediately, and its end offset may already be committed.
  */
-export interface Landed {
+export interface AppendInfo {
   readonly leaderEpoch: Epoch
   readonly baseOffset: Offset
   readonly endOffset: Offset
@@ -81,15 +81,15 @@ export class Appender {
   /** Like `checkAppend`, for `appendImported` and `finishImport`. */
   checkImport(hosted: HostedPartition): Rejection | undefined {
     const isLed = hosted.state.leader() !== undefined && this.#deps.registrationState.isServing()
-    const isReady = hosted.hasSpace() && !hosted.isHeld() && hosted.producers.isCurrent()
-    return isLed && isReady ? undefined : this.#why(hosted, isLed)
+    const isReady = hosted.hasSpace() && !hosted.isPaused() && hosted.producers.isCurrent()
+    return isLed && isReady ? undefined : this.#rejectionFor(hosted, isLed)
   }
 
   /**
    * Stamps the batches with offsets and the leader epoch, and appends them. Takes ownership of `records`. The caller
    * must notify the `Announcer`.
    */
-  append(hosted: HostedPartition, leader: Leader, records: Uint8Array): Landed {
+  append(hosted: HostedPartition, leader: Leader, records: Uint8Array): AppendInfo {
     const { clock, background } = this.#deps
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()
@@ -98,8 +98,8 @@ export class Appender {
       stampBatch(records, at, { baseOffset: endOffset, leaderEpoch })
       endOffset = nextOffset(records, at)
     })
-    const durable = hosted.lead(records, clock.nowMs())
-    background.spawn('append', async () => this.#becomeDurable(hosted, durable))
+    const durable = hosted.appendAsLeader(records, clock.nowMs())
+    background.spawn('append', async () => this.#awaitDurable(hosted, durable))
     return { leaderEpoch, baseOffset, endOffset }
   }
 
@@ -107,7 +107,7 @@ export class Appender {
    * Like `append`, for batches that passed `validateImported`. They keep their offsets, including gaps, and everything
    * that their CRC covers. Only the leader epoch is replaced.
    */
-  appendImported(hosted: HostedPartition, leader: Leader, batches: Uint8Array): Landed {
+  appendImported(hosted: HostedPartition, leader: Leader, batches: Uint8Array): AppendInfo {
     const { clock, background } = this.#deps
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()
@@ -116,8 +116,8 @@ export class Appender {
       stampBatch(batches, at, { baseOffset: offsetOf(batches, at), leaderEpoch })
       endOffset = nextOffset(batches, at)
     })
-    const durable = hosted.lead(batches, clock.nowMs(), true)
-    background.spawn('append', async () => this.#becomeDurable(hosted, durable))
+    const durable = hosted.appendAsLeader(batches, clock.nowMs(), true)
+    background.spawn('append', async () => this.#awaitDurable(hosted, durable))
     return { leaderEpoch, baseOffset, endOffset }
   }
 
@@ -125,7 +125,7 @@ export class Appender {
    * Ends an import. Aborts the open transactions, whose coordinators are in the source cluster, and appends a producer
    * reset. Idempotent. Requires `metadata.version` 4.
    */
-  takeOver(hosted: HostedPartition, leader: Leader): Landed {
+  finishImport(hosted: HostedPartition, leader: Leader): AppendInfo {
     const timestampMs = this.#deps.clock.wallMs()
     const aborts = hosted.producers
       .openTransactions()
@@ -134,13 +134,13 @@ export class Appender {
   }
 
   /** Resolves with true once an append is committed, or with false at the deadline or if the outcome is unknown. */
-  async committed(
+  async awaitCommit(
     hosted: HostedPartition,
-    { leaderEpoch, endOffset }: Omit<Landed, 'baseOffset'>,
+    { leaderEpoch, endOffset }: Omit<AppendInfo, 'baseOffset'>,
     deadlineAtMs: number,
   ): Promise<boolean> {
     return new Promise((resolve) => {
-      this.#deps.purgatory.parkAppend(hosted, {
+      this.#deps.purgatory.delayProduce(hosted, {
         leaderEpoch,
         endOffset,
         until: 'committed',
@@ -171,7 +171,7 @@ export class Appender {
       hasValidSession: () =>
         registrationState.isCertain(clock.nowMs()) && hosted.log.directory().state() !== 'offline',
       confirmLeadership: async (deadlineAtMs) => this.#confirm(hosted, leader, deadlineAtMs),
-      rejection: () => (isLeader() ? this.#checkProposal(hosted, leader) : notLed(hosted)),
+      rejection: () => (isLeader() ? this.#checkProposal(hosted, leader) : notCoordinator(hosted)),
       propose: ({ records }) => {
         const rejection = log.rejection()
         if (rejection !== undefined) return rejection
@@ -193,28 +193,28 @@ export class Appender {
     const { confirmations } = leader
     const round = confirmations.begin(clock.nowMs())
     const isLed = (): boolean => hosted.state.leader() === leader && !hosted.isDropped()
-    const isOver = (): boolean => !isLed() || confirmations.isConfirmed(round)
-    if (!isOver())
+    const isDone = (): boolean => !isLed() || confirmations.isConfirmed(round)
+    if (!isDone())
       await new Promise<void>((resolve) => {
-        purgatory.parkLook({
+        purgatory.delay({
           partitions: [hosted],
           deadlineAtMs: Math.min(deadlineAtMs, clock.nowMs() + confirmMsMax),
-          look: () => {
-            if (!isOver()) return false
+          tryComplete: () => {
+            if (!isDone()) return false
             resolve()
             return true
           },
-          late: resolve,
+          onExpiration: resolve,
         })
         announcer.requestConfirmations(hosted)
       })
     if (confirmations.isConfirmed(round)) return undefined
-    if (!isLed()) return notLed(hosted)
+    if (!isLed()) return notCoordinator(hosted)
     const message = `Not all replicas of ${hosted.topicName}-${hosted.partition} confirm that this broker leads it: try again shortly.`
     return reject('COORDINATOR_NOT_AVAILABLE', message)
   }
 
-  #why(hosted: HostedPartition, isLed: boolean): Rejection {
+  #rejectionFor(hosted: HostedPartition, isLed: boolean): Rejection {
     const { localId, producerMaintenance: maintenance } = this.#deps
     const name = `${hosted.topicName}-${hosted.partition}`
     if (!isLed) return reject('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
@@ -223,7 +223,7 @@ export class Appender {
         'STORAGE_FULL',
         `${name}: the disk of ${hosted.log.directory().path} on broker ${localId} is full, or below its reserve (log.dir.reserve.bytes): delete records or free disk space, and writes resume automatically`,
       )
-    if (hosted.isHeld())
+    if (hosted.isPaused())
       return reject('NOT_READY', `${name} is changing its log directory: try again`)
     maintenance.load(hosted)
     return reject('NOT_READY', `${name} is still loading its producer state`)
@@ -253,7 +253,7 @@ export class Appender {
     })
     const { baseOffset, endOffset, leaderEpoch } = this.append(hosted, leader, bytes)
     const committed = new Promise<boolean>((resolve) => {
-      purgatory.parkAppend(hosted, {
+      purgatory.delayProduce(hosted, {
         leaderEpoch,
         endOffset,
         until: 'committed',
@@ -263,12 +263,12 @@ export class Appender {
         },
       })
     })
-    announcer.moved(hosted)
+    announcer.partitionChanged(hosted)
     announcer.flush()
     return { ok: true, baseOffset, committed }
   }
 
-  async #becomeDurable(hosted: HostedPartition, durable: Promise<Offset>): Promise<void> {
+  async #awaitDurable(hosted: HostedPartition, durable: Promise<Offset>): Promise<void> {
     const { storage, producerMaintenance: maintenance, announcer } = this.#deps
     try {
       await durable
@@ -279,12 +279,12 @@ export class Appender {
     }
     const leader = hosted.state.leader()
     if (leader === undefined) announcer.refresh(hosted)
-    else leader.advance()
-    announcer.moved(hosted)
+    else leader.advanceHighWatermark()
+    announcer.partitionChanged(hosted)
     announcer.flush()
   }
 }
 
-function notLed({ topicName, partition }: HostedPartition): Rejection {
+function notCoordinator({ topicName, partition }: HostedPartition): Rejection {
   return reject('NOT_COORDINATOR', `${topicName}-${partition} is no longer led by this broker`)
 }

@@ -36,13 +36,13 @@ interface DueCompaction {
 }
 
 /** Compaction leaves this fraction of the disk reserve free. */
-const reserveShareMin = 1 / 4
+const reserveFractionMin = 1 / 4
 
-export class Compactions {
+export class LogCleaner {
   readonly #deps: LogCleanerDeps
   readonly #ages = new Ages()
   /** Directories are compacted concurrently and share the memory for offset maps. */
-  #homeCount = 1
+  #directoryCount = 1
   /** Shared by all directories, because the setting is a total. */
   readonly #throttle: Throttle
   /** The range end at which compaction failed for each corrupt log. It is not retried until that range grows. */
@@ -60,13 +60,15 @@ export class Compactions {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(this.#deps.ports.clock, this.#setting('log.cleaner.backoff.ms'), signal)
-      const homes = new Set<ParentDirectory>()
+      const directories = new Set<ParentDirectory>()
       for (const hosted of this.#deps.hosted()) {
-        homes.add(hosted.log.directory())
-        if (isCompacted(hosted.config())) this.#endOldSegment(hosted)
+        directories.add(hosted.log.directory())
+        if (isCompacted(hosted.config())) this.#rollOldSegment(hosted)
       }
-      this.#homeCount = Math.max(1, homes.size)
-      await Promise.all([...homes].map(async (home) => this.#compactAll(home, signal)))
+      this.#directoryCount = Math.max(1, directories.size)
+      await Promise.all(
+        [...directories].map(async (directory) => this.#compactAll(directory, signal)),
+      )
       this.#ages.sweep()
     }
   }
@@ -75,7 +77,7 @@ export class Compactions {
    * An idle log's latest records are in the journal, which is not compacted. A checkpoint lets an old active segment
    * roll.
    */
-  #endOldSegment(hosted: HostedPartition): void {
+  #rollOldSegment(hosted: HostedPartition): void {
     const segment = hosted.log.segments().at(-1)
     if (segment === undefined || segment.bytes === 0) return
     const firstMs = storedTimeOf(segment.firstTimestampMs)
@@ -84,15 +86,15 @@ export class Compactions {
   }
 
   /** Compacts all due logs of a directory. A log that fails or makes no progress waits for the next round. */
-  async #compactAll(home: ParentDirectory, signal: AbortSignal): Promise<void> {
+  async #compactAll(directory: ParentDirectory, signal: AbortSignal): Promise<void> {
     const failed = new Set<HostedPartition>()
-    for (let due; (due = this.#dirtiestFirst(home, failed)).length > 0;)
+    for (let due; (due = this.#dirtiestFirst(directory, failed)).length > 0;)
       for (const { hosted } of due) {
         if (signal.aborted) return
         // Plan again, because the log may have changed while earlier ones were compacted.
-        const now = this.#dueOf(hosted, home)
-        if (now === undefined) continue
-        const compaction = this.#compact(now, home, signal)
+        const current = this.#dueOf(hosted, directory)
+        if (current === undefined) continue
+        const compaction = this.#compact(current, directory, signal)
         hosted.compaction = compaction
         if (!(await compaction)) failed.add(hosted)
         hosted.compaction = undefined
@@ -100,20 +102,20 @@ export class Compactions {
   }
 
   #dirtiestFirst(
-    home: ParentDirectory,
+    directory: ParentDirectory,
     failed: ReadonlySet<HostedPartition>,
   ): readonly DueCompaction[] {
     const all: DueCompaction[] = []
     for (const hosted of this.#deps.hosted()) {
-      const due = failed.has(hosted) ? undefined : this.#dueOf(hosted, home)
+      const due = failed.has(hosted) ? undefined : this.#dueOf(hosted, directory)
       if (due !== undefined) all.push(due)
     }
     return all.sort((left, right) => right.plan.dirtyRatio - left.plan.dirtyRatio)
   }
 
-  #dueOf(hosted: HostedPartition, home: ParentDirectory): DueCompaction | undefined {
+  #dueOf(hosted: HostedPartition, directory: ParentDirectory): DueCompaction | undefined {
     const plan = this.#planOf(hosted)
-    if (plan === undefined || hosted.log.directory() !== home) return undefined
+    if (plan === undefined || hosted.log.directory() !== directory) return undefined
     return this.#corrupt.get(hosted) === plan.upTo ? undefined : { hosted, plan }
   }
 
@@ -125,7 +127,7 @@ export class Compactions {
     const maxLagMs = config['max.compaction.lag.ms']
     return planCompaction(log.segments(), {
       cleanedTo: log.cleanedTo(),
-      highWatermark: hosted.lastSureOffset(),
+      highWatermark: hosted.lastDecidedOffset(),
       ageOf: this.#agesOf(hosted),
       minLagMs: config['min.compaction.lag.ms'],
       maxLagMs: maxLagMs < 0 ? Infinity : maxLagMs,
@@ -135,13 +137,13 @@ export class Compactions {
 
   async #compact(
     { hosted, plan }: DueCompaction,
-    home: ParentDirectory,
+    directory: ParentDirectory,
     signal: AbortSignal,
   ): Promise<boolean> {
     const { ports } = this.#deps
     const config = hosted.config()
     const generation = hosted.producers.generation()
-    if (!(await hasDiskSpace(home, hosted.log, config['segment.bytes']))) return false
+    if (!(await hasDiskSpace(directory, hosted.log, config['segment.bytes']))) return false
     const ends = await hosted.committedEnds(signal)
     // If the producer state was invalidated meanwhile, it no longer lists the aborted transactions.
     if (ends === undefined || hosted.producers.generation() !== generation) return false
@@ -152,9 +154,11 @@ export class Compactions {
         upTo: plan.upTo,
         nowMs: this.#deps.time.now().wallMs,
         deleteRetentionMs: config['delete.retention.ms'],
-        keepsTombstones: this.#isAwaited(hosted) || isBehind(hosted, plan),
+        keepsTombstones: this.#mustKeepTombstones(hosted) || isStateMachineBehind(hosted, plan),
         segmentBytes: config['segment.bytes'],
-        keysBytesMax: Math.floor(this.#setting('log.cleaner.dedupe.buffer.size') / this.#homeCount),
+        keysBytesMax: Math.floor(
+          this.#setting('log.cleaner.dedupe.buffer.size') / this.#directoryCount,
+        ),
         seed: Math.floor(ports.entropy.random() * 0x100000000),
         producerEnd: (producerId) => ends.get(producerId),
         aborted: hosted.producers.abortedIn(hosted.log.startOffset(), plan.upTo),
@@ -179,7 +183,7 @@ export class Compactions {
    * Whether another replica or a future log may be behind. It would miss a tombstone that is removed now, and resurrect
    * the deleted value when it takes over.
    */
-  #isAwaited(hosted: HostedPartition): boolean {
+  #mustKeepTombstones(hosted: HostedPartition): boolean {
     const registration = hosted.state.registration()
     if (registration === undefined || this.#deps.isMoving(hosted)) return true
     return registration.isr.length < registration.replicas.length
@@ -202,17 +206,17 @@ export class Compactions {
 }
 
 /** Whether the partition's state machine may have replayed a value but not yet its tombstone. */
-function isBehind({ replayedTo }: HostedPartition, { upTo }: CompactionPlan): boolean {
+function isStateMachineBehind({ replayedTo }: HostedPartition, { upTo }: CompactionPlan): boolean {
   return replayedTo !== undefined && replayedTo() < upTo
 }
 
 /** Whether the new segments fit on the disk beside the old ones. Recovery cannot run on a completely full disk. */
 async function hasDiskSpace(
-  home: ParentDirectory,
+  directory: ParentDirectory,
   log: PartitionLog,
   segmentBytes: number,
 ): Promise<boolean> {
-  const disk = await home.space().catch((cause: unknown) => {
+  const disk = await directory.space().catch((cause: unknown) => {
     if (cause instanceof StorageFault) return undefined
     throw cause
   })
@@ -223,5 +227,5 @@ async function hasDiskSpace(
     sum += bytes
     largest = Math.max(largest, bytes)
   }
-  return disk.freeBytes - Math.min(sum, largest) > disk.reserveBytes * reserveShareMin
+  return disk.freeBytes - Math.min(sum, largest) > disk.reserveBytes * reserveFractionMin
 }

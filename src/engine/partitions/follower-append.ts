@@ -24,7 +24,7 @@ export type PlannedAppends =
   | { readonly ok: false; readonly message: string }
 
 /** The follower's log. `epochMax` is the leader epoch that it follows. */
-export interface FollowingLog {
+export interface FollowerLog {
   readonly startOffset: Offset
   readonly endOffset: Offset
   readonly epochMax: Epoch
@@ -35,7 +35,7 @@ export interface FollowingLog {
 /** Plans the appends for one partition of a fetch response. */
 export function planFollowerAppends(
   slices: readonly Uint8Array[],
-  follower: FollowingLog,
+  follower: FollowerLog,
 ): PlannedAppends {
   const [only] = slices
   const bytes = slices.length === 1 && only !== undefined ? only : concatBytes(slices)
@@ -46,8 +46,8 @@ export function planFollowerAppends(
   let runEpoch: Epoch | undefined
   let epochMin = follower.lastEpoch
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
-    const wrong = verifyBatch(bytes, at)
-    if (wrong !== undefined) return { ok: false, message: `not a record batch: ${wrong}` }
+    const problem = verifyBatch(bytes, at)
+    if (problem !== undefined) return { ok: false, message: `not a record batch: ${problem}` }
     if (nextOffset(bytes, at) <= end && runEpoch === undefined) {
       runFrom = at + batchBytes(bytes, at)
       continue

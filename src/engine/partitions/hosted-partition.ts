@@ -23,27 +23,29 @@ import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/topic-settings.ts'
 import { partitionKey } from '../../core/replica/fetch-plan.ts'
-import { Partition, type PartitionNews } from '../../core/replica/partition.ts'
+import { Partition, type PartitionUpdate } from '../../core/replica/partition.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type LogPolicy } from '../storage/log-policy.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
-import { type OldRecords } from './old-records.ts'
-import { PartitionProducers } from './partition-producers.ts'
+import { type RemoteRecords } from './old-records.ts'
+import { ProducerStateManager } from './partition-producers.ts'
 
-const restPauseMs = 2
-const commitPauseMs = 50
-const commitTryCount = 40
+const pollIntervalMs = 2
+const commitPollMs = 50
+const commitPollCountMax = 40
 
-export interface HostPartition {
+export interface HostedPartitionOptions {
   readonly localId: ConstructorParameters<typeof Partition>[0]['localId']
   readonly topicName: string
   readonly log: PartitionLog
   readonly config: TopicConfig
   readonly clock: Clock
   /** Finds a replica's remote records. Undefined if there are none. */
-  readonly tiers?: { readonly of: (hosted: HostedPartition) => OldRecords | undefined } | undefined
+  readonly tiers?:
+    | { readonly of: (hosted: HostedPartition) => RemoteRecords | undefined }
+    | undefined
 }
 
 export interface TruncationResult {
@@ -62,7 +64,7 @@ export class HostedPartition {
   readonly isInternal: boolean
   readonly log: PartitionLog
   readonly state: Partition
-  readonly producers: PartitionProducers
+  readonly producers: ProducerStateManager
   /** Metrics counters, since this broker began hosting the partition. */
   readonly counts = { records: 0, bytes: 0, isrShrinks: 0, isrExpands: 0 }
   /** The `uncleanElectionCount` at which this follower's log was last checked. */
@@ -84,19 +86,19 @@ export class HostedPartition {
   /** How far the partition's state machine has replayed the log. Compaction keeps the tombstones after that offset. */
   replayedTo: (() => Offset) | undefined
   readonly #clock: Clock
-  readonly #tiers: HostPartition['tiers']
+  readonly #tiers: HostedPartitionOptions['tiers']
   #config: TopicConfig
   /** The policy that was last applied to the log. */
   #policy: LogPolicy | undefined
   #isBusy = false
   #isDropped = false
-  #isHeld = false
+  #isPaused = false
   #isPolicyDue = false
   #startMoveCount = 0
   #lowestTruncation = Infinity
-  #newsWaiting: PartitionNews | undefined
+  #pendingUpdate: PartitionUpdate | undefined
 
-  constructor(options: HostPartition) {
+  constructor(options: HostedPartitionOptions) {
     this.topicId = options.log.topicId
     this.partition = options.log.partition
     this.key = partitionKey(options.log)
@@ -106,7 +108,7 @@ export class HostedPartition {
     this.state = new Partition({ localId: options.localId, log: options.log })
     this.#clock = options.clock
     this.#tiers = options.tiers
-    this.producers = new PartitionProducers(options.log, options.clock)
+    this.producers = new ProducerStateManager(options.log, options.clock)
     this.#config = options.config
   }
 
@@ -116,13 +118,13 @@ export class HostedPartition {
   }
 
   /** The records below the local log start offset. Undefined unless the topic uses tiered storage. */
-  old(): OldRecords | undefined {
+  remote(): RemoteRecords | undefined {
     return this.#tiers?.of(this)
   }
 
   /** The log start offset that clients see. With tiered storage it may be below the local one. */
   firstOffset(): Offset {
-    return this.old()?.firstOffset() ?? this.log.startOffset()
+    return this.remote()?.firstOffset() ?? this.log.startOffset()
   }
 
   /** Below this offset all records are committed and all transactions are decided. */
@@ -134,10 +136,10 @@ export class HostedPartition {
    * Like `lastStableOffset`, but also stops at transactions whose marker may lie in a corrupt range. It limits
    * irreversible work such as compaction and uploads.
    */
-  lastSureOffset(): Offset {
+  lastDecidedOffset(): Offset {
     const stable = this.lastStableOffset()
-    const unsure = this.producers.unsureFrom(this.log.startOffset())
-    return unsure !== undefined && unsure < stable ? unsure : stable
+    const undecided = this.producers.firstUndecidedFrom(this.log.startOffset())
+    return undecided !== undefined && undecided < stable ? undecided : stable
   }
 
   /** True during a truncation, which blocks appends. */
@@ -195,17 +197,17 @@ export class HostedPartition {
   }
 
   /** Applies a metadata update, or defers it during a truncation. Returns true if the role or epoch changed now. */
-  replay(news: PartitionNews): boolean {
+  replay(update: PartitionUpdate): boolean {
     if (this.#isBusy) {
-      this.#newsWaiting = news
+      this.#pendingUpdate = update
       return false
     }
-    return this.#take(news)
+    return this.#applyUpdate(update)
   }
 
-  #take(news: PartitionNews): boolean {
+  #applyUpdate(update: PartitionUpdate): boolean {
     const before = this.state.leader()?.registration().isr.length
-    const roleChanged = this.state.replay(news)
+    const roleChanged = this.state.replay(update)
     const after = this.state.leader()?.registration().isr.length
     if (before !== undefined && after !== undefined) {
       if (after < before) this.counts.isrShrinks += 1
@@ -222,7 +224,7 @@ export class HostedPartition {
   }
 
   /** Appends stamped batches as the leader. Resolves when they are durable. */
-  async lead(bytes: Uint8Array, nowMs: number, mayHaveGaps = false): Promise<Offset> {
+  async appendAsLeader(bytes: Uint8Array, nowMs: number, mayHaveGaps = false): Promise<Offset> {
     const leader = this.state.leader()
     assert(leader !== undefined && !this.#isBusy, 'an append without leadership')
     assert(this.producers.isCurrent(), 'a leader appended before its producer state was loaded')
@@ -236,7 +238,7 @@ export class HostedPartition {
   }
 
   /** Appends fetched batches as a follower. Resolves when they are durable. */
-  async follow(bytes: Uint8Array): Promise<Offset> {
+  async appendAsFollower(bytes: Uint8Array): Promise<Offset> {
     assert(this.producers.isCurrent(), 'a follower appended before its producer state was loaded')
     const durable = this.log.appendFetched(bytes)
     this.producers.appended(bytes)
@@ -244,25 +246,25 @@ export class HostedPartition {
   }
 
   /** True while appends are briefly paused for a switch of log directory. */
-  isHeld(): boolean {
-    return this.#isHeld
+  isPaused(): boolean {
+    return this.#isPaused
   }
 
   /**
    * Waits for writes in flight, then runs `work` while appends, truncation and deletion are paused. Returns undefined
    * if the partition is no longer hosted, because its log may be deleted.
    */
-  async hold<T>(work: () => Promise<T>): Promise<T | undefined> {
+  async whilePaused<T>(work: () => Promise<T>): Promise<T | undefined> {
     if (this.#isDropped) return undefined
-    assert(!this.#isHeld, 'the partition is already paused')
-    this.#isHeld = true
+    assert(!this.#isPaused, 'the partition is already paused')
+    this.#isPaused = true
     try {
       while (this.#isBusy || this.log.durableOffset() < this.log.endOffset())
-        await sleep(this.#clock, restPauseMs)
-      await this.#startRests()
+        await sleep(this.#clock, pollIntervalMs)
+      await this.#awaitStartMoves()
       return await work()
     } finally {
-      this.#isHeld = false
+      this.#isPaused = false
     }
   }
 
@@ -272,7 +274,7 @@ export class HostedPartition {
    */
   async startAt(start: Offset): Promise<boolean> {
     const isOffline = this.log.directory().state() === 'offline'
-    if (this.#isBusy || this.#isHeld || this.#isDropped || isOffline) return false
+    if (this.#isBusy || this.#isPaused || this.#isDropped || isOffline) return false
     this.#startMoveCount += 1
     try {
       // Deleted records cannot be replayed after a restart, so a snapshot must preserve their producer state.
@@ -285,8 +287,8 @@ export class HostedPartition {
   }
 
   /** Resolves once the partition is not paused, so that a log is not deleted during a directory switch. */
-  async isReleased(): Promise<void> {
-    while (this.#isHeld) await sleep(this.#clock, restPauseMs)
+  async awaitUnpaused(): Promise<void> {
+    while (this.#isPaused) await sleep(this.#clock, pollIntervalMs)
   }
 
   /**
@@ -296,22 +298,22 @@ export class HostedPartition {
   async committedEnds(signal: AbortSignal): Promise<ReadonlyMap<number, Offset> | undefined> {
     const { log } = this
     const [ends, end, epoch] = [this.producers.ends(), log.endOffset(), log.lastEpoch()]
-    for (let left = commitTryCount; this.state.highWatermark() < end; left--) {
+    for (let left = commitPollCountMax; this.state.highWatermark() < end; left--) {
       if (left === 0 || signal.aborted) return undefined
-      await sleep(this.#clock, commitPauseMs, signal)
+      await sleep(this.#clock, commitPollMs, signal)
     }
-    const isUncut = end === 0 || log.epochs().epochAt(offset(end - 1)) === epoch
-    return isUncut ? ends : undefined
+    const isIntact = end === 0 || log.epochs().epochAt(offset(end - 1)) === epoch
+    return isIntact ? ends : undefined
   }
 
-  async #startRests(): Promise<void> {
-    while (this.#startMoveCount > 0) await sleep(this.#clock, restPauseMs)
+  async #awaitStartMoves(): Promise<void> {
+    while (this.#startMoveCount > 0) await sleep(this.#clock, pollIntervalMs)
   }
 
   /** The leader epoch in which this replica can fetch. Undefined if it is not a follower or cannot append now. */
   followedEpoch(): Epoch | undefined {
-    const isInTheWay = this.#isBusy || this.#isHeld || this.#isDropped || !this.isWritable()
-    return isInTheWay ? undefined : this.state.following()?.leaderEpoch
+    const isBlocked = this.#isBusy || this.#isPaused || this.#isDropped || !this.isWritable()
+    return isBlocked ? undefined : this.state.following()?.leaderEpoch
   }
 
   /**
@@ -353,7 +355,7 @@ export class HostedPartition {
   }
 
   /** Runs a truncation or reset of a follower's log, then applies the deferred metadata update. */
-  async truncate(how: (log: PartitionLog) => Promise<void>): Promise<TruncationResult> {
+  async truncate(operation: (log: PartitionLog) => Promise<void>): Promise<TruncationResult> {
     assert(
       !this.#isBusy && this.state.leader() === undefined,
       'a truncation began on a leader or during another truncation',
@@ -362,8 +364,8 @@ export class HostedPartition {
     let failure: { readonly cause: unknown } | undefined
     try {
       try {
-        await this.#startRests()
-        await how(this.log)
+        await this.#awaitStartMoves()
+        await operation(this.log)
       } finally {
         this.#lowestTruncation = Math.min(this.#lowestTruncation, this.log.endOffset())
         this.copyInStep = undefined
@@ -375,9 +377,9 @@ export class HostedPartition {
     }
     this.#isBusy = false
     this.state.truncated()
-    const news = this.#newsWaiting
-    this.#newsWaiting = undefined
-    const roleChanged = news !== undefined && this.#take(news)
+    const update = this.#pendingUpdate
+    this.#pendingUpdate = undefined
+    const roleChanged = update !== undefined && this.#applyUpdate(update)
     return { roleChanged, ...(failure !== undefined && { failure }) }
   }
 }

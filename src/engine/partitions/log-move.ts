@@ -20,35 +20,37 @@ export interface LogMove {
   /** The copy rate limit. A negative value means unlimited. */
   readonly bytesPerSecondMax: () => number
   /** Waits for `ms`, or until the set of requested moves changes. */
-  readonly admit: (ms: number) => Promise<void>
+  readonly throttle: (ms: number) => Promise<void>
   /** False once the move is cancelled or redirected. */
-  readonly isWanted: () => boolean
+  readonly isActive: () => boolean
   /** Called after each pause of the partition. The log may be in the new directory then. */
-  readonly released: () => void
+  readonly onUnpaused: () => void
 }
 
 const readBytesMax = 1024 * 1024
 /** Small enough to copy while producers wait. */
-const handOverBytesMax = 4 * readBytesMax
+const switchOverBytesMax = 4 * readBytesMax
 
 /** Moves the log. Returns false if the move was cancelled. After a `StorageFault`, a retry resumes the future log. */
 export async function moveLog(move: LogMove): Promise<boolean> {
   const { hosted, to } = move
-  if (hosted.log.directory() !== to && !(await bringOver(move))) return false
+  if (hosted.log.directory() !== to && !(await copyAndSwitch(move))) return false
   // Otherwise the first up-to-date image applies the policy.
   if (hosted.knowsPresent) await hosted.log.configure(hosted.policy())
   return true
 }
 
-async function bringOver(move: LogMove): Promise<boolean> {
+async function copyAndSwitch(move: LogMove): Promise<boolean> {
   const { directories, hosted, to } = move
-  if (!move.isWanted()) return false
+  if (!move.isActive()) return false
   const future = await directories.createFutureLog(hosted.log, to)
   for (;;) {
-    if (!move.isWanted()) return false
-    await align(hosted, future)
-    if (!(await copyChunk(move, future)).isNear) continue
-    const isDone = await hosted.hold(async () => handOver(move, future)).finally(move.released)
+    if (!move.isActive()) return false
+    await reconcile(hosted, future)
+    if (!(await copyChunk(move, future)).isCaughtUp) continue
+    const isDone = await hosted
+      .whilePaused(async () => switchOver(move, future))
+      .finally(move.onUnpaused)
     if (isDone === true) return true
   }
 }
@@ -57,12 +59,12 @@ async function bringOver(move: LogMove): Promise<boolean> {
  * Copies the remaining records and promotes the future log, while the partition is paused. Returns false if too much
  * remains.
  */
-async function handOver(move: LogMove, future: PartitionLog): Promise<boolean> {
+async function switchOver(move: LogMove, future: PartitionLog): Promise<boolean> {
   const { directories, hosted, to } = move
   const { log } = hosted
-  await align(hosted, future)
+  await reconcile(hosted, future)
   for (let bytes = 0; future.endOffset() < log.endOffset();) {
-    if (bytes > handOverBytesMax || !move.isWanted()) return false
+    if (bytes > switchOverBytesMax || !move.isActive()) return false
     bytes += (await copyChunk({ ...move, bytesPerSecondMax: () => -1 }, future)).bytes
   }
   assert(
@@ -79,42 +81,42 @@ async function handOver(move: LogMove, future: PartitionLog): Promise<boolean> {
  * Truncates or resets the future log until it is a prefix of the current log, which may have been truncated or had its
  * start offset advanced.
  */
-async function align(hosted: HostedPartition, future: PartitionLog): Promise<void> {
+async function reconcile(hosted: HostedPartition, future: PartitionLog): Promise<void> {
   const { log } = hosted
   const { directoryId } = future.directory()
   if (hosted.copyInStep !== directoryId) {
     // Epochs do not reveal compaction: the future log may hold a value whose tombstone the current log has removed.
-    const isCleaned = isCompacted(hosted.config()) || log.supersededBy() > log.startOffset()
-    if (isCleaned && future.endOffset() > future.startOffset())
+    const mayBeCompacted = isCompacted(hosted.config()) || log.supersededBy() > log.startOffset()
+    if (mayBeCompacted && future.endOffset() > future.startOffset())
       await future.restartAt(log.startOffset())
     hosted.copyInStep = directoryId
   }
   for (;;) {
     const last = future.epochs().lastEpoch()
-    const agreed = last === undefined ? undefined : log.epochs().endOffsetFor(last, log.endOffset())
+    const common = last === undefined ? undefined : log.epochs().endOffsetFor(last, log.endOffset())
     const start = log.startOffset()
     if (future.startOffset() < start && start <= future.endOffset()) await future.startAt(start)
-    const begins = future.startOffset() === start
-    if (agreed === undefined || !begins) {
-      if (!begins || future.endOffset() > future.startOffset()) await future.restartAt(start)
+    const hasSameStart = future.startOffset() === start
+    if (common === undefined || !hasSameStart) {
+      if (!hasSameStart || future.endOffset() > future.startOffset()) await future.restartAt(start)
       return
     }
-    if (agreed.epoch === last && future.endOffset() <= agreed.endOffset) return
-    await future.truncateTo(planTruncation(future, agreed))
+    if (common.epoch === last && future.endOffset() <= common.endOffset) return
+    await future.truncateTo(planTruncation(future, common))
   }
 }
 
 /** Copies the next durable batches. */
 async function copyChunk(
-  { hosted, bytesPerSecondMax, admit }: LogMove,
+  { hosted, bytesPerSecondMax, throttle }: LogMove,
   future: PartitionLog,
-): Promise<{ readonly bytes: number; readonly isNear: boolean }> {
+): Promise<{ readonly bytes: number; readonly isCaughtUp: boolean }> {
   const { log } = hosted
-  const most = bytesPerSecondMax()
-  const bytesMax = most < 0 ? readBytesMax : Math.min(readBytesMax, most)
+  const rate = bytesPerSecondMax()
+  const bytesMax = rate < 0 ? readBytesMax : Math.min(readBytesMax, rate)
   const [from, upTo] = [future.endOffset(), log.durableOffset()]
   const epochMax = log.lastEpoch()
-  if (from >= upTo || epochMax === undefined) return { bytes: 0, isNear: true }
+  if (from >= upTo || epochMax === undefined) return { bytes: 0, isCaughtUp: true }
   // Verify in the read, because only corruption that a read detects is quarantined and then refetched from the leader.
   const { slices, bytes, nextOffset } = await log.read({
     from,
@@ -130,6 +132,6 @@ async function copyChunk(
   future.raiseSuperseded(log.supersededBy())
   await Promise.all(planned.runs.map(async (run) => future.appendFetched(run)))
   if (planned.restartsAt !== undefined) await future.startAt(startOffset)
-  if (most > 0) await admit((bytes / most) * 1000)
-  return { bytes, isNear: nextOffset >= upTo }
+  if (rate > 0) await throttle((bytes / rate) * 1000)
+  return { bytes, isCaughtUp: nextOffset >= upTo }
 }

@@ -34,31 +34,31 @@ export interface LogMoveManagerDeps {
 
 const retryMs = 1000
 
-export class LogMoves {
+export class LogMoveManager {
   readonly #deps: LogMoveManagerDeps
-  readonly #wanted = new Map<string, DirectoryId>()
+  readonly #targets = new Map<string, DirectoryId>()
   readonly #changed = new Notifier()
   /** Partitions that have been hosted here. If one of them disappears, its move is cancelled. */
-  readonly #met = new Set<string>()
+  readonly #seen = new Set<string>()
 
   constructor(deps: LogMoveManagerDeps) {
     this.#deps = deps
     for (const { to, ...id } of deps.directories.futureLogs())
-      this.#wanted.set(partitionKey(id), to.directoryId)
+      this.#targets.set(partitionKey(id), to.directoryId)
   }
 
   /** Queues a move. Requesting the log's current directory cancels its move. */
   request(hosted: HostedPartition, to: DirectoryId): void {
-    const isThere = hosted.log.directory().directoryId === to && !hosted.isHeld()
-    if (this.#wanted.get(hosted.key) !== to) hosted.copyInStep = undefined
-    if (isThere) this.#wanted.delete(hosted.key)
-    else this.#wanted.set(hosted.key, to)
-    this.#met.add(hosted.key)
+    const isInTarget = hosted.log.directory().directoryId === to && !hosted.isPaused()
+    if (this.#targets.get(hosted.key) !== to) hosted.copyInStep = undefined
+    if (isInTarget) this.#targets.delete(hosted.key)
+    else this.#targets.set(hosted.key, to)
+    this.#seen.add(hosted.key)
     this.#changed.notify()
   }
 
-  isWanted(key: string): boolean {
-    return this.#wanted.has(key)
+  isMoving(key: string): boolean {
+    return this.#targets.has(key)
   }
 
   /**
@@ -67,13 +67,13 @@ export class LogMoves {
    */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps
-    await this.#dropHandedOver(signal)
+    await this.#dropSourceLogs(signal)
     while (!signal.aborted) {
       let hasFailed = false
-      for (const [key, to] of [...this.#wanted])
+      for (const [key, to] of [...this.#targets])
         if (!(await this.#tryOne(key, to, signal))) hasFailed = true
-      await this.#dropUnwanted()
-      if (this.#wanted.size === 0) await this.#changed.wait({ signal })
+      await this.#dropCancelled()
+      if (this.#targets.size === 0) await this.#changed.wait({ signal })
       else if (hasFailed) await this.#changed.wait({ signal, timeout: { clock, ms: retryMs } })
     }
   }
@@ -93,14 +93,14 @@ export class LogMoves {
     const to = directories.withId(id)
     const hasFutureLog = (): boolean =>
       directories.futureLogs().some((copy) => partitionKey(copy) === key)
-    if (hosted === undefined && (this.#met.delete(key) || !hasFutureLog()))
-      return this.#wanted.delete(key)
+    if (hosted === undefined && (this.#seen.delete(key) || !hasFutureLog()))
+      return this.#targets.delete(key)
     if (hosted === undefined || to === undefined) return false
-    this.#met.add(key)
+    this.#seen.add(key)
     // Wait for the previous move to be recorded, because moving back would overwrite its source log.
     if (!(await awaitDirectoryAssignment(hosted, signal))) return true
-    const isWanted = (): boolean =>
-      !signal.aborted && !hosted.isDropped() && this.#wanted.get(key) === id
+    const isActive = (): boolean =>
+      !signal.aborted && !hosted.isDropped() && this.#targets.get(key) === id
     const fields = { topic: hosted.topicName, partition: hosted.partition, to: to.path }
     telemetry.log('info', 'log-move-started', fields)
     try {
@@ -109,16 +109,16 @@ export class LogMoves {
         directories,
         hosted,
         to,
-        isWanted,
+        isActive,
         bytesPerSecondMax,
-        admit: async (ms) => this.#changed.wait({ signal, timeout: { clock, ms } }),
-        released: () => {
+        throttle: async (ms) => this.#changed.wait({ signal, timeout: { clock, ms } }),
+        onUnpaused: () => {
           moved(hosted)
         },
       })
       if (!isMoved) return true
       // The move may have been redirected meanwhile.
-      if (this.#wanted.get(key) === id) this.#wanted.delete(key)
+      if (this.#targets.get(key) === id) this.#targets.delete(key)
       telemetry.log('info', 'log-moved', fields)
       if (await awaitDirectoryAssignment(hosted, signal))
         await directories.dropMoveSources(hosted.log)
@@ -134,7 +134,7 @@ export class LogMoves {
    * Deletes the source logs of moves that the previous process completed. Those of unassigned partitions go with the
    * strays.
    */
-  async #dropHandedOver(signal: AbortSignal): Promise<void> {
+  async #dropSourceLogs(signal: AbortSignal): Promise<void> {
     const { directories, telemetry, find, awaitDirectoryAssignment } = this.#deps
     for (const { topicId, partition } of directories.movedLogs()) {
       const hosted = find(partitionKey({ topicId, partition }))
@@ -149,10 +149,10 @@ export class LogMoves {
   }
 
   /** Deletes the future logs of cancelled moves. */
-  async #dropUnwanted(): Promise<void> {
+  async #dropCancelled(): Promise<void> {
     const { directories, telemetry } = this.#deps
     for (const { to, copy, ...id } of directories.futureLogs()) {
-      if (this.#wanted.get(partitionKey(id)) === to.directoryId) continue
+      if (this.#targets.get(partitionKey(id)) === to.directoryId) continue
       try {
         await to.dropCopy(id, copy)
       } catch (cause) {

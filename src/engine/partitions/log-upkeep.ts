@@ -18,33 +18,33 @@ export interface LogRetentionDeps {
   readonly time: SteadyTime
   readonly intervalMs: number
   readonly hosted: () => Iterable<HostedPartition>
-  readonly moved: (hosted: HostedPartition) => void
+  readonly onChanged: (hosted: HostedPartition) => void
 }
 
 /** Runs until `signal` aborts. */
-export async function keepUp(deps: LogRetentionDeps, signal: AbortSignal): Promise<void> {
+export async function runRetention(deps: LogRetentionDeps, signal: AbortSignal): Promise<void> {
   const ages = new Ages()
   for (;;) {
     await sleep(deps.ports.clock, deps.intervalMs, signal)
     if (signal.aborted) return
     const ageOf = ages.at(deps.time.now())
-    for (const hosted of [...deps.hosted()]) await keepUpOne(deps, hosted, ageOf)
+    for (const hosted of [...deps.hosted()]) await enforceRetention(deps, hosted, ageOf)
     ages.sweep()
   }
 }
 
-async function keepUpOne(
+async function enforceRetention(
   deps: LogRetentionDeps,
   hosted: HostedPartition,
   ageOf: AgeOf,
 ): Promise<void> {
   const { log } = hosted
   const start = log.startOffset()
-  const planned = startOf(hosted, ageOf) ?? start
+  const planned = planLogStart(hosted, ageOf) ?? start
   const [oldest] = log.segments()
   if (planned <= start && (oldest === undefined || oldest.next > start)) return
-  const where = { topic: hosted.topicName, partition: hosted.partition, from: start, to: planned }
-  if (planned > start) deps.ports.telemetry.log('debug', 'log-start-due', where)
+  const fields = { topic: hosted.topicName, partition: hosted.partition, from: start, to: planned }
+  if (planned > start) deps.ports.telemetry.log('debug', 'log-start-due', fields)
   try {
     if (!(await hosted.startAt(planned))) return
   } catch (cause) {
@@ -52,16 +52,16 @@ async function keepUpOne(
     return // The directory reports the fault and accepts no writes now.
   }
   if (planned <= start) return
-  deps.ports.telemetry.log('info', 'log-start-moved', where)
-  deps.moved(hosted)
+  deps.ports.telemetry.log('info', 'log-start-moved', fields)
+  deps.onChanged(hosted)
 }
 
-function startOf(hosted: HostedPartition, ageOf: AgeOf): Offset | undefined {
+function planLogStart(hosted: HostedPartition, ageOf: AgeOf): Offset | undefined {
   const leader = hosted.state.leader()
   const config = hosted.config()
   if (leader === undefined || !config['cleanup.policy'].includes('delete')) return undefined
   // For a tiered log, `engine/tiered` advances the start offset, because it knows what has been uploaded.
-  if (hosted.old() !== undefined) return undefined
+  if (hosted.remote() !== undefined) return undefined
   return planRetention(hosted.log.segments(), {
     retentionMs: config['retention.ms'],
     retentionBytes: config['retention.bytes'],

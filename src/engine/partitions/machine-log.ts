@@ -5,17 +5,17 @@ import { type ReplicaLog } from '../term/replica-log.ts'
 import { type Appender } from './appender.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { type Purgatory } from './purgatory.ts'
-import { type StorageFailures } from './storage-failures.ts'
+import { type StorageFailureHandler } from './storage-failures.ts'
 
 const readBytesMax = 1024 * 1024
 
 export interface StateMachineLogDeps {
   readonly appender: Appender
   readonly purgatory: Purgatory
-  readonly storage: StorageFailures
+  readonly storage: StorageFailureHandler
 }
 
-export function machineLog(deps: StateMachineLogDeps, hosted: HostedPartition): ReplicaLog {
+export function stateMachineLog(deps: StateMachineLogDeps, hosted: HostedPartition): ReplicaLog {
   const { appender, purgatory, storage } = deps
   const { log, state, partition } = hosted
   const read = async (from: Offset, upTo: Offset): Promise<readonly Uint8Array[]> => {
@@ -31,10 +31,10 @@ export function machineLog(deps: StateMachineLogDeps, hosted: HostedPartition): 
   return {
     partition,
     read,
-    watch: (look) => {
+    watch: (listener) => {
       const stop = purgatory.watch(hosted, () => {
         if (hosted.isDropped()) stop()
-        look()
+        listener()
       })
     },
     isDropped: () => hosted.isDropped(),

@@ -12,7 +12,7 @@ import { type ObjectStoreFault } from '../ports/object-store.ts'
 import { type LogRead } from '../storage/log-query.ts'
 import { type TimedLog } from './time-lookup.ts'
 
-export interface OldQuery {
+export interface RemoteQuery {
   readonly from: Offset
   readonly upTo: Offset
   /** At least one batch is returned, even if it is larger. */
@@ -20,21 +20,21 @@ export interface OldQuery {
 }
 
 /** If there are no slices, the records are still loading or `fault` is set. */
-export interface OldRead extends LogRead {
+export interface RemoteRead extends LogRead {
   /** The aborted transactions that overlap the slices. The local producer state no longer has them. */
   readonly aborted: readonly AbortedRange[]
   readonly fault?: ObjectStoreFault
 }
 
-export interface OldRecords {
+export interface RemoteRecords {
   /**
    * No record lies below this offset. While `firstOffsetProblem` returns a reason, the true first offset may be higher.
    */
   readonly firstOffset: () => Offset
   /** Returns why `firstOffset()` must not be reported to clients yet, or undefined if it may be. */
-  readonly whyFirstIsUnknown: () => string | undefined
+  readonly firstOffsetProblem: () => string | undefined
   /** Returns the cached batches below the local start offset, and starts loading the following ones. Never waits. */
-  readonly read: (query: OldQuery) => OldRead
+  readonly read: (query: RemoteQuery) => RemoteRead
   /** Increases whenever `read` may return more. The partition's delayed fetches are woken at the same time. */
   readonly arrivalCount: number
   /**

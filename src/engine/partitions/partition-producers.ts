@@ -14,13 +14,13 @@ import { batchBytes, isControl, verifyBatch } from '../../core/record/batch-head
 import { decodeProducers, encodeProducers } from '../../core/replica/producer-snapshot.ts'
 import {
   ProducerState,
-  type ClaimVerdict,
-  type ProducerClaim,
+  type SequenceVerdict,
+  type ProducerAppend,
   type SkippedRange,
 } from '../../core/replica/producer-state.ts'
 import {
   type AbortedRange,
-  type MarkerClaim,
+  type MarkerRequest,
   type OpenTransaction,
 } from '../../core/replica/transactions.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -30,17 +30,17 @@ import { type PartitionLog } from '../storage/partition-log.ts'
 /** A snapshot is taken after this many appended bytes, which limits the replay after a crash. */
 const snapshotAfterBytes = 8 * 1024 * 1024
 /** `maybeSave` waits for this multiple of the last snapshot's size, so its snapshots add at most 25% to the writes. */
-const worthFactor = 4
+const snapshotCostFactor = 4
 const readBytesMax = 1024 * 1024
-const loadTryCountMax = 10
+const loadAttemptsMax = 10
 
-export class PartitionProducers {
+export class ProducerStateManager {
   readonly #log: PartitionLog
   readonly #clock: Clock
   #state: ProducerState | undefined
   #loading: Promise<void> | undefined
   /** The state that `mergeFrom` has completed. */
-  #learned: ProducerState | undefined
+  #merged: ProducerState | undefined
   #generation = 0
   #savedEnd: Offset | undefined
   #savedBytes = 0
@@ -49,7 +49,7 @@ export class PartitionProducers {
   constructor(log: PartitionLog, clock: Clock) {
     this.#log = log
     this.#clock = clock
-    const state = this.#newestState()
+    const state = this.#latestSnapshotState()
     if (state.endOffset() === log.endOffset()) this.#state = state
   }
 
@@ -86,7 +86,7 @@ export class PartitionProducers {
    * The first offset at or after `from` that may belong to a transaction whose marker was in a skipped range, so that
    * its outcome is unknown. Records after a skipped range are decided by later markers.
    */
-  unsureFrom(from: Offset): Offset | undefined {
+  firstUndecidedFrom(from: Offset): Offset | undefined {
     for (const { first, openFrom } of this.#skipsInLog())
       if (openFrom !== undefined && from < first) return offset(Math.max(from, openFrom))
     return undefined
@@ -113,8 +113,8 @@ export class PartitionProducers {
   }
 
   /** Whether a marker belongs to an earlier transaction than the producer's open one. */
-  isLate(marker: MarkerClaim): boolean {
-    return this.#state?.transactions.isLate(marker) === true
+  isStaleMarker(marker: MarkerRequest): boolean {
+    return this.#state?.transactions.isStaleMarker(marker) === true
   }
 
   /** The latest coordinator epoch in a producer's markers, and the time since its last batch. */
@@ -123,11 +123,11 @@ export class PartitionProducers {
   }
 
   /** Validates the producer epoch and sequence numbers. Call it only while the state is current. */
-  check(claim: ProducerClaim): ClaimVerdict {
+  check(append: ProducerAppend): SequenceVerdict {
     // Compaction may remove the last batch of a long-idle producer. A replica that fetched the log after that does not
     // know the producer.
-    if (this.#log.supersededBy() > this.#log.startOffset()) this.#state?.haveForgotten()
-    const verdict = this.#state?.check(claim)
+    if (this.#log.supersededBy() > this.#log.startOffset()) this.#state?.markIncomplete()
+    const verdict = this.#state?.check(append)
     if (verdict !== undefined) return verdict
     return {
       type: 'refuse',
@@ -138,7 +138,7 @@ export class PartitionProducers {
 
   /** Must be called after each append. */
   appended(bytes: Uint8Array): void {
-    this.#state?.replayRun(bytes, this.#clock.nowMs())
+    this.#state?.replayBatches(bytes, this.#clock.nowMs())
     this.#unsavedBytes += bytes.length
     if (this.#unsavedBytes >= snapshotAfterBytes) this.save()
   }
@@ -164,10 +164,10 @@ export class PartitionProducers {
   }
 
   /** True if producers that wrote only below the log start offset may be missing. */
-  mayLackSome(): boolean {
+  mayBeIncomplete(): boolean {
     const state = this.#state
     return (
-      state !== this.#learned && state?.mayHaveForgotten() === true && this.#log.startOffset() > 0
+      state !== this.#merged && state?.mayHaveForgotten() === true && this.#log.startOffset() > 0
     )
   }
 
@@ -175,20 +175,20 @@ export class PartitionProducers {
    * Adds the producers of `earlier`, a state at some offset of this log that includes the producers from before its
    * start. Takes ownership of `earlier`. Throws like `load`.
    */
-  async learnFrom(earlier: ProducerState): Promise<void> {
+  async mergeFrom(earlier: ProducerState): Promise<void> {
     const state = this.#state
     while (state === this.#state && earlier.endOffset() < this.#log.endOffset())
-      if (!(await this.#replaySome(earlier))) return
+      if (!(await this.#replayChunk(earlier))) return
     if (state !== this.#state || state?.endOffset() !== earlier.endOffset()) return
-    state.learnFrom(earlier)
-    this.#learned = state
+    state.mergeFrom(earlier)
+    this.#merged = state
     this.#savedEnd = undefined
     this.save()
   }
 
   /** Takes a snapshot if enough was appended since the last one. With many producers a snapshot is large. */
-  saveIfWorth(): void {
-    if (this.#unsavedBytes >= worthFactor * this.#savedBytes) this.save()
+  maybeSave(): void {
+    if (this.#unsavedBytes >= snapshotCostFactor * this.#savedBytes) this.save()
   }
 
   /** Passes a snapshot to the log, unless the log already has this one. */
@@ -198,8 +198,8 @@ export class PartitionProducers {
     const state = this.#state
     if (state?.endOffset() !== endOffset || epoch === undefined) return
     // Check the log too, because it drops a snapshot on truncation and accepts none while its directory is full.
-    const isKept = this.#log.producersSnapshot()?.endOffset === endOffset
-    if (isKept && this.#savedEnd === endOffset) return
+    const isStored = this.#log.producersSnapshot()?.endOffset === endOffset
+    if (isStored && this.#savedEnd === endOffset) return
     this.#savedEnd = endOffset
     state.startMoved(this.#log.startOffset())
     this.#unsavedBytes = 0
@@ -231,19 +231,19 @@ export class PartitionProducers {
 
   /** Gives up if the log keeps being truncated. The next append triggers another load. */
   async #load(): Promise<void> {
-    for (let tryCount = 0; tryCount < loadTryCountMax && !this.isCurrent(); tryCount++) {
+    for (let attempt = 0; attempt < loadAttemptsMax && !this.isCurrent(); attempt++) {
       this.#state = undefined
       const generation = this.#generation
-      const state = this.#newestState()
+      const state = this.#latestSnapshotState()
       let hasMore = true
       while (hasMore && state.endOffset() < this.#log.endOffset())
-        hasMore = await this.#replaySome(state)
+        hasMore = await this.#replayChunk(state)
       if (generation === this.#generation) this.#state = state
     }
   }
 
   /** The state in the latest usable snapshot, or else an empty state at the log start offset. */
-  #newestState(): ProducerState {
+  #latestSnapshotState(): ProducerState {
     const snapshot = this.#log.producersSnapshot()
     const start = this.#log.startOffset()
     if (snapshot === undefined) return new ProducerState(start, start > 0)
@@ -255,11 +255,11 @@ export class PartitionProducers {
   }
 
   /** Replays the next batches. Returns false if there are none, because the log was truncated or its start advanced. */
-  async #replaySome(state: ProducerState): Promise<boolean> {
+  async #replayChunk(state: ProducerState): Promise<boolean> {
     const from = state.endOffset()
     const known = this.#log.corruptRanges()
     try {
-      for (const slice of await this.#read(from)) state.replayRun(slice, this.#clock.nowMs())
+      for (const slice of await this.#read(from)) state.replayBatches(slice, this.#clock.nowMs())
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
       if (cause.code === 'not-found') return false
@@ -284,12 +284,12 @@ export class PartitionProducers {
   async #read(from: Offset): Promise<readonly Uint8Array[]> {
     const query = { from, bytesMax: readBytesMax }
     const { slices } = await this.#log.read(query)
-    if (!slices.some(hasRottenMarker)) return slices
+    if (!slices.some(hasCorruptMarker)) return slices
     return (await this.#log.read({ ...query, verifiesBodies: true })).slices
   }
 }
 
-function hasRottenMarker(bytes: Uint8Array): boolean {
+function hasCorruptMarker(bytes: Uint8Array): boolean {
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at))
     if (isControl(bytes, at) && verifyBatch(bytes, at) !== undefined) return true
   return false

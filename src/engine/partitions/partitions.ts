@@ -4,7 +4,7 @@ import { type HostedPartition } from './hosted-partition.ts'
 
 export class Partitions {
   readonly #hosted = new Map<string, HostedPartition>()
-  readonly #hosts = new Map<string, (hosted: HostedPartition) => void>()
+  readonly #listeners = new Map<string, (hosted: HostedPartition) => void>()
 
   /** Returns the partition if it is hosted here and its log is open. */
   find(id: PartitionId): HostedPartition | undefined {
@@ -28,7 +28,7 @@ export class Partitions {
 
   add(hosted: HostedPartition): void {
     this.#hosted.set(hosted.key, hosted)
-    this.#hosts.get(hosted.topicName)?.(hosted)
+    this.#listeners.get(hosted.topicName)?.(hosted)
   }
 
   remove(hosted: HostedPartition): void {
@@ -36,8 +36,8 @@ export class Partitions {
   }
 
   /** Calls `listener` for each current and future local replica of a topic. A topic can have only one listener. */
-  follow(topic: string, host: (hosted: HostedPartition) => void): void {
-    this.#hosts.set(topic, host)
-    for (const hosted of this.#hosted.values()) if (hosted.topicName === topic) host(hosted)
+  watchTopic(topic: string, listener: (hosted: HostedPartition) => void): void {
+    this.#listeners.set(topic, listener)
+    for (const hosted of this.#hosted.values()) if (hosted.topicName === topic) listener(hosted)
   }
 }

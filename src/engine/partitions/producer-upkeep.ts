@@ -48,20 +48,20 @@ export class ProducerMaintenance {
 
   /** Takes snapshots and expires producers until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    for (let turn = 1; !signal.aborted; turn++) {
+    for (let round = 1; !signal.aborted; round++) {
       // A reopened directory may contain records whose writes appeared to fail.
       const timeout = { clock: this.#deps.ports.clock, ms: snapshotEveryMs }
       await this.#deps.directoryChanged.wait({ signal, timeout })
-      const look = (hosted: HostedPartition): void => {
+      const maintain = (hosted: HostedPartition): void => {
         // An old image may have a shorter expiration than the effective one.
-        if (turn % expireEvery === 0 && hosted.knowsPresent)
+        if (round % expireEvery === 0 && hosted.knowsPresent)
           hosted.producers.expire(this.#deps.expirationMs())
         // Called for its side effect of pruning ended transactions, since no consumer triggers that on a follower.
         hosted.lastStableOffset()
-        hosted.producers.saveIfWorth()
+        hosted.producers.maybeSave()
         this.load(hosted)
       }
-      await sweep(this.#deps.hosted(), look, { clock: timeout.clock, signal })
+      await sweep(this.#deps.hosted(), maintain, { clock: timeout.clock, signal })
     }
   }
 }

@@ -7,50 +7,50 @@
  */
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import {
-  appendVerdict,
-  holdsAppend,
-  type AppendVerdict,
-  type ParkedAppend,
+  appendStatus,
+  containsAppend,
+  type AppendStatus,
+  type DelayedAppend,
 } from '../../core/replica/delayed.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
 /** How a delayed produce ended. `lost` means that this broker cannot determine the outcome, and `late` is a timeout. */
-export type AppendEnd = 'done' | 'lost' | 'late'
+export type AppendOutcome = 'done' | 'lost' | 'late'
 
-export interface WaitingAppend extends ParkedAppend {
+export interface DelayedProduce extends DelayedAppend {
   /** `committed` waits for the high watermark (`acks=all`), and `durable` for the leader's own disk (`acks=1`). */
   readonly until: 'committed' | 'durable'
   /** `Infinity` for no timeout. */
   readonly deadlineAtMs: number
-  readonly onComplete: (end: AppendEnd) => void
+  readonly onComplete: (outcome: AppendOutcome) => void
 }
 
 /** A delayed fetch, or any other operation that is rechecked whenever one of its partitions changes. */
-export interface WaitingLook {
+export interface DelayedOperation {
   readonly partitions: readonly HostedPartition[]
   readonly deadlineAtMs: number
   readonly signal?: AbortSignal
   /** Called with the partition that changed. Returns true if the operation is complete. */
-  readonly look: (hosted: HostedPartition) => boolean
+  readonly tryComplete: (hosted: HostedPartition) => boolean
   /** Called at the deadline or on cancellation. */
-  readonly late: () => void
+  readonly onExpiration: () => void
 }
 
-interface ParkedEntry {
-  readonly waiting: WaitingAppend
+interface ProduceEntry {
+  readonly operation: DelayedProduce
   isComplete: boolean
-  readonly end: (end: AppendEnd) => void
+  readonly complete: (outcome: AppendOutcome) => void
   /** Called after losing leadership. The entry then waits only briefly for the next leader to reveal the outcome. */
-  readonly hurry: () => void
+  readonly shortenDeadline: () => void
 }
 
-type LookAgain = (hosted: HostedPartition) => void
+type Watcher = (hosted: HostedPartition) => void
 
-interface ParkedRequests {
-  readonly committed: ParkedEntry[]
-  readonly durable: ParkedEntry[]
-  readonly looks: Set<LookAgain>
+interface WatchList {
+  readonly committed: ProduceEntry[]
+  readonly durable: ProduceEntry[]
+  readonly watchers: Set<Watcher>
 }
 
 /** How long a former leader waits to learn the outcome of its last appends. */
@@ -60,7 +60,7 @@ export class Purgatory {
   readonly #clock: Clock
   readonly #wheel: TimerWheel
   readonly #countMax: number
-  readonly #watchLists = new Map<string, ParkedRequests>()
+  readonly #watchLists = new Map<string, WatchList>()
   /** Counted separately, so that many delayed fetches cannot block produces. */
   readonly #counts = { append: 0, look: 0 }
 
@@ -80,136 +80,137 @@ export class Purgatory {
   }
 
   /** Delays a produce, or completes it immediately if its outcome is already known. */
-  parkAppend(hosted: HostedPartition, waiting: WaitingAppend): void {
-    const end = verdictOf(hosted, waiting)
-    if (end === 'done' || end === 'lost') {
-      waiting.onComplete(end)
+  delayProduce(hosted: HostedPartition, operation: DelayedProduce): void {
+    const outcome = statusOf(hosted, operation)
+    if (outcome === 'done' || outcome === 'lost') {
+      operation.onComplete(outcome)
       return
     }
     this.#counts.append += 1
-    const late = (): void => {
-      entry.end('late')
+    const expire = (): void => {
+      entry.complete('late')
     }
-    const { deadlineAtMs } = waiting
-    let timer = deadlineAtMs === Infinity ? undefined : this.#wheel.at(deadlineAtMs, late)
-    let isHurried = false
-    const entry: ParkedEntry = {
-      waiting,
+    const { deadlineAtMs } = operation
+    let timer = deadlineAtMs === Infinity ? undefined : this.#wheel.at(deadlineAtMs, expire)
+    let isShortened = false
+    const entry: ProduceEntry = {
+      operation,
       isComplete: false,
-      end: (how) => {
+      complete: (outcome) => {
         if (entry.isComplete) return
         entry.isComplete = true
         timer?.cancel()
         this.#counts.append -= 1
-        waiting.onComplete(how)
+        operation.onComplete(outcome)
       },
-      hurry: () => {
-        if (isHurried) return
-        isHurried = true
+      shortenDeadline: () => {
+        if (isShortened) return
+        isShortened = true
         timer?.cancel()
-        const untilMs = Math.min(waiting.deadlineAtMs, this.#clock.nowMs() + unsureMsMax)
+        const untilMs = Math.min(operation.deadlineAtMs, this.#clock.nowMs() + unsureMsMax)
         timer = this.#wheel.at(untilMs, () => {
-          entry.end('lost')
+          entry.complete('lost')
         })
       },
     }
-    insertByEnd(this.#watchListOf(hosted.key)[waiting.until], entry)
-    if (end === 'unsure') entry.hurry()
+    insertByEnd(this.#watchListOf(hosted.key)[operation.until], entry)
+    if (outcome === 'unsure') entry.shortenDeadline()
   }
 
   /** Delays an operation until `tryComplete` returns true. The caller must have checked the condition once. */
-  parkLook(waiting: WaitingLook): void {
-    if (waiting.signal?.aborted === true) {
-      waiting.late()
+  delay(operation: DelayedOperation): void {
+    if (operation.signal?.aborted === true) {
+      operation.onExpiration()
       return
     }
     this.#counts.look += 1
-    const keys = [...new Set(waiting.partitions.map((hosted) => hosted.key))]
-    const leave = (): void => {
+    const keys = [...new Set(operation.partitions.map((hosted) => hosted.key))]
+    const remove = (): void => {
       this.#counts.look -= 1
       timer.cancel()
-      waiting.signal?.removeEventListener('abort', giveUp)
-      for (const key of keys) this.#unwatch(key, lookAgain)
+      operation.signal?.removeEventListener('abort', expire)
+      for (const key of keys) this.#unwatch(key, watcher)
     }
-    const lookAgain: LookAgain = (hosted) => {
-      if (waiting.look(hosted)) leave()
+    const watcher: Watcher = (hosted) => {
+      if (operation.tryComplete(hosted)) remove()
     }
-    const giveUp = (): void => {
-      leave()
-      waiting.late()
+    const expire = (): void => {
+      remove()
+      operation.onExpiration()
     }
-    const timer = this.#wheel.at(waiting.deadlineAtMs, giveUp)
-    waiting.signal?.addEventListener('abort', giveUp, { once: true })
-    for (const key of keys) this.#watchListOf(key).looks.add(lookAgain)
+    const timer = this.#wheel.at(operation.deadlineAtMs, expire)
+    operation.signal?.addEventListener('abort', expire, { once: true })
+    for (const key of keys) this.#watchListOf(key).watchers.add(watcher)
   }
 
   /** Calls `watcher` whenever the partition changes. Returns a function that unsubscribes. */
-  watch(hosted: HostedPartition, look: (hosted: HostedPartition) => void): () => void {
-    this.#watchListOf(hosted.key).looks.add(look)
+  watch(hosted: HostedPartition, watcher: (hosted: HostedPartition) => void): () => void {
+    this.#watchListOf(hosted.key).watchers.add(watcher)
     return () => {
-      this.#unwatch(hosted.key, look)
+      this.#unwatch(hosted.key, watcher)
     }
   }
 
   /** Completes the operations that a change of this partition has unblocked. */
-  moved(hosted: HostedPartition): void {
+  checkAndComplete(hosted: HostedPartition): void {
     const list = this.#watchLists.get(hosted.key)
     if (list === undefined) return
     completePrefix(hosted, list.durable)
     completePrefix(hosted, list.committed)
-    for (const look of [...list.looks]) look(hosted)
+    for (const watcher of [...list.watchers]) watcher(hosted)
     this.#forgetIfEmpty(hosted.key, list)
   }
 
   /** Completes all delayed produces of a partition as `lost`, after a write to its log failed. */
   failed(hosted: HostedPartition): void {
     const list = this.#watchLists.get(hosted.key)
-    for (const entry of [...(list?.durable ?? []), ...(list?.committed ?? [])]) entry.end('lost')
+    for (const entry of [...(list?.durable ?? []), ...(list?.committed ?? [])])
+      entry.complete('lost')
   }
 
-  #watchListOf(key: string): ParkedRequests {
+  #watchListOf(key: string): WatchList {
     let list = this.#watchLists.get(key)
     if (list === undefined) {
-      list = { committed: [], durable: [], looks: new Set() }
+      list = { committed: [], durable: [], watchers: new Set() }
       this.#watchLists.set(key, list)
     }
     return list
   }
 
-  #unwatch(key: string, look: LookAgain): void {
+  #unwatch(key: string, watcher: Watcher): void {
     const list = this.#watchLists.get(key)
     if (list === undefined) return
-    list.looks.delete(look)
+    list.watchers.delete(watcher)
     this.#forgetIfEmpty(key, list)
   }
 
-  #forgetIfEmpty(key: string, list: ParkedRequests): void {
-    const isEmpty = list.committed.length + list.durable.length + list.looks.size === 0
+  #forgetIfEmpty(key: string, list: WatchList): void {
+    const isEmpty = list.committed.length + list.durable.length + list.watchers.size === 0
     if (isEmpty && this.#watchLists.get(key) === list) this.#watchLists.delete(key)
   }
 }
 
 /** Keeps entries in offset order. A duplicate waits for an earlier offset than the latest append. */
-function insertByEnd(entries: ParkedEntry[], entry: ParkedEntry): void {
-  const { endOffset } = entry.waiting
-  const before = entries.findLastIndex(({ waiting }) => waiting.endOffset <= endOffset)
+function insertByEnd(entries: ProduceEntry[], entry: ProduceEntry): void {
+  const { endOffset } = entry.operation
+  const before = entries.findLastIndex(({ operation }) => operation.endOffset <= endOffset)
   entries.splice(before + 1, 0, entry)
 }
 
 /** Entries are in offset order, so the scan stops at the first one that must keep waiting. */
-function completePrefix(hosted: HostedPartition, entries: ParkedEntry[]): void {
+function completePrefix(hosted: HostedPartition, entries: ProduceEntry[]): void {
   let completedCount = 0
   let isUnsure = false
   for (const entry of entries) {
     if (!entry.isComplete) {
-      const verdict = verdictOf(hosted, entry.waiting)
-      if (verdict === 'wait') break
-      if (verdict === 'unsure') {
+      const status = statusOf(hosted, entry.operation)
+      if (status === 'wait') break
+      if (status === 'unsure') {
         isUnsure = true
-        entry.hurry()
+        entry.shortenDeadline()
         continue
       }
-      entry.end(verdict)
+      entry.complete(status)
     }
     completedCount += 1
   }
@@ -219,14 +220,14 @@ function completePrefix(hosted: HostedPartition, entries: ParkedEntry[]): void {
   else for (const entry of entries.splice(0)) if (!entry.isComplete) entries.push(entry)
 }
 
-function verdictOf(hosted: HostedPartition, waiting: WaitingAppend): AppendVerdict {
+function statusOf(hosted: HostedPartition, operation: DelayedProduce): AppendStatus {
   const { state, log } = hosted
   // A dropped partition never changes again, so nothing else would end the wait.
   if (hosted.isDropped()) return 'lost'
-  if (waiting.until === 'committed') return appendVerdict(state, log, waiting)
+  if (operation.until === 'committed') return appendStatus(state, log, operation)
   // A duplicate may wait for records from an epoch before its `leaderEpoch`. A leader never truncates, so they are
   // still there.
-  const isLed = state.leader()?.registration().leaderEpoch === waiting.leaderEpoch
-  if (!isLed && !holdsAppend(log, waiting)) return 'lost'
-  return log.durableOffset() >= waiting.endOffset ? 'done' : 'wait'
+  const isLed = state.leader()?.registration().leaderEpoch === operation.leaderEpoch
+  if (!isLed && !containsAppend(log, operation)) return 'lost'
+  return log.durableOffset() >= operation.endOffset ? 'done' : 'wait'
 }

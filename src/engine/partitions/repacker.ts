@@ -17,19 +17,19 @@ import { concatBytes } from '../../base/bytes.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/topic-settings.ts'
 import {
   batchHeaderBytes,
-  claimedCompression,
+  declaredCompression,
   compression,
   forEachBatch,
-  repackBatch,
-  wholeBatchBytes,
+  withCompressedRecords,
+  completeBatchBytes,
 } from '../../core/record/batch-header.ts'
 import { inflatedBytesMax, type CompressionName } from '../../core/record/compression.ts'
-import { RecordCheck, type RecordRules } from '../../core/record/record-check.ts'
+import { RecordValidator, type RecordRules } from '../../core/record/record-check.ts'
 import {
   batchName,
   rejectBatch,
-  validateClaim,
-  type ClaimLimits,
+  validateBatches,
+  type BatchLimits,
   type BatchRejection,
 } from '../../core/record/validate.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -41,7 +41,7 @@ import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type BatchToValidate, type SchemaRejection } from '../schemas/schema-validation.ts'
 
 /** The partition that an entry is for. `config` is read when the entry reaches the head of the queue. */
-export interface RepackFor {
+export interface RecompressionTarget {
   readonly key: string
   /** Validates the schema IDs in a batch, if the topic requires it. */
   readonly validate?: (
@@ -55,7 +55,7 @@ export interface RepackFor {
 }
 
 /** One batch of an entry, with its name for error messages. */
-interface OneBatch {
+interface BatchRef {
   readonly bytes: Uint8Array
   readonly at: number
   readonly length: number
@@ -67,17 +67,17 @@ const widthMax = 2
 /** Never reached, because at most one entry per partition waits for the semaphore. */
 const waitingCountMax = 1_000_000
 /** The limit on the total decompressed size of one entry's batches. */
-const openedBytesMax = 32 * mib
+const decompressedBytesMax = 32 * mib
 const inflatedPerBatchByte = 8
 /** The records validated per turn of the event loop, which takes about a millisecond. */
 const recordsPerTurn = 10_000
 
-export class Repacker {
+export class Recompressor {
   readonly #compressor: Compressor
   readonly #clock: Clock
   readonly #time: SteadyTime
-  readonly #gate = new Gate({ widthMax, queueCountMax: waitingCountMax })
-  readonly #turns = new Map<string, Promise<unknown>>()
+  readonly #semaphore = new Gate({ widthMax, queueCountMax: waitingCountMax })
+  readonly #queues = new Map<string, Promise<unknown>>()
 
   constructor(parts: {
     readonly compressor: Compressor
@@ -90,10 +90,10 @@ export class Repacker {
   }
 
   /** Whether these records must go through `run` instead of being appended directly. */
-  mustWait(partition: RepackFor, records: Uint8Array): boolean {
-    if (this.#turns.has(partition.key)) return true
+  mustWait(partition: RecompressionTarget, records: Uint8Array): boolean {
+    if (this.#queues.has(partition.key)) return true
     const config = partition.config()
-    return looksInside(config) || this.#hasToOpen(records, codecOf(config))
+    return needsRecordValidation(config) || this.#needsDecompression(records, codecOf(config))
   }
 
   /**
@@ -101,62 +101,62 @@ export class Repacker {
    * without calling it if the deadline passes.
    */
   async run<T>(
-    partition: RepackFor,
+    partition: RecompressionTarget,
     records: Uint8Array,
     append: (records: Uint8Array | SchemaRejection) => T,
   ): Promise<T | undefined> {
     const { key } = partition
-    const turn = this.#takeTurn(this.#turns.get(key), partition, async () => {
-      const repacked = await this.#repack(partition, records)
-      return repacked === undefined ? undefined : append(repacked)
+    const turn = this.#runAfter(this.#queues.get(key), partition, async () => {
+      const recompressed = await this.#recompress(partition, records)
+      return recompressed === undefined ? undefined : append(recompressed)
     })
-    this.#turns.set(key, turn)
+    this.#queues.set(key, turn)
     try {
       return await turn
     } finally {
-      if (this.#turns.get(key) === turn) this.#turns.delete(key)
+      if (this.#queues.get(key) === turn) this.#queues.delete(key)
     }
   }
 
-  async #takeTurn<T>(
-    before: Promise<unknown> | undefined,
-    partition: RepackFor,
+  async #runAfter<T>(
+    previous: Promise<unknown> | undefined,
+    partition: RecompressionTarget,
     work: () => Promise<T>,
   ): Promise<T | undefined> {
-    await before?.catch(() => undefined) // Its own caller handles that failure.
+    await previous?.catch(() => undefined) // Its own caller handles that failure.
     if (partition.awaitCapacity !== undefined) await partition.awaitCapacity()
     return this.#clock.nowMs() < partition.deadlineAtMs ? work() : undefined
   }
 
   /** Returns undefined if the deadline passes. Each of thousands of small batches may be slow to decompress. */
-  async #repack(
-    partition: RepackFor,
+  async #recompress(
+    partition: RecompressionTarget,
     records: Uint8Array,
   ): Promise<Uint8Array | SchemaRejection | undefined> {
     const config = partition.config()
     const codec = codecOf(config)
     const batchBytesMax = config['max.message.bytes']
-    const isEach = looksInside(config)
-    if (!isEach && !this.#hasToOpen(records, codec)) return records
-    const limits = claimLimitsOf(config, this.#time)
-    const sound = validateClaim(records, limits)
-    if (!sound.ok) return sound
-    const packed: Uint8Array[] = []
-    let leftBytes = openedBytesMax
+    const validatesRecords = needsRecordValidation(config)
+    if (!validatesRecords && !this.#needsDecompression(records, codec)) return records
+    const limits = batchLimitsOf(config, this.#time)
+    const validated = validateBatches(records, limits)
+    if (!validated.ok) return validated
+    const compressed: Uint8Array[] = []
+    let remainingBytes = decompressedBytesMax
     for (const batch of batchesOf(records)) {
       if (this.#clock.nowMs() >= partition.deadlineAtMs) return undefined
-      const whole = batch.bytes.subarray(batch.at, batch.at + batch.length)
-      const came = compression(batch.bytes, batch.at)
-      const wanted = codec === 'producer' ? came : codec
-      if (came === wanted && !isEach) {
-        const rejected = await this.#tooLong(batch)
+      const original = batch.bytes.subarray(batch.at, batch.at + batch.length)
+      const sourceCodec = compression(batch.bytes, batch.at)
+      const targetCodec = codec === 'producer' ? sourceCodec : codec
+      if (sourceCodec === targetCodec && !validatesRecords) {
+        const rejected = await this.#checkDecompressedSize(batch)
         if (rejected !== undefined) return rejected
-        packed.push(whole)
+        compressed.push(original)
         continue
       }
-      const plainBytesMax = Math.min(leftBytes, batchBytesMax * inflatedPerBatchByte)
-      const done = await this.#gate.run(async () =>
-        this.#repackOne(batch, wanted, {
+      const plainBytesMax = Math.min(remainingBytes, batchBytesMax * inflatedPerBatchByte)
+      const done = await this.#semaphore.run(async () =>
+        this.#recompressOne(batch, targetCodec, {
           plainBytesMax,
           needsKeys: isCompacted(config),
           timestampMinMs: limits.timestampMinMs,
@@ -165,56 +165,59 @@ export class Repacker {
       if ('ok' in done) return { ...done, message: `${batch.name} ${done.message}` }
       if (done.bytes.length > batchBytesMax) return tooLarge(batch, done.bytes.length, config)
       // Validate outside the semaphore, so that a slow schema registry does not block other partitions.
-      const schemaError = validates(config)
+      const schemaError = validatesSchemas(config)
         ? await partition.validate?.({ ...batch, config, plain: done.plain })
         : undefined
       if (schemaError !== undefined)
         return { ...schemaError, message: `${batch.name} ${schemaError.message}` }
-      leftBytes -= done.plain.length
-      packed.push(done.bytes)
+      remainingBytes -= done.plain.length
+      compressed.push(done.bytes)
     }
-    return concatBytes(packed)
+    return concatBytes(compressed)
   }
 
   /**
    * Whether any batch has a different codec than the topic, or may be too large for consumers. Malformed batches are
    * left to `validateBatches`.
    */
-  #hasToOpen(records: Uint8Array, codec: CompressionName | 'producer'): boolean {
+  #needsDecompression(records: Uint8Array, codec: CompressionName | 'producer'): boolean {
     for (let at = 0; ;) {
-      const length = wholeBatchBytes(records, at)
+      const length = completeBatchBytes(records, at)
       if (length === undefined) return false
-      const came = claimedCompression(records, at)
-      if (codec !== 'producer' && came !== codec) return true
-      if (came !== undefined && this.#mayBeTooLong(records.subarray(at, at + length), came))
+      const sourceCodec = declaredCompression(records, at)
+      if (codec !== 'producer' && sourceCodec !== codec) return true
+      if (
+        sourceCodec !== undefined &&
+        this.#mayBeTooLarge(records.subarray(at, at + length), sourceCodec)
+      )
         return true
       at += length
     }
   }
 
-  #mayBeTooLong(batch: Uint8Array, codec: CompressionName): boolean {
+  #mayBeTooLarge(batch: Uint8Array, codec: CompressionName): boolean {
     if (codec === 'none') return false
     return this.#compressor.boundOf(codec, batch.subarray(batchHeaderBytes)) > inflatedBytesMax
   }
 
   /** Rejects a batch that decompresses to more than consumers accept, because no consumer could get past it. */
-  async #tooLong(batch: OneBatch): Promise<BatchRejection | undefined> {
+  async #checkDecompressedSize(batch: BatchRef): Promise<BatchRejection | undefined> {
     const { bytes, at, length, name } = batch
     const codec = compression(bytes, at)
-    if (!this.#mayBeTooLong(bytes.subarray(at, at + length), codec)) return undefined
-    const plain = await this.#gate.run(async () => this.#inflated(batch, inflatedBytesMax))
+    if (!this.#mayBeTooLarge(bytes.subarray(at, at + length), codec)) return undefined
+    const plain = await this.#semaphore.run(async () => this.#inflated(batch, inflatedBytesMax))
     return 'ok' in plain ? rejectBatch(plain.code, `${name} ${plain.message}`) : undefined
   }
 
-  async #repackOne(
-    batch: OneBatch,
+  async #recompressOne(
+    batch: BatchRef,
     codec: CompressionName,
-    how: RecordRules & { readonly plainBytesMax: number },
+    rules: RecordRules & { readonly plainBytesMax: number },
   ): Promise<{ readonly bytes: Uint8Array; readonly plain: Uint8Array } | BatchRejection> {
     const { bytes, at, length } = batch
-    const plain = await this.#inflated(batch, how.plainBytesMax)
+    const plain = await this.#inflated(batch, rules.plainBytesMax)
     if ('ok' in plain) return plain
-    const check = new RecordCheck(bytes, at, plain, how)
+    const check = new RecordValidator(bytes, at, plain, rules)
     let verdict = check.step(recordsPerTurn)
     while (verdict === 'more') {
       await sleep(this.#clock, 0)
@@ -222,30 +225,33 @@ export class Repacker {
     }
     if (verdict !== 'sound') return verdict
     if (compression(bytes, at) === codec) return { bytes: bytes.subarray(at, at + length), plain }
-    const packed = await this.#compressor.compress(codec, plain)
-    const repacked = repackBatch(bytes.subarray(at, at + length), 0, { codec, records: packed })
-    return { bytes: repacked, plain }
+    const compressed = await this.#compressor.compress(codec, plain)
+    const recompressed = withCompressedRecords(bytes.subarray(at, at + length), 0, {
+      codec,
+      records: compressed,
+    })
+    return { bytes: recompressed, plain }
   }
 
-  async #inflated(batch: OneBatch, plainBytesMax: number): Promise<Uint8Array | BatchRejection> {
+  async #inflated(batch: BatchRef, plainBytesMax: number): Promise<Uint8Array | BatchRejection> {
     const { bytes, at, length } = batch
-    const came = compression(bytes, at)
-    const packed = bytes.subarray(at + batchHeaderBytes, at + length)
+    const sourceCodec = compression(bytes, at)
+    const compressed = bytes.subarray(at + batchHeaderBytes, at + length)
     try {
-      return await this.#compressor.decompress(came, packed, plainBytesMax)
+      return await this.#compressor.decompress(sourceCodec, compressed, plainBytesMax)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
       if (cause.code === 'too-large') {
-        const bound = `decompresses to more than the limit of ${plainBytesMax} bytes`
-        return rejectBatch('MESSAGE_TOO_LARGE', `${bound}: send smaller batches`)
+        const limit = `decompresses to more than the limit of ${plainBytesMax} bytes`
+        return rejectBatch('MESSAGE_TOO_LARGE', `${limit}: send smaller batches`)
       }
       if (cause.code === 'no-codec')
         return rejectBatch(
           'UNSUPPORTED_COMPRESSION_TYPE',
           `cannot be decompressed: ${cause.message}`,
         )
-      const wrong = `cannot be decompressed: ${cause.message}`
-      return rejectBatch('CORRUPT_MESSAGE', `${wrong}; compress it again`)
+      const problem = `cannot be decompressed: ${cause.message}`
+      return rejectBatch('CORRUPT_MESSAGE', `${problem}; compress it again`)
     }
   }
 }
@@ -257,36 +263,38 @@ function codecOf(config: TopicConfig): CompressionName | 'producer' {
 }
 
 /** Whether the topic has a rule that applies to individual records. */
-function looksInside(config: TopicConfig): boolean {
-  const isBrokerTime = config['message.timestamp.type'] === 'LogAppendTime'
-  const hasOldest = !isBrokerTime && config['message.timestamp.before.max.ms'] !== -1
-  return isCompacted(config) || hasOldest || validates(config)
+function needsRecordValidation(config: TopicConfig): boolean {
+  const isLogAppendTime = config['message.timestamp.type'] === 'LogAppendTime'
+  const hasMinTimestamp = !isLogAppendTime && config['message.timestamp.before.max.ms'] !== -1
+  return isCompacted(config) || hasMinTimestamp || validatesSchemas(config)
 }
 
-function validates(config: TopicConfig): boolean {
+function validatesSchemas(config: TopicConfig): boolean {
   return config['sluice.schema.validation'] || config['sluice.schema.key.validation']
 }
 
 /** The topic's current batch limits. A temporary clock jump does not cause records to be rejected. */
-export function claimLimitsOf(config: TopicConfig, time: SteadyTime): ClaimLimits {
+export function batchLimitsOf(config: TopicConfig, time: SteadyTime): BatchLimits {
   const { earliestMs, latestMs } = time.bounds()
   const behindMs = config['message.timestamp.before.max.ms']
-  const isBrokerTime = config['message.timestamp.type'] === 'LogAppendTime'
+  const isLogAppendTime = config['message.timestamp.type'] === 'LogAppendTime'
   return {
     batchBytesMax: config['max.message.bytes'],
-    timestampMinMs: behindMs === -1 || isBrokerTime ? 0 : earliestMs - behindMs,
-    timestampMaxMs: isBrokerTime ? Infinity : latestMs + config['message.timestamp.after.max.ms'],
+    timestampMinMs: behindMs === -1 || isLogAppendTime ? 0 : earliestMs - behindMs,
+    timestampMaxMs: isLogAppendTime
+      ? Infinity
+      : latestMs + config['message.timestamp.after.max.ms'],
   }
 }
 
-function tooLarge(batch: OneBatch, length: number, config: TopicConfig): BatchRejection {
+function tooLarge(batch: BatchRef, length: number, config: TopicConfig): BatchRejection {
   const stored = `has ${length} bytes when stored with compression.type=${config['compression.type']}`
-  const bound = `max.message.bytes is ${config['max.message.bytes']}: send smaller batches or raise it`
-  return rejectBatch('MESSAGE_TOO_LARGE', `${batch.name} ${stored}, ${bound}`)
+  const limit = `max.message.bytes is ${config['max.message.bytes']}: send smaller batches or raise it`
+  return rejectBatch('MESSAGE_TOO_LARGE', `${batch.name} ${stored}, ${limit}`)
 }
 
-function batchesOf(records: Uint8Array): readonly OneBatch[] {
-  const batches: OneBatch[] = []
+function batchesOf(records: Uint8Array): readonly BatchRef[] {
+  const batches: BatchRef[] = []
   forEachBatch(records, (at, length) => {
     batches.push({ bytes: records, at, length, name: batchName(batches.length + 1, at) })
   })

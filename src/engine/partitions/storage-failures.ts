@@ -15,7 +15,7 @@ export interface Resignations {
   readonly resign: (hosted: HostedPartition, leader: Leader, hasAll: boolean) => void
 }
 
-export class StorageFailures {
+export class StorageFailureHandler {
   readonly #telemetry: Telemetry
   readonly #purgatory: Purgatory
   readonly #announcer: Announcer
@@ -50,11 +50,11 @@ export class StorageFailures {
       isLeader: leader !== undefined,
       cause,
     })
-    const hasLed = hosted.state.storageFailed()
+    const wasLeader = hosted.state.storageFailed()
     this.#purgatory.failed(hosted)
-    if (!hasLed || leader === undefined) return
-    this.#isr.resign(hosted, leader, cause.code === 'no-space' && isWhole(hosted))
-    this.#announcer.moved(hosted)
+    if (!wasLeader || leader === undefined) return
+    this.#isr.resign(hosted, leader, cause.code === 'no-space' && isIntact(hosted))
+    this.#announcer.partitionChanged(hosted)
     this.#announcer.flush()
   }
 
@@ -98,6 +98,6 @@ export class StorageFailures {
 }
 
 /** Whether the log still has every record that it acknowledged, even if it accepts no more. */
-function isWhole(hosted: HostedPartition): boolean {
+function isIntact(hosted: HostedPartition): boolean {
   return hosted.log.corruptFrom() === undefined && hosted.config().flush === 'ack'
 }

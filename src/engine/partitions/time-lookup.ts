@@ -21,13 +21,13 @@ import { type PartitionLog } from '../storage/partition-log.ts'
 /** The methods of a log that a lookup needs. */
 export type TimedLog = Pick<PartitionLog, 'startOffset' | 'batchAtTime' | 'greatestTimestampMs'>
 
-export interface RecordTime {
+export interface TimestampAndOffset {
   readonly offset: Offset
   readonly timestampMs: number
 }
 
 /** A lookup searches below `upTo` and stops at the deadline. */
-export interface LookupBound {
+export interface LookupLimits {
   readonly upTo: Offset
   readonly deadlineAtMs: number
 }
@@ -38,10 +38,10 @@ const waitingCountMax = 1_000_000
 /** About a millisecond of work. */
 const recordsPerTurn = 10_000
 
-export class TimeLookup {
+export class TimestampLookup {
   readonly #compressor: Compressor
   readonly #clock: Clock
-  readonly #gate = new Gate({ widthMax, queueCountMax: waitingCountMax })
+  readonly #semaphore = new Gate({ widthMax, queueCountMax: waitingCountMax })
 
   constructor(ports: { readonly compressor: Compressor; readonly clock: Clock }) {
     this.#compressor = ports.compressor
@@ -52,21 +52,24 @@ export class TimeLookup {
   async firstAt(
     log: TimedLog,
     timestampMs: number,
-    bound: LookupBound,
-  ): Promise<RecordTime | 'none' | 'late'> {
-    const found = await this.#search(log, timestampMs, bound)
+    limits: LookupLimits,
+  ): Promise<TimestampAndOffset | 'none' | 'late'> {
+    const found = await this.#search(log, timestampMs, limits)
     return typeof found === 'number' ? 'none' : found
   }
 
   /** Finds the first record with the largest timestamp (KIP-734). Throws like a log read. */
-  async greatest(log: TimedLog, bound: LookupBound): Promise<RecordTime | 'none' | 'late'> {
+  async maxTimestamp(
+    log: TimedLog,
+    limits: LookupLimits,
+  ): Promise<TimestampAndOffset | 'none' | 'late'> {
     let earlierMs = -1
     for (let below = Infinity; ;) {
-      const claimedMs = await log.greatestTimestampMs({ upTo: bound.upTo, below })
+      const declaredMs = await log.greatestTimestampMs({ upTo: limits.upTo, below })
       // A batch whose header overstates its timestamps may still hold a later record than any other batch.
-      const timestampMs = Math.max(claimedMs, earlierMs)
+      const timestampMs = Math.max(declaredMs, earlierMs)
       if (timestampMs < 0) return 'none'
-      const found = await this.#search(log, timestampMs, bound)
+      const found = await this.#search(log, timestampMs, limits)
       if (typeof found !== 'number') return found
       earlierMs = found
       below = timestampMs
@@ -77,18 +80,18 @@ export class TimeLookup {
   async #search(
     log: TimedLog,
     timestampMs: number,
-    { upTo, deadlineAtMs }: LookupBound,
-  ): Promise<RecordTime | 'late' | number> {
-    let greatestMs = -1
+    { upTo, deadlineAtMs }: LookupLimits,
+  ): Promise<TimestampAndOffset | 'late' | number> {
+    let maxMs = -1
     for (let from = log.startOffset(); ;) {
       const batch = await log.batchAtTime({ timestampMs, from, upTo })
-      if (batch === undefined) return greatestMs
-      const found = await this.#gate.run(async () =>
+      if (batch === undefined) return maxMs
+      const found = await this.#semaphore.run(async () =>
         this.#clock.nowMs() > deadlineAtMs ? 'late' : this.#firstIn(batch, timestampMs, log),
       )
       if (typeof found !== 'number') return found
       if (this.#clock.nowMs() >= deadlineAtMs) return 'late'
-      greatestMs = Math.max(greatestMs, found)
+      maxMs = Math.max(maxMs, found)
       from = nextOffset(batch, 0)
     }
   }
@@ -97,17 +100,17 @@ export class TimeLookup {
     batch: Uint8Array,
     timestampMs: number,
     log: TimedLog,
-  ): Promise<RecordTime | number> {
-    let greatestMs = -1
+  ): Promise<TimestampAndOffset | number> {
+    let maxMs = -1
     try {
       const cursor = await openBatch(this.#compressor, batch, 0)
       for (let count = 1; cursor.next(); count++) {
         if (count % recordsPerTurn === 0) await sleep(this.#clock, 0)
         if (cursor.offset < log.startOffset()) continue
         if (cursor.timestampMs >= timestampMs) return cursor.view()
-        greatestMs = Math.max(greatestMs, cursor.timestampMs)
+        maxMs = Math.max(maxMs, cursor.timestampMs)
       }
-      return greatestMs
+      return maxMs
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError || cause instanceof StorageFault)) throw cause
       const [base, start] = [baseOffset(batch, 0), log.startOffset()]

@@ -18,20 +18,20 @@ import {
   isTransactional,
   producerEpoch,
   producerId,
-  wholeBatchBytes,
+  completeBatchBytes,
 } from '../../core/record/batch-header.ts'
 import { type AddPartitionsToTransaction } from '../term/enlist.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
 /** The transaction that a produce request belongs to. */
-export interface WritingTransaction {
+export interface TransactionalWrite {
   readonly transactionalId: string
   /** True if the producer adds partitions itself, so the coordinator only has to verify. */
   readonly addsPartitions: boolean
   readonly deadlineAtMs: number
 }
 
-interface Gathered {
+interface PendingAdd {
   readonly topics: TopicWithPartitions[]
   readonly outcome: Promise<Outcome<unknown>>
 }
@@ -40,20 +40,23 @@ interface Gathered {
 const ownerCountMax = 100_000
 
 export class TransactionVerifier {
-  readonly #enlist: AddPartitionsToTransaction
-  readonly #turns = new Map<string, Promise<unknown>>()
+  readonly #addPartitions: AddPartitionsToTransaction
+  readonly #queues = new Map<string, Promise<unknown>>()
   /** One entry for each write in progress. */
-  readonly #entering = new Set<{ readonly key: string }>()
+  readonly #inFlight = new Set<{ readonly key: string }>()
 
   /** Coordinator requests that collect more partitions until the end of this turn. */
-  readonly #gathered = new Map<string, Gathered>()
+  readonly #pendingAdds = new Map<string, PendingAdd>()
 
   /** The confirmed transactional ID of each producer ID. Undefined if authorization is disabled. */
   readonly #owners: RecentMap<number, string> | undefined
 
-  constructor(enlist: AddPartitionsToTransaction, { isGuarded }: { readonly isGuarded: boolean }) {
-    this.#enlist = enlist
-    this.#owners = isGuarded ? new RecentMap(ownerCountMax) : undefined
+  constructor(
+    addPartitions: AddPartitionsToTransaction,
+    { isAuthorizationEnabled }: { readonly isAuthorizationEnabled: boolean },
+  ) {
+    this.#addPartitions = addPartitions
+    this.#owners = isAuthorizationEnabled ? new RecentMap(ownerCountMax) : undefined
   }
 
   /**
@@ -65,10 +68,10 @@ export class TransactionVerifier {
     records: Uint8Array,
     transactionalId: string | undefined,
   ): boolean {
-    if (wholeBatchBytes(records, 0) === undefined || !isTransactional(records, 0)) return false
+    if (completeBatchBytes(records, 0) === undefined || !isTransactional(records, 0)) return false
     if (transactionalId === undefined) return true
     const [id, epoch] = [producerId(records, 0), producerEpoch(records, 0)]
-    if (this.#turns.has(turnKey(hosted, id))) return true
+    if (this.#queues.has(queueKey(hosted, id))) return true
     return !hosted.producers.hasTransaction(id, epoch) || !this.#isOwner(transactionalId, id)
   }
 
@@ -77,15 +80,15 @@ export class TransactionVerifier {
    * range. Those are recognized only by an open transaction, or after the coordinator has confirmed them to this
    * broker.
    */
-  isOfTransactions(hosted: HostedPartition, id: number): boolean {
+  isTransactionalProducer(hosted: HostedPartition, id: number): boolean {
     if (id >= transactionalProducerIdMin) return true
     return hosted.producers.hasTransaction(id) || this.#owners?.get(id) !== undefined
   }
 
   /** Whether the producer has a write in progress here, so that its transaction is about to begin. */
-  isEntering(hosted: HostedPartition, id: number): boolean {
-    const key = turnKey(hosted, id)
-    return [...this.#entering].some((entering) => entering.key === key)
+  hasPendingWrite(hosted: HostedPartition, id: number): boolean {
+    const key = queueKey(hosted, id)
+    return [...this.#inFlight].some((token) => token.key === key)
   }
 
   /**
@@ -94,47 +97,53 @@ export class TransactionVerifier {
    */
   async run<T>(
     hosted: HostedPartition,
-    writing: WritingTransaction & { readonly records: Uint8Array },
+    write: TransactionalWrite & { readonly records: Uint8Array },
     append: (rejected: Rejection | undefined) => Promise<T>,
   ): Promise<T> {
-    const key = turnKey(hosted, producerId(writing.records, 0))
-    const before = this.#turns.get(key)
+    const key = queueKey(hosted, producerId(write.records, 0))
+    const previous = this.#queues.get(key)
     const turn = (async (): Promise<{ readonly placed: Promise<T> }> => {
-      await before?.catch(() => undefined) // Its own caller handles that failure.
-      return { placed: append(await this.#admit(hosted, writing)) }
+      await previous?.catch(() => undefined) // Its own caller handles that failure.
+      return { placed: append(await this.#verify(hosted, write)) }
     })()
-    this.#turns.set(key, turn)
-    const entering = { key }
-    this.#entering.add(entering)
+    this.#queues.set(key, turn)
+    const token = { key }
+    this.#inFlight.add(token)
     try {
       const { placed: appended } = await turn.finally(() => {
-        if (this.#turns.get(key) === turn) this.#turns.delete(key)
+        if (this.#queues.get(key) === turn) this.#queues.delete(key)
       })
       return await appended
     } finally {
-      this.#entering.delete(entering)
+      this.#inFlight.delete(token)
     }
   }
 
-  async #admit(
+  async #verify(
     hosted: HostedPartition,
     {
       records,
       transactionalId,
       addsPartitions,
       deadlineAtMs,
-    }: WritingTransaction & { readonly records: Uint8Array },
+    }: TransactionalWrite & { readonly records: Uint8Array },
   ): Promise<Rejection | undefined> {
-    const of = { producerId: producerId(records, 0), producerEpoch: producerEpoch(records, 0) }
-    const isRunning = hosted.producers.hasTransaction(of.producerId, of.producerEpoch)
-    if (isRunning && this.#isOwner(transactionalId, of.producerId)) return undefined
+    const identity = {
+      producerId: producerId(records, 0),
+      producerEpoch: producerEpoch(records, 0),
+    }
+    const isOpen = hosted.producers.hasTransaction(identity.producerId, identity.producerEpoch)
+    if (isOpen && this.#isOwner(transactionalId, identity.producerId)) return undefined
     const added = { topic: hosted.topicName, partitions: [partitionIndex(hosted.partition)] }
-    const producer = { transactionalId, ...of }
+    const producer = { transactionalId, ...identity }
     const outcome =
-      addsPartitions || isRunning
-        ? await this.#enlist({ ...producer, topics: [added], verifyOnly: true }, deadlineAtMs)
-        : await this.#enlistTogether(producer, added, deadlineAtMs)
-    if (outcome.ok) this.#owners?.set(of.producerId, transactionalId)
+      addsPartitions || isOpen
+        ? await this.#addPartitions(
+            { ...producer, topics: [added], verifyOnly: true },
+            deadlineAtMs,
+          )
+        : await this.#addBatched(producer, added, deadlineAtMs)
+    if (outcome.ok) this.#owners?.set(identity.producerId, transactionalId)
     return outcome.ok ? undefined : outcome
   }
 
@@ -143,27 +152,27 @@ export class TransactionVerifier {
   }
 
   /** The partitions of one produce request arrive in the same turn, so they share one coordinator request. */
-  async #enlistTogether(
+  async #addBatched(
     producer: TransactionOf,
     added: TopicWithPartitions,
     deadlineAtMs: number,
   ): Promise<Outcome<unknown>> {
     const key = `${producer.producerId}/${producer.producerEpoch}/${deadlineAtMs}/${producer.transactionalId}`
-    const gathered = this.#gathered.get(key)
-    if (gathered !== undefined) {
-      gathered.topics.push(added)
-      return gathered.outcome
+    const pending = this.#pendingAdds.get(key)
+    if (pending !== undefined) {
+      pending.topics.push(added)
+      return pending.outcome
     }
     const topics = [added]
     const outcome = Promise.resolve().then(async () => {
-      this.#gathered.delete(key)
-      return this.#enlist({ ...producer, topics }, deadlineAtMs)
+      this.#pendingAdds.delete(key)
+      return this.#addPartitions({ ...producer, topics }, deadlineAtMs)
     })
-    this.#gathered.set(key, { topics, outcome })
+    this.#pendingAdds.set(key, { topics, outcome })
     return outcome
   }
 }
 
-function turnKey(hosted: HostedPartition, id: number): string {
+function queueKey(hosted: HostedPartition, id: number): string {
   return `${hosted.key}/${id}`
 }

@@ -17,7 +17,7 @@ import {
   batchBytes,
   batchHeaderBytes,
   verifyBatch,
-  wholeBatchBytes,
+  completeBatchBytes,
 } from '../../core/record/batch-header.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -206,7 +206,7 @@ export class SnapshotFiles {
   #completeBatches(id: SnapshotId, bytes: Uint8Array): Uint8Array {
     let end = 0
     for (;;) {
-      const length = wholeBatchBytes(bytes, end)
+      const length = completeBatchBytes(bytes, end)
       if (length === undefined) break
       const problem = verifyBatch(bytes, end)
       if (problem !== undefined) throw this.#reportCorruption(id, new MalformedBytesError(problem))

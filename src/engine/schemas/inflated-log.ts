@@ -2,7 +2,7 @@
  * Wraps the `_schemas` log so that the state machine reads it uncompressed. Sluice's state machines never write
  * compressed batches, but the registry that wrote the log before the takeover may have.
  */
-import { compression, forEachBatch, repackBatch } from '../../core/record/batch-header.ts'
+import { compression, forEachBatch, withCompressedRecords } from '../../core/record/batch-header.ts'
 import { inflateBatch } from '../ports/compressor.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -19,7 +19,7 @@ export function inflatedLog(
   const inflated = async (batch: Uint8Array): Promise<Uint8Array> => {
     if (compression(batch, 0) === 'none') return batch
     const records = await inflateBatch(compressor, batch, 0)
-    return repackBatch(batch, 0, { codec: 'none', records })
+    return withCompressedRecords(batch, 0, { codec: 'none', records })
   }
   return {
     ...log,

@@ -8,7 +8,7 @@ import { type ConfigViewer, isStoreRequired } from '../../core/config/effective-
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type OldRecords } from '../partitions/old-records.ts'
+import { type RemoteRecords } from '../partitions/old-records.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 
 export class MissingStore {
@@ -21,7 +21,7 @@ export class MissingStore {
   }
 
   /** Returns undefined if all records of the replica are in its local log. */
-  of(hosted: HostedPartition): OldRecords | undefined {
+  of(hosted: HostedPartition): RemoteRecords | undefined {
     const image = this.#image()
     if (!isStoreRequired(image)) return undefined
     const topic = { name: hosted.topicName, config: hosted.config() }
@@ -32,11 +32,11 @@ export class MissingStore {
   }
 }
 
-function unavailableRecords({ log }: HostedPartition, reason: string): OldRecords {
+function unavailableRecords({ log }: HostedPartition, reason: string): RemoteRecords {
   return {
     arrivalCount: 0,
     firstOffset: () => offset(0),
-    whyFirstIsUnknown: () => (log.startOffset() === 0 ? undefined : reason),
+    firstOffsetProblem: () => (log.startOffset() === 0 ? undefined : reason),
     read: ({ from }) => ({
       slices: [],
       nextOffset: from,

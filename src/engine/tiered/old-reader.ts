@@ -6,7 +6,7 @@ import { type Offset } from '../../base/id.ts'
 import { type AbortedRange } from '../../core/replica/transactions.ts'
 import { type Manifest, objectIndexAt, type StoredObject } from '../../core/tiered/manifest.ts'
 import { type Block, type ObjectIndex } from '../../core/tiered/object-index.ts'
-import { type OldQuery, type OldRead } from '../partitions/old-records.ts'
+import { type RemoteQuery, type RemoteRead } from '../partitions/old-records.ts'
 import { type ObjectStoreFault } from '../ports/object-store.ts'
 import { sliceRun, minOffset } from '../storage/log/run.ts'
 import { type StoredPartition } from './stored-partition.ts'
@@ -14,7 +14,7 @@ import { type TierDeps } from './tier-parts.ts'
 
 /** The state of one read as it advances from block to block. */
 interface Walk {
-  readonly query: OldQuery
+  readonly query: RemoteQuery
   readonly slices: Uint8Array[]
   /** Keyed by marker offset, because a transaction may span several objects. */
   readonly aborted: Map<Offset, AbortedRange>
@@ -43,7 +43,7 @@ export class OldReader {
   }
 
   /** Never loads an object or block that begins at or after `localStart`. */
-  read(manifest: Manifest, localStart: Offset, query: OldQuery): OldRead {
+  read(manifest: Manifest, localStart: Offset, query: RemoteQuery): RemoteRead {
     const walk: Walk = { query, slices: [], aborted: new Map(), nextOffset: query.from, bytes: 0 }
     for (let at = objectIndexAt(manifest, query.from); !isFarEnough(walk); at++) {
       const object = manifest.objects[at]

@@ -12,7 +12,7 @@ import { partitionPrefix } from '../../core/tiered/keys.ts'
 import { bytesOf, endOf, notUploaded, withStart } from '../../core/tiered/manifest.ts'
 import { type TierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type OldQuery, type OldRead, type OldRecords } from '../partitions/old-records.ts'
+import { type RemoteQuery, type RemoteRead, type RemoteRecords } from '../partitions/old-records.ts'
 import { type TimedLog } from '../partitions/time-lookup.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -36,7 +36,7 @@ const clientWaitMsMax = 10_000
 const clientWaitShare = 0.9
 const readProblemMemoryMs = 60_000
 
-export class PartitionTier implements OldRecords {
+export class PartitionTier implements RemoteRecords {
   arrivalCount = 0
   readonly #deps: TierDeps
   readonly #hosted: HostedPartition
@@ -113,7 +113,7 @@ export class PartitionTier implements OldRecords {
   }
 
   /** While the store is unavailable, the manifest that this replica cached as a follower is used. */
-  whyFirstIsUnknown(): string | undefined {
+  firstOffsetProblem(): string | undefined {
     if (this.#manifests.current() !== undefined || this.#hosted.log.startOffset() === 0)
       return undefined
     this.turnIfDue()
@@ -121,7 +121,7 @@ export class PartitionTier implements OldRecords {
     return hasCachedManifest ? undefined : this.#whyUnknown()
   }
 
-  read(query: OldQuery): OldRead {
+  read(query: RemoteQuery): RemoteRead {
     const manifest = this.#manifests.current()
     if (manifest !== undefined)
       return this.#noted(query, this.#reader.read(manifest, this.#hosted.log.startOffset(), query))
@@ -256,7 +256,7 @@ export class PartitionTier implements OldRecords {
   }
 
   /** Remembers a failed read until that offset is read successfully, or until no read has failed for a while. */
-  #noted({ from }: OldQuery, read: OldRead): OldRead {
+  #noted({ from }: RemoteQuery, read: RemoteRead): RemoteRead {
     const known = this.#readProblem
     if (read.fault !== undefined) {
       const nowMs = this.#deps.ports.clock.nowMs()

@@ -4,7 +4,7 @@ import { type ConfigViewer } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type ObjectIndex } from '../../core/tiered/object-index.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type StorageFailures } from '../partitions/storage-failures.ts'
+import { type StorageFailureHandler } from '../partitions/storage-failures.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Gate } from '../runtime/gate.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
@@ -19,7 +19,7 @@ export interface TierSurroundings {
   readonly clusterId: ClusterId
   readonly viewer: ConfigViewer
   readonly background: Lifecycle
-  readonly storage: Pick<StorageFailures, 'readFailed'>
+  readonly storage: Pick<StorageFailureHandler, 'readFailed'>
   readonly image: () => MetadataImage
   readonly hosted: () => Iterable<HostedPartition>
   /** False while this broker is fenced, in which case other brokers lead its partitions. */

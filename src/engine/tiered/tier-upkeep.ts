@@ -110,7 +110,7 @@ export class TierMaintenance {
     // A manifest cached before a truncation may list objects, and so producers, of a history that an unclean election
     // has discarded.
     const isDoubted =
-      truncationCount !== this.#refreshedTruncationCount && partition.producers.mayLackSome()
+      truncationCount !== this.#refreshedTruncationCount && partition.producers.mayBeIncomplete()
     if (isDoubted || (isBehind && this.#lookedAt !== localStart)) {
       await manifests.look()
       this.#refreshedTruncationCount = truncationCount
@@ -171,7 +171,7 @@ export class TierMaintenance {
     const { partition: hosted, image, viewer } = this.#deps
     const { copiedAtMs } = manifest
     const idleMs = copiedAtMs < 0 ? Infinity : ageOf('upload', copiedAtMs)
-    const stable = hosted.lastSureOffset()
+    const stable = hosted.lastDecidedOffset()
     if (stable <= endOf(manifest)) return false
     const waiting = notUploaded(manifest, hosted.log.segments())
     const [first, second] = waiting
@@ -242,7 +242,7 @@ export class TierMaintenance {
   async #learnProducers({ objects, epochs }: Manifest): Promise<void> {
     const { partition, errands } = this.#deps
     const { log, producers } = partition
-    if (!producers.mayLackSome()) return
+    if (!producers.mayBeIncomplete()) return
     const object = objects.findLast(({ next }) => next <= log.endOffset())
     if (object === undefined || object.next < log.startOffset()) return
     const truncationCount = producers.generation()
@@ -252,7 +252,7 @@ export class TierMaintenance {
     const isOfThisLog =
       object.next === log.startOffset() ||
       log.epochs().epochAt(last) === new EpochHistory(epochs).epochAt(last)
-    if (earlier !== undefined && isOfThisLog) await producers.learnFrom(earlier)
+    if (earlier !== undefined && isOfThisLog) await producers.mergeFrom(earlier)
   }
 
   /**

@@ -61,7 +61,7 @@ export class Uploader {
     const hosted = this.#hosted
     const producers = await this.#producersAfter(manifest)
     const base = endOf(manifest)
-    const upTo = hosted.lastSureOffset()
+    const upTo = hosted.lastDecidedOffset()
     if (upTo <= base || !hosted.producers.isCurrent()) return undefined
     const abortedBefore = hosted.producers.abortedIn(base, upTo)
     const runs = await this.#readBlocks(base, upTo, producers)
@@ -110,7 +110,7 @@ export class Uploader {
     for (let from = base, bytes = 0; from < upTo && bytes < objectBytes;) {
       const run = await this.#readBlock(from, upTo, blockBytes)
       if (run.length === 0) break
-      producers.replayRun(run, ports.clock.nowMs())
+      producers.replayBatches(run, ports.clock.nowMs())
       from = producers.endOffset()
       // Called for its side effect of dropping completed transactions.
       producers.transactions.lastStableOffset(from)

@@ -7,7 +7,7 @@ import { epoch, offset } from '../../base/id.ts'
 import {
   batchHeaderBytes,
   nextOffset,
-  repackBatch,
+  withCompressedRecords,
   stampBatch,
 } from '../../core/record/batch-header.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
@@ -69,7 +69,7 @@ export class SourceLog {
     })
     const records = compress?.(plain.subarray(batchHeaderBytes))
     return this.append(
-      records === undefined ? plain : repackBatch(plain, 0, { codec: 'gzip', records }),
+      records === undefined ? plain : withCompressedRecords(plain, 0, { codec: 'gzip', records }),
     )
   }
 

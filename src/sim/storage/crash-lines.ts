@@ -9,7 +9,7 @@ import {
   baseOffset,
   hasValidOffsetAndEpoch,
   leaderEpoch,
-  wholeBatchBytes,
+  completeBatchBytes,
 } from '../../core/record/batch-header.ts'
 import { type KeyValueEntry } from '../../engine/ports/key-value-store.ts'
 import { decodeExtent } from '../../engine/storage/table/extent.ts'
@@ -216,7 +216,7 @@ function pointsOfDeadBytes(
   for (const [logId, fileId] of [...newest, ...shared]) {
     const bytes = segments.get(fileId) ?? new Uint8Array(0)
     const at = referencedEnds.get(fileId) ?? segmentHeaderBytes
-    if (wholeBatchBytes(bytes, at) === undefined || !hasValidOffsetAndEpoch(bytes, at)) continue
+    if (completeBatchBytes(bytes, at) === undefined || !hasValidOffsetAndEpoch(bytes, at)) continue
     const base = baseOffset(bytes, at)
     const isHeld = liveEntries.some(
       ({ entry, isCheckpointed }) =>

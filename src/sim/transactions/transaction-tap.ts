@@ -2,7 +2,7 @@
 import { present } from '../../base/assert.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type ProduceRequest, type ProduceResponse } from '../../core/api/produce.ts'
-import { claimOf } from '../../core/replica/producer-state.ts'
+import { producerAppendOf } from '../../core/replica/producer-state.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Transport } from '../../engine/ports/transport.ts'
 import { type ProducerIncarnation, type TransactionEvent } from '../checker/transaction-rules.ts'
@@ -59,7 +59,7 @@ function writeReaderOf({
   partitions,
 }: ProduceRequest): (response: unknown) => readonly Acceptance[] {
   if (transactionalId === undefined) return () => []
-  const claims = partitions.map(({ records }) => claimOf(records))
+  const claims = partitions.map(({ records }) => producerAppendOf(records))
   return (response) =>
     (response as ProduceResponse).partitions.flatMap((entry, index) => {
       const claim = present(claims[index], 'the claim of an entry')

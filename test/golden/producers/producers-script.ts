@@ -89,12 +89,12 @@ export class ProducersScript {
     recordCount = 0,
   ]: readonly number[]): string {
     const leader = this.#replica(this.#leader)
-    const claim = { producerId: id, producerEpoch, firstSequence, recordCount }
-    const verdict = leader.producers.check(claim)
+    const append = { producerId: id, producerEpoch, firstSequence, recordCount }
+    const verdict = leader.producers.check(append)
     if (verdict.type === 'refuse') return `${verdict.code}: ${verdict.message}`
     if (verdict.type === 'duplicate') return `there already, at ${verdict.baseOffset}`
     const baseOffset = leader.producers.endOffset()
-    this.#append(leader, { ...claim, baseOffset, appendTimeMs: -1 })
+    this.#append(leader, { ...append, baseOffset, appendTimeMs: -1 })
     return `appended at ${baseOffset}`
   }
 
@@ -133,8 +133,8 @@ export class ProducersScript {
     const snapshot = (replica.snapshot?.end ?? 0) > end ? undefined : replica.snapshot
     const at = { endOffset: offset(snapshot?.end ?? 0), nowMs: this.#nowMs }
     replica.producers = (snapshot && decodeProducers(snapshot.bytes, at)) ?? newState()
-    const behind = replica.log.filter(({ baseOffset }) => baseOffset >= at.endOffset)
-    for (const batch of behind) replica.producers.replay(batch, this.#nowMs)
+    const later = replica.log.filter(({ baseOffset }) => baseOffset >= at.endOffset)
+    for (const batch of later) replica.producers.replay(batch, this.#nowMs)
     return `${id} ends at ${end}, reads from ${at.endOffset}`
   }
 

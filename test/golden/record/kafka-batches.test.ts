@@ -91,32 +91,32 @@ test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)(
     const batch = kafka(codec)
     expect(header.verifyBatch(batch, 0)).toBeUndefined()
     expect(header.compression(batch, 0)).toBe(codec)
-    const packed = batch.subarray(header.batchHeaderBytes)
-    const plain = await nativeCompressor().decompress(codec, packed, 100_000)
+    const compressed = batch.subarray(header.batchHeaderBytes)
+    const plain = await nativeCompressor().decompress(codec, compressed, 100_000)
     const expected = readRecords(ours(100, 7, forty), 0)
     const cursor = new RecordCursor().openInflated(batch, 0, plain)
     for (const record of expected) {
       expect(cursor.next()).toBe(true)
       const view = cursor.view()
       expect([view.offset, view.timestampMs]).toEqual([record.offset, record.timestampMs])
-      expect([view.key(), view.value()].map(textual)).toEqual(
-        [record.key(), record.value()].map(textual),
+      expect([view.key(), view.value()].map(hexOf)).toEqual(
+        [record.key(), record.value()].map(hexOf),
       )
-      expect(view.headers().map(({ name, value }) => [name, textual(value)])).toEqual(
-        record.headers().map(({ name, value }) => [name, textual(value)]),
+      expect(view.headers().map(({ name, value }) => [name, hexOf(value)])).toEqual(
+        record.headers().map(({ name, value }) => [name, hexOf(value)]),
       )
     }
     expect(cursor.next()).toBe(false)
   },
 )
 
-function textual(bytes: Uint8Array | undefined): string | undefined {
+function hexOf(bytes: Uint8Array | undefined): string | undefined {
   return bytes === undefined ? undefined : Buffer.from(bytes).toString('hex')
 }
 
 const first = { nodeId: nodeId(1), directoryId: directoryId('AAAAAAAAAAEAAAAAAAAAAg') }
 const second = { nodeId: nodeId(2), directoryId: directoryId('__________0AAAAAAAAABA') }
-const nowhere = directoryId(uuidFromBytes(new Uint8Array(16)))
+const nilDirectory = directoryId(uuidFromBytes(new Uint8Array(16)))
 
 test('a voter set encodes to the same bytes as in Kafka', () => {
   const endpoints = [{ listener: 'CONTROLLER', host: '::1', port: 65_535 }]
@@ -143,9 +143,9 @@ test('a leader change encodes to the same bytes as in Kafka, and version 0 is de
     type: 'leader-change',
     leaderId: 2,
     voters: [
-      { nodeId: 1, directoryId: nowhere },
-      { nodeId: 2, directoryId: nowhere },
+      { nodeId: 1, directoryId: nilDirectory },
+      { nodeId: 2, directoryId: nilDirectory },
     ],
-    grantingVoters: [{ nodeId: 2, directoryId: nowhere }],
+    grantingVoters: [{ nodeId: 2, directoryId: nilDirectory }],
   })
 })

@@ -14,7 +14,7 @@ import {
 } from '../../../src/core/record/batch-reader.ts'
 import { BatchWriter, recordBytesMax } from '../../../src/core/record/batch-writer.ts'
 import { decodeControlRecord } from '../../../src/core/record/control-record.ts'
-import { RecordCheck } from '../../../src/core/record/record-check.ts'
+import { RecordValidator } from '../../../src/core/record/record-check.ts'
 import { stampAppendTime } from '../../../src/core/replica/append-time.ts'
 import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
 
@@ -58,20 +58,20 @@ function batchesOf(segment: KafkaSegment): readonly (readonly [Uint8Array, Kafka
   const bytes = new Uint8Array(Buffer.from(segment.segment, 'base64'))
   const batches: (readonly [Uint8Array, KafkaBatch])[] = []
   header.forEachBatch(bytes, (at, length) => {
-    const said = segment.batches[batches.length]
-    if (said !== undefined) batches.push([bytes.slice(at, at + length), said])
+    const expected = segment.batches[batches.length]
+    if (expected !== undefined) batches.push([bytes.slice(at, at + length), expected])
   })
   expect(batches).toHaveLength(segment.batches.length)
   return batches
 }
 
 async function plainOf(batch: Uint8Array): Promise<Uint8Array> {
-  const packed = batch.subarray(header.batchHeaderBytes)
+  const compressed = batch.subarray(header.batchHeaderBytes)
   const codec = header.compression(batch, 0)
-  return new Uint8Array(await compressor.decompress(codec, packed, inflatedBytesMax))
+  return new Uint8Array(await compressor.decompress(codec, compressed, inflatedBytesMax))
 }
 
-function shownOf(record: RecordView): KafkaBatch['records'][number] {
+function toFixtureRecord(record: RecordView): KafkaBatch['records'][number] {
   return {
     offset: record.offset,
     timestampMs: record.timestampMs,
@@ -96,7 +96,7 @@ test('the fixture covers all codecs, transactions, LogAppendTime and non-idempot
 })
 
 test.each(segments)('$topic: batch headers decode as in Kafka', (segment) => {
-  for (const [batch, said] of batchesOf(segment)) {
+  for (const [batch, expected] of batchesOf(segment)) {
     expect(header.verifyBatch(batch, 0)).toBeUndefined()
     expect({
       baseOffset: header.baseOffset(batch, 0),
@@ -110,27 +110,27 @@ test.each(segments)('$topic: batch headers decode as in Kafka', (segment) => {
       producerEpoch: header.producerEpoch(batch, 0),
       baseSequence: header.baseSequence(batch, 0),
       maxTimestampMs: header.maxTimestampMs(batch, 0),
-      records: said.records,
-    }).toEqual(said)
-    expect(header.recordCount(batch, 0)).toBe(said.records.length)
+      records: expected.records,
+    }).toEqual(expected)
+    expect(header.recordCount(batch, 0)).toBe(expected.records.length)
   }
 })
 
 test.each(segments)('$topic: records decode as in Kafka', async (segment) => {
-  for (const [batch, said] of batchesOf(segment)) {
+  for (const [batch, expected] of batchesOf(segment)) {
     const cursor = new RecordCursor().openInflated(batch, 0, await plainOf(batch))
     const records: KafkaBatch['records'][number][] = []
-    while (cursor.next()) records.push(shownOf(cursor.view()))
-    expect(records).toEqual(said.records)
+    while (cursor.next()) records.push(toFixtureRecord(cursor.view()))
+    expect(records).toEqual(expected.records)
   }
 })
 
 test.each(segments)('$topic: re-encoding produces the same bytes', async (segment) => {
-  for (const [batch, said] of batchesOf(segment)) {
+  for (const [batch, expected] of batchesOf(segment)) {
     const plain = await plainOf(batch)
-    const inflated = header.repackBatch(batch, 0, { codec: 'none', records: plain })
-    expect(writtenAnew(inflated, said)).toEqual(inflated)
-    if (said.compression === 'none') expect(inflated).toEqual(batch)
+    const inflated = header.withCompressedRecords(batch, 0, { codec: 'none', records: plain })
+    expect(reencode(inflated, expected)).toEqual(inflated)
+    if (expected.compression === 'none') expect(inflated).toEqual(batch)
   }
 })
 
@@ -141,11 +141,11 @@ test.each(segments)(
       const plain = await plainOf(batch)
       for (const codec of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
         const records = await compressor.compress(codec, plain)
-        const packed = header.repackBatch(batch, 0, { codec, records })
-        expect(header.verifyBatch(packed, 0)).toBeUndefined()
-        expect(await plainOf(packed)).toEqual(plain)
+        const compressed = header.withCompressedRecords(batch, 0, { codec, records })
+        expect(header.verifyBatch(compressed, 0)).toBeUndefined()
+        expect(await plainOf(compressed)).toEqual(plain)
       }
-      expect(new RecordCheck(batch, 0, plain).step(1000)).toBe('sound')
+      expect(new RecordValidator(batch, 0, plain).step(1000)).toBe('sound')
     }
   },
 )
@@ -159,11 +159,11 @@ test('transaction markers are control records of type 0 (abort) and 1 (commit)',
 })
 
 /** Re-encodes the records of an uncompressed batch with `BatchWriter`, using Kafka's header fields. */
-function writtenAnew(inflated: Uint8Array, said: KafkaBatch): Uint8Array {
+function reencode(inflated: Uint8Array, expected: KafkaBatch): Uint8Array {
   // With LogAppendTime the stored records keep the producer's timestamps. Clear the flag to read them.
-  const producers = inflated.slice()
-  producers[22] = (producers[22] ?? 0) & ~8
-  const records = readRecords(producers, 0)
+  const withCreateTime = inflated.slice()
+  withCreateTime[22] = (withCreateTime[22] ?? 0) & ~8
+  const records = readRecords(withCreateTime, 0)
   const bytesMax = records.reduce(
     (sum, record) => sum + recordBytesMax(record.key(), record.value(), record.headers()),
     header.batchHeaderBytes,
@@ -171,15 +171,18 @@ function writtenAnew(inflated: Uint8Array, said: KafkaBatch): Uint8Array {
   const writer = new BatchWriter(new Uint8Array(bytesMax), 0, bytesMax)
   for (const record of records)
     writer.append(record.key(), record.value(), record.timestampMs, record.headers())
-  const { producerId: id, producerEpoch, baseSequence } = said
+  const { producerId: id, producerEpoch, baseSequence } = expected
   const length = writer.seal({
-    isControl: said.isControl,
-    isTransactional: said.isTransactional,
+    isControl: expected.isControl,
+    isTransactional: expected.isTransactional,
     producer: { id, epoch: producerEpoch, baseSequence },
   })
   const batch = writer.bytes.slice(0, length)
-  const stamp = { baseOffset: offset(said.baseOffset), leaderEpoch: epoch(said.leaderEpoch) }
+  const stamp = {
+    baseOffset: offset(expected.baseOffset),
+    leaderEpoch: epoch(expected.leaderEpoch),
+  }
   header.stampBatch(batch, 0, stamp)
-  if (said.hasLogAppendTime) stampAppendTime(batch, said.maxTimestampMs)
+  if (expected.hasLogAppendTime) stampAppendTime(batch, expected.maxTimestampMs)
   return batch
 }

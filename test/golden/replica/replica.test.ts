@@ -4,60 +4,60 @@
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { Trio, type Replica } from '../../unit/core/replica/trio.ts'
+import { ReplicaSet, type Replica } from '../../unit/core/replica/trio.ts'
 
 const directory = new URL('.', import.meta.url)
 
 function play(script: string): string {
-  const trio = new Trio()
+  const replicaSet = new ReplicaSet()
   const blocks = script.split(/\n\n+/).filter((block) => block.trim() !== '')
   const played = blocks.map((block) => {
     const [head = ''] = block.split('\n----')
     const commands = head.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
-    const lines = commands.flatMap((command) => run(trio, command))
+    const lines = commands.flatMap((command) => run(replicaSet, command))
     return `${head.trimEnd()}\n----\n${lines.length === 0 ? 'nothing' : lines.join('\n')}\n`
   })
   return played.join('\n')
 }
 
-function run(trio: Trio, command: string): readonly string[] {
-  const [verb = '', who = '', count = '1'] = command.split(' ')
-  const ids = who.split(',').map(Number)
-  return ids.flatMap((id) => perform(trio, { verb, id, count: Number(count) }))
+function run(replicaSet: ReplicaSet, command: string): readonly string[] {
+  const [verb = '', target = '', count = '1'] = command.split(' ')
+  const ids = target.split(',').map(Number)
+  return ids.flatMap((id) => perform(replicaSet, { verb, id, count: Number(count) }))
 }
 
 function perform(
-  trio: Trio,
+  replicaSet: ReplicaSet,
   { verb, id, count }: { readonly verb: string; readonly id: number; readonly count: number },
 ): readonly string[] {
   switch (verb) {
     case 'produce':
-      trio.produce(id, count)
+      replicaSet.produce(id, count)
       return []
     case 'flush':
-      trio.flush(id)
+      replicaSet.flush(id)
       return []
     case 'fetch':
-      return [`${id} ${trio.fetch(id)}`]
+      return [`${id} ${replicaSet.fetch(id)}`]
     case 'isr':
-      return [`${id} ${trio.alterIsr(id)}`]
+      return [`${id} ${replicaSet.alterIsr(id)}`]
     case 'crash':
-      trio.crash(id)
+      replicaSet.crash(id)
       return []
     case 'restart':
-      trio.restart(id)
+      replicaSet.restart(id)
       return []
     case 'elect':
-      trio.elect(id)
+      replicaSet.elect(id)
       return []
     case 'image':
-      trio.deliver(id)
+      replicaSet.deliver(id)
       return []
     case 'wait':
-      trio.nowMs += id
+      replicaSet.nowMs += id
       return []
     case 'show':
-      return [show(trio.replica(id))]
+      return [show(replicaSet.replica(id))]
     default:
       throw new Error(`unknown command: ${verb}`)
   }

@@ -122,7 +122,7 @@ test.each(casesIn('batches.json') as readonly BatchesCase[])(
     const found: unknown[] = []
     const passes: boolean[] = []
     for (let at = 0; ;) {
-      const length = header.wholeBatchBytes(bytes, at)
+      const length = header.completeBatchBytes(bytes, at)
       if (length === undefined) break
       const isValid = header.verifyBatch(bytes, at) === undefined
       passes.push(isValid)

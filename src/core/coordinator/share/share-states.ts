@@ -29,7 +29,7 @@ import {
   type SaveShareStateResponse,
 } from '../../api/share-groups.ts'
 import { partitionKey } from '../../replica/fetch-plan.ts'
-import { decodeShare, encodeShare, shareFrom } from '../../replica/share/saved-share.ts'
+import { decodeShare, encodeShare, initialShare } from '../../replica/share/saved-share.ts'
 import { decided, type Decision, type StateMachine, type RecordCodec } from '../../term/machine.ts'
 
 interface StoredState {
@@ -130,7 +130,7 @@ export class ShareStates implements StateMachine<ShareStateRecord> {
         if (startOffset === undefined) return { groupId, ...topicPartition }
         const { leaderEpoch = epoch(0), partitionCount = 0 } =
           this.#find(groupId, topicPartition) ?? {}
-        const state = encodeShare(shareFrom(startOffset))
+        const state = encodeShare(initialShare(startOffset))
         const value = { leaderEpoch, claimId: '', sequence: 0, partitionCount, state }
         return { groupId, ...topicPartition, value }
       },
@@ -208,7 +208,10 @@ function initialState(
 ): Pick<StoredState, 'partitionCount' | 'state'> {
   const { partitionCount, startOffset, logStartOffset } = requested
   const isAdded = firstPartitionCount <= requested.partition
-  return { partitionCount, state: encodeShare(shareFrom(isAdded ? logStartOffset : startOffset)) }
+  return {
+    partitionCount,
+    state: encodeShare(initialShare(isAdded ? logStartOffset : startOffset)),
+  }
 }
 
 function tombstoneOf({ groupId, topicId: id, partition }: Stored): ShareStateRecord {

@@ -17,7 +17,7 @@ import {
   maxTimestampMs,
   recordCount,
   verifyBatch,
-  writeThinnedHeader,
+  writeFilteredHeader,
 } from '../../record/batch-header.ts'
 import { RecordCursor } from '../../record/batch-reader.ts'
 import { type Holder, type SharePartition, type ShareRules, sizeOf } from './share-partition.ts'
@@ -26,8 +26,8 @@ import { type Holder, type SharePartition, type ShareRules, sizeOf } from './sha
 export interface FetchBudget {
   readonly holder: Holder
   readonly takesWholeBatches: boolean
-  leftCount: number
-  leftBytes: number
+  remainingCount: number
+  remainingBytes: number
   /** Set once the request has a batch. Only the first batch may exceed `remainingBytes`. */
   hasBatch?: true
 }
@@ -35,7 +35,7 @@ export interface FetchBudget {
 /** Smaller batches are never sliced. */
 const sliceBytesMin = 4096
 
-export class HandOut {
+export class Acquisition {
   readonly acquired: AcquiredRange[] = []
   readonly records: Uint8Array[] = []
   /** The offset after the last examined batch. */
@@ -60,41 +60,45 @@ export class HandOut {
 
   #addBatch(batch: Uint8Array, rules: ShareRules): void {
     const budget = this.#budget
-    if (budget.hasBatch === true && batch.length > budget.leftBytes) {
-      budget.leftBytes = 0
+    if (budget.hasBatch === true && batch.length > budget.remainingBytes) {
+      budget.remainingBytes = 0
       return
     }
     const [first, last] = [baseOffset(batch, 0), lastOffset(batch, 0)]
     const isEmpty = isControl(batch, 0) || recordCount(batch, 0) === 0
     const emptyTo = isEmpty ? last : first - 1
     if (this.position <= emptyTo)
-      this.#share.pass({ first: offset(this.position), last: offset(emptyTo) })
+      this.#share.skip({ first: offset(this.position), last: offset(emptyTo) })
     this.position = last + 1
     if (isEmpty) return
-    const countMax = budget.takesWholeBatches ? Infinity : budget.leftCount
-    const taken = this.#share.take({ first, last }, { holder: budget.holder, countMax }, rules)
-    const [lowest, highest] = [taken[0]?.first, taken.at(-1)?.last]
+    const countMax = budget.takesWholeBatches ? Infinity : budget.remainingCount
+    const acquired = this.#share.acquire(
+      { first, last },
+      { holder: budget.holder, countMax },
+      rules,
+    )
+    const [lowest, highest] = [acquired[0]?.first, acquired.at(-1)?.last]
     if (lowest === undefined || highest === undefined) return
-    for (const range of taken) this.#note(range)
+    for (const range of acquired) this.#addRange(range)
     const isPart = (highest - lowest + 1) * 2 <= last - first + 1
     const sent = isPart ? sliceBatch(batch, lowest, highest) : batch
     this.records.push(sent)
-    budget.leftBytes -= sent.length
+    budget.remainingBytes -= sent.length
     budget.hasBatch = true
   }
 
-  #note(range: AcquiredRange): void {
-    this.#budget.leftCount -= sizeOf(range)
-    const before = this.acquired.at(-1)
-    if (before?.deliveryCount === range.deliveryCount && before.last + 1 === range.first)
-      this.acquired[this.acquired.length - 1] = { ...before, last: range.last }
+  #addRange(range: AcquiredRange): void {
+    this.#budget.remainingCount -= sizeOf(range)
+    const previous = this.acquired.at(-1)
+    if (previous?.deliveryCount === range.deliveryCount && previous.last + 1 === range.first)
+      this.acquired[this.acquired.length - 1] = { ...previous, last: range.last }
     else this.acquired.push(range)
   }
 }
 
 /** Whether the request may receive another batch. */
-export function hasBudget({ leftCount, leftBytes }: FetchBudget): boolean {
-  return leftCount > 0 && leftBytes > 0
+export function hasBudget({ remainingCount, remainingBytes }: FetchBudget): boolean {
+  return remainingCount > 0 && remainingBytes > 0
 }
 
 /** Returns a batch with only the records from `first` to `last`, in the form that compaction would leave. */
@@ -116,7 +120,7 @@ function sliceBatch(batch: Uint8Array, first: number, last: number): Uint8Array 
   }
   const sliced = new Uint8Array(batchHeaderBytes + to - from)
   sliced.set(batch.subarray(from, to), batchHeaderBytes)
-  writeThinnedHeader(sliced, batch, {
+  writeFilteredHeader(sliced, batch, {
     batchBytes: sliced.length,
     recordCount: count,
     baseTimestampMs: baseTimestampMs(batch, 0),

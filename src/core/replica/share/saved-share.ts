@@ -37,44 +37,48 @@ const version = 0
 const rangeBytesMin = 6
 
 /** The state of a group that starts at `startOffset`. */
-export function shareFrom(startOffset: number): SavedShare {
+export function initialShare(startOffset: number): SavedShare {
   return { endOffset: startOffset, deadCount: 0, savedAtMs: 0, open: [] }
 }
 
 export function encodeShare({ endOffset, deadCount, savedAtMs, open }: SavedShare): Uint8Array {
   const workers = new Map([['', 0]])
   for (const { workerId } of open) if (!workers.has(workerId)) workers.set(workerId, workers.size)
-  const to = new ByteWriter().int8(version).varint(endOffset).varint(deadCount).varint(savedAtMs)
-  to.varint(workers.size)
-  for (const workerId of workers.keys()) to.text(workerId)
-  to.varint(open.length)
+  const writer = new ByteWriter()
+    .int8(version)
+    .varint(endOffset)
+    .varint(deadCount)
+    .varint(savedAtMs)
+  writer.varint(workers.size)
+  for (const workerId of workers.keys()) writer.text(workerId)
+  writer.varint(open.length)
   let next = 0
   for (const { first, last, deliveryCount, phase, waitMs, workerId } of open) {
-    to.varint(first - next).varint(last - first)
-    to.varint(deliveryCount).int8(phases.indexOf(phase))
-    to.varint(waitMs).varint(workers.get(workerId) ?? 0)
+    writer.varint(first - next).varint(last - first)
+    writer.varint(deliveryCount).int8(phases.indexOf(phase))
+    writer.varint(waitMs).varint(workers.get(workerId) ?? 0)
     next = last + 1
   }
-  return to.finish()
+  return writer.finish()
 }
 
 /** Throws `MalformedBytesError` if the state is malformed. */
 export function decodeShare(bytes: Uint8Array): SavedShare {
-  const from = new ByteReader(bytes)
-  const number = (): number => {
-    const value = from.varint()
+  const reader = new ByteReader(bytes)
+  const readNumber = (): number => {
+    const value = reader.varint()
     if (value < 0) throw new MalformedBytesError('a negative number in the state of a share group')
     return value
   }
-  if (from.int8() !== version) throw new MalformedBytesError('an unknown state of a share group')
-  const [endOffset, deadCount, savedAtMs] = [number(), number(), number()]
-  const workers = Array.from({ length: from.count(1) }, () => from.text())
+  if (reader.int8() !== version) throw new MalformedBytesError('an unknown state of a share group')
+  const [endOffset, deadCount, savedAtMs] = [readNumber(), readNumber(), readNumber()]
+  const workers = Array.from({ length: reader.count(1) }, () => reader.text())
   let next = 0
-  const open = Array.from({ length: from.count(rangeBytesMin) }, (): SavedRange => {
-    const first = next + number()
-    const last = first + number()
-    const [deliveryCount, phase] = [number(), phases[from.int8()]]
-    const [waitMs, workerId] = [number(), workers[number()]]
+  const open = Array.from({ length: reader.count(rangeBytesMin) }, (): SavedRange => {
+    const first = next + readNumber()
+    const last = first + readNumber()
+    const [deliveryCount, phase] = [readNumber(), phases[reader.int8()]]
+    const [waitMs, workerId] = [readNumber(), workers[readNumber()]]
     if (phase === undefined || workerId === undefined || last >= endOffset)
       throw new MalformedBytesError('impossible offsets in the state of a share group')
     if (workerId !== '' && (phase !== 'held' || deliveryCount === 0))

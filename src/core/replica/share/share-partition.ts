@@ -27,7 +27,7 @@ export interface Holder {
   readonly isWorker: boolean
   readonly lockMs: number
   /** Identifies the connection of the request, or 0 if there is none. */
-  readonly line: number
+  readonly connectionId: number
 }
 
 /** The group's settings and the current monotonic time. */
@@ -42,7 +42,7 @@ export interface ShareRules {
 }
 
 /** Offsets that were never accepted and will not be delivered again. */
-export interface SetAside extends AcquiredRange {
+export interface ArchivedRange extends AcquiredRange {
   readonly phase: 'rejected' | 'exhausted'
 }
 
@@ -62,7 +62,7 @@ export class SharePartition {
   #cursor: number
   #deadCount: number
   #version = 0
-  #exhausted: SetAside[] = []
+  #exhausted: ArchivedRange[] = []
 
   /**
    * Restores the persisted state. An SDK worker keeps its records for one more lock duration. Other members discard
@@ -71,10 +71,10 @@ export class SharePartition {
    */
   constructor(
     saved: SavedShare,
-    facts: { readonly nowMs: number; readonly wallMs: number; readonly logEndOffset: number },
+    context: { readonly nowMs: number; readonly wallMs: number; readonly logEndOffset: number },
   ) {
-    const { nowMs, wallMs, logEndOffset } = facts
-    const passedMs = Math.max(0, wallMs - saved.savedAtMs)
+    const { nowMs, wallMs, logEndOffset } = context
+    const elapsedMs = Math.max(0, wallMs - saved.savedAtMs)
     this.#cursor = Math.min(saved.endOffset, logEndOffset)
     this.#deadCount = saved.deadCount
     this.#open = saved.open
@@ -82,10 +82,10 @@ export class SharePartition {
       .map(({ first, last, deliveryCount, phase, waitMs, workerId }): InFlightRange => {
         const range = { first, last: Math.min(last, this.#cursor - 1), deliveryCount }
         if (workerId !== '') {
-          const holder = { memberId: workerId, isWorker: true, lockMs: waitMs, line: 0 }
+          const holder = { memberId: workerId, isWorker: true, lockMs: waitMs, connectionId: 0 }
           return { ...range, phase, holder, untilMs: nowMs + waitMs }
         }
-        const untilMs = nowMs + waitMs - passedMs
+        const untilMs = nowMs + waitMs - elapsedMs
         return { ...range, phase: phase === 'held' ? 'free' : phase, holder: undefined, untilMs }
       })
     for (const inFlight of this.#open) this.#openCount += sizeOf(inFlight)
@@ -100,94 +100,103 @@ export class SharePartition {
   next(from: number, { nowMs, openCountMax }: ShareRules): number | undefined {
     for (let index = this.#indexOf(from); index < this.#open.length; index++) {
       const inFlight = this.#open[index]
-      if (inFlight !== undefined && isDue(inFlight, nowMs)) return Math.max(inFlight.first, from)
+      if (inFlight !== undefined && isAvailable(inFlight, nowMs))
+        return Math.max(inFlight.first, from)
     }
     return this.#openCount < openCountMax && this.#cursor >= from ? this.#cursor : undefined
   }
 
   /** Acquires up to `countMax` offsets of one batch: redeliveries first, then new records. */
-  take(
+  acquire(
     batch: OffsetRange,
-    taker: { readonly holder: Holder; readonly countMax: number },
+    acquirer: { readonly holder: Holder; readonly countMax: number },
     rules: ShareRules,
   ): readonly AcquiredRange[] {
-    const { holder } = taker
+    const { holder } = acquirer
     const lock = { phase: 'held', holder, untilMs: rules.nowMs + holder.lockMs } as const
-    const taken: AcquiredRange[] = []
-    let leftCount = taker.countMax
+    const acquired: AcquiredRange[] = []
+    let remainingCount = acquirer.countMax
     for (const inFlight of this.#within(batch)) {
-      if (leftCount === 0) break
-      if (!isDue(inFlight, rules.nowMs)) continue
-      this.#splitAt(inFlight.first + Math.min(leftCount, sizeOf(inFlight)))
+      if (remainingCount === 0) break
+      if (!isAvailable(inFlight, rules.nowMs)) continue
+      this.#splitAt(inFlight.first + Math.min(remainingCount, sizeOf(inFlight)))
       Object.assign(inFlight, lock)
       inFlight.deliveryCount += 1
-      leftCount -= sizeOf(inFlight)
-      taken.push(acquiredOf(inFlight))
+      remainingCount -= sizeOf(inFlight)
+      acquired.push(acquiredOf(inFlight))
     }
     const first = this.#cursor
-    const count = Math.min(leftCount, rules.openCountMax - this.#openCount, batch.last + 1 - first)
+    const count = Math.min(
+      remainingCount,
+      rules.openCountMax - this.#openCount,
+      batch.last + 1 - first,
+    )
     if (count > 0 && batch.first <= first) {
       const fresh = { first, last: first + count - 1, deliveryCount: 1, ...lock }
       this.#append(fresh)
-      taken.push(acquiredOf(fresh))
+      acquired.push(acquiredOf(fresh))
     }
-    if (taken.length > 0) this.#version += 1
-    return taken
+    if (acquired.length > 0) this.#version += 1
+    return acquired
   }
 
   /** Completes offsets that have no deliverable record: markers, aborted records, and compacted or deleted records. */
-  pass(range: OffsetRange): void {
-    this.#edit(range, ({ phase }) => phase === 'held')
+  skip(range: OffsetRange): void {
+    this.#updateRange(range, ({ phase }) => phase === 'held')
     if (range.first > this.#cursor || range.last < this.#cursor) return
     this.#cursor = range.last + 1
     this.#version += 1
   }
 
   /** Applies an acknowledgement. Returns the offsets for which it came too late. */
-  acknowledge(word: Acknowledgement, holder: Holder, rules: ShareRules): readonly OffsetRange[] {
+  acknowledge(ack: Acknowledgement, holder: Holder, rules: ShareRules): readonly OffsetRange[] {
     const lost: OffsetRange[] = []
     const lose = (first: number, last: number): void => {
       if (first <= last) lost.push({ first: offset(first), last: offset(last) })
     }
-    const isFinal = word.type === 'accept' || word.type === 'reject'
+    const isFinal = ack.type === 'accept' || ack.type === 'reject'
     const isWorkDone = holder.isWorker && isFinal
     // Accepting or rejecting a completed offset is not an error. Kafka allows this below the share-partition start
     // offset.
     const doneBefore = isWorkDone ? this.#cursor : isFinal ? this.#startOffset() : 0
-    let next: number = word.first
-    this.#edit(word, (inFlight) => {
+    let next: number = ack.first
+    this.#updateRange(ack, (inFlight) => {
       lose(Math.max(next, doneBefore), inFlight.first - 1)
       next = inFlight.last + 1
-      const isMeant = (word.deliveryCount ?? inFlight.deliveryCount) === inFlight.deliveryCount
-      const isHeld = inFlight.holder?.memberId === holder.memberId && isMeant
-      if (isHeld || isWorkDone) return this.#follow(inFlight, { word, holder, rules })
+      const isSameDelivery =
+        (ack.deliveryCount ?? inFlight.deliveryCount) === inFlight.deliveryCount
+      const isHeld = inFlight.holder?.memberId === holder.memberId && isSameDelivery
+      if (isHeld || isWorkDone) return this.#applyAck(inFlight, { ack, holder, rules })
       lose(inFlight.first, inFlight.last)
       return true
     })
-    lose(Math.max(next, doneBefore), word.last)
+    lose(Math.max(next, doneBefore), ack.last)
     return lost
   }
 
   /** Releases the records whose locks have expired. */
   expire(rules: ShareRules): void {
-    this.#keep((inFlight) => {
-      const isOver = inFlight.holder !== undefined && inFlight.untilMs <= rules.nowMs
-      return !isOver || this.#fail(inFlight, 0, rules)
+    this.#updateAll((inFlight) => {
+      const isExpired = inFlight.holder !== undefined && inFlight.untilMs <= rules.nowMs
+      return !isExpired || this.#fail(inFlight, 0, rules)
     })
   }
 
   /** Releases all records of a member. A worker acknowledges every record it started, so its others cost no attempt. */
   leave(memberId: string, rules: ShareRules): void {
-    this.#keep((inFlight) => {
+    this.#updateAll((inFlight) => {
       if (inFlight.holder?.memberId !== memberId) return true
-      return inFlight.holder.isWorker ? this.#takeBack(inFlight) : this.#fail(inFlight, 0, rules)
+      return inFlight.holder.isWorker
+        ? this.#undoDelivery(inFlight)
+        : this.#fail(inFlight, 0, rules)
     })
   }
 
   /** Makes the locks that were acquired or last renewed over a closed connection expire by `atMs`. */
-  hurry(line: number, atMs: number): void {
+  expireConnectionLocks(connectionId: number, atMs: number): void {
     for (const inFlight of this.#open)
-      if (inFlight.holder?.line === line) inFlight.untilMs = Math.min(inFlight.untilMs, atMs)
+      if (inFlight.holder?.connectionId === connectionId)
+        inFlight.untilMs = Math.min(inFlight.untilMs, atMs)
   }
 
   /** When the next lock expires or pending redelivery delay ends, or Infinity if there is neither. */
@@ -199,7 +208,7 @@ export class SharePartition {
   }
 
   /** The first range that is waiting to be dead-lettered. */
-  nextSetAside(): SetAside | undefined {
+  nextToDeadLetter(): ArchivedRange | undefined {
     for (const inFlight of this.#open) {
       const { phase } = inFlight
       if (phase === 'rejected' || phase === 'exhausted') return { ...acquiredOf(inFlight), phase }
@@ -211,7 +220,7 @@ export class SharePartition {
    * Returns the ranges that reached the delivery limit since the last call and were discarded without a dead-letter
    * record.
    */
-  takeExhausted(): readonly SetAside[] {
+  takeExhausted(): readonly ArchivedRange[] {
     const exhausted = this.#exhausted
     this.#exhausted = []
     return exhausted
@@ -256,24 +265,24 @@ export class SharePartition {
   }
 
   /** Applies an acknowledgement to a range. Like the next three methods, returns whether the range stays in flight. */
-  #follow(
+  #applyAck(
     inFlight: InFlightRange,
-    said: { readonly word: Acknowledgement; readonly holder: Holder; readonly rules: ShareRules },
+    input: { readonly ack: Acknowledgement; readonly holder: Holder; readonly rules: ShareRules },
   ): boolean {
-    const { word, holder, rules } = said
-    switch (word.type) {
+    const { ack, holder, rules } = input
+    switch (ack.type) {
       case 'accept':
         return false
       case 'reject':
-        return this.#setAside(inFlight, 'rejected', rules.hasDeadLetters && !holder.isWorker)
+        return this.#archive(inFlight, 'rejected', rules.hasDeadLetters && !holder.isWorker)
       case 'release':
         return this.#fail(
           inFlight,
-          word.waitMs ?? rules.releaseWaitMs(inFlight.deliveryCount),
+          ack.waitMs ?? rules.releaseWaitMs(inFlight.deliveryCount),
           rules,
         )
       case 'return':
-        return this.#takeBack(inFlight)
+        return this.#undoDelivery(inFlight)
       case 'renew':
         inFlight.holder = holder
         inFlight.untilMs = rules.nowMs + holder.lockMs
@@ -286,19 +295,23 @@ export class SharePartition {
     if (isLast && inFlight.holder?.isWorker !== true) {
       if (!rules.hasDeadLetters)
         this.#exhausted.push({ ...acquiredOf(inFlight), phase: 'exhausted' })
-      return this.#setAside(inFlight, 'exhausted', rules.hasDeadLetters)
+      return this.#archive(inFlight, 'exhausted', rules.hasDeadLetters)
     }
     this.#unlock(inFlight, 'free', rules.nowMs + Math.min(waitMs, releaseWaitMsMax))
     return true
   }
 
-  #takeBack(inFlight: InFlightRange): boolean {
+  #undoDelivery(inFlight: InFlightRange): boolean {
     inFlight.deliveryCount -= 1
     this.#unlock(inFlight, 'free', -Infinity)
     return true
   }
 
-  #setAside(inFlight: InFlightRange, phase: SetAside['phase'], needsDeadLetter: boolean): boolean {
+  #archive(
+    inFlight: InFlightRange,
+    phase: ArchivedRange['phase'],
+    needsDeadLetter: boolean,
+  ): boolean {
     this.#deadCount += sizeOf(inFlight)
     this.#unlock(inFlight, phase, -Infinity)
     return needsDeadLetter
@@ -330,16 +343,16 @@ export class SharePartition {
   }
 
   /** Calls `retain` for each in-flight range within `range`, and completes those for which it returns false. */
-  #edit(range: OffsetRange, stays: (inFlight: InFlightRange) => boolean): void {
+  #updateRange(range: OffsetRange, retain: (inFlight: InFlightRange) => boolean): void {
     const within = this.#within(range)
-    const kept = within.filter((inFlight) => stays(inFlight) || this.#close(inFlight))
+    const kept = within.filter((inFlight) => retain(inFlight) || this.#close(inFlight))
     if (kept.length < within.length)
       this.#open.splice(this.#indexOf(range.first), within.length, ...kept)
   }
 
   /** Like `#updateRange`, for all in-flight ranges. */
-  #keep(stays: (inFlight: InFlightRange) => boolean): void {
-    this.#open = this.#open.filter((inFlight) => stays(inFlight) || this.#close(inFlight))
+  #updateAll(retain: (inFlight: InFlightRange) => boolean): void {
+    this.#open = this.#open.filter((inFlight) => retain(inFlight) || this.#close(inFlight))
   }
 
   #close(inFlight: InFlightRange): false {
@@ -375,7 +388,7 @@ export class SharePartition {
   }
 }
 
-function isDue({ phase, untilMs }: InFlightRange, nowMs: number): boolean {
+function isAvailable({ phase, untilMs }: InFlightRange, nowMs: number): boolean {
   return phase === 'free' && untilMs <= nowMs
 }
 

@@ -25,13 +25,15 @@ interface AbortRequest {
   readonly deadlineAtMs: number
 }
 
-type Coordinated = ListTransactionsResponse['transactions'][number] & { readonly at: NodeId }
+type CoordinatorTransaction = ListTransactionsResponse['transactions'][number] & {
+  readonly at: NodeId
+}
 
 /** Returns an error if the transaction was not aborted. `writeMarker` appends the marker to this partition. */
 export async function abortByOperator(
   deps: BrokerDeps,
   request: AbortRequest,
-  mark: () => Promise<ItemError | undefined>,
+  writeMarker: () => Promise<ItemError | undefined>,
 ): Promise<ItemError | undefined> {
   const before = openTransaction(deps, request)
   if (!before.ok) return before
@@ -39,10 +41,13 @@ export async function abortByOperator(
   const options = { timeoutMs, signal: deps.background.signal }
   const found = await findAtCoordinators(deps, request.marker.producerId, options)
   if (!found.ok) return found
-  const now = openTransaction(deps, request)
-  if (!now.ok) return now
+  const current = openTransaction(deps, request)
+  if (!current.ok) return current
   const { transactionStart, lastSequence } = before.value
-  if (now.value.transactionStart !== transactionStart || now.value.lastSequence !== lastSequence)
+  if (
+    current.value.transactionStart !== transactionStart ||
+    current.value.lastSequence !== lastSequence
+  )
     return reject(
       'INVALID_TXN_STATE',
       'The producer has just written more records: the transaction is not hanging.',
@@ -50,17 +55,20 @@ export async function abortByOperator(
   if (found.value?.state === 'ongoing') {
     const { at, transactionalId } = found.value
     const call = { api: 'abort-transaction', request: { transactionalId } } as const
-    const aborted = (await deps.peerLinks.request(at, call, options)) ?? silence(at)
+    const aborted = (await deps.peerConnections.request(at, call, options)) ?? noResponse(at)
     if (!aborted.ok) return aborted
-    return aborted.value.wasOpen ? undefined : isEnding
+    return aborted.value.wasOpen ? undefined : alreadyEnding
   }
-  if (found.value?.state.startsWith('prepare') === true) return isEnding
-  const marked = mark()
+  if (found.value?.state.startsWith('prepare') === true) return alreadyEnding
+  const marked = writeMarker()
   deps.announcer.flush()
   return marked
 }
 
-const isEnding = reject('INVALID_TXN_STATE', 'The coordinator of the transaction is ending it.')
+const alreadyEnding = reject(
+  'INVALID_TXN_STATE',
+  'The coordinator of the transaction is ending it.',
+)
 
 /** Returns the producer, if this broker leads the partition and the producer has an open transaction of this epoch. */
 function openTransaction(
@@ -88,7 +96,7 @@ async function findAtCoordinators(
   deps: BrokerDeps,
   producerId: number,
   options: RequestOptions,
-): Promise<Outcome<Coordinated | undefined>> {
+): Promise<Outcome<CoordinatorTransaction | undefined>> {
   const coordinatorsOf = (): readonly (NodeId | undefined)[] => {
     const { topicIds, topics } = deps.metadata.current()
     const id = topicIds.get(transactionsTopic)
@@ -97,10 +105,10 @@ async function findAtCoordinators(
   }
   const leaders = coordinatorsOf()
   const call = { api: 'list-transactions', request: { producerIds: [producerId] } } as const
-  let found: Coordinated | undefined
+  let found: CoordinatorTransaction | undefined
   for (const at of new Set(leaders)) {
     if (at === undefined) return noCoordinator
-    const listed = (await deps.peerLinks.request(at, call, options)) ?? silence(at)
+    const listed = (await deps.peerConnections.request(at, call, options)) ?? noResponse(at)
     if (!listed.ok) return listed
     const [transaction] = listed.value.transactions
     found ??= transaction && { ...transaction, at }
@@ -114,7 +122,7 @@ const noCoordinator = reject(
   'Some transactions have no coordinator at the moment, and this may be one of them.',
 )
 
-function silence(id: NodeId): Rejection {
+function noResponse(id: NodeId): Rejection {
   const message = `Broker ${id} does not respond, and it may be the transaction coordinator.`
   return reject('COORDINATOR_NOT_AVAILABLE', message)
 }

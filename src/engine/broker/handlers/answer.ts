@@ -15,7 +15,7 @@ import { describeFeatures } from './describe-features.ts'
 import { describeProducers } from './describe-producers.ts'
 import { explain } from './explain.ts'
 import { fetch } from './fetch.ts'
-import { findCoordinator, withAwaited } from './find-coordinator.ts'
+import { findCoordinator, withAwaitedBrokers } from './find-coordinator.ts'
 import { forward } from './forward.ts'
 import { initProducerId } from './init-producer-id.ts'
 import { listOffsets } from './list-offsets.ts'
@@ -57,22 +57,22 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
           context,
         ),
   'find-coordinator': findCoordinator,
-  'consumer-group-heartbeat': ofGroups('consumer-group-heartbeat'),
-  'streams-group-heartbeat': ofGroups('streams-group-heartbeat'),
-  'join-group': ofGroups('join-group'),
-  'sync-group': ofGroups('sync-group'),
-  heartbeat: ofGroups('heartbeat'),
-  'leave-group': ofGroups('leave-group'),
-  'commit-offsets': ofGroups('commit-offsets'),
-  'fetch-offsets': ofGroups('fetch-offsets'),
-  'delete-offsets': ofGroups('delete-offsets'),
-  'describe-groups': ofGroups('describe-groups'),
+  'consumer-group-heartbeat': groupHandler('consumer-group-heartbeat'),
+  'streams-group-heartbeat': groupHandler('streams-group-heartbeat'),
+  'join-group': groupHandler('join-group'),
+  'sync-group': groupHandler('sync-group'),
+  heartbeat: groupHandler('heartbeat'),
+  'leave-group': groupHandler('leave-group'),
+  'commit-offsets': groupHandler('commit-offsets'),
+  'fetch-offsets': groupHandler('fetch-offsets'),
+  'delete-offsets': groupHandler('delete-offsets'),
+  'describe-groups': groupHandler('describe-groups'),
   'list-groups': async (deps, request, context) =>
-    withAwaited(deps, 'group', await deps.groups.handle('list-groups', request, context)),
-  'delete-groups': ofGroups('delete-groups'),
-  'share-group-heartbeat': ofGroups('share-group-heartbeat'),
-  'describe-share-offsets': ofGroups('describe-share-offsets'),
-  'alter-share-offsets': ofGroups('alter-share-offsets'),
+    withAwaitedBrokers(deps, 'group', await deps.groups.handle('list-groups', request, context)),
+  'delete-groups': groupHandler('delete-groups'),
+  'share-group-heartbeat': groupHandler('share-group-heartbeat'),
+  'describe-share-offsets': groupHandler('describe-share-offsets'),
+  'alter-share-offsets': groupHandler('alter-share-offsets'),
   'share-fetch': async ({ shares }, request, context) => shares.leader.fetch(request, context),
   'claim-share-state': async ({ shares }, request, context) =>
     shares.coordinator.execute(request, context, (states) => states.decideClaim(request)),
@@ -80,25 +80,25 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
     shares.coordinator.execute(request, context, (states) => states.decideSave(request)),
   'reset-share-state': async ({ shares }, request, context) =>
     shares.coordinator.reset(request, context),
-  'add-partitions-to-transaction': ofTransactions('add-partitions-to-transaction'),
-  'add-offsets-to-transaction': ofTransactions('add-offsets-to-transaction'),
-  'end-transaction': ofTransactions('end-transaction'),
-  'describe-transactions': ofTransactions('describe-transactions'),
+  'add-partitions-to-transaction': transactionHandler('add-partitions-to-transaction'),
+  'add-offsets-to-transaction': transactionHandler('add-offsets-to-transaction'),
+  'end-transaction': transactionHandler('end-transaction'),
+  'describe-transactions': transactionHandler('describe-transactions'),
   'list-transactions': async (deps, request, context) =>
-    withAwaited(
+    withAwaitedBrokers(
       deps,
       'transaction',
       await deps.transactions.handle('list-transactions', request, context),
     ),
-  'abort-transaction': ofTransactions('abort-transaction'),
-  'register-schema': ofSchemas('register-schema'),
-  'look-up-schema': ofSchemas('look-up-schema'),
-  'check-schema': ofSchemas('check-schema'),
-  'get-schema': ofSchemas('get-schema'),
-  'list-schemas': ofSchemas('list-schemas'),
-  'delete-schemas': ofSchemas('delete-schemas'),
-  'describe-schema-registry': ofSchemas('describe-schema-registry'),
-  'configure-schemas': ofSchemas('configure-schemas'),
+  'abort-transaction': transactionHandler('abort-transaction'),
+  'register-schema': schemaHandler('register-schema'),
+  'look-up-schema': schemaHandler('look-up-schema'),
+  'check-schema': schemaHandler('check-schema'),
+  'get-schema': schemaHandler('get-schema'),
+  'list-schemas': schemaHandler('list-schemas'),
+  'delete-schemas': schemaHandler('delete-schemas'),
+  'describe-schema-registry': schemaHandler('describe-schema-registry'),
+  'configure-schemas': schemaHandler('configure-schemas'),
   'write-transaction-markers': writeTransactionMarkers,
   'list-scheduled': async ({ schedules }, request, context) => schedules.list(request, context),
   'change-scheduled': async ({ schedules }, request, context) => schedules.change(request, context),
@@ -117,15 +117,15 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'check-rights': (_, { rights }) => ({ ok: true, value: { results: rights.map(() => ({})) } }),
 }
 
-function ofGroups<A extends GroupApi>(api: A): Handler<A> {
+function groupHandler<A extends GroupApi>(api: A): Handler<A> {
   return async ({ groups }, request, context) => groups.handle(api, request, context)
 }
 
-function ofTransactions<A extends TransactionApi>(api: A): Handler<A> {
+function transactionHandler<A extends TransactionApi>(api: A): Handler<A> {
   return async ({ transactions }, request, context) => transactions.handle(api, request, context)
 }
 
-function ofSchemas<A extends RegistryApi>(api: A): Handler<A> {
+function schemaHandler<A extends RegistryApi>(api: A): Handler<A> {
   return async ({ schemas }, request, context) => schemas.handle(api, request, context)
 }
 

@@ -7,13 +7,16 @@ import { type TransactionCoordinator } from '../../coordinator/transaction-coord
 import { type Mirrors } from '../../mirror/mirrors.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { type ShareCoordinator } from '../share/share-keeper.ts'
-import { type ShareLeader } from '../share/share-leader.ts'
+import { type SharePartitionManager } from '../share/share-leader.ts'
 
 /** Adds the coordinators, which are built on top of the broker's other components. */
 export interface HandlerDeps extends BrokerDeps {
   readonly transactionTimeoutMsMax: number
   readonly mirrors: Mirrors
   readonly groups: GroupCoordinator
-  readonly shares: { readonly coordinator: ShareCoordinator; readonly leader: ShareLeader }
+  readonly shares: {
+    readonly coordinator: ShareCoordinator
+    readonly leader: SharePartitionManager
+  }
   readonly transactions: TransactionCoordinator
 }

@@ -16,7 +16,7 @@ import { type BrokerDeps } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
 /** How long to wait for created topics to appear in this broker's image. */
-const learnMsMax = 2000
+const propagationMsMax = 2000
 const internalPrefix = '__'
 
 /** The topics that a metadata request should create. */
@@ -27,12 +27,12 @@ export function topicsToCreate(
   if (typeof topics === 'string' || createsNothing === true) return []
   const image = deps.metadata.current()
   const missing = topics.filter((name) => !image.topicIds.has(name))
-  const isOn = (): boolean => dynamicSetting(image, deps.viewer, 'auto.create.topics.enable')
-  const isWanted = missing.includes(scheduledTopic) && supportsExtensions(image)
-  const own = isWanted ? [newScheduledTopic(deps)] : []
-  if (missing.length === 0 || !isOn()) return own
+  const isEnabled = (): boolean => dynamicSetting(image, deps.viewer, 'auto.create.topics.enable')
+  const needsScheduledTopic = missing.includes(scheduledTopic) && supportsExtensions(image)
+  const internal = needsScheduledTopic ? [newScheduledTopic(deps)] : []
+  if (missing.length === 0 || !isEnabled()) return internal
   const names = [...new Set(missing)].filter((name) => !name.startsWith(internalPrefix))
-  return [...own, ...names.map((name) => ({ name, configs: {} }))].slice(0, adminEntryCountMax)
+  return [...internal, ...names.map((name) => ({ name, configs: {} }))].slice(0, adminEntryCountMax)
 }
 
 function newScheduledTopic({ viewer: { settings }, metadata }: BrokerDeps): NewTopic {
@@ -65,11 +65,11 @@ export async function createTopics(
   for (const { name, error } of outcome.value.topics)
     if (error === undefined) context.onTopicMade?.(name)
     else if (error.code !== 'TOPIC_ALREADY_EXISTS') rejected.set(name, error)
-  const made = names.filter((name) => !rejected.has(name))
+  const created = names.filter((name) => !rejected.has(name))
   const { clock } = deps.ports
   await deps.metadata.published.until(
-    () => made.every((name) => deps.metadata.current().topicIds.has(name)),
-    { ...(context.signal && { signal: context.signal }), timeout: { clock, ms: learnMsMax } },
+    () => created.every((name) => deps.metadata.current().topicIds.has(name)),
+    { ...(context.signal && { signal: context.signal }), timeout: { clock, ms: propagationMsMax } },
   )
   return rejected
 }

@@ -13,7 +13,7 @@ import { type RequestContext } from '../../../core/api/request-context.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { knowsEnd, checkLeadership } from './leader-refusal.ts'
+import { isHighWatermarkCurrent, checkLeadership } from './leader-refusal.ts'
 import { notHosted } from './not-hosted.ts'
 
 type DeletionEntry = DeleteRecordsRequest['partitions'][number]
@@ -39,8 +39,8 @@ export async function deleteRecords(
               requested: entry,
               until: { ...context, deadlineAtMs },
             })
-      const ofReplicas = hosted?.state.leader()?.lowWatermark() ?? 0
-      const lowWatermark = offset(Math.min(ofReplicas, hosted?.firstOffset() ?? 0))
+      const replicasLow = hosted?.state.leader()?.lowWatermark() ?? 0
+      const lowWatermark = offset(Math.min(replicasLow, hosted?.firstOffset() ?? 0))
       return { topicId, partition, lowWatermark, ...(error !== undefined && { error }) }
     }),
   )
@@ -56,21 +56,22 @@ async function deleteFrom(
   if (rejected !== undefined) return rejected
   const { before } = call.requested
   const start = before === 'high-watermark' ? hosted.state.highWatermark() : before
-  return moveStart(deps, hosted, { start, until: call.until })
+  return advanceLogStart(deps, hosted, { start, until: call.until })
 }
 
 /** Advances the first offset of a locally led partition to `start`, which must be committed. */
-export async function moveStart(
+export async function advanceLogStart(
   deps: BrokerDeps,
   hosted: HostedPartition,
   { start, until }: { readonly start: Offset; readonly until: RequestContext },
 ): Promise<DeletionError | undefined> {
-  const old = hosted.old()
+  const remote = hosted.remote()
   const leader = hosted.state.leader()
-  if (old !== undefined) {
+  if (remote !== undefined) {
     // Update the manifest first. A local log that starts beyond the manifest's end would look like data loss.
-    const why = await old.deleteBefore(start, until.deadlineAtMs)
-    if (why !== undefined) return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${why}`)
+    const problem = await remote.deleteBefore(start, until.deadlineAtMs)
+    if (problem !== undefined)
+      return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${problem}`)
     if (hosted.state.leader() !== leader)
       return failure('UNKNOWN_OUTCOME', `${nameOf(hosted)} is no longer led by this broker`)
   }
@@ -86,12 +87,12 @@ export async function moveStart(
       if (!(cause instanceof StorageFault)) throw cause
       return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${cause.message}`)
     }
-    const where = { topic: hosted.topicName, partition: hosted.partition, from, to: start }
-    deps.ports.telemetry.log('info', 'records-deleted', where)
-    deps.announcer.moved(hosted)
+    const fields = { topic: hosted.topicName, partition: hosted.partition, from, to: start }
+    deps.ports.telemetry.log('info', 'records-deleted', fields)
+    deps.announcer.partitionChanged(hosted)
     deps.announcer.flush()
   }
-  return takenInSync(deps, hosted, { start, until })
+  return awaitLowWatermark(deps, hosted, { start, until })
 }
 
 function validate(
@@ -109,7 +110,7 @@ function validate(
       'POLICY_VIOLATION',
       `cannot delete records from ${name}: its cleanup.policy is compact, without delete`,
     )
-  if (!knowsEnd(hosted))
+  if (!isHighWatermarkCurrent(hosted))
     return failure('LEADER_NOT_AVAILABLE', `the high watermark of ${name} is not known yet`)
   const highWatermark = hosted.state.highWatermark()
   if (before !== 'high-watermark' && before > highWatermark)
@@ -121,12 +122,12 @@ function validate(
 }
 
 /** Waits until every replica that can become leader has advanced its log start offset to `start`. */
-async function takenInSync(
+async function awaitLowWatermark(
   { purgatory }: BrokerDeps,
   hosted: HostedPartition,
   { start, until }: { readonly start: Offset; readonly until: RequestContext },
 ): Promise<DeletionError | undefined> {
-  const left = (): DeletionError | undefined => {
+  const currentError = (): DeletionError | undefined => {
     const leader = hosted.state.leader()
     if (leader === undefined)
       return failure('UNKNOWN_OUTCOME', `${nameOf(hosted)} is no longer led by this broker`)
@@ -136,20 +137,20 @@ async function takenInSync(
       `${nameOf(hosted)}: a replica that can become leader has not deleted the records yet`,
     )
   }
-  const isOver = (): boolean => left()?.code !== 'REQUEST_TIMED_OUT'
-  if (isOver()) return left()
+  const isComplete = (): boolean => currentError()?.code !== 'REQUEST_TIMED_OUT'
+  if (isComplete()) return currentError()
   return new Promise((resolve) => {
-    purgatory.parkLook({
+    purgatory.delay({
       partitions: [hosted],
       deadlineAtMs: until.deadlineAtMs,
       ...(until.signal !== undefined && { signal: until.signal }),
-      look: () => {
-        if (!isOver()) return false
-        resolve(left())
+      tryComplete: () => {
+        if (!isComplete()) return false
+        resolve(currentError())
         return true
       },
-      late: () => {
-        resolve(left())
+      onExpiration: () => {
+        resolve(currentError())
       },
     })
   })

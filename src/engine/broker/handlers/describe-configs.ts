@@ -15,15 +15,16 @@ import { describeNodeConfig, describeTopicConfig } from '../../../core/config/ef
 import { describeGroupConfig } from '../../../core/config/group-settings.ts'
 import { originalReplicas } from '../../../core/metadata/image/move.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { knowsPresent } from './not-hosted.ts'
+import { hasUpToDateImage } from './not-hosted.ts'
 
-const nobody = -1
+const noBrokerId = -1
 
 export function describeConfigs(
   deps: BrokerDeps,
   request: DescribeConfigsRequest,
 ): Outcome<DescribeConfigsResponse> {
-  if (!knowsPresent(deps)) return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  if (!hasUpToDateImage(deps))
+    return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const requested = [...request.resources, ...entitiesOf(deps, request)]
   const resources = requested.map((resource) => {
     const described = describe(deps, resource)
@@ -67,7 +68,7 @@ function describe(deps: BrokerDeps, resource: ConfigResource): readonly ConfigEn
           }
     case 'cluster':
       // Only cluster-wide dynamic settings, with the values for a broker without overrides.
-      return describeNodeConfig(image, { ...deps.viewer, nodeId: nobody }).filter(
+      return describeNodeConfig(image, { ...deps.viewer, nodeId: noBrokerId }).filter(
         ({ isReadOnly }) => !isReadOnly,
       )
     case 'group':

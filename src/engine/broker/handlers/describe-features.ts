@@ -3,10 +3,11 @@ import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import { type DescribeFeaturesResponse } from '../../../core/api/features.ts'
 import { describeFeatures as describe } from '../../../core/metadata/features.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { knowsPresent } from './not-hosted.ts'
+import { hasUpToDateImage } from './not-hosted.ts'
 
 export function describeFeatures(deps: BrokerDeps): Outcome<DescribeFeaturesResponse> {
-  if (!knowsPresent(deps)) return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  if (!hasUpToDateImage(deps))
+    return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const image = deps.metadata.current()
   return { ok: true, value: { metadataOffset: image.offset, features: describe(image) } }
 }

@@ -14,20 +14,20 @@ import {
 } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
-import { hasNewsForClient } from '../../../core/replica/delayed.ts'
+import { canCompleteFetch } from '../../../core/replica/delayed.ts'
 import { hideAborted, withMarkers } from '../../../core/replica/hide-aborted.ts'
 import { type AbortedRange } from '../../../core/replica/transactions.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type LogRead } from '../../storage/log-query.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type OldQuery, type OldRead } from '../../partitions/old-records.ts'
+import { type RemoteQuery, type RemoteRead } from '../../partitions/old-records.ts'
 import { notHosted } from './not-hosted.ts'
 
 /** A response with less than this fraction of its byte limit left counts as full, since few batches would fit. */
 const freeFractionMin = 1 / 8
 /** The most partitions that one request reads concurrently. Matches the read concurrency of a log directory. */
-const readsTogetherMax = 8
+const concurrentReadsMax = 8
 
 export async function fetch(
   deps: BrokerDeps,
@@ -37,16 +37,16 @@ export async function fetch(
   const deadlineAtMs = Math.min(context.deadlineAtMs, deps.ports.clock.nowMs() + request.waitMsMax)
   const mayWait = deps.purgatory.hasCapacity('look')
   for (;;) {
-    const seen = seenNow(deps, request)
-    const arrivals = deps.tiers && arrivalsNow(deps, request)
+    const seen = readableEnds(deps, request)
+    const arrivals = deps.tiers && remoteArrivalCounts(deps, request)
     const partitions = await readAll(deps, request)
-    const isOver = context.signal?.aborted === true || deps.ports.clock.nowMs() >= deadlineAtMs
-    if (isOver || !mayWait || isEnough(partitions, request)) {
+    const isExpired = context.signal?.aborted === true || deps.ports.clock.nowMs() >= deadlineAtMs
+    if (isExpired || !mayWait || isEnough(partitions, request)) {
       return { ok: true, value: { partitions } }
     }
     const { isolation } = request
     const { signal } = context
-    const isInTime = await waitForNews(deps, { seen, arrivals, signal, deadlineAtMs, isolation })
+    const isInTime = await awaitRecords(deps, { seen, arrivals, signal, deadlineAtMs, isolation })
     if (!isInTime) return { ok: true, value: { partitions: await readAll(deps, request) } }
   }
 }
@@ -54,28 +54,35 @@ export async function fetch(
 /**
  * Captures how far each partition is readable before the read, so that the wait detects records that arrive during it.
  */
-function seenNow(deps: BrokerDeps, request: FetchRequest): ReadonlyMap<HostedPartition, Offset> {
+function readableEnds(
+  deps: BrokerDeps,
+  request: FetchRequest,
+): ReadonlyMap<HostedPartition, Offset> {
   const seen = new Map<HostedPartition, Offset>()
   for (const entry of request.partitions) {
     const hosted = deps.partitions.find(entry)
     if (hosted === undefined) continue
-    const end = endOf(hosted, request)
+    const end = readLimit(hosted, request)
     seen.set(hosted, entry.fetchOffset > end ? entry.fetchOffset : end)
   }
   return seen
 }
 
 /** Captures the `arrivalCount` of each tiered partition before the read, for the same reason. */
-function arrivalsNow(
+function remoteArrivalCounts(
   deps: BrokerDeps,
   request: FetchRequest,
 ): ReadonlyMap<HostedPartition, number> {
   const arrivals = new Map<HostedPartition, number>()
   for (const entry of request.partitions) {
     const hosted = deps.partitions.find(entry)
-    const old = hosted?.old()
-    if (hosted !== undefined && old !== undefined && entry.fetchOffset < endOf(hosted, request))
-      arrivals.set(hosted, old.arrivalCount)
+    const remote = hosted?.remote()
+    if (
+      hosted !== undefined &&
+      remote !== undefined &&
+      entry.fetchOffset < readLimit(hosted, request)
+    )
+      arrivals.set(hosted, remote.arrivalCount)
   }
   return arrivals
 }
@@ -91,7 +98,7 @@ function isEnough(partitions: readonly PartitionFetched[], request: FetchRequest
 }
 
 /** Resolves with true when there are records after `seen`, or with false at the deadline or on cancellation. */
-async function waitForNews(
+async function awaitRecords(
   deps: BrokerDeps,
   wait: {
     readonly seen: ReadonlyMap<HostedPartition, Offset>
@@ -102,21 +109,21 @@ async function waitForNews(
   },
 ): Promise<boolean> {
   const { seen, arrivals, signal, deadlineAtMs } = wait
-  const isNews = (hosted: HostedPartition): boolean =>
-    hasNewsForClient(hosted.state, seen.get(hosted) ?? offset(0), endOf(hosted, wait)) ||
-    (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.old()?.arrivalCount)
-  if ([...seen.keys()].some(isNews)) return true
+  const hasUpdate = (hosted: HostedPartition): boolean =>
+    canCompleteFetch(hosted.state, seen.get(hosted) ?? offset(0), readLimit(hosted, wait)) ||
+    (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.remote()?.arrivalCount)
+  if ([...seen.keys()].some(hasUpdate)) return true
   return new Promise((resolve) => {
-    deps.purgatory.parkLook({
+    deps.purgatory.delay({
       partitions: [...seen.keys()],
       deadlineAtMs,
       ...(signal !== undefined && { signal }),
-      look: (hosted) => {
-        if (!isNews(hosted)) return false
+      tryComplete: (hosted) => {
+        if (!hasUpdate(hosted)) return false
         resolve(true)
         return true
       },
-      late: () => {
+      onExpiration: () => {
         resolve(false)
       },
     })
@@ -124,7 +131,7 @@ async function waitForNews(
 }
 
 /** What to read from one partition. */
-interface FirstLook {
+interface ReadPlan {
   readonly entry: PartitionFetch
   readonly hosted?: HostedPartition
   readonly error?: ItemError
@@ -153,59 +160,66 @@ async function readAll(
   const bytesMax = Math.min(request.bytesMax, fetchBytesMax)
   const budget: ResponseBudget = { bytesMax, bytesLeft: bytesMax }
   const fetched: PartitionFetched[] = []
-  let looks: FirstLook[] = []
-  let wanted = { count: 0, bytes: 0 }
+  let plans: ReadPlan[] = []
+  let planned = { count: 0, bytes: 0 }
   for (const entry of request.partitions) {
-    const surelyFits = wanted.bytes + entry.bytesMax <= budget.bytesLeft
-    if (wanted.count === readsTogetherMax || (wanted.count > 0 && !surelyFits)) {
-      for (const one of await readTogether(deps, request, { looks, budget })) fetched.push(one)
-      looks = []
-      wanted = { count: 0, bytes: 0 }
+    const surelyFits = planned.bytes + entry.bytesMax <= budget.bytesLeft
+    if (planned.count === concurrentReadsMax || (planned.count > 0 && !surelyFits)) {
+      for (const one of await readConcurrently(deps, request, { plans, budget })) fetched.push(one)
+      plans = []
+      planned = { count: 0, bytes: 0 }
     }
-    const look = lookAt(deps, request, entry)
-    if (look === undefined) continue
-    looks.push(look)
-    if (look.upTo === undefined) continue
-    wanted.count += 1
-    wanted.bytes += entry.bytesMax
+    const plan = planRead(deps, request, entry)
+    if (plan === undefined) continue
+    plans.push(plan)
+    if (plan.upTo === undefined) continue
+    planned.count += 1
+    planned.bytes += entry.bytesMax
   }
-  for (const one of await readTogether(deps, request, { looks, budget })) fetched.push(one)
+  for (const one of await readConcurrently(deps, request, { plans, budget })) fetched.push(one)
   return fetched
 }
 
 /** Returns undefined if the partition has nothing to report. */
-function lookAt(
+function planRead(
   deps: BrokerDeps,
   request: FetchRequest,
   entry: PartitionFetch,
-): FirstLook | undefined {
+): ReadPlan | undefined {
   const hosted = deps.partitions.find(entry)
-  if (hosted !== undefined && request.isolation === 'committed') resignIfUnsure(deps, hosted, entry)
+  if (hosted !== undefined && request.isolation === 'committed')
+    resignIfMarkerMayBeLost(deps, hosted, entry)
   const error = validate(deps, hosted, entry)
   if (hosted === undefined) return { entry, ...(error && { error }) }
   if (error !== undefined) return { entry, hosted, error }
-  const upTo = endOf(hosted, request)
+  const upTo = readLimit(hosted, request)
   if (upTo <= entry.fetchOffset) {
     // An open transaction blocks these records, but the response still reports the high watermark.
     const isHeldBack = hosted.state.highWatermark() > entry.fetchOffset
     return isHeldBack ? { entry, hosted } : undefined
   }
   if (request.isolation === 'uncommitted') return { entry, hosted, upTo }
-  const unsure = hosted.producers.unsureFrom(entry.fetchOffset)
-  if (unsure === entry.fetchOffset) return { entry, hosted, error: unsureAt(deps, hosted, unsure) }
-  const sure = offset(Math.min(upTo, unsure ?? upTo))
-  return { entry, hosted, upTo: sure, aborted: hosted.producers.abortedIn(entry.fetchOffset, sure) }
+  const undecided = hosted.producers.firstUndecidedFrom(entry.fetchOffset)
+  if (undecided === entry.fetchOffset)
+    return { entry, hosted, error: undecidedError(deps, hosted, undecided) }
+  const decided = offset(Math.min(upTo, undecided ?? upTo))
+  return {
+    entry,
+    hosted,
+    upTo: decided,
+    aborted: hosted.producers.abortedIn(entry.fetchOffset, decided),
+  }
 }
 
 /** Rejects a read of records whose marker may lie in a corrupt range, like a read of the range itself. */
-function unsureAt(deps: BrokerDeps, hosted: HostedPartition, at: Offset): ItemError {
+function undecidedError(deps: BrokerDeps, hosted: HostedPartition, at: Offset): ItemError {
   const what = `offset ${at} may belong to an aborted transaction whose marker is corrupt on disk`
   if (!deps.storage.readFailed(hosted, new StorageFault('corrupt', what)))
     return { code: 'KAFKA_STORAGE_ERROR', message: what }
-  return lostForGood(what)
+  return unrecoverableError(what)
 }
 
-function lostForGood(what: string): ItemError {
+function unrecoverableError(what: string): ItemError {
   const message = `${what}, and no other in-sync replica has it. Records after the corrupt range are readable. To find the range, run on the host of the broker: sluice log verify PATH`
   return { code: 'CORRUPT_MESSAGE', message }
 }
@@ -214,38 +228,42 @@ function lostForGood(what: string): ItemError {
  * A corrupt range may hide the marker of earlier records, so this leader could mistake an aborted transaction for part
  * of the producer's next one. It resigns before serving those records, rather than when the consumer reaches the range.
  */
-function resignIfUnsure(deps: BrokerDeps, hosted: HostedPartition, entry: PartitionFetch): void {
+function resignIfMarkerMayBeLost(
+  deps: BrokerDeps,
+  hosted: HostedPartition,
+  entry: PartitionFetch,
+): void {
   const isBefore = hosted.log.corruptRanges().some(({ first }) => entry.fetchOffset < first)
   if (isBefore && hosted.state.leader() !== undefined) deps.storage.checkCorruption(hosted)
 }
 
-async function readTogether(
+async function readConcurrently(
   deps: BrokerDeps,
   request: FetchRequest,
-  { looks, budget }: { readonly looks: readonly FirstLook[]; readonly budget: ResponseBudget },
+  { plans, budget }: { readonly plans: readonly ReadPlan[]; readonly budget: ResponseBudget },
 ): Promise<readonly PartitionFetched[]> {
   const hasBudget = budget.bytesLeft >= budget.bytesMax * freeFractionMin
   const reads = await Promise.all(
-    looks.map(async ({ entry, hosted, upTo }) =>
+    plans.map(async ({ entry, hosted, upTo }) =>
       hosted === undefined || upTo === undefined || !hasBudget
         ? undefined
         : readOne(deps, hosted, { entry, upTo, bytesMax: budget.bytesLeft }),
     ),
   )
-  return looks.flatMap(({ entry, hosted, error, upTo, aborted }, index) => {
+  return plans.flatMap(({ entry, hosted, error, upTo, aborted }, index) => {
     const read = reads[index]
     if (hosted === undefined || upTo === undefined || read === undefined)
       return fetchedOf(entry, { ...(hosted && { hosted }), ...(error && { error }) })
     if ('code' in read) return fetchedOf(entry, { hosted, error: read })
-    const isOld = 'aborted' in read
+    const isRemote = 'aborted' in read
     // While remote records are loading, report the offsets so that the consumer knows that it is behind.
-    if (read.slices.length === 0) return isOld ? fetchedOf(entry, { hosted }) : []
+    if (read.slices.length === 0) return isRemote ? fetchedOf(entry, { hosted }) : []
     const fits = budget.bytesLeft === budget.bytesMax || read.bytes <= budget.bytesLeft
     if (fits) budget.bytesLeft -= read.bytes
     const records = fits ? read.slices : []
     return fetchedOf(entry, {
       hosted,
-      ...shown(request, records, aborted && isOld ? read.aborted : aborted),
+      ...filterAborted(request, records, aborted && isRemote ? read.aborted : aborted),
     })
   })
 }
@@ -254,7 +272,7 @@ async function readOne(
   deps: BrokerDeps,
   hosted: HostedPartition,
   what: { readonly entry: PartitionFetch; readonly upTo: Offset; readonly bytesMax: number },
-): Promise<LogRead | OldRead | ItemError> {
+): Promise<LogRead | RemoteRead | ItemError> {
   const { entry, upTo } = what
   const query = {
     from: entry.fetchOffset,
@@ -264,37 +282,43 @@ async function readOne(
     // Kafka's consumers request the same amount per partition each time, with one fetch in flight.
     readsAhead: entry.bytesMax < what.bytesMax,
   }
-  const old = readOld(hosted, query)
-  if (old !== undefined) return old
+  const remote = readRemote(hosted, query)
+  if (remote !== undefined) return remote
   try {
     const read = hosted.log.read(query)
     return read instanceof Promise ? await read : read
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
     // The local log start offset may have passed these records during the read.
-    const passed = readOld(hosted, query)
-    if (passed !== undefined) return passed
+    const remoteRead = readRemote(hosted, query)
+    if (remoteRead !== undefined) return remoteRead
     if (!deps.storage.readFailed(hosted, cause))
       return { code: 'KAFKA_STORAGE_ERROR', message: cause.message }
-    return lostForGood(`offset ${entry.fetchOffset} is corrupt on disk`)
+    return unrecoverableError(`offset ${entry.fetchOffset} is corrupt on disk`)
   }
 }
 
 /** Returns undefined unless the records exist only in the object store. */
-function readOld(hosted: HostedPartition, query: OldQuery): OldRead | ItemError | undefined {
-  const read = query.from < hosted.log.startOffset() ? hosted.old()?.read(query) : undefined
+function readRemote(
+  hosted: HostedPartition,
+  query: RemoteQuery,
+): RemoteRead | ItemError | undefined {
+  const read = query.from < hosted.log.startOffset() ? hosted.remote()?.read(query) : undefined
   return read?.fault === undefined
     ? read
     : { code: 'KAFKA_STORAGE_ERROR', message: read.fault.message }
 }
 
 /** The last stable offset for `read_committed`, and otherwise the high watermark. */
-function endOf(hosted: HostedPartition, { isolation }: Pick<FetchRequest, 'isolation'>): Offset {
+function readLimit(
+  hosted: HostedPartition,
+  { isolation }: Pick<FetchRequest, 'isolation'>,
+): Offset {
   return isolation === 'committed' ? hosted.lastStableOffset() : hosted.state.highWatermark()
 }
 
 /** Removes aborted records, or attaches the aborted ranges for a client that filters them itself. */
-function shown(
+function filterAborted(
   { skipsAborted }: FetchRequest,
   records: readonly Uint8Array[],
   aborted: readonly AbortedRange[] | undefined,

@@ -65,7 +65,7 @@ export function coordinatorTopic(
  * fenced replicas, or all replicas if none is fenced. No broker lists the contents of such a partition, so the merged
  * list would otherwise look complete.
  */
-export function withAwaited<T extends { readonly awaitedBrokers?: readonly NodeId[] }>(
+export function withAwaitedBrokers<T extends { readonly awaitedBrokers?: readonly NodeId[] }>(
   deps: BrokerDeps,
   type: CoordinatorType,
   listed: Outcome<T>,

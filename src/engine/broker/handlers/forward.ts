@@ -24,17 +24,20 @@ export async function forward<A extends ApiName>(
   // Reserves time to respond that no controller was found.
   const responseMarginMs = Math.min(responseMarginMsMax, budgetMs / 10)
   for (;;) {
-    const leftMs = context.deadlineAtMs - clock.nowMs() - responseMarginMs
-    if (leftMs <= 0 || context.signal?.aborted === true) {
+    const remainingMs = context.deadlineAtMs - clock.nowMs() - responseMarginMs
+    if (remainingMs <= 0 || context.signal?.aborted === true) {
       return reject(
         'NOT_CONTROLLER',
         'no active controller is known to the brokers: check that a majority of the controllers is running, then retry',
       )
     }
-    const outcome = await tryOnce(deps, api, request, { leftMs, context })
+    const outcome = await tryOnce(deps, api, request, { remainingMs, context })
     if (outcome !== 'again') return outcome
-    const timeout = { clock, ms: Math.min(retryMs, leftMs) }
-    await deps.controllerMoved.wait({ timeout, ...(context.signal && { signal: context.signal }) })
+    const timeout = { clock, ms: Math.min(retryMs, remainingMs) }
+    await deps.controllerChanged.wait({
+      timeout,
+      ...(context.signal && { signal: context.signal }),
+    })
   }
 }
 
@@ -42,12 +45,12 @@ async function tryOnce<A extends ApiName>(
   deps: BrokerDeps,
   api: A,
   request: Apis[A]['request'],
-  how: { readonly leftMs: number; readonly context: Pick<RequestContext, 'signal'> },
+  attempt: { readonly remainingMs: number; readonly context: Pick<RequestContext, 'signal'> },
 ): Promise<Outcome<Apis[A]['response']> | 'again'> {
-  const { signal } = how.context
+  const { signal } = attempt.context
   try {
-    const options = { timeoutMs: how.leftMs, ...(signal !== undefined && { signal }) }
-    const outcome = await deps.adminLink.request(api, request, options)
+    const options = { timeoutMs: attempt.remainingMs, ...(signal !== undefined && { signal }) }
+    const outcome = await deps.adminConnection.request(api, request, options)
     return !outcome.ok && outcome.code === 'NOT_CONTROLLER' ? 'again' : outcome
   } catch (cause) {
     if (!(cause instanceof TransportFault)) throw cause

@@ -16,7 +16,7 @@ export function checkLeadership(
 }
 
 /** False while a new leader's high watermark may be lower than one that clients have already seen (KIP-207). */
-export function knowsEnd(hosted: HostedPartition): boolean {
+export function isHighWatermarkCurrent(hosted: HostedPartition): boolean {
   const leader = hosted.state.leader()
   return leader !== undefined && leader.highWatermark() >= leader.epochStartOffset
 }

@@ -16,8 +16,8 @@ import { StorageFault } from '../../ports/fault.ts'
 import { ObjectStoreFault } from '../../ports/object-store.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type RecordTime } from '../../partitions/time-lookup.ts'
-import { knowsEnd, checkLeadership } from './leader-refusal.ts'
+import { type TimestampAndOffset } from '../../partitions/time-lookup.ts'
+import { isHighWatermarkCurrent, checkLeadership } from './leader-refusal.ts'
 import { notHosted } from './not-hosted.ts'
 
 type OffsetRequest = ListOffsetsRequest['partitions'][number]
@@ -36,7 +36,7 @@ export async function listOffsets(
   const { isolation } = request
   const openByMs = Math.min(deadlineAtMs, deps.ports.clock.nowMs() + openingMsMax)
   for (const entry of request.partitions) {
-    if (deps.partitions.find(entry) === undefined) await deps.replicas.opened(entry, openByMs)
+    if (deps.partitions.find(entry) === undefined) await deps.replicas.awaitLog(entry, openByMs)
     partitions.push(await listOne(deps, entry, { deadlineAtMs, isolation }))
   }
   return { ok: true, value: { partitions } }
@@ -45,7 +45,7 @@ export async function listOffsets(
 async function listOne(
   deps: BrokerDeps,
   entry: OffsetRequest,
-  how: { readonly deadlineAtMs: number; readonly isolation: Isolation | undefined },
+  options: { readonly deadlineAtMs: number; readonly isolation: Isolation | undefined },
 ): Promise<ListedOffset> {
   const { topicId, partition } = entry
   const hosted = deps.partitions.find(entry)
@@ -62,7 +62,7 @@ async function listOne(
       error: { code, message: `cannot list the offsets of ${hosted.topicName}-${partition}` },
     }
   if (entry.isLocal === true) return { ...common, offset: hosted.log.startOffset() }
-  const found = await find(deps, hosted, { question: entry.question, ...how })
+  const found = await find(deps, hosted, { question: entry.question, ...options })
   return 'code' in found ? { ...common, error: found } : { ...common, ...found }
 }
 
@@ -73,36 +73,36 @@ function validate(
 ): ErrorCode | undefined {
   const code = checkLeadership(deps, hosted, entry.leaderEpoch)
   if (code !== undefined) return code
-  const canSay = entry.question.type === 'earliest' || knowsEnd(hosted)
-  return canSay ? undefined : 'LEADER_NOT_AVAILABLE'
+  const isKnown = entry.question.type === 'earliest' || isHighWatermarkCurrent(hosted)
+  return isKnown ? undefined : 'LEADER_NOT_AVAILABLE'
 }
 
 /** Returns the requested offset, with its timestamp for a lookup by time, or an error. */
 async function find(
   deps: BrokerDeps,
   hosted: HostedPartition,
-  wanted: {
+  query: {
     readonly question: OffsetQuestion
     readonly deadlineAtMs: number
     readonly isolation: Isolation | undefined
   },
-): Promise<Partial<RecordTime> | ItemError> {
-  const { question, deadlineAtMs, isolation } = wanted
+): Promise<Partial<TimestampAndOffset> | ItemError> {
+  const { question, deadlineAtMs, isolation } = query
   const isCommitted = isolation === 'committed'
   const upTo = isCommitted ? hosted.lastStableOffset() : hosted.state.highWatermark()
   if (question.type === 'latest') return { offset: upTo }
-  const old = hosted.old()
-  const unknown = old?.whyFirstIsUnknown()
+  const remote = hosted.remote()
+  const unknown = remote?.firstOffsetProblem()
   if (unknown !== undefined)
     return { code: 'LEADER_NOT_AVAILABLE', message: `${nameOf(hosted)}: ${unknown}` }
   if (question.type === 'earliest') return { offset: hosted.firstOffset() }
-  const log = old?.times(deadlineAtMs) ?? hosted.log
-  const bound = { upTo, deadlineAtMs }
+  const log = remote?.times(deadlineAtMs) ?? hosted.log
+  const limits = { upTo, deadlineAtMs }
   try {
     const found =
       question.type === 'max-timestamp'
-        ? await deps.times.greatest(log, bound)
-        : await deps.times.firstAt(log, question.timestampMs, bound)
+        ? await deps.timestampLookup.maxTimestamp(log, limits)
+        : await deps.timestampLookup.firstAt(log, question.timestampMs, limits)
     if (found === 'none') return {}
     if (found !== 'late') return { offset: found.offset, timestampMs: found.timestampMs }
     const message = `${nameOf(hosted)}: the timestamp lookup timed out, because too many batch timestamps do not match their records: seek by offset`

@@ -14,16 +14,17 @@ import { isStoreRequired } from '../../../core/config/effective-config.ts'
 import { type LogDirectory } from '../../storage/log-directory.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { knowsPresent } from './not-hosted.ts'
+import { hasUpToDateImage } from './not-hosted.ts'
 
 export async function describeLogDirs(
   deps: BrokerDeps,
   { topics }: DescribeLogDirsRequest,
 ): Promise<Outcome<DescribeLogDirsResponse>> {
   const { directories } = deps
-  const wanted = topics === undefined ? undefined : new Set(topics)
+  const topicFilter = topics === undefined ? undefined : new Set(topics)
   const described: DescribedLogDir[] = []
-  for (const directory of directories.all()) described.push(await describe(deps, directory, wanted))
+  for (const directory of directories.all())
+    described.push(await describe(deps, directory, topicFilter))
   const unopened = directories.unopened.map(({ path, state }) => ({ path, state, logs: [] }))
   return { ok: true, value: { directories: [...described, ...unopened] } }
 }
@@ -31,23 +32,27 @@ export async function describeLogDirs(
 async function describe(
   deps: BrokerDeps,
   directory: LogDirectory,
-  wanted: ReadonlySet<string> | undefined,
+  topicFilter: ReadonlySet<string> | undefined,
 ): Promise<DescribedLogDir> {
   const { directoryId, path } = directory
   const logs: DescribedLog[] = []
   for (const replica of directory.copies()) {
     const { topicId, partition, row, end } = replica.state
     const topic = deps.metadata.current().topics.get(topicId)?.name
-    if (topic === undefined || wanted?.has(topic) === false || directory.hasUnservedSource(row))
+    if (
+      topic === undefined ||
+      topicFilter?.has(topic) === false ||
+      directory.hasUnservedSource(row)
+    )
       continue
     const isFuture = row.role === 'future'
     const hosted = deps.partitions.find({ topicId, partition })
-    const due = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
+    const targetOffset = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
     const bytes = replica.state.segments().reduce((sum, segment) => sum + segment.bytes, 0)
-    const offsetLag = Math.max(0, (due ?? end) - end)
+    const offsetLag = Math.max(0, (targetOffset ?? end) - end)
     logs.push({ topic, partition, bytes, endOffset: end, offsetLag, isFuture })
   }
-  const disk = await orNone(async () => directory.space())
+  const disk = await orUndefined(async () => directory.space())
   const scrub = directory.scrubProgress()
   const objectStore = objectStoreOf(deps, path)
   const more = {
@@ -78,17 +83,17 @@ function objectStoreOf(
   const unread = isStoreRequired(image)
     ? '. Remote records cannot be read and retention is paused until you set it and restart the node'
     : ''
-  const why =
+  const reason =
     state === undefined
       ? `remote.log.storage.url is not set${unread}`
       : 'it is compacted or internal, or metadata.version is below 4'
   const none = { url: '', storedBytes: 0, waitingBytes: 0, growthBytesPerSecond: 0, cacheBytes: 0 }
-  const problem = `topic ${first.topicName} has remote.storage.enable, but nothing of it is uploaded: ${why}`
+  const problem = `topic ${first.topicName} has remote.storage.enable, but nothing of it is uploaded: ${reason}`
   return { ...(state ?? none), problem, affectedTopics }
 }
 
 /** Returns undefined on a storage fault, so that the directory is still described. */
-async function orNone<T>(query: () => Promise<T>): Promise<T | undefined> {
+async function orUndefined<T>(query: () => Promise<T>): Promise<T | undefined> {
   try {
     return await query()
   } catch (cause) {
@@ -102,16 +107,17 @@ export function alterReplicaLogDirs(
   deps: BrokerDeps,
   { moves }: AlterReplicaLogDirsRequest,
 ): Outcome<AlterReplicaLogDirsResponse> {
-  if (!knowsPresent(deps)) return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  if (!hasUpToDateImage(deps))
+    return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const results = moves.map((move) => {
-    const error = takeOn(deps, move)
+    const error = startMove(deps, move)
     const { topic, partition } = move
     return { topic, partition, ...(error !== undefined && { error }) }
   })
   return { ok: true, value: { moves: results } }
 }
 
-function takeOn(
+function startMove(
   deps: BrokerDeps,
   { topic, partition, path }: AlterReplicaLogDirsRequest['moves'][number],
 ): ItemError | undefined {

@@ -20,7 +20,7 @@ import { validateTopicName } from '../../../core/controller/topics/limits.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { createTopics, topicsToCreate } from './auto-create.ts'
-import { knowsPresent } from './not-hosted.ts'
+import { hasUpToDateImage } from './not-hosted.ts'
 
 /** Responds immediately unless topics have to be created first (`auto-create.ts`). */
 export async function metadata(
@@ -28,7 +28,7 @@ export async function metadata(
   request: MetadataRequest,
   context: RequestContext,
 ): Promise<Outcome<MetadataResponse>> {
-  const topics = knowsPresent(deps) ? topicsToCreate(deps, request) : []
+  const topics = hasUpToDateImage(deps) ? topicsToCreate(deps, request) : []
   if (topics.length === 0) return describe(deps, request, context)
   const rejected = await createTopics(deps, topics, context)
   const outcome = describe(deps, request, context)
@@ -50,7 +50,8 @@ function describe(
   { listener }: Pick<RequestContext, 'listener'>,
 ): Outcome<MetadataResponse> {
   const image = deps.metadata.current()
-  if (!knowsPresent(deps)) return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  if (!hasUpToDateImage(deps))
+    return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const { leaderId, isSilent } = deps.leadership()
   return {
     ok: true,
@@ -82,11 +83,11 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
     if (topic !== undefined) return describeTopic(topic)
     const message = `there is no topic ${name}`
     // Producers wait for an unknown topic, so a topic that can never exist needs a different error.
-    const tooNew =
+    const unsupported =
       name === scheduledTopic ? requireExtensions(image, 'A scheduled record') : undefined
     const error =
       validateTopicName(name) ??
-      tooNew ??
+      unsupported ??
       ({ code: 'UNKNOWN_TOPIC_OR_PARTITION', message } as const)
     return { name, error: { code: error.code, message: error.message }, partitions: [] }
   })

@@ -6,20 +6,21 @@ import { type ErrorCode } from '../../../core/api/error-code.ts'
 import { type PartitionId } from '../../../core/replica/fetch-plan.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 
-type Knowing = Pick<BrokerDeps, 'identity' | 'metadata'>
+type ImageDeps = Pick<BrokerDeps, 'identity' | 'metadata'>
 
 /** Whether the latest image contains this incarnation's registration. A restarted broker first replays older images. */
-export function knowsPresent({ identity, metadata }: Knowing): boolean {
+export function hasUpToDateImage({ identity, metadata }: ImageDeps): boolean {
   const { nodeId, incarnationId } = identity
   return metadata.current().brokers.get(nodeId)?.incarnationId === incarnationId
 }
 
 export function notHosted(
-  parts: Knowing,
+  parts: ImageDeps,
   { topicId, partition }: PartitionId,
 ): { readonly code: ErrorCode; readonly message: string } {
   const { nodeId } = parts.identity
-  if (!knowsPresent(parts)) return { code: 'NOT_READY', message: `broker ${nodeId} is starting` }
+  if (!hasUpToDateImage(parts))
+    return { code: 'NOT_READY', message: `broker ${nodeId} is starting` }
   const topic = parts.metadata.current().topics.get(topicId)
   if (topic?.partitions[partition] === undefined)
     return {

@@ -34,7 +34,7 @@ function lookUp(deps: BrokerDeps, query: EpochQuery): LeaderEpochEnd {
   const { log } = hosted
   const epochs = log.epochs()
   // If retention has deleted all records of the epoch, it ends where the log's first epoch begins.
-  const before = { epoch, endOffset: epochs.entries()[0]?.startOffset ?? log.endOffset() }
-  const end = epochs.endOffsetFor(epoch, log.endOffset()) ?? hosted.old()?.endOfEpoch(epoch)
-  return { ...id, end: end ?? before }
+  const fallback = { epoch, endOffset: epochs.entries()[0]?.startOffset ?? log.endOffset() }
+  const end = epochs.endOffsetFor(epoch, log.endOffset()) ?? hosted.remote()?.endOfEpoch(epoch)
+  return { ...id, end: end ?? fallback }
 }

@@ -22,16 +22,16 @@ import {
 } from '../../../core/api/produce.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { isTransactional } from '../../../core/record/batch-header.ts'
-import { validateClaim } from '../../../core/record/validate.ts'
-import { claimOf } from '../../../core/replica/producer-state.ts'
+import { validateBatches } from '../../../core/record/validate.ts'
+import { producerAppendOf } from '../../../core/replica/producer-state.ts'
 import { stampAppendTime } from '../../../core/replica/append-time.ts'
-import { lateAppendCode } from '../../../core/replica/delayed.ts'
+import { appendTimeoutCode } from '../../../core/replica/delayed.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { type WritingTransaction } from '../../partitions/transaction-entrance.ts'
+import { type TransactionalWrite } from '../../partitions/transaction-entrance.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type AppendEnd } from '../../partitions/purgatory.ts'
-import { claimLimitsOf, type RepackFor } from '../../partitions/repacker.ts'
+import { type AppendOutcome } from '../../partitions/purgatory.ts'
+import { batchLimitsOf, type RecompressionTarget } from '../../partitions/repacker.ts'
 import { notHosted } from './not-hosted.ts'
 import { isRegistryTopic } from '../../../core/metadata/schemas-topic.ts'
 
@@ -49,7 +49,7 @@ interface RecordsToAppend {
   readonly records: Uint8Array
 }
 
-interface ProduceRun {
+interface ProduceCall {
   readonly deps: BrokerDeps
   readonly acks: Acks
   readonly deadlineAtMs: number
@@ -71,92 +71,99 @@ export async function produce(
     return reject('THROTTLED', 'too many requests are pending on this broker; nothing was appended')
   }
   const { acks, transactionalId, addsPartitions = false } = request
-  const run: ProduceRun = { deps, acks, deadlineAtMs: context.deadlineAtMs, caller: context }
+  const call: ProduceCall = { deps, acks, deadlineAtMs: context.deadlineAtMs, caller: context }
   const entries = request.partitions.map((entry): EntryResult | Promise<EntryResult> => {
     const hosted = deps.partitions.find(entry)
     if (hosted !== undefined && deps.verifier.mustWait(hosted, entry.records, transactionalId)) {
-      const writing = transactionalId !== undefined && { transactionalId, addsPartitions }
-      return appendAfterVerification(run, { entry, hosted, writing })
+      const transaction = transactionalId !== undefined && { transactionalId, addsPartitions }
+      return appendAfterVerification(call, { entry, hosted, transaction })
     }
-    if (hosted !== undefined && mustBeRepacked(run, hosted, entry))
-      return appendAfterRecompression(run, entry, hosted)
-    return appendOrReject(run, entry)
+    if (hosted !== undefined && needsRecompression(call, hosted, entry))
+      return appendAfterRecompression(call, entry, hosted)
+    return appendOrReject(call, entry)
   })
-  const atOnce = entries.flatMap((entry) => (entry instanceof Promise ? [] : [entry]))
-  const [, ...result] = await Promise.all([awaitAcks(run, atOnce), ...entries])
+  const immediate = entries.flatMap((entry) => (entry instanceof Promise ? [] : [entry]))
+  const [, ...result] = await Promise.all([awaitAcks(call, immediate), ...entries])
   return { ok: true, value: { partitions: result.map(({ response }) => response) } }
 }
 
-function mustBeRepacked(
-  run: ProduceRun,
+function needsRecompression(
+  call: ProduceCall,
   hosted: HostedPartition,
   { records }: PartitionProduce,
 ): boolean {
-  return isScheduled(hosted) || run.deps.repacker.mustWait(repackFor(run, hosted), records)
+  return (
+    isScheduled(hosted) ||
+    call.deps.recompressor.mustWait(recompressionTarget(call, hosted), records)
+  )
 }
 
 /** Appends an entry and waits for its acks, once the coordinator has added the partition to the transaction. */
 async function appendAfterVerification(
-  run: ProduceRun,
-  what: {
+  call: ProduceCall,
+  input: {
     readonly entry: PartitionProduce
     readonly hosted: HostedPartition
-    readonly writing: Omit<WritingTransaction, 'deadlineAtMs'> | false
+    readonly transaction: Omit<TransactionalWrite, 'deadlineAtMs'> | false
   },
 ): Promise<EntryResult> {
-  const { entry, hosted, writing } = what
-  const { deps, deadlineAtMs } = run
-  if (writing === false) {
+  const { entry, hosted, transaction } = input
+  const { deps, deadlineAtMs } = call
+  if (transaction === false) {
     const message = `${nameOf(hosted)}: transactional records were sent without a transactional ID`
     return { response: responseOf(entry, { error: itemError('INVALID_REQUEST', message) }) }
   }
-  const requested = { ...writing, deadlineAtMs, records: entry.records }
+  const requested = { ...transaction, deadlineAtMs, records: entry.records }
   return deps.verifier.run(hosted, requested, async (rejected) => {
     if (rejected !== undefined) {
       const error = itemError(rejected.code, `${nameOf(hosted)}: ${rejected.message}`)
       return { response: responseOf(entry, { error }) }
     }
-    if (mustBeRepacked(run, hosted, entry)) return appendAfterRecompression(run, entry, hosted)
-    const result = appendOrReject(run, entry)
-    await awaitAcks(run, [result])
+    if (needsRecompression(call, hosted, entry))
+      return appendAfterRecompression(call, entry, hosted)
+    const result = appendOrReject(call, entry)
+    await awaitAcks(call, [result])
     return result
   })
 }
 
-function repackFor({ deps, deadlineAtMs }: ProduceRun, hosted: HostedPartition): RepackFor {
+function recompressionTarget(
+  { deps, deadlineAtMs }: ProduceCall,
+  hosted: HostedPartition,
+): RecompressionTarget {
   const { key, topicName: topic } = hosted
-  const validate: RepackFor['validate'] = async (batch) =>
+  const validate: RecompressionTarget['validate'] = async (batch) =>
     deps.schemas.validation.validate({ ...batch, topic, deadlineAtMs })
   if (!isScheduled(hosted)) return { key, validate, config: () => hosted.config(), deadlineAtMs }
   // Scheduled records are decoded one by one, and only then receive their keys (`core/schedule/admit.ts`).
-  const opened = { 'compression.type': 'uncompressed', 'cleanup.policy': 'delete' } as const
+  const overrides = { 'compression.type': 'uncompressed', 'cleanup.policy': 'delete' } as const
   const awaitCapacity = async (): Promise<void> =>
     deps.schedules.waitForCapacity(hosted.partition, deadlineAtMs)
-  return { key, config: () => ({ ...hosted.config(), ...opened }), deadlineAtMs, awaitCapacity }
+  return { key, config: () => ({ ...hosted.config(), ...overrides }), deadlineAtMs, awaitCapacity }
 }
 
 function isScheduled(hosted: HostedPartition): boolean {
   return hosted.isInternal && hosted.topicName === scheduledTopic
 }
 
-function appendOrReject(run: ProduceRun, entry: PartitionProduce): EntryResult {
-  const outcome = appendEntry(run, entry)
+function appendOrReject(call: ProduceCall, entry: PartitionProduce): EntryResult {
+  const outcome = appendEntry(call, entry)
   if ('code' in outcome) return { response: responseOf(entry, { error: outcome }) }
   return { response: responseOf(entry, { append: outcome }), append: outcome }
 }
 
 /** Appends an entry and waits for its acks, after recompression and after the partition's earlier entries. */
 async function appendAfterRecompression(
-  run: ProduceRun,
+  call: ProduceCall,
   entry: PartitionProduce,
   hosted: HostedPartition,
 ): Promise<EntryResult> {
-  const { repacker } = run.deps
-  const result = await repacker.run(
-    repackFor(run, hosted),
+  const { recompressor } = call.deps
+  const result = await recompressor.run(
+    recompressionTarget(call, hosted),
     entry.records,
     (records): EntryResult => {
-      if (!('ok' in records)) return appendOrReject(run, { ...entry, records })
+      if (!('ok' in records)) return appendOrReject(call, { ...entry, records })
       const error = itemError(records.code, `${nameOf(hosted)}: ${records.message}`)
       const { wrongRecords } = records
       return {
@@ -168,31 +175,31 @@ async function appendAfterRecompression(
     const message = `${nameOf(hosted)}: too many records are waiting for recompression`
     return { response: responseOf(entry, { error: itemError('REQUEST_TIMED_OUT', message) }) }
   }
-  await awaitAcks(run, [result])
+  await awaitAcks(call, [result])
   return result
 }
 
 /** Wakes followers and consumers, waits according to `acks`, and replaces the responses of appends that fail. */
-async function awaitAcks(run: ProduceRun, entries: readonly EntryResult[]): Promise<void> {
-  const { deps, acks, deadlineAtMs } = run
+async function awaitAcks(call: ProduceCall, entries: readonly EntryResult[]): Promise<void> {
+  const { deps, acks, deadlineAtMs } = call
   const appends = entries.flatMap((result) =>
     result.append === undefined ? [] : [{ placed: result, append: result.append }],
   )
-  for (const { append } of appends) deps.announcer.moved(append.hosted)
+  for (const { append } of appends) deps.announcer.partitionChanged(append.hosted)
   deps.announcer.flush()
   if (acks === 0 || appends.length === 0) return
   await new Promise<void>((resolve) => {
-    let leftCount = appends.length
+    let pendingCount = appends.length
     for (const { placed: result, append } of appends) {
-      deps.purgatory.parkAppend(append.hosted, {
+      deps.purgatory.delayProduce(append.hosted, {
         leaderEpoch: append.leaderEpoch,
         endOffset: append.endOffset,
         until: acks === 'all' ? 'committed' : 'durable',
         deadlineAtMs,
         onComplete: (end) => {
           if (end !== 'done') result.response = failedResponse(append, end)
-          leftCount -= 1
-          if (leftCount === 0) resolve()
+          pendingCount -= 1
+          if (pendingCount === 0) resolve()
         },
       })
     }
@@ -201,7 +208,7 @@ async function awaitAcks(run: ProduceRun, entries: readonly EntryResult[]): Prom
 
 /** Validates and appends one entry synchronously. */
 function appendEntry(
-  { deps, acks, caller }: ProduceRun,
+  { deps, acks, caller }: ProduceCall,
   entry: PartitionProduce,
 ): Appended | ItemError {
   const hosted = deps.partitions.find(entry)
@@ -217,13 +224,13 @@ function appendEntry(
   if (rejected !== undefined) return itemError(rejected.code, rejected.message)
   const leader = present(hosted.state.leader(), 'the leader of a writable partition')
   const config = hosted.config()
-  const sound = validateClaim(entry.records, claimLimitsOf(config, deps.time))
-  if (!sound.ok) return itemError(sound.code, `${nameOf(hosted)}: ${sound.message}`)
-  if (hosted.log.endOffset() + sound.recordCount > Number.MAX_SAFE_INTEGER)
+  const validated = validateBatches(entry.records, batchLimitsOf(config, deps.time))
+  if (!validated.ok) return itemError(validated.code, `${nameOf(hosted)}: ${validated.message}`)
+  if (hosted.log.endOffset() + validated.recordCount > Number.MAX_SAFE_INTEGER)
     return itemError('INVALID_RECORD', `${nameOf(hosted)} has no offsets left: use another topic`)
-  const known = checkSequence(deps, { hosted, leader, records: entry.records })
-  if (known !== 'new') return known
-  const unsafe = whyNotKept(hosted, leader, acks)
+  const duplicateOrError = checkSequence(deps, { hosted, leader, records: entry.records })
+  if (duplicateOrError !== 'new') return duplicateOrError
+  const unsafe = checkDurability(hosted, leader, acks)
   if (unsafe !== undefined) return unsafe
   if (!isScheduled(hosted)) return append(deps, { hosted, leader, records: entry.records }, acks)
   const entries = deps.schedules.admit(hosted.partition, entry.records, caller)
@@ -232,8 +239,12 @@ function appendEntry(
 }
 
 /** Returns an error if the leader cannot provide the durability that `acks` requires. */
-function whyNotKept(hosted: HostedPartition, leader: Leader, acks: Acks): ItemError | undefined {
-  if (leader.isHandingOver())
+function checkDurability(
+  hosted: HostedPartition,
+  leader: Leader,
+  acks: Acks,
+): ItemError | undefined {
+  if (leader.isTransferringLeadership())
     return itemError('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is changing its leader`)
   if (acks !== 'all' || leader.hasEnoughInSync()) return undefined
   const isrCount = leader.registration().isr.length
@@ -245,19 +256,22 @@ function checkSequence(
   { verifier }: BrokerDeps,
   { hosted, leader, records }: RecordsToAppend,
 ): Appended | ItemError | 'new' {
-  const claim = claimOf(records)
-  if (claim === 'none') return 'new'
-  if (claim === undefined) {
+  const producerAppend = producerAppendOf(records)
+  if (producerAppend === 'none') return 'new'
+  if (producerAppend === undefined) {
     const message = `${nameOf(hosted)}: the batches of a producer have non-consecutive sequence numbers`
     return itemError('INVALID_RECORD', message)
   }
   // Non-transactional records need no transactional ID. They would consume the sequence numbers of the producer's
   // current or next transaction, whose real records would then be treated as duplicates.
-  if (!isTransactional(records, 0) && verifier.isOfTransactions(hosted, claim.producerId)) {
-    const message = `${nameOf(hosted)}: producer ${claim.producerId} has a transactional ID, but these records are outside of a transaction: use a non-transactional producer`
+  if (
+    !isTransactional(records, 0) &&
+    verifier.isTransactionalProducer(hosted, producerAppend.producerId)
+  ) {
+    const message = `${nameOf(hosted)}: producer ${producerAppend.producerId} has a transactional ID, but these records are outside of a transaction: use a non-transactional producer`
     return itemError('INVALID_TXN_STATE', message)
   }
-  const verdict = hosted.producers.check(claim)
+  const verdict = hosted.producers.check(producerAppend)
   if (verdict.type === 'accept') return 'new'
   if (verdict.type === 'refuse')
     return itemError(verdict.code, `${nameOf(hosted)}: ${verdict.message}`)
@@ -266,7 +280,7 @@ function checkSequence(
     hosted,
     leaderEpoch: leader.registration().leaderEpoch,
     baseOffset,
-    endOffset: offset(baseOffset + claim.recordCount),
+    endOffset: offset(baseOffset + producerAppend.recordCount),
     logAppendTimeMs: appendTimeMs === -1 ? undefined : appendTimeMs,
   }
 }
@@ -276,11 +290,11 @@ function append(
   { hosted, leader, records }: RecordsToAppend,
   acks: Acks,
 ): Appended {
-  const isBrokerTime = hosted.config()['message.timestamp.type'] === 'LogAppendTime'
-  const logAppendTimeMs = isBrokerTime ? deps.ports.clock.wallMs() : undefined
+  const isLogAppendTime = hosted.config()['message.timestamp.type'] === 'LogAppendTime'
+  const logAppendTimeMs = isLogAppendTime ? deps.ports.clock.wallMs() : undefined
   if (logAppendTimeMs !== undefined) stampAppendTime(records, logAppendTimeMs)
   const result = deps.appender.append(hosted, leader, records)
-  if (acks !== 'all') leader.promised(result.endOffset)
+  if (acks !== 'all') leader.ackedWithoutReplication(result.endOffset)
   return { hosted, logAppendTimeMs, ...result }
 }
 
@@ -304,13 +318,13 @@ function responseOf(
 }
 
 /** The error response for records that are, or may be, in the log. Every code means that the outcome is unknown. */
-function failedResponse(append: Appended, end: AppendEnd): PartitionProduced {
+function failedResponse(append: Appended, end: AppendOutcome): PartitionProduced {
   const { hosted } = append
   const { topicId, partition } = hosted
   const hasMovedOn =
     hosted.isDropped() || hosted.state.registration()?.leaderEpoch !== append.leaderEpoch
   const lost = hasMovedOn ? 'UNKNOWN_OUTCOME' : 'KAFKA_STORAGE_ERROR'
-  const code = end === 'late' ? lateAppendCode(hosted.state) : lost
+  const code = end === 'late' ? appendTimeoutCode(hosted.state) : lost
   const message = `${nameOf(hosted)}: appended, but not confirmed as committed`
   const error = { code, message }
   return { topicId, partition, error, baseOffset: offset(0), logStartOffset: offset(0) }

@@ -10,9 +10,9 @@ import {
   type RestoreRecordsRequest,
   type RestoreRecordsResponse,
 } from '../../../core/api/restore-records.ts'
-import { checkCopied } from '../../../core/record/copied-batches.ts'
+import { validateImported } from '../../../core/record/copied-batches.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { moveStart } from './delete-records.ts'
+import { advanceLogStart } from './delete-records.ts'
 import { notHosted } from './not-hosted.ts'
 
 export async function restoreRecords(
@@ -40,22 +40,24 @@ export async function restoreRecords(
       `${name} has lost the records after offset ${log.endOffset()}`,
     )
   // Copy the bytes, because the log stamps and retains them.
-  const checked = checkCopied(concatBytes(request.records), log.endOffset())
+  const checked = validateImported(concatBytes(request.records), log.endOffset())
   if (!checked.ok) return reject('INVALID_RECORD', `${name}: ${checked.message}`)
-  let landed = { leaderEpoch: leader.registration().leaderEpoch, endOffset: log.endOffset() }
-  if (checked.batches.length > 0) landed = appender.appendImported(hosted, leader, checked.batches)
-  const copiedEnd = landed.endOffset
+  let appended = { leaderEpoch: leader.registration().leaderEpoch, endOffset: log.endOffset() }
+  if (checked.batches.length > 0)
+    appended = appender.appendImported(hosted, leader, checked.batches)
+  const importedEnd = appended.endOffset
   // Append nothing more if the log rejected the batches.
-  if (request.finalStart !== undefined && log.endOffset() === copiedEnd)
-    landed = appender.takeOver(hosted, leader)
-  announcer.moved(hosted)
+  if (request.finalStart !== undefined && log.endOffset() === importedEnd)
+    appended = appender.finishImport(hosted, leader)
+  announcer.partitionChanged(hosted)
   announcer.flush()
-  const isCommitted = await appender.committed(hosted, landed, context.deadlineAtMs)
+  const isCommitted = await appender.awaitCommit(hosted, appended, context.deadlineAtMs)
   if (!isCommitted || hosted.state.leader() !== leader)
     return reject('UNKNOWN_OUTCOME', `${name}: appended, but not confirmed as committed`)
-  const start = offset(Math.min(request.finalStart ?? 0, copiedEnd))
-  const error = start > 0 ? await moveStart(deps, hosted, { start, until: context }) : undefined
+  const start = offset(Math.min(request.finalStart ?? 0, importedEnd))
+  const error =
+    start > 0 ? await advanceLogStart(deps, hosted, { start, until: context }) : undefined
   return error === undefined
-    ? { ok: true, value: { endOffset: landed.endOffset } }
+    ? { ok: true, value: { endOffset: appended.endOffset } }
     : { ok: false, ...error }
 }

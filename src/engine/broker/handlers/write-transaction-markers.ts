@@ -38,11 +38,11 @@ export async function writeTransactionMarkers(
   const written = markers.flatMap((marker) =>
     marker.topics.flatMap(({ topic, partitions }) =>
       partitions.map(async (partition) => {
-        const what = { marker, topic, partition, deadlineAtMs }
+        const write = { marker, topic, partition, deadlineAtMs }
         const error =
           broker === undefined
-            ? await abortByOperator(deps, what, async () => writeOne(deps, what))
-            : await writeOne(deps, { ...what, isOfCoordinator: true })
+            ? await abortByOperator(deps, write, async () => writeOne(deps, write))
+            : await writeOne(deps, { ...write, isFromCoordinator: true })
         const { producerId } = marker
         return error === undefined ? [] : [{ producerId, topic, partition, error }]
       }),
@@ -54,20 +54,20 @@ export async function writeTransactionMarkers(
 
 async function writeOne(
   deps: MarkerDeps,
-  what: {
+  write: {
     readonly marker: MarkerToWrite
     readonly topic: string
     readonly partition: PartitionIndex
     readonly deadlineAtMs: number
     /** Unset for an operator's abort, which has no valid coordinator epoch. */
-    readonly isOfCoordinator?: true
+    readonly isFromCoordinator?: true
   },
 ): Promise<ItemError | undefined> {
-  const { marker, topic, partition, deadlineAtMs } = what
+  const { marker, topic, partition, deadlineAtMs } = write
   if (topic === offsetsTopic) {
     const outcome = await deps.groups.endTransaction(partition, marker, deadlineAtMs)
     if (!outcome.ok) return outcome
-    return outcome.value.hasNext ? hasNext : undefined
+    return outcome.value.hasNext ? nextTransactionStarted : undefined
   }
   const { metadata, partitions, appender, purgatory, announcer, verifier, ports } = deps
   const topicId = metadata.current().topicIds.get(topic)
@@ -80,23 +80,24 @@ async function writeOne(
   if (appender.readOnly(hosted) !== undefined) return undefined
   const rejected = appender.checkAppend(hosted)
   if (rejected !== undefined) return rejected
-  if (hosted.producers.isLate(marker)) return hasNext
-  const seen = what.isOfCoordinator && hosted.producers.lastCoordinator(marker.producerId)
+  if (hosted.producers.isStaleMarker(marker)) return nextTransactionStarted
+  const seen = write.isFromCoordinator && hosted.producers.lastCoordinator(marker.producerId)
   const stale = seen && rejectStaleMarker(marker, seen, deps.transactionTimeoutMsMax)
   if (stale !== undefined) return stale
   const { producerId, producerEpoch, hasNewEpoch } = marker
   // On a retry after a lost response, the marker is not written again, but it may not be committed yet.
-  const isThere = hasNewEpoch === true && hosted.producers.hasEnded(producerId, producerEpoch)
+  const isWritten = hasNewEpoch === true && hosted.producers.hasEnded(producerId, producerEpoch)
   let endOffset = hosted.log.endOffset()
-  if (!isThere) {
+  if (!isWritten) {
     const bytes = encodeMarker(marker, ports.clock.wallMs())
     endOffset = appender.append(hosted, leader, bytes).endOffset
-    announcer.moved(hosted)
+    announcer.partitionChanged(hosted)
   }
-  const done = isThere && verifier.isEntering(hosted, producerId) ? hasNext : undefined
+  const done =
+    isWritten && verifier.hasPendingWrite(hosted, producerId) ? nextTransactionStarted : undefined
   const { leaderEpoch } = leader.registration()
   return new Promise((resolve) => {
-    purgatory.parkAppend(hosted, {
+    purgatory.delayProduce(hosted, {
       leaderEpoch,
       endOffset,
       until: 'committed',
@@ -109,7 +110,7 @@ async function writeOne(
   })
 }
 
-const hasNext: ItemError = {
+const nextTransactionStarted: ItemError = {
   code: 'CONCURRENT_TRANSACTIONS',
   message: 'The next transaction of the producer has begun here.',
 }

@@ -19,12 +19,12 @@ import { baseOffset, lastOffset } from '../../../core/record/batch-header.ts'
 import { headerCountMax, type RecordView } from '../../../core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../../core/record/batch-writer.ts'
 import { brokerDeadLetterHeaders } from '../../../core/record/dead-letter-headers.ts'
-import { type SetAside } from '../../../core/replica/share/share-partition.ts'
+import { type ArchivedRange } from '../../../core/replica/share/share-partition.ts'
 import { openBatch } from '../../ports/compressor.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type LeaderLookup } from '../../term/leader-calls.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { type LedShare } from './led-share.ts'
+import { type LeaderSharePartition } from './led-share.ts'
 
 const timeoutMs = 10_000
 /** A failure is logged once it has lasted this long, and then at the interval. */
@@ -36,8 +36,8 @@ const reasons = {
   exhausted: 'Offset delivery count exceeded the threshold.',
 }
 
-interface Writing {
-  readonly share: LedShare
+interface DeadLetterTask {
+  readonly share: LeaderSharePartition
   readonly config: () => GroupConfig
   readonly signal: AbortSignal
 }
@@ -45,18 +45,18 @@ interface Writing {
 type Content = Omit<RecordToEncode, 'timestampMs'>
 
 /** Writes dead-letter records, one source batch at a time, until none is pending or this broker loses ownership. */
-export async function writeDeadLetters(deps: BrokerDeps, writing: Writing): Promise<void> {
-  const { share, config, signal } = writing
+export async function writeDeadLetters(deps: BrokerDeps, task: DeadLetterTask): Promise<void> {
+  const { share, config, signal } = task
   const { clock, telemetry } = deps.ports
   const leader: LeaderLookup = () =>
     targetOf(deps, share, config()['errors.deadletterqueue.topic.name'])?.leader
   let retries = deps.leaderCalls.retries(leader, { signal })
   let warnAtMs: number | undefined
-  while (!signal.aborted && share.isLed()) {
-    const due = share.state.nextSetAside()
+  while (!signal.aborted && share.isOwned()) {
+    const due = share.state.nextToDeadLetter()
     if (due === undefined) return
-    const error = await writeSome(deps, writing, due)
-    share.touched()
+    const error = await writeBatch(deps, task, due)
+    share.stateChanged()
     if (error === undefined) {
       retries = deps.leaderCalls.retries(leader, { signal })
       warnAtMs = undefined
@@ -73,10 +73,10 @@ export async function writeDeadLetters(deps: BrokerDeps, writing: Writing): Prom
   }
 }
 
-async function writeSome(
+async function writeBatch(
   deps: BrokerDeps,
-  { share, config, signal }: Writing,
-  due: SetAside,
+  { share, config, signal }: DeadLetterTask,
+  due: ArchivedRange,
 ): Promise<ItemError | undefined> {
   const { clock } = deps.ports
   const caller = { principal: ownNode, listener: '', clientId: '', peer: '' }
@@ -93,16 +93,16 @@ async function writeSome(
   for (const [at, record] of contents) {
     const content = contentOf(record)
     const headers = headersOf(share, due, at)
-    const whole = { ...content, headers: [...(content.headers ?? []), ...headers] }
+    const fullRecord = { ...content, headers: [...(content.headers ?? []), ...headers] }
     const isCopied = config()['errors.deadletterqueue.copy.record.enable']
-    let error = await send(deps, { share, topic, signal }, isCopied ? whole : { headers })
+    let error = await send(deps, { share, topic, signal }, isCopied ? fullRecord : { headers })
     // If the record is too large or lacks a required key, write only the headers that locate the original.
     if (isCopied && (error?.code === 'MESSAGE_TOO_LARGE' || error?.code === 'INVALID_RECORD'))
       error = await send(deps, { share, topic, signal }, { headers })
     if (error !== undefined) return error
-    share.state.pass({ first: due.first, last: offset(at) })
+    share.state.skip({ first: due.first, last: offset(at) })
   }
-  share.state.pass(range)
+  share.state.skip(range)
   return undefined
 }
 
@@ -139,19 +139,19 @@ function contentOf(record: RecordView | undefined): Content {
 }
 
 function headersOf(
-  { hosted, groupId }: LedShare,
-  { deliveryCount, phase }: SetAside,
+  { hosted, groupId }: LeaderSharePartition,
+  { deliveryCount, phase }: ArchivedRange,
   at: number,
 ): NonNullable<Content['headers']> {
   const { topicName: topic, partition } = hosted
-  const facts = { reason: reasons[phase], topic, partition, offset: at, group: groupId }
-  return brokerDeadLetterHeaders(facts, deliveryCount)
+  const info = { reason: reasons[phase], topic, partition, offset: at, group: groupId }
+  return brokerDeadLetterHeaders(info, deliveryCount)
 }
 
 /** The partition of the dead-letter topic that receives the records of `share`. Undefined if the topic does not exist. */
 function targetOf(
   { metadata }: BrokerDeps,
-  share: LedShare,
+  share: LeaderSharePartition,
   topic: string,
 ):
   | {
@@ -170,14 +170,18 @@ function targetOf(
 
 async function send(
   deps: BrokerDeps,
-  to: { readonly share: LedShare; readonly topic: string; readonly signal: AbortSignal },
+  to: {
+    readonly share: LeaderSharePartition
+    readonly topic: string
+    readonly signal: AbortSignal
+  },
   content: Content,
 ): Promise<ItemError | undefined> {
   const { metadata, leaderCalls, ports } = deps
   const target = targetOf(deps, to.share, to.topic)
-  const why = validateDeadLetterTopic(metadata.current(), to.topic)
-  if (target === undefined || why !== undefined)
-    return { code: 'INVALID_CONFIG', message: why ?? '' }
+  const problem = validateDeadLetterTopic(metadata.current(), to.topic)
+  if (target === undefined || problem !== undefined)
+    return { code: 'INVALID_CONFIG', message: problem ?? '' }
   const { topicId, partition } = target
   const leader: LeaderLookup = () => targetOf(deps, to.share, to.topic)?.leader
   const records = encodeBatch({

@@ -21,7 +21,7 @@ import { checkLeadership } from '../handlers/leader-refusal.ts'
 import { listOffsets } from '../handlers/list-offsets.ts'
 import { notHosted } from '../handlers/not-hosted.ts'
 import { writeDeadLetters } from './dead-letters.ts'
-import { LedShare } from './led-share.ts'
+import { LeaderSharePartition } from './led-share.ts'
 import { callShareCoordinator } from './share-storage.ts'
 
 /** A partition whose state this broker has yet to claim. */
@@ -31,32 +31,32 @@ interface Unclaimed {
   readonly claim: ClaimShareStateRequest['partitions'][number]
 }
 
-export class LedGroup {
+export class LeaderShareGroup {
   /** The number of requests in flight. The group is dropped once it has no requests and no share-partitions. */
   userCount = 0
   readonly #deps: BrokerDeps
   readonly #groupId: string
-  readonly #left: () => void
-  readonly #shares = new Map<string, LedShare>()
+  readonly #onShareEnded: () => void
+  readonly #shares = new Map<string, LeaderSharePartition>()
   readonly #claims = new Gate({ widthMax: 1, queueCountMax: Infinity })
   readonly #saves = new Coalescer(async () => this.#saveAll())
-  readonly #deadLettering = new Set<LedShare>()
+  readonly #deadLettering = new Set<LeaderSharePartition>()
   #isSaveSpawned = false
   #saving: Promise<unknown> | undefined
   #config: { readonly of: MetadataImage['configs']; readonly value: GroupConfig } | undefined
 
   /** `onShareEnded` is called whenever a share-partition is closed. */
-  constructor(deps: BrokerDeps, groupId: string, left: () => void) {
+  constructor(deps: BrokerDeps, groupId: string, onShareEnded: () => void) {
     this.#deps = deps
     this.#groupId = groupId
-    this.#left = left
+    this.#onShareEnded = onShareEnded
   }
 
   get isUnused(): boolean {
     return this.userCount === 0 && this.#shares.size === 0
   }
 
-  shares(): readonly LedShare[] {
+  shares(): readonly LeaderSharePartition[] {
     return [...this.#shares.values()]
   }
 
@@ -74,7 +74,7 @@ export class LedGroup {
     entries: readonly PartitionShare[],
     isolation: Isolation,
     context: RequestContext,
-  ): Promise<readonly (LedShare | ItemError)[]> {
+  ): Promise<readonly (LeaderSharePartition | ItemError)[]> {
     const known = entries.map((entry) => this.#find(entry))
     if (known.every((one) => one !== undefined)) return known
     return this.#claims.run(async () => {
@@ -88,7 +88,9 @@ export class LedGroup {
         else unclaimed.push(prepared)
       }
       if (unclaimed.length > 0) await this.#claim(unclaimed, errors)
-      return entries.map((entry) => this.#find(entry) ?? errors.get(partitionKey(entry)) ?? notLed)
+      return entries.map(
+        (entry) => this.#find(entry) ?? errors.get(partitionKey(entry)) ?? notLeader,
+      )
     })
   }
 
@@ -105,14 +107,14 @@ export class LedGroup {
   }
 
   /** Returns undefined if this broker leads the partition but has not claimed its state. */
-  #find(entry: PartitionShare): LedShare | ItemError | undefined {
+  #find(entry: PartitionShare): LeaderSharePartition | ItemError | undefined {
     const hosted = this.#deps.partitions.find(entry)
     if (hosted === undefined) return notHosted(this.#deps, entry)
     const code = checkLeadership(this.#deps, hosted)
     if (code !== undefined)
       return { code, message: `${hosted.topicName}-${hosted.partition} is not led by this broker` }
     const share = this.#shares.get(hosted.key)
-    return share?.isLed() === true ? share : undefined
+    return share?.isOwned() === true ? share : undefined
   }
 
   /** Resolves the start offset to use if the group has no state for the partition. */
@@ -124,7 +126,7 @@ export class LedGroup {
     const deps = this.#deps
     const hosted = deps.partitions.find({ topicId, partition })
     const leader = hosted?.state.leader()
-    if (hosted === undefined || leader === undefined) return notLed
+    if (hosted === undefined || leader === undefined) return notLeader
     const rule = from ?? startRuleOf(this.config()['share.auto.offset.reset']) ?? 'latest'
     const start: OffsetQuestion =
       typeof rule === 'string'
@@ -139,7 +141,7 @@ export class LedGroup {
       (one) => one.offset,
     )
     if (error !== undefined || logStartOffset === undefined || startOffset === undefined)
-      return error ?? notLed
+      return error ?? notLeader
     const { leaderEpoch } = leader.registration()
     const partitionCount = deps.metadata.current().topics.get(topicId)?.partitions.length ?? 0
     const claim = { topicId, partition, leaderEpoch, startOffset, logStartOffset, partitionCount }
@@ -158,7 +160,7 @@ export class LedGroup {
     for (const [index, { hosted, leader }] of unclaimed.entries()) {
       const result = outcome.ok ? outcome.value.partitions[index] : undefined
       if (result === undefined || result.error !== undefined) {
-        const { code, message } = outcome.ok ? (result?.error ?? notLed) : outcome
+        const { code, message } = outcome.ok ? (result?.error ?? notLeader) : outcome
         errors.set(hosted.key, { code, message })
         continue
       }
@@ -166,19 +168,19 @@ export class LedGroup {
       // Loading clamps the state to the log end offset. A former leader's log may be truncated or deleted while its
       // claim is still valid, so it must not load the state.
       if (hosted.state.leader() !== leader || hosted.isDropped()) continue
-      const share = new LedShare(this.#deps, {
+      const share = new LeaderSharePartition(this.#deps, {
         groupId,
         hosted,
         leader,
         claimId,
         state: result.state,
         config: () => this.config(),
-        tend: (one) => {
-          this.#tend(one)
+        onPendingWork: (one) => {
+          this.#startBackgroundWork(one)
         },
         ended: (one) => {
           if (this.#shares.get(hosted.key) === one) this.#shares.delete(hosted.key)
-          this.#left()
+          this.#onShareEnded()
         },
       })
       this.#shares.set(hosted.key, share)
@@ -186,13 +188,13 @@ export class LedGroup {
   }
 
   /** Saves and writes dead-letter records in the background. The share-partition's timer retries failures. */
-  #tend(share: LedShare): void {
+  #startBackgroundWork(share: LeaderSharePartition): void {
     const { background } = this.#deps
     if (share.isSaveDue() && !this.#isSaveSpawned) {
       this.#isSaveSpawned = true
       background.spawn('save-shares', async () => this.save())
     }
-    if (this.#deadLettering.has(share) || share.state.nextSetAside() === undefined) return
+    if (this.#deadLettering.has(share) || share.state.nextToDeadLetter() === undefined) return
     this.#deadLettering.add(share)
     background.spawn('dead-letters', async (signal) => {
       await writeDeadLetters(this.#deps, { share, config: () => this.config(), signal })
@@ -206,7 +208,7 @@ export class LedGroup {
     this.#isSaveSpawned = false
     const due = this.shares().filter((share) => share.isSaveDue())
     if (due.length === 0) return
-    const saves = due.map((share) => ({ share, save: share.toSave() }))
+    const saves = due.map((share) => ({ share, save: share.beginSave() }))
     const request = { groupId: this.#groupId, partitions: saves.map(({ save }) => save) }
     const saving = callShareCoordinator(this.#deps, this.#groupId, () => ({
       api: 'save-share-state',
@@ -215,13 +217,13 @@ export class LedGroup {
     this.#saving = saving
     const outcome = await saving
     for (const [index, { share, save }] of saves.entries()) {
-      if (outcome.ok) share.noteSaved(save, outcome.value.partitions[index]?.error)
-      else share.noteSaved(save, { code: outcome.code, message: outcome.message })
+      if (outcome.ok) share.completeSave(save, outcome.value.partitions[index]?.error)
+      else share.completeSave(save, { code: outcome.code, message: outcome.message })
     }
   }
 }
 
-const notLed: ItemError = {
+const notLeader: ItemError = {
   code: 'NOT_LEADER_OR_FOLLOWER',
   message: 'the partition leader has changed',
 }

@@ -14,10 +14,10 @@ import { type SaveShareStateRequest } from '../../../core/api/share-groups.ts'
 import { type GroupConfig, releaseWaitMs } from '../../../core/config/group-settings.ts'
 import { batchBytes, verifyBatch } from '../../../core/record/batch-header.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
-import { HandOut, type FetchBudget, hasBudget } from '../../../core/replica/share/hand-out.ts'
+import { Acquisition, type FetchBudget, hasBudget } from '../../../core/replica/share/hand-out.ts'
 import { decodeShare, encodeShare } from '../../../core/replica/share/saved-share.ts'
 import {
-  type SetAside,
+  type ArchivedRange,
   SharePartition,
   type ShareRules,
 } from '../../../core/replica/share/share-partition.ts'
@@ -29,7 +29,7 @@ import { type BrokerDeps } from '../broker-parts.ts'
 import { fetch } from '../handlers/fetch.ts'
 
 /** A claimed state and its context. */
-export interface Claimed {
+export interface ClaimedShare {
   readonly groupId: string
   readonly hosted: HostedPartition
   readonly leader: Leader
@@ -37,8 +37,8 @@ export interface Claimed {
   readonly state: Uint8Array
   readonly config: () => GroupConfig
   /** Called when there may be state to save, or dead-letter records to write, that no request is waiting for. */
-  readonly tend: (share: LedShare) => void
-  readonly ended: (share: LedShare) => void
+  readonly onPendingWork: (share: LeaderSharePartition) => void
+  readonly ended: (share: LeaderSharePartition) => void
 }
 
 type Save = SaveShareStateRequest['partitions'][number]
@@ -55,20 +55,20 @@ const idleMs = 300_000
 /** Limits the set of known members. Forgetting one only costs an extra confirmation of the claim. */
 const memberCountMax = 10_000
 
-export class LedShare {
+export class LeaderSharePartition {
   /** Notified when more records may be available, and when the claim ends. */
   readonly changed = new Notifier()
   readonly state: SharePartition
   readonly hosted: HostedPartition
   readonly groupId: string
   /** Counts notifications, so that a request can detect those that it missed while busy. */
-  ringCount = 0
+  notifyCount = 0
   /** When records were last acquired. */
   servedAtMs = 0
   readonly #deps: BrokerDeps
-  readonly #claimed: Omit<Claimed, 'state'>
+  readonly #claimed: Omit<ClaimedShare, 'state'>
   /** Serializes reads, because concurrent members would read the same records. */
-  readonly #turns = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #readLock = new Gate({ widthMax: 1, queueCountMax: Infinity })
   readonly #unwatch: () => void
   /** Members that have fetched under this claim. */
   readonly #members = new Set<string>()
@@ -77,12 +77,12 @@ export class LedShare {
   #confirmedAtMs: number
   #usedAtMs: number
   #failure: ItemError | undefined
-  #wake: { readonly atMs: number; readonly entry: WheelEntry } | undefined
-  #isOver = false
+  #timer: { readonly atMs: number; readonly entry: WheelEntry } | undefined
+  #isEnded = false
   /** A moving average of the record size, which keeps reads no larger than necessary. */
   #recordBytes = 1024
 
-  constructor(deps: BrokerDeps, { state, ...claimed }: Claimed) {
+  constructor(deps: BrokerDeps, { state, ...claimed }: ClaimedShare) {
     const { clock } = deps.ports
     const { hosted } = claimed
     this.#deps = deps
@@ -98,23 +98,23 @@ export class LedShare {
     let seenEnds = -1
     this.#unwatch = deps.purgatory.watch(hosted, () => {
       const ends = hosted.state.highWatermark() + hosted.lastStableOffset()
-      if (this.isLed() && ends !== seenEnds) this.#notify()
+      if (this.isOwned() && ends !== seenEnds) this.#notify()
       seenEnds = ends
     })
-    this.#arm()
+    this.#armTimer()
   }
 
   /** False once this broker knows that its claim has ended. */
-  isLed(): boolean {
+  isOwned(): boolean {
     if (this.hosted.state.leader() !== this.#claimed.leader || this.hosted.isDropped()) this.end()
-    return !this.#isOver
+    return !this.#isEnded
   }
 
   end(): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isEnded) return
+    this.#isEnded = true
     this.#unwatch()
-    this.#wake?.entry.cancel()
+    this.#timer?.entry.cancel()
     this.#claimed.ended(this)
     this.#notify()
   }
@@ -135,7 +135,7 @@ export class LedShare {
    * Records a member's request. The leader learns of an offset reset only when a save fails. A reset requires an empty
    * group, so the next member is a new one, and its first request triggers a save that confirms the claim.
    */
-  meet(memberId: string): void {
+  noteRequest(memberId: string): void {
     const nowMs = this.#deps.ports.clock.nowMs()
     this.#usedAtMs = nowMs
     if (nowMs - this.#confirmedAtMs >= confirmMs) this.#isConfirmDue = true
@@ -146,12 +146,12 @@ export class LedShare {
   }
 
   /** Must be called after every outside change to `state`. */
-  touched(): void {
-    if (!this.isLed()) return
+  stateChanged(): void {
+    if (!this.isOwned()) return
     for (const exhausted of this.state.takeExhausted()) this.logDiscarded(exhausted)
     if (this.hasRecords('uncommitted')) this.#notify()
-    this.#arm()
-    this.#claimed.tend(this)
+    this.#armTimer()
+    this.#claimed.onPendingWork(this)
   }
 
   /** Whether the log has records that can be acquired now. */
@@ -160,13 +160,13 @@ export class LedShare {
   }
 
   /** Acquires the available records. The caller must wait until the change is saved before it responds. */
-  async handOut(
+  async acquire(
     budget: FetchBudget,
     isolation: Isolation,
     context: RequestContext,
-  ): Promise<{ readonly given: HandOut; readonly error?: ItemError }> {
-    return this.#turns.run(async () => {
-      const given = new HandOut(this.state, budget)
+  ): Promise<{ readonly acquisition: Acquisition; readonly error?: ItemError }> {
+    return this.#readLock.run(async () => {
+      const acquisition = new Acquisition(this.state, budget)
       const versionBefore = this.state.version
       let error: ItemError | undefined
       for (
@@ -174,19 +174,19 @@ export class LedShare {
         count < readCountMax && hasBudget(budget) && error === undefined;
         count++
       ) {
-        const from = this.#next(given.position, isolation)
+        const from = this.#next(acquisition.position, isolation)
         if (from === undefined || context.signal?.aborted === true) break
-        const wantedBytes = Math.ceil(budget.leftCount * this.#recordBytes * 1.25)
-        const bytesMax = Math.min(budget.leftBytes, wantedBytes)
-        const read = await this.read({ from, bytesMax, isolation }, context)
-        if (read === undefined || !this.isLed()) break
-        error = read.error
-        given.add(read.records, from, this.rules())
-        this.#noteSize(read.records, given.position - from)
+        const estimatedBytes = Math.ceil(budget.remainingCount * this.#recordBytes * 1.25)
+        const bytesMax = Math.min(budget.remainingBytes, estimatedBytes)
+        const fetched = await this.read({ from, bytesMax, isolation }, context)
+        if (fetched === undefined || !this.isOwned()) break
+        error = fetched.error
+        acquisition.add(fetched.records, from, this.rules())
+        this.#noteSize(fetched.records, acquisition.position - from)
       }
-      if (given.acquired.length > 0) this.servedAtMs = this.#deps.ports.clock.nowMs()
-      if (this.state.version !== versionBefore) this.touched()
-      return { given, ...(error && { error }) }
+      if (acquisition.acquired.length > 0) this.servedAtMs = this.#deps.ports.clock.nowMs()
+      if (this.state.version !== versionBefore) this.stateChanged()
+      return { acquisition, ...(error && { error }) }
     })
   }
 
@@ -199,8 +199,8 @@ export class LedShare {
   ): Promise<Pick<PartitionFetched, 'records' | 'error'> | undefined> {
     const { from, bytesMax, isolation } = query
     const { topicId, partition, topicName: topic } = this.hosted
-    const read = async (suspicion: Pick<PartitionFetch, 'isSuspect'>): ReturnType<typeof fetch> => {
-      const partitions = [{ topicId, partition, fetchOffset: from, bytesMax, ...suspicion }]
+    const read = async (options: Pick<PartitionFetch, 'isSuspect'>): ReturnType<typeof fetch> => {
+      const partitions = [{ topicId, partition, fetchOffset: from, bytesMax, ...options }]
       const request = { waitMsMax: 0, bytesMin: 0, bytesMax, isolation, partitions }
       return fetch(this.#deps, request, context)
     }
@@ -210,22 +210,23 @@ export class LedShare {
     if (outcome.ok && outcome.value.partitions[0]?.records.some(isCorrupt) === true)
       outcome = await read({ isSuspect: true })
     if (!outcome.ok) return { records: [], error: outcome }
-    const [read] = outcome.value.partitions
-    if (read?.error === undefined) return read?.records.length === 0 ? undefined : read
-    if (read.error.code !== 'OFFSET_OUT_OF_RANGE' || read.logStartOffset <= from) return read
+    const [fetched] = outcome.value.partitions
+    if (fetched?.error === undefined) return fetched?.records.length === 0 ? undefined : fetched
+    if (fetched.error.code !== 'OFFSET_OUT_OF_RANGE' || fetched.logStartOffset <= from)
+      return fetched
     const { groupId } = this
-    const reason = `Records of ${topic}-${partition} from offset ${from} to ${read.logStartOffset - 1} were deleted before share group ${groupId} had processed them.`
+    const reason = `Records of ${topic}-${partition} from offset ${from} to ${fetched.logStartOffset - 1} were deleted before share group ${groupId} had processed them.`
     this.#deps.ports.telemetry.log('warn', 'share-records-gone', { groupId, reason })
-    this.state.pass({ first: from, last: offset(read.logStartOffset - 1) })
+    this.state.skip({ first: from, last: offset(fetched.logStartOffset - 1) })
     return { records: [] }
   }
 
   isSaveDue(): boolean {
-    return !this.#isOver && (this.#isConfirmDue || this.state.version > this.#savedVersion)
+    return !this.#isEnded && (this.#isConfirmDue || this.state.version > this.#savedVersion)
   }
 
   /** Returns the current state to send to the share coordinator. Call `completeSave` with the result. */
-  toSave(): Save {
+  beginSave(): Save {
     const { clock } = this.#deps.ports
     const { topicId, partition } = this.hosted
     this.#isConfirmDue = false
@@ -235,7 +236,7 @@ export class LedShare {
     return { topicId, partition, claimId, sequence: this.state.version, state }
   }
 
-  noteSaved({ sequence }: Save, error: ItemError | undefined): void {
+  completeSave({ sequence }: Save, error: ItemError | undefined): void {
     this.#failure = error
     if (error === undefined) this.#savedVersion = Math.max(this.#savedVersion, sequence)
     else if (error.code === 'FENCED_LEADER_EPOCH') this.end()
@@ -243,14 +244,14 @@ export class LedShare {
   }
 
   /** Returns why the changes up to `version` are not saved, or undefined if they are. */
-  whyUnsaved(version: number): ItemError | undefined {
+  saveError(version: number): ItemError | undefined {
     if (version <= this.#savedVersion) return undefined
     const message = `${this.hosted.topicName}-${this.hosted.partition} is no longer led by this broker`
     return this.#failure ?? { code: 'NOT_LEADER_OR_FOLLOWER', message }
   }
 
   #next(from: number, isolation: Isolation): Offset | undefined {
-    if (!this.isLed()) return undefined
+    if (!this.isOwned()) return undefined
     const { hosted } = this
     const end = isolation === 'committed' ? hosted.lastStableOffset() : hosted.state.highWatermark()
     const next = this.state.next(from, this.rules())
@@ -264,38 +265,38 @@ export class LedShare {
   }
 
   #notify(): void {
-    this.ringCount += 1
+    this.notifyCount += 1
     this.changed.notify()
   }
 
   /** Sets the timer, unless it is already set to fire earlier. */
-  #arm(): void {
+  #armTimer(): void {
     const { ports, wheel } = this.#deps
     const nowMs = ports.clock.nowMs()
     const atMs = Math.min(this.state.nextDeadlineMs(nowMs), nowMs + confirmMs)
-    if (this.#wake !== undefined && this.#wake.atMs <= atMs) return
-    this.#wake?.entry.cancel()
+    if (this.#timer !== undefined && this.#timer.atMs <= atMs) return
+    this.#timer?.entry.cancel()
     const entry = wheel.at(atMs, () => {
-      this.#wake = undefined
-      this.#look()
+      this.#timer = undefined
+      this.#onTimer()
     })
-    this.#wake = { atMs, entry }
+    this.#timer = { atMs, entry }
   }
 
-  #look(): void {
-    if (!this.isLed()) return
+  #onTimer(): void {
+    if (!this.isOwned()) return
     const rules = this.rules()
     this.state.expire(rules)
-    const isAtRest =
+    const isIdle =
       !this.isSaveDue() &&
       this.state.nextDeadlineMs(rules.nowMs) === Infinity &&
-      this.state.nextSetAside() === undefined
-    if (isAtRest && rules.nowMs - this.#usedAtMs >= idleMs) this.end()
-    else this.touched()
+      this.state.nextToDeadLetter() === undefined
+    if (isIdle && rules.nowMs - this.#usedAtMs >= idleMs) this.end()
+    else this.stateChanged()
   }
 
   /** Logs that records were discarded without a dead-letter record. */
-  logDiscarded({ first, last, deliveryCount }: SetAside): void {
+  logDiscarded({ first, last, deliveryCount }: ArchivedRange): void {
     const { groupId, hosted } = this
     const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
     const reason = `Share group ${groupId} discarded ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, set errors.deadletterqueue.topic.name on the group.`

@@ -34,14 +34,14 @@ export const shareStatePlan: StateMachineSpec<ShareStates, ShareStateRecord> = {
 
 const sweepPauseMs = 600_000
 const sweepTimeoutMs = 5000
-const changeCountMax = 10_000
+const resetIdCountMax = 10_000
 const tokenTtlMs = 5000
 
 export class ShareCoordinator {
   readonly #deps: BrokerDeps
   readonly #coordinator: CoordinatorRuntime<ShareStates, ShareStateRecord>
   /** The IDs of the most recently committed resets. */
-  readonly #changes = new RecentMap<string, true>(changeCountMax)
+  readonly #recentResetIds = new RecentMap<string, true>(resetIdCountMax)
   /** Revisions of different state machine instances are not comparable, so a token identifies its instance. */
   readonly #machineIds = new WeakMap<ShareStates, string>()
 
@@ -70,23 +70,27 @@ export class ShareCoordinator {
   ): Promise<Outcome<ResetShareStateResponse>> {
     let added: Pick<ResetShareStateResponse, 'token' | 'isStale'> = {}
     const outcome = await this.execute(request, context, (states) => {
-      const isDone = changeId !== undefined && this.#changes.get(changeId) === true
+      const isDuplicate = changeId !== undefined && this.#recentResetIds.get(changeId) === true
       const { clock, entropy } = this.#deps.ports
       const machineId = this.#machineIds.get(states) ?? entropy.uuid()
       this.#machineIds.set(states, machineId)
       const version = `${machineId}/${states.revisionOf(request.groupId)}`
       const [readVersion, expiresAtMs] = token?.split('@') ?? [version, Infinity]
-      const isStale = !isDone && !(readVersion === version && clock.nowMs() < Number(expiresAtMs))
+      const isStale =
+        !isDuplicate && !(readVersion === version && clock.nowMs() < Number(expiresAtMs))
       added = isStale ? { isStale } : { token: `${version}@${clock.nowMs() + tokenTtlMs}` }
       const decision = states.decideReset(
-        isDone || isStale ? { groupId: request.groupId, partitions: [] } : request,
+        isDuplicate || isStale ? { groupId: request.groupId, partitions: [] } : request,
       )
       const isWrite = decision.ok && decision.records.length > 0
-      assert(!isWrite || !(isDone || isStale), 'a repeated or stale reset writes no share state')
+      assert(
+        !isWrite || !(isDuplicate || isStale),
+        'a repeated or stale reset writes no share state',
+      )
       return decision
     })
     if (!outcome.ok) return outcome
-    if (changeId !== undefined && added.isStale !== true) this.#changes.set(changeId, true)
+    if (changeId !== undefined && added.isStale !== true) this.#recentResetIds.set(changeId, true)
     return { ok: true, value: { ...outcome.value, ...added } }
   }
 
@@ -96,24 +100,24 @@ export class ShareCoordinator {
    */
   async run(signal: AbortSignal): Promise<void> {
     const { ports, metadata, registrationState } = this.#deps
-    let missedBefore = new Set<TopicId>()
+    let missingBefore = new Set<TopicId>()
     for (;;) {
       await sleep(ports.clock, sweepPauseMs, signal)
       if (signal.aborted) return
-      const missed = new Set<TopicId>()
-      const isGone = (id: TopicId): boolean => {
+      const missing = new Set<TopicId>()
+      const isDeleted = (id: TopicId): boolean => {
         if (metadata.current().topics.has(id)) return false
-        missed.add(id)
-        return missedBefore.has(id) && registrationState.isServing()
+        missing.add(id)
+        return missingBefore.has(id) && registrationState.isServing()
       }
       for (const shard of this.#coordinator.seats()) {
         const deadlineAtMs = ports.clock.nowMs() + sweepTimeoutMs
-        await shard.execute((states) => states.decideSweep(isGone), {
+        await shard.execute((states) => states.decideSweep(isDeleted), {
           deadlineAtMs,
           allowsStale: true,
         })
       }
-      missedBefore = missed
+      missingBefore = missing
     }
   }
 }

@@ -20,30 +20,34 @@ import {
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { type GroupConfig } from '../../../core/config/group-settings.ts'
 import { partitionKey } from '../../../core/replica/fetch-plan.ts'
-import { type HandOut, type FetchBudget, hasBudget } from '../../../core/replica/share/hand-out.ts'
+import {
+  type Acquisition,
+  type FetchBudget,
+  hasBudget,
+} from '../../../core/replica/share/hand-out.ts'
 import { type Holder } from '../../../core/replica/share/share-partition.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { LedGroup } from './led-group.ts'
-import { LedShare } from './led-share.ts'
+import { LeaderShareGroup } from './led-group.ts'
+import { LeaderSharePartition } from './led-share.ts'
 
 /** After a disconnect, a member's locks expire this soon unless it renews them over another connection. */
-const comeBackMs = 3000
+const reconnectGraceMs = 3000
 /** The limits of an SDK worker's lock duration. */
-const lockBoundsMs = { min: 1000, max: 3_600_000 }
+const lockLimitsMs = { min: 1000, max: 3_600_000 }
 /** The retry interval for records that exist but are not readable yet, such as remote records. */
-const readAgainMs = 50
+const readRetryMs = 50
 /** The part of a request's timeout that is reserved for the save. */
 const saveMarginMs = 250
 
 /** The progress of one partition of a request. */
-interface Visit {
+interface PartitionCall {
   readonly entry: PartitionShare
-  readonly share: LedShare | undefined
+  readonly share: LeaderSharePartition | undefined
   error: ItemError | undefined
   acknowledgeError: ItemError | undefined
   lost: readonly OffsetRange[]
-  given: HandOut | undefined
+  acquisition: Acquisition | undefined
   /** The state version that must be saved before responding, or 0 for none. */
   version: number
 }
@@ -56,11 +60,11 @@ interface ShareCall {
   readonly isolation: Isolation
 }
 
-export class ShareLeader {
+export class SharePartitionManager {
   readonly #deps: BrokerDeps
-  readonly #groups = new Map<string, LedGroup>()
-  readonly #lines = new WeakMap<AbortSignal, number>()
-  #lineCount = 0
+  readonly #groups = new Map<string, LeaderShareGroup>()
+  readonly #connectionIds = new WeakMap<AbortSignal, number>()
+  #connectionCount = 0
 
   constructor(deps: BrokerDeps) {
     this.#deps = deps
@@ -78,7 +82,8 @@ export class ShareLeader {
     const forgetIfUnused = (): void => {
       if (this.#groups.get(groupId)?.isUnused === true) this.#groups.delete(groupId)
     }
-    const group = this.#groups.get(groupId) ?? new LedGroup(this.#deps, groupId, forgetIfUnused)
+    const group =
+      this.#groups.get(groupId) ?? new LeaderShareGroup(this.#deps, groupId, forgetIfUnused)
     this.#groups.set(groupId, group)
     group.userCount += 1
     try {
@@ -91,28 +96,28 @@ export class ShareLeader {
     }
   }
 
-  async #serve(group: LedGroup, call: ShareCall): Promise<readonly PartitionShared[]> {
+  async #serve(group: LeaderShareGroup, call: ShareCall): Promise<readonly PartitionShared[]> {
     const { request, context, holder, isolation } = call
     const opened = await group.open(request.partitions, isolation, context)
-    const visits = request.partitions.map((entry, at) => visitOf(entry, opened[at]))
-    for (const visit of visits) acknowledge(visit, holder, group.config())
-    const left = request.isLeaving === true ? group.shares() : []
-    for (const share of left) {
+    const partitionCalls = request.partitions.map((entry, at) => partitionCallOf(entry, opened[at]))
+    for (const item of partitionCalls) acknowledge(item, holder, group.config())
+    const leaving = request.isLeaving === true ? group.shares() : []
+    for (const share of leaving) {
       share.state.leave(holder.memberId, share.rules())
-      share.touched()
+      share.stateChanged()
     }
     if (request.recordCountMax > 0 && request.isLeaving !== true)
-      await this.#take(group, visits, call)
-    const isUnsaved = ({ share, version }: Visit): boolean =>
-      share?.whyUnsaved(version) !== undefined
-    if (left.length > 0 || visits.some(isUnsaved)) await group.save()
-    return visits.flatMap((visit) => responseOf(visit, call))
+      await this.#acquire(group, partitionCalls, call)
+    const isUnsaved = ({ share, version }: PartitionCall): boolean =>
+      share?.saveError(version) !== undefined
+    if (leaving.length > 0 || partitionCalls.some(isUnsaved)) await group.save()
+    return partitionCalls.flatMap((item) => responseOf(item, call))
   }
 
   /** Acquires records, waiting if none is available. */
-  async #take(
-    group: LedGroup,
-    visits: readonly Visit[],
+  async #acquire(
+    group: LeaderShareGroup,
+    partitionCalls: readonly PartitionCall[],
     { request, context, holder, isolation }: ShareCall,
   ): Promise<void> {
     const { ports, metadata, viewer } = this.#deps
@@ -122,33 +127,37 @@ export class ShareLeader {
     const budget: FetchBudget = {
       holder,
       takesWholeBatches: request.takesWholeBatches === true,
-      leftCount: request.recordCountMax,
-      leftBytes: Math.max(1, Math.min(request.bytesMax, bytesMax)),
+      remainingCount: request.recordCountMax,
+      remainingBytes: Math.max(1, Math.min(request.bytesMax, bytesMax)),
     }
     // Serve the least recently served partition first, so that a busy one cannot starve the others.
-    const wanted = visits
+    const fetching = partitionCalls
       .filter(({ entry }) => entry.wantsNothing !== true)
       .sort((one, other) => (one.share?.servedAtMs ?? 0) - (other.share?.servedAtMs ?? 0))
-    const shares = wanted.flatMap(({ share }) => share ?? [])
-    const ringCount = (): number => shares.reduce((sum, share) => sum + share.ringCount, 0)
+    const shares = fetching.flatMap(({ share }) => share ?? [])
+    const notifyCount = (): number => shares.reduce((sum, share) => sum + share.notifyCount, 0)
     const hasRecords = (): boolean => shares.some((share) => share.hasRecords(isolation))
     for (;;) {
       // An acquisition has to wait for the next save anyway. Waiting first lets acknowledgements free more in-flight
       // slots for one large response. Acquiring after each acknowledgement would make responses ever smaller.
       if (hasRecords()) await group.afterSave()
-      const seenCount = ringCount()
-      for (const visit of wanted)
-        if (hasBudget(budget) && visit.share?.hasRecords(isolation) === true)
-          await takeFrom(visit, { budget, isolation, context })
-      const hasNews =
-        budget.leftCount < request.recordCountMax ||
-        wanted.some(({ error }) => error !== undefined) ||
-        shares.some((share) => !share.isLed())
-      const leftMs = untilMs - clock.nowMs()
-      if (hasNews || leftMs <= 0 || context.signal?.aborted === true) return
+      const seenCount = notifyCount()
+      for (const item of fetching)
+        if (hasBudget(budget) && item.share?.hasRecords(isolation) === true)
+          await acquireFrom(item, { budget, isolation, context })
+      const canRespond =
+        budget.remainingCount < request.recordCountMax ||
+        fetching.some(({ error }) => error !== undefined) ||
+        shares.some((share) => !share.isOwned())
+      const remainingMs = untilMs - clock.nowMs()
+      if (canRespond || remainingMs <= 0 || context.signal?.aborted === true) return
       if (this.#deps.background.isClosing) return
       const isStuck = hasRecords()
-      const ms = !isStuck ? leftMs : ringCount() === seenCount ? Math.min(leftMs, readAgainMs) : 0
+      const ms = !isStuck
+        ? remainingMs
+        : notifyCount() === seenCount
+          ? Math.min(remainingMs, readRetryMs)
+          : 0
       const wait = { ...(context.signal && { signal: context.signal }), timeout: { clock, ms } }
       await Notifier.any(
         shares.map(({ changed }) => changed),
@@ -162,102 +171,121 @@ export class ShareLeader {
     const lockMs =
       worker === undefined
         ? config['share.record.lock.duration.ms']
-        : Math.min(lockBoundsMs.max, Math.max(lockBoundsMs.min, worker.lockMs))
-    const ofGroup =
+        : Math.min(lockLimitsMs.max, Math.max(lockLimitsMs.min, worker.lockMs))
+    const groupIsolation =
       config['share.isolation.level'] === 'read_committed' ? 'committed' : 'uncommitted'
-    const line = this.#lineOf(context.connection)
-    const holder = { memberId, isWorker: worker !== undefined, lockMs, line }
-    return { request, context, holder, isolation: worker?.isolation ?? ofGroup }
+    const connectionId = this.#connectionIdOf(context.connection)
+    const holder = { memberId, isWorker: worker !== undefined, lockMs, connectionId }
+    return { request, context, holder, isolation: worker?.isolation ?? groupIsolation }
   }
 
   /** Assigns an ID to a connection. When the connection closes, the locks with that ID expire early. */
-  #lineOf(connection: AbortSignal | undefined): number {
+  #connectionIdOf(connection: AbortSignal | undefined): number {
     if (connection === undefined) return 0
-    const known = this.#lines.get(connection)
+    const known = this.#connectionIds.get(connection)
     if (known !== undefined) return known
-    const line = ++this.#lineCount
-    this.#lines.set(connection, line)
-    const hurry = (): void => {
+    const connectionId = ++this.#connectionCount
+    this.#connectionIds.set(connection, connectionId)
+    const expireLocks = (): void => {
       if (this.#deps.background.isClosing) return
-      const atMs = this.#deps.ports.clock.nowMs() + comeBackMs
+      const atMs = this.#deps.ports.clock.nowMs() + reconnectGraceMs
       for (const share of [...this.#groups.values()].flatMap((group) => group.shares())) {
-        share.state.hurry(line, atMs)
-        share.touched()
+        share.state.expireConnectionLocks(connectionId, atMs)
+        share.stateChanged()
       }
     }
-    connection.addEventListener('abort', hurry, { once: true })
-    return line
+    connection.addEventListener('abort', expireLocks, { once: true })
+    return connectionId
   }
 }
 
-function visitOf(entry: PartitionShare, opened: LedShare | ItemError | undefined): Visit {
-  const [share, error] = opened instanceof LedShare ? [opened, undefined] : [undefined, opened]
-  return { entry, share, error, acknowledgeError: error, lost: [], given: undefined, version: 0 }
+function partitionCallOf(
+  entry: PartitionShare,
+  opened: LeaderSharePartition | ItemError | undefined,
+): PartitionCall {
+  const [share, error] =
+    opened instanceof LeaderSharePartition ? [opened, undefined] : [undefined, opened]
+  return {
+    entry,
+    share,
+    error,
+    acknowledgeError: error,
+    lost: [],
+    acquisition: undefined,
+    version: 0,
+  }
 }
 
-function acknowledge(visit: Visit, holder: Holder, config: GroupConfig): void {
-  const { share } = visit
-  const words = visit.entry.acknowledgements
+function acknowledge(item: PartitionCall, holder: Holder, config: GroupConfig): void {
+  const { share } = item
+  const acks = item.entry.acknowledgements
   if (share === undefined) return
-  share.meet(holder.memberId)
-  visit.acknowledgeError = validateAcks(
-    words,
+  share.noteRequest(holder.memberId)
+  item.acknowledgeError = validateAcks(
+    acks,
     holder.isWorker || config['share.renew.acknowledge.enable'],
   )
   const versionBefore = share.state.version
-  if (visit.acknowledgeError === undefined && words.length > 0) {
+  if (item.acknowledgeError === undefined && acks.length > 0) {
     const rules = share.rules()
-    visit.lost = words.flatMap((word) => share.state.acknowledge(word, holder, rules))
+    item.lost = acks.flatMap((ack) => share.state.acknowledge(ack, holder, rules))
     // Wait for a save even if nothing changed, because an earlier attempt may have applied the change without saving
     // it.
-    if (words.some(({ type }) => type !== 'renew')) visit.version = share.state.version
+    if (acks.some(({ type }) => type !== 'renew')) item.version = share.state.version
   }
-  if (share.state.version !== versionBefore || share.isSaveDue()) share.touched()
+  if (share.state.version !== versionBefore || share.isSaveDue()) share.stateChanged()
 }
 
 function validateAcks(
-  words: PartitionShare['acknowledgements'],
+  acks: PartitionShare['acknowledgements'],
   mayRenew: boolean,
 ): ItemError | undefined {
   const code = 'INVALID_REQUEST'
-  if (words.some(({ first, last }) => first > last))
+  if (acks.some(({ first, last }) => first > last))
     return { code, message: 'The last offset of an acknowledgement is below its first offset.' }
-  if (mayRenew || words.every(({ type }) => type !== 'renew')) return undefined
+  if (mayRenew || acks.every(({ type }) => type !== 'renew')) return undefined
   return { code, message: 'The group has share.renew.acknowledge.enable=false.' }
 }
 
-async function takeFrom(
-  visit: Visit,
-  how: Pick<ShareCall, 'isolation' | 'context'> & { readonly budget: FetchBudget },
+async function acquireFrom(
+  item: PartitionCall,
+  options: Pick<ShareCall, 'isolation' | 'context'> & { readonly budget: FetchBudget },
 ): Promise<void> {
-  const { share } = visit
+  const { share } = item
   if (share === undefined) return
-  const { given, error } = await share.handOut(how.budget, how.isolation, how.context)
-  if (given.acquired.length === 0) {
-    visit.error = error
+  const { acquisition, error } = await share.acquire(
+    options.budget,
+    options.isolation,
+    options.context,
+  )
+  if (acquisition.acquired.length === 0) {
+    item.error = error
     return
   }
-  visit.given = given
-  visit.version = share.state.version
+  item.acquisition = acquisition
+  item.version = share.state.version
 }
 
 /** Builds a partition's response, if it has anything to report. Releases acquired records that cannot be sent. */
-function responseOf(visit: Visit, { holder, context }: ShareCall): readonly PartitionShared[] {
-  const { entry, share, lost } = visit
-  const unsaved = share?.whyUnsaved(visit.version)
-  let { given } = visit
-  if (share && given && (unsaved !== undefined || context.signal?.aborted === true)) {
-    for (const range of given.acquired)
+function responseOf(
+  item: PartitionCall,
+  { holder, context }: ShareCall,
+): readonly PartitionShared[] {
+  const { entry, share, lost } = item
+  const unsaved = share?.saveError(item.version)
+  let { acquisition } = item
+  if (share && acquisition && (unsaved !== undefined || context.signal?.aborted === true)) {
+    for (const range of acquisition.acquired)
       share.state.acknowledge({ ...range, type: 'return' }, holder, share.rules())
-    share.touched()
-    given = undefined
+    share.stateChanged()
+    acquisition = undefined
   }
-  const hasWords = entry.acknowledgements.length > 0
-  const error = entry.wantsNothing === true ? undefined : (visit.error ?? unsaved)
-  const acknowledgeError = hasWords ? (visit.acknowledgeError ?? unsaved) : undefined
-  if (!hasWords && error === undefined && given === undefined) return []
+  const hasAcks = entry.acknowledgements.length > 0
+  const error = entry.wantsNothing === true ? undefined : (item.error ?? unsaved)
+  const acknowledgeError = hasAcks ? (item.acknowledgeError ?? unsaved) : undefined
+  if (!hasAcks && error === undefined && acquisition === undefined) return []
   const { topicId, partition } = entry
-  const { acquired = [], records = [] } = given ?? {}
+  const { acquired = [], records = [] } = acquisition ?? {}
   const errors = { ...(error && { error }), ...(acknowledgeError && { acknowledgeError }) }
   return [{ topicId, partition, ...errors, lost, acquired, records }]
 }

@@ -10,9 +10,9 @@ import { requireExtensions } from '../../../core/metadata/features.ts'
 import { type ShareStorage } from '../../coordinator/share-offsets.ts'
 import { type LeaderLookup } from '../../term/leader-calls.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { endsOf } from '../group-progress.ts'
+import { fetchOffsetBounds } from '../group-progress.ts'
 import { coordinatorTopic, createCoordinatorTopic } from '../handlers/find-coordinator.ts'
-import { knowsPresent } from '../handlers/not-hosted.ts'
+import { hasUpToDateImage } from '../handlers/not-hosted.ts'
 
 type ShareCoordinatorApi = 'claim-share-state' | 'save-share-state' | 'reset-share-state'
 
@@ -46,18 +46,19 @@ export function shareStorage(deps: BrokerDeps): ShareStorage {
   return {
     prepare: async (context) => {
       if (coordinatorTopic(deps, 'share group') !== undefined) return undefined
-      if (!knowsPresent(deps)) return reject('COORDINATOR_NOT_AVAILABLE', 'The broker is starting.')
-      const made =
+      if (!hasUpToDateImage(deps))
+        return reject('COORDINATOR_NOT_AVAILABLE', 'The broker is starting.')
+      const created =
         requireExtensions(deps.metadata.current(), 'A share group') ??
         (await createCoordinatorTopic(deps, 'share group', context))
-      return 'id' in made ? undefined : made
+      return 'id' in created ? undefined : created
     },
     reset: async (request, { deadlineAtMs }) => {
       const isChange = request.partitions.length > 0 || request.forgetsAll === true
-      const named = isChange ? { ...request, changeId: deps.ports.entropy.uuid() } : request
-      const call = { api: 'reset-share-state', request: named } as const
+      const withId = isChange ? { ...request, changeId: deps.ports.entropy.uuid() } : request
+      const call = { api: 'reset-share-state', request: withId } as const
       return callShareCoordinator(deps, request.groupId, () => call, deadlineAtMs)
     },
-    endsOf: async (partitions, type) => endsOf(deps, partitions, type),
+    endsOf: async (partitions, type) => fetchOffsetBounds(deps, partitions, type),
   }
 }

@@ -18,7 +18,7 @@ import {
   maxTimestampMs,
   nextOffset,
   verifyBatch,
-  wholeBatchBytes,
+  completeBatchBytes,
 } from '../../../core/record/batch-header.ts'
 
 /** A summary of the batch headers of a run. */
@@ -46,7 +46,7 @@ export function describeRun(
   coveredFrom?: Offset,
 ): RunSummary | undefined {
   const [head] = slices
-  if (head === undefined || wholeBatchBytes(head, 0) === undefined) return undefined
+  if (head === undefined || completeBatchBytes(head, 0) === undefined) return undefined
   if (!hasValidOffsetAndEpoch(head, 0)) return undefined
   const first = coveredFrom ?? baseOffset(head, 0)
   const epoch = leaderEpoch(head, 0)
@@ -59,7 +59,7 @@ export function describeRun(
     length += bytes.length
     let at = 0
     while (at < bytes.length) {
-      const batchLength = wholeBatchBytes(bytes, at)
+      const batchLength = completeBatchBytes(bytes, at)
       if (batchLength === undefined || !hasValidOffsetAndEpoch(bytes, at)) return undefined
       const base = baseOffset(bytes, at)
       if (coveredFrom === undefined ? base !== next : base < next) return undefined
@@ -85,7 +85,7 @@ export function runOf(slices: readonly Uint8Array[], coveredFrom?: Offset): RunS
 export function bodiesAreValid(bytes: Uint8Array): boolean {
   let at = 0
   while (at < bytes.length) {
-    const length = wholeBatchBytes(bytes, at)
+    const length = completeBatchBytes(bytes, at)
     if (length === undefined || verifyBatch(bytes, at) !== undefined) return false
     at += length
   }
@@ -161,7 +161,7 @@ export function maxOffset(left: Offset, right: Offset): Offset {
 }
 
 function batchLengthAt(bytes: Uint8Array, at: number): number {
-  const length = wholeBatchBytes(bytes, at)
+  const length = completeBatchBytes(bytes, at)
   assert(length !== undefined, 'a stored run does not end with a whole batch')
   return length
 }

@@ -19,15 +19,15 @@ import {
 import { inflatedBytesMax } from '../../../core/record/compression.ts'
 import {
   mustKeepHeader,
-  noteKeys,
+  mapKeys,
   sealEmpty,
-  sealThinned,
-  thinBatch,
+  sealFiltered,
+  filterBatch,
   type BatchEnds,
   type InflatedBatch,
-  type SurvivalRules,
+  type RetentionRules,
 } from '../../../core/replica/compaction.ts'
-import { KeyOffsets } from '../../../core/replica/compaction-keys.ts'
+import { OffsetMap } from '../../../core/replica/compaction-keys.ts'
 import { groupSegments } from '../../../core/replica/compaction-plan.ts'
 import { TransactionCleaning } from '../../../core/replica/transaction-cleaning.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -77,7 +77,7 @@ class Compaction {
   readonly #log: LogState
   readonly #task: CompactionTask
   readonly #turns: Turns
-  readonly #keys: KeyOffsets
+  readonly #keys: OffsetMap
   readonly #epochStarts: ReadonlySet<Offset>
   readonly #transactions: TransactionCleaning
 
@@ -86,7 +86,7 @@ class Compaction {
     this.#log = log
     this.#task = task
     this.#turns = new Turns(deps.clock)
-    this.#keys = new KeyOffsets({ bytesMax: task.keysBytesMax, seed: task.seed })
+    this.#keys = new OffsetMap({ bytesMax: task.keysBytesMax, seed: task.seed })
     this.#transactions = new TransactionCleaning(task.aborted ?? [])
     this.#epochStarts = new Set(log.epochs.entries().map(({ startOffset }) => startOffset))
   }
@@ -119,7 +119,7 @@ class Compaction {
       if (segment.next <= from) continue
       for await (const batch of this.#batchesOf(segment.base, segment.next, [])) {
         if (nextOffset(batch, 0) <= from || this.#transactions.isAborted(batch)) continue
-        const full = await this.#walkRecords(batch, (inflated) => noteKeys(inflated, this.#keys))
+        const full = await this.#walkRecords(batch, (inflated) => mapKeys(inflated, this.#keys))
         if (full !== undefined) return full
       }
       mappedTo = segment.next
@@ -172,7 +172,7 @@ class Compaction {
   }> {
     const { nowMs, deleteRetentionMs, producerEnd, throttle, signal } = this.#task
     const keepsTombstones = this.#task.keepsTombstones === true
-    const rules: SurvivalRules = {
+    const rules: RetentionRules = {
       keys: this.#keys,
       upTo: group.upTo,
       nowMs,
@@ -218,10 +218,10 @@ class Compaction {
   /** Returns the compacted form of a batch, or undefined if the batch is removed. */
   async #compactBatch(
     batch: Uint8Array,
-    rules: SurvivalRules,
+    rules: RetentionRules,
     ends: BatchEnds,
   ): Promise<Uint8Array | undefined> {
-    const thinned = await this.#walkRecords(batch, (inflated) => thinBatch(inflated, rules))
+    const thinned = await this.#walkRecords(batch, (inflated) => filterBatch(inflated, rules))
     if (thinned === undefined || thinned.type === 'whole') return batch
     if (thinned.type === 'empty') {
       if (!mustKeepHeader(batch, ends)) return undefined
@@ -229,7 +229,7 @@ class Compaction {
     }
     const { compressor } = this.#task
     const packed = await compressor.compress(compression(batch, 0), thinned.records)
-    return sealThinned(batch, thinned, packed)
+    return sealFiltered(batch, thinned, packed)
   }
 
   /**

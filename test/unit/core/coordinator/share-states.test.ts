@@ -6,12 +6,12 @@ import {
   type ShareStateRecord,
   ShareStates,
 } from '../../../../src/core/coordinator/share/share-states.ts'
-import { encodeShare, shareFrom } from '../../../../src/core/replica/share/saved-share.ts'
+import { encodeShare, initialShare } from '../../../../src/core/replica/share/saved-share.ts'
 import { type Decision } from '../../../../src/core/term/machine.ts'
 
 const groupId = 'g'
 const id = topicId(`${'B'.repeat(21)}A`)
-const state = encodeShare(shareFrom(offset(5)))
+const state = encodeShare(initialShare(offset(5)))
 
 function apply<T>(states: ShareStates, decision: Decision<ShareStateRecord, T>): T | undefined {
   if (!decision.ok) return undefined

@@ -9,12 +9,12 @@ import {
   encodeBatch,
   recordBytesMax,
 } from '../../../../src/core/record/batch-writer.ts'
-import { validateClaim, type ClaimLimits } from '../../../../src/core/record/validate.ts'
+import { validateBatches, type BatchLimits } from '../../../../src/core/record/validate.ts'
 
 const nowMs = 1_700_000_000_000
 
 /** Limits with this batch size that accept timestamps from one second ago to one minute ahead. */
-function taking(batchBytesMax: number): ClaimLimits {
+function limitsOf(batchBytesMax: number): BatchLimits {
   return { batchBytesMax, timestampMinMs: nowMs - 1000, timestampMaxMs: nowMs + 60_000 }
 }
 
@@ -60,7 +60,7 @@ test('a truncated batch is detected at every length', () => {
   const batch = batchOf(['hello', 'you'])
   for (let length = 0; length < batch.length; length++) {
     expect(header.verifyBatch(batch.slice(0, length), 0)).toBeDefined()
-    expect(header.wholeBatchBytes(batch.slice(0, length), 0)).toBeUndefined()
+    expect(header.completeBatchBytes(batch.slice(0, length), 0)).toBeUndefined()
   }
 })
 
@@ -111,16 +111,24 @@ test('a cursor rejects trailing bytes after the last record', () => {
 })
 
 test('each kind of invalid produced batch is rejected with its error code', () => {
-  const sound = batchOf(['a', 'b'], 0)
-  expect(validateClaim(sound, taking(1000))).toEqual({ ok: true, batchCount: 1, recordCount: 2 })
-  expect(validateClaim(new Uint8Array(0), taking(1000))).toMatchObject({ code: 'INVALID_RECORD' })
-  expect(validateClaim(sound, taking(sound.length - 1))).toMatchObject({
+  const valid = batchOf(['a', 'b'], 0)
+  expect(validateBatches(valid, limitsOf(1000))).toEqual({
+    ok: true,
+    batchCount: 1,
+    recordCount: 2,
+  })
+  expect(validateBatches(new Uint8Array(0), limitsOf(1000))).toMatchObject({
+    code: 'INVALID_RECORD',
+  })
+  expect(validateBatches(valid, limitsOf(valid.length - 1))).toMatchObject({
     code: 'MESSAGE_TOO_LARGE',
   })
-  expect(validateClaim(sound.slice(0, -1), taking(1000))).toMatchObject({ code: 'CORRUPT_MESSAGE' })
-  const unknown = sound.slice()
+  expect(validateBatches(valid.slice(0, -1), limitsOf(1000))).toMatchObject({
+    code: 'CORRUPT_MESSAGE',
+  })
+  const unknown = valid.slice()
   unknown[22] = 7
-  expect(validateClaim(unknown, taking(1000))).toMatchObject({
+  expect(validateBatches(unknown, limitsOf(1000))).toMatchObject({
     code: 'UNSUPPORTED_COMPRESSION_TYPE',
   })
   const control = encodeBatch({
@@ -129,14 +137,14 @@ test('each kind of invalid produced batch is rejected with its error code', () =
     isControl: true,
     records: [{ timestampMs: 0 }],
   })
-  expect(validateClaim(control, taking(1000))).toMatchObject({ code: 'INVALID_RECORD' })
+  expect(validateBatches(control, limitsOf(1000))).toMatchObject({ code: 'INVALID_RECORD' })
 })
 
 test('batches after the first are validated too', () => {
   const second = batchOf(['b'])
   second[second.length - 1] = 1
   const run = new Uint8Array([...batchOf(['a']), ...second])
-  expect(validateClaim(run, taking(1000))).toMatchObject({
+  expect(validateBatches(run, limitsOf(1000))).toMatchObject({
     code: 'CORRUPT_MESSAGE',
     message: expect.stringMatching(/^batch 2 \(at byte \d+\) .*wrong CRC; /) as unknown,
   })
@@ -150,12 +158,14 @@ test('timestamps outside the topic’s range are rejected, and -1 is accepted', 
       leaderEpoch: epoch(0),
     })
   for (const times of [[nowMs + 60_000], [nowMs - 1000, nowMs], [-1]])
-    expect(validateClaim(at(...times), taking(1000)).ok).toBe(true)
+    expect(validateBatches(at(...times), limitsOf(1000)).ok).toBe(true)
   for (const times of [
     [nowMs + 60_001],
     [nowMs, nowMs + 90_000],
     [nowMs - 1001],
     [nowMs - 2000, nowMs],
   ])
-    expect(validateClaim(at(...times), taking(1000))).toMatchObject({ code: 'INVALID_TIMESTAMP' })
+    expect(validateBatches(at(...times), limitsOf(1000))).toMatchObject({
+      code: 'INVALID_TIMESTAMP',
+    })
 })

@@ -13,7 +13,7 @@ import {
 const one = { nodeId: nodeId(1), directoryId: directoryId('AAAAAAAAAAEAAAAAAAAAAg') }
 const two = { nodeId: nodeId(2), directoryId: directoryId('__________0AAAAAAAAABA') }
 
-function throughBatch(records: readonly RecordToEncode[]): readonly ControlRecord[] {
+function roundTrip(records: readonly RecordToEncode[]): readonly ControlRecord[] {
   const batch = encodeBatch({
     baseOffset: offset(0),
     leaderEpoch: epoch(0),
@@ -40,10 +40,10 @@ test('a leader change and a voter set survive a round trip', () => {
     ],
   } as const
   const records = [encodeControlRecord(change, 5), encodeControlRecord(voters, 6)]
-  expect(throughBatch(records)).toEqual([change, voters])
+  expect(roundTrip(records)).toEqual([change, voters])
 })
 
 test('an unknown control record type decodes as unknown instead of failing', () => {
   const key = new Uint8Array([0, 0, 0, 5])
-  expect(throughBatch([{ key, timestampMs: 0 }])).toEqual([{ type: 'unknown', typeNumber: 5 }])
+  expect(roundTrip([{ key, timestampMs: 0 }])).toEqual([{ type: 'unknown', typeNumber: 5 }])
 })

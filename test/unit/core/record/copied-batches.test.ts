@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { checkCopied } from '../../../../src/core/record/copied-batches.ts'
+import { validateImported } from '../../../../src/core/record/copied-batches.ts'
 import { encodeGap } from '../../../../src/core/record/producer-reset.ts'
 
 type Batch = Parameters<typeof encodeBatch>[0]
@@ -26,7 +26,7 @@ function changed(bytes: Uint8Array, at: number, value: number): Uint8Array {
 test('an offset gap belongs to the following range, and duplicate and partial batches are skipped', () => {
   const fresh = [pair(10, 3), pair(20, 3), pair(30, 5), encodeGap(offset(40))]
   const bytes = concatBytes([pair(2), ...fresh, pair(40).subarray(0, 30)])
-  expect(checkCopied(bytes, offset(4))).toEqual({
+  expect(validateImported(bytes, offset(4))).toEqual({
     ok: true,
     batches: concatBytes(fresh),
     stretches: [
@@ -50,7 +50,9 @@ test.each([
     pair(4, 0, { producer, isControl: true, isTransactional: true }),
     'unusable',
   ],
-])('a batch with %s is rejected, and the batches before it are accepted', (_, wrong, why) => {
-  expect(checkCopied(wrong, offset(4))).toMatchObject({ ok: false, why })
-  expect(checkCopied(concatBytes([pair(2), wrong]), offset(2))).toMatchObject({ batches: pair(2) })
+])('a batch with %s is rejected, and the batches before it are accepted', (_, invalid, why) => {
+  expect(validateImported(invalid, offset(4))).toMatchObject({ ok: false, why })
+  expect(validateImported(concatBytes([pair(2), invalid]), offset(2))).toMatchObject({
+    batches: pair(2),
+  })
 })

@@ -5,7 +5,7 @@ import { epoch, offset } from '../../../../src/base/id.ts'
 import * as header from '../../../../src/core/record/batch-header.ts'
 import { headerCountMax } from '../../../../src/core/record/batch-reader.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { RecordCheck } from '../../../../src/core/record/record-check.ts'
+import { RecordValidator } from '../../../../src/core/record/record-check.ts'
 
 const batch = encodeBatch({
   records: [5, 7, 6].map((timestampMs) => ({
@@ -21,7 +21,7 @@ const plain = batch.subarray(header.batchHeaderBytes)
 
 /** Validates these records against the header of `bytes`. */
 function verdictOn(records: Uint8Array, bytes = batch, perStep = 100): unknown {
-  const check = new RecordCheck(bytes, 0, records)
+  const check = new RecordValidator(bytes, 0, records)
   let verdict = check.step(perStep)
   while (verdict === 'more') verdict = check.step(perStep)
   return verdict
@@ -32,7 +32,7 @@ test('valid records pass with any step size', () => {
 })
 
 test('a step validates no more records than its limit', () => {
-  const check = new RecordCheck(batch, 0, plain)
+  const check = new RecordValidator(batch, 0, plain)
   expect([check.step(2), check.step(1), check.step(1)]).toEqual(['more', 'more', 'sound'])
 })
 
@@ -72,11 +72,13 @@ test('corrupt records never make validation throw', () => {
 
 test('recompression changes only the codec, length and CRC of the header', () => {
   const records = utf8('packed')
-  const packed = header.repackBatch(batch, 0, { codec: 'lz4', records })
-  expect(header.verifyBatch(packed, 0)).toBeUndefined()
-  expect(header.compression(packed, 0)).toBe('lz4')
-  expect(packed.subarray(header.batchHeaderBytes)).toEqual(records)
-  expect(header.repackBatch(packed, 0, { codec: 'none', records: plain })).toEqual(batch)
+  const recompressed = header.withCompressedRecords(batch, 0, { codec: 'lz4', records })
+  expect(header.verifyBatch(recompressed, 0)).toBeUndefined()
+  expect(header.compression(recompressed, 0)).toBe('lz4')
+  expect(recompressed.subarray(header.batchHeaderBytes)).toEqual(records)
+  expect(header.withCompressedRecords(recompressed, 0, { codec: 'none', records: plain })).toEqual(
+    batch,
+  )
 })
 
 test('a record with too many headers is rejected', () => {

@@ -6,7 +6,7 @@ import { setInt32 } from '../../../../src/base/fields.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { writeBatchHeader } from '../../../../src/core/record/batch-header.ts'
 import { BatchWriter, encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { batchCountMax, validateClaim } from '../../../../src/core/record/validate.ts'
+import { batchCountMax, validateBatches } from '../../../../src/core/record/validate.ts'
 import { ProducerState } from '../../../../src/core/replica/producer-state.ts'
 
 const limits = { batchBytesMax: 1000, timestampMinMs: 0, timestampMaxMs: Infinity }
@@ -20,18 +20,18 @@ function batchOfProducer(id: number): Uint8Array {
 test('a producer cannot set a delete horizon', () => {
   const records = [{ key: utf8('k'), timestampMs: 1 }]
   const bytes = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
-  expect(validateClaim(bytes, limits).ok).toBe(true)
+  expect(validateBatches(bytes, limits).ok).toBe(true)
   bytes[22] = (bytes[22] ?? 0) | 64
   setInt32(bytes, 17, crc32c(bytes.subarray(21)))
-  expect(validateClaim(bytes, limits)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
+  expect(validateBatches(bytes, limits)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
 })
 
 test('a producer ID above 2^53 is rejected on produce and ignored on replay', () => {
-  expect(validateClaim(batchOfProducer(5), limits).ok).toBe(true)
+  expect(validateBatches(batchOfProducer(5), limits).ok).toBe(true)
   const bytes = batchOfProducer(2 ** 60)
-  expect(validateClaim(bytes, limits)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
+  expect(validateBatches(bytes, limits)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
   const state = new ProducerState(offset(0))
-  state.replayRun(bytes, 0)
+  state.replayBatches(bytes, 0)
   expect(state.producerCount()).toBe(0)
   expect(state.endOffset()).toBe(1)
 })
@@ -49,15 +49,15 @@ test.each(['none', 'zstd'] as const)(
       recordCount,
       compression,
     })
-    expect(validateClaim(bytes, limits)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
+    expect(validateBatches(bytes, limits)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
   },
 )
 
 test('a request may carry a limited number of batches for one partition', () => {
   const batch = batchOfProducer(5)
   const bytes = Buffer.alloc((batchCountMax + 1) * batch.length, batch)
-  expect(validateClaim(bytes.subarray(batch.length), limits).ok).toBe(true)
-  expect(validateClaim(bytes, limits)).toHaveProperty(
+  expect(validateBatches(bytes.subarray(batch.length), limits).ok).toBe(true)
+  expect(validateBatches(bytes, limits)).toHaveProperty(
     'message',
     expect.stringContaining(`more than ${batchCountMax} batches`),
   )

@@ -4,9 +4,9 @@ import { nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import {
   replicationBudget,
   isThrottled,
-  mayWait,
+  mayDelay,
 } from '../../../../src/core/replica/copy-throttle.ts'
-import { registered, Stage } from './stage.ts'
+import { registered, PartitionFixture } from './stage.ts'
 
 test('bytes beyond the budget cause a proportional delay', () => {
   const budget = replicationBudget()
@@ -50,31 +50,35 @@ test('changing or removing the rate takes effect immediately', () => {
 
 test('an out-of-sync replica is throttled if a reassignment adds it or a topic setting lists it', () => {
   const lists = { isr: [1, 2].map(nodeId), addingReplicas: [nodeId(3)] }
-  const slows = (follower: number, named: readonly string[] = [], isr = lists.isr): boolean =>
+  const throttles = (
+    follower: number,
+    throttledReplicas: readonly string[] = [],
+    isr = lists.isr,
+  ): boolean =>
     isThrottled({
       registration: { ...registered({}), ...lists, isr },
       partition: partitionIndex(7),
       followerId: nodeId(follower),
       brokerId: nodeId(1),
-      named,
+      throttledReplicas,
     })
-  expect(slows(3)).toBe(true)
-  expect(slows(3, [], [1, 2, 3].map(nodeId))).toBe(false)
-  expect(slows(2, ['*'])).toBe(false)
-  expect(slows(4)).toBe(false)
-  expect(slows(4, ['*'])).toBe(true)
-  expect(slows(4, ['7:1'])).toBe(true)
-  expect(slows(4, ['7:4', '17:1'])).toBe(false)
+  expect(throttles(3)).toBe(true)
+  expect(throttles(3, [], [1, 2, 3].map(nodeId))).toBe(false)
+  expect(throttles(2, ['*'])).toBe(false)
+  expect(throttles(4)).toBe(false)
+  expect(throttles(4, ['*'])).toBe(true)
+  expect(throttles(4, ['7:1'])).toBe(true)
+  expect(throttles(4, ['7:4', '17:1'])).toBe(false)
 })
 
 test('a follower is delayed only below the high watermark, and only while the ISR is large enough', () => {
-  const stage = new Stage()
-  stage.image({ isr: [1, 2] })
-  stage.append(10)
-  stage.acknowledge(2, 10)
-  const waits = (at: number): boolean => mayWait(stage.leader(), nodeId(3), offset(at))
-  expect(waits(9)).toBe(true)
-  expect(waits(10)).toBe(false)
-  stage.image({ isr: [1], partitionEpoch: 2 })
-  expect(waits(0)).toBe(false)
+  const fixture = new PartitionFixture()
+  fixture.image({ isr: [1, 2] })
+  fixture.append(10)
+  fixture.acknowledge(2, 10)
+  const delays = (at: number): boolean => mayDelay(fixture.leader(), nodeId(3), offset(at))
+  expect(delays(9)).toBe(true)
+  expect(delays(10)).toBe(false)
+  fixture.image({ isr: [1], partitionEpoch: 2 })
+  expect(delays(0)).toBe(false)
 })

@@ -6,30 +6,34 @@ import {
   planTruncation,
   type FetchVerdict,
 } from '../../../../src/core/replica/fetch-check.ts'
-import { firstBrokerEpoch, NumberLog, positionOf, Stage } from './stage.ts'
+import { firstBrokerEpoch, OffsetLog, positionOf, PartitionFixture } from './stage.ts'
 
 /** Broker 1 leads epoch 7. Its log has epoch 3 from offset 0 and epoch 5 from offset 100, and ends at 150. */
-function leading(): Stage {
-  const stage = new Stage()
-  stage.log.append(100, 3)
-  stage.log.append(50, 5)
-  stage.log.flush()
-  stage.image({ leaderEpoch: 7 })
-  return stage
+function leading(): PartitionFixture {
+  const fixture = new PartitionFixture()
+  fixture.log.append(100, 3)
+  fixture.log.append(50, 5)
+  fixture.log.flush()
+  fixture.image({ leaderEpoch: 7 })
+  return fixture
 }
 
-function check(stage: Stage, given: Parameters<typeof positionOf>[0], from = 2): FetchVerdict {
-  return checkReplicaFetch(stage.partition, stage.log, {
+function check(
+  fixture: PartitionFixture,
+  given: Parameters<typeof positionOf>[0],
+  from = 2,
+): FetchVerdict {
+  return checkReplicaFetch(fixture.partition, fixture.log, {
     position: positionOf({ leaderEpoch: 7, ...given }),
     fetcher: { replicaId: nodeId(from), brokerEpoch: firstBrokerEpoch(from) },
   })
 }
 
 test('a follower whose log is a prefix is served', () => {
-  const stage = leading()
-  expect(check(stage, { fetchOffset: 150, lastFetchedEpoch: 5 })).toEqual({ type: 'serve' })
-  expect(check(stage, { fetchOffset: 60, lastFetchedEpoch: 3 })).toEqual({ type: 'serve' })
-  expect(check(stage, { fetchOffset: 0 })).toEqual({ type: 'serve' })
+  const fixture = leading()
+  expect(check(fixture, { fetchOffset: 150, lastFetchedEpoch: 5 })).toEqual({ type: 'serve' })
+  expect(check(fixture, { fetchOffset: 60, lastFetchedEpoch: 3 })).toEqual({ type: 'serve' })
+  expect(check(fixture, { fetchOffset: 0 })).toEqual({ type: 'serve' })
 })
 
 test('a follower with an epoch that the leader lacks diverges at the closest smaller epoch', () => {
@@ -57,19 +61,19 @@ test('a follower whose epochs all precede the leader’s diverges at the log sta
 })
 
 test('a position outside the log is out of range', () => {
-  const stage = new Stage()
-  stage.log.restartAt(40)
-  stage.image({ leaderEpoch: 7 })
+  const fixture = new PartitionFixture()
+  fixture.log.restartAt(40)
+  fixture.image({ leaderEpoch: 7 })
   const rejected = { type: 'refuse', code: 'OFFSET_OUT_OF_RANGE' }
-  expect(check(stage, { fetchOffset: 39, lastFetchedEpoch: 2 })).toMatchObject(rejected)
-  expect(check(stage, { fetchOffset: 41 })).toMatchObject(rejected)
-  expect(check(stage, { fetchOffset: 40, lastFetchedEpoch: 2 })).toEqual({ type: 'serve' })
+  expect(check(fixture, { fetchOffset: 39, lastFetchedEpoch: 2 })).toMatchObject(rejected)
+  expect(check(fixture, { fetchOffset: 41 })).toMatchObject(rejected)
+  expect(check(fixture, { fetchOffset: 40, lastFetchedEpoch: 2 })).toEqual({ type: 'serve' })
 })
 
 test('an older leader epoch is fenced, and a newer one waits for the metadata', () => {
-  const stage = leading()
-  expect(check(stage, { leaderEpoch: 6 })).toMatchObject({ code: 'FENCED_LEADER_EPOCH' })
-  expect(check(stage, { leaderEpoch: 8 })).toEqual({ type: 'later' })
+  const fixture = leading()
+  expect(check(fixture, { leaderEpoch: 6 })).toMatchObject({ code: 'FENCED_LEADER_EPOCH' })
+  expect(check(fixture, { leaderEpoch: 8 })).toEqual({ type: 'later' })
 })
 
 test('a fetch from an unknown replica waits for the metadata', () => {
@@ -77,21 +81,21 @@ test('a fetch from an unknown replica waits for the metadata', () => {
 })
 
 test('a stale broker epoch is fenced', () => {
-  const stage = leading()
-  stage.acknowledge(2, 150, brokerEpoch(500))
-  expect(check(stage, { fetchOffset: 150, lastFetchedEpoch: 5 })).toMatchObject({
+  const fixture = leading()
+  fixture.acknowledge(2, 150, brokerEpoch(500))
+  expect(check(fixture, { fetchOffset: 150, lastFetchedEpoch: 5 })).toMatchObject({
     code: 'FENCED_REPLICA',
   })
 })
 
 test('a broker that is not the leader rejects follower fetches', () => {
-  const stage = new Stage(2)
-  stage.image({ leaderEpoch: 7 })
-  expect(check(stage, {}, 3)).toMatchObject({ code: 'NOT_LEADER_OR_FOLLOWER' })
+  const fixture = new PartitionFixture(2)
+  fixture.image({ leaderEpoch: 7 })
+  expect(check(fixture, {}, 3)).toMatchObject({ code: 'NOT_LEADER_OR_FOLLOWER' })
 })
 
 test('a follower truncates to the smaller of the two end offsets of the diverging epoch', () => {
-  const log = new NumberLog()
+  const log = new OffsetLog()
   log.append(80, 3)
   log.append(40, 4)
   expect(planTruncation(log, { epoch: epoch(3), endOffset: offset(100) })).toBe(80)
@@ -101,14 +105,14 @@ test('a follower truncates to the smaller of the two end offsets of the divergin
 })
 
 test('repeated truncation over several epochs stops where both logs agree', () => {
-  const stage = leading()
-  const log = new NumberLog()
+  const fixture = leading()
+  const log = new OffsetLog()
   log.append(90, 3)
   log.append(30, 4)
   log.append(30, 6)
   for (let step = 0; step < 5; step++) {
     const lastFetchedEpoch = log.lastEpoch()
-    const verdict = check(stage, {
+    const verdict = check(fixture, {
       fetchOffset: log.endOffset(),
       ...(lastFetchedEpoch !== undefined && { lastFetchedEpoch }),
     })
@@ -120,26 +124,26 @@ test('repeated truncation over several epochs stops where both logs agree', () =
 
 // Simulator seed 1071, scenario `cluster`: the replica reset its log while the leader was adding it to the ISR.
 test('an accepted position of an empty log is not rejected later', () => {
-  const stage = leading()
-  stage.partition.leader()?.followerFetched({
+  const fixture = leading()
+  fixture.partition.leader()?.followerFetched({
     brokerId: nodeId(2),
     brokerEpoch: firstBrokerEpoch(2),
     durableOffset: offset(60),
     logStartOffset: offset(60),
     nowMs: 0,
   })
-  stage.image({ leaderEpoch: 7, partitionEpoch: 2, isr: [1, 3] })
-  expect(check(stage, { fetchOffset: 60 })).toEqual({ type: 'serve' })
-  expect(check(stage, { fetchOffset: 70 })).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' })
+  fixture.image({ leaderEpoch: 7, partitionEpoch: 2, isr: [1, 3] })
+  expect(check(fixture, { fetchOffset: 60 })).toEqual({ type: 'serve' })
+  expect(check(fixture, { fetchOffset: 70 })).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' })
 })
 
 test('an empty log must start at the leader’s log start offset, unless the replica is electable', () => {
-  const stage = leading()
-  expect(check(stage, { fetchOffset: 60 })).toEqual({ type: 'serve' })
-  stage.image({ leaderEpoch: 7, partitionEpoch: 2, isr: [1, 3] })
-  expect(check(stage, { fetchOffset: 60 })).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' })
-  expect(check(stage, { fetchOffset: 0 })).toEqual({ type: 'serve' })
-  expect(check(stage, { fetchOffset: 0, lastFetchedEpoch: 4 })).toMatchObject({
+  const fixture = leading()
+  expect(check(fixture, { fetchOffset: 60 })).toEqual({ type: 'serve' })
+  fixture.image({ leaderEpoch: 7, partitionEpoch: 2, isr: [1, 3] })
+  expect(check(fixture, { fetchOffset: 60 })).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' })
+  expect(check(fixture, { fetchOffset: 0 })).toEqual({ type: 'serve' })
+  expect(check(fixture, { fetchOffset: 0, lastFetchedEpoch: 4 })).toMatchObject({
     code: 'OFFSET_OUT_OF_RANGE',
   })
 })

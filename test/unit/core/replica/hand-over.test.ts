@@ -1,80 +1,86 @@
 /** Tests when an isolated leader transfers leadership to an ELR member. */
 import { expect, test } from 'vitest'
 import { nodeId, offset } from '../../../../src/base/id.ts'
-import { factsOf, Stage } from './stage.ts'
+import { brokerInfoOf, PartitionFixture } from './stage.ts'
 
 /** Broker 1 leads with five committed and five uncommitted records, and has removed its followers from the ISR. */
-function alone({ elr = [2, 3], minIsr = 2 } = {}): Stage {
-  const stage = new Stage()
-  stage.image({}, { minIsr })
-  stage.append(10)
-  for (const id of [2, 3]) stage.acknowledge(id, 5)
-  stage.nowMs += stage.lagMsMax + 1
-  stage.image({ isr: [1], elr, partitionEpoch: 2 }, { minIsr })
-  return stage
+function isolatedLeader({ elr = [2, 3], minIsr = 2 } = {}): PartitionFixture {
+  const fixture = new PartitionFixture()
+  fixture.image({}, { minIsr })
+  fixture.append(10)
+  for (const id of [2, 3]) fixture.acknowledge(id, 5)
+  fixture.nowMs += fixture.lagMsMax + 1
+  fixture.image({ isr: [1], elr, partitionEpoch: 2 }, { minIsr })
+  return fixture
 }
 
 /** Checks for a transfer now, and again after `ms`. */
-function handsOverAfter(stage: Stage, ms = stage.lagMsMax / 2): boolean {
-  const { facts, lagMsMax } = stage
+function transfersAfter(fixture: PartitionFixture, ms = fixture.lagMsMax / 2): boolean {
+  const { brokers, lagMsMax } = fixture
   const decide = (): boolean =>
-    stage.leader().decideHandOver({ brokers: (id) => facts.get(id), nowMs: stage.nowMs, lagMsMax })
+    fixture
+      .leader()
+      .decideLeadershipTransfer({
+        brokers: (id) => brokers.get(id),
+        nowMs: fixture.nowMs,
+        lagMsMax,
+      })
   if (decide()) return true
-  stage.nowMs += ms
+  fixture.nowMs += ms
   return decide()
 }
 
 test('an isolated leader transfers leadership after half of replica.lag.time.max.ms', () => {
-  const stage = alone()
-  expect(handsOverAfter(stage, stage.lagMsMax / 2 - 1)).toBe(false)
-  expect(handsOverAfter(stage, 1)).toBe(true)
+  const fixture = isolatedLeader()
+  expect(transfersAfter(fixture, fixture.lagMsMax / 2 - 1)).toBe(false)
+  expect(transfersAfter(fixture, 1)).toBe(true)
 })
 
 test('a transfer is decided once per epoch and is never revoked', () => {
-  const stage = alone()
-  expect(handsOverAfter(stage)).toBe(true)
-  expect(handsOverAfter(stage)).toBe(false)
-  stage.acknowledge(2, 10)
-  expect(stage.leader().isHandingOver()).toBe(true)
+  const fixture = isolatedLeader()
+  expect(transfersAfter(fixture)).toBe(true)
+  expect(transfersAfter(fixture)).toBe(false)
+  fixture.acknowledge(2, 10)
+  expect(fixture.leader().isTransferringLeadership()).toBe(true)
 })
 
 test('there is no transfer while a follower is catching up', () => {
-  const stage = alone({ elr: [2] })
+  const fixture = isolatedLeader({ elr: [2] })
   for (const durable of [1, 2, 3, 4]) {
-    stage.acknowledge(3, durable)
-    expect(handsOverAfter(stage, stage.lagMsMax / 4)).toBe(false)
+    fixture.acknowledge(3, durable)
+    expect(transfersAfter(fixture, fixture.lagMsMax / 4)).toBe(false)
   }
 })
 
 test('a replica in an offline directory does not count towards a transfer', () => {
-  const stage = alone()
-  stage.facts.set(nodeId(2), factsOf(2, { directoryIds: [] }))
-  expect(handsOverAfter(stage)).toBe(false)
+  const fixture = isolatedLeader()
+  fixture.brokers.set(nodeId(2), brokerInfoOf(2, { directoryIds: [] }))
+  expect(transfersAfter(fixture)).toBe(false)
 })
 
 test('a transfer requires at least one ELR member', () => {
-  expect(handsOverAfter(alone({ elr: [3] }))).toBe(true)
-  expect(handsOverAfter(alone({ elr: [] }))).toBe(false)
+  expect(transfersAfter(isolatedLeader({ elr: [3] }))).toBe(true)
+  expect(transfersAfter(isolatedLeader({ elr: [] }))).toBe(false)
 })
 
 test('there is no transfer while the leader can commit on its own', () => {
-  expect(handsOverAfter(alone({ minIsr: 1 }))).toBe(false)
+  expect(transfersAfter(isolatedLeader({ minIsr: 1 }))).toBe(false)
 })
 
 test('there is no transfer while too few followers are online, and a returning one gets time to join', () => {
-  const stage = alone()
-  stage.facts.set(nodeId(3), factsOf(3, { isActive: false }))
-  expect(handsOverAfter(stage)).toBe(false)
-  stage.facts.set(nodeId(3), factsOf(3))
-  expect(handsOverAfter(stage, 1)).toBe(false)
-  expect(handsOverAfter(stage)).toBe(true)
+  const fixture = isolatedLeader()
+  fixture.brokers.set(nodeId(3), brokerInfoOf(3, { isActive: false }))
+  expect(transfersAfter(fixture)).toBe(false)
+  fixture.brokers.set(nodeId(3), brokerInfoOf(3))
+  expect(transfersAfter(fixture, 1)).toBe(false)
+  expect(transfersAfter(fixture)).toBe(true)
 })
 
 test('there is no transfer while an ISR expansion is pending', () => {
-  const stage = alone()
-  stage.acknowledge(2, 10)
-  expect(stage.proposeIsr()).toEqual([1, 2])
-  expect(handsOverAfter(stage)).toBe(false)
+  const fixture = isolatedLeader()
+  fixture.acknowledge(2, 10)
+  expect(fixture.proposeIsr()).toEqual([1, 2])
+  expect(transfersAfter(fixture)).toBe(false)
 })
 
 test.each([
@@ -82,22 +88,22 @@ test.each([
   [6, false],
 ])(
   'a transfer requires all acks=1 records to be committed: they end at %i, the high watermark is 5',
-  (end, handsOver) => {
-    const stage = alone()
-    stage.leader().promised(offset(end))
-    expect(handsOverAfter(stage)).toBe(handsOver)
+  (end, transfers) => {
+    const fixture = isolatedLeader()
+    fixture.leader().ackedWithoutReplication(offset(end))
+    expect(transfersAfter(fixture)).toBe(transfers)
   },
 )
 
 test('uncommitted records from the leader’s own earlier epoch prevent a transfer', () => {
-  const stage = alone()
-  stage.image({ isr: [1], elr: [2, 3], leaderEpoch: 2, partitionEpoch: 3 })
-  expect(handsOverAfter(stage)).toBe(false)
+  const fixture = isolatedLeader()
+  fixture.image({ isr: [1], elr: [2, 3], leaderEpoch: 2, partitionEpoch: 3 })
+  expect(transfersAfter(fixture)).toBe(false)
 })
 
 test('uncommitted records inherited from another leader do not prevent a transfer', () => {
-  const stage = alone()
-  stage.image({ leader: 2, isr: [2], elr: [1, 3], leaderEpoch: 2, partitionEpoch: 3 })
-  stage.image({ isr: [1], elr: [2, 3], leaderEpoch: 3, partitionEpoch: 4 })
-  expect(handsOverAfter(stage)).toBe(true)
+  const fixture = isolatedLeader()
+  fixture.image({ leader: 2, isr: [2], elr: [1, 3], leaderEpoch: 2, partitionEpoch: 3 })
+  fixture.image({ isr: [1], elr: [2, 3], leaderEpoch: 3, partitionEpoch: 4 })
+  expect(transfersAfter(fixture)).toBe(true)
 })

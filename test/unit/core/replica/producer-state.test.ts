@@ -5,7 +5,7 @@ import { concatBytes } from '../../../../src/base/bytes.ts'
 import { stampBatch } from '../../../../src/core/record/batch-header.ts'
 import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
 import { decodeProducers, encodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
-import { claimOf, ProducerState } from '../../../../src/core/replica/producer-state.ts'
+import { producerAppendOf, ProducerState } from '../../../../src/core/replica/producer-state.ts'
 
 const lastSequence = 0x7fffffff
 
@@ -24,7 +24,7 @@ function batch(
   return writer.bytes.slice(0, length)
 }
 
-function claim(firstSequence: number, recordCount = 1, producerEpoch = 0, producerId = 7) {
+function appendOf(firstSequence: number, recordCount = 1, producerEpoch = 0, producerId = 7) {
   return { producerId, producerEpoch, firstSequence, recordCount }
 }
 
@@ -36,21 +36,21 @@ function stateOf(
 ): ProducerState {
   const state = new ProducerState(offset(0))
   for (const [at, baseSequence, count, producerEpoch = 0] of batches)
-    state.replayRun(batch({ id: 7, epoch: producerEpoch, baseSequence }, count, at), 0)
+    state.replayBatches(batch({ id: 7, epoch: producerEpoch, baseSequence }, count, at), 0)
   return state
 }
 
 test('an unknown producer must start at sequence 0', () => {
   const state = new ProducerState(offset(0))
-  expect(state.check(claim(0))).toEqual({ type: 'accept' })
-  expect(state.check(claim(3))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
+  expect(state.check(appendOf(0))).toEqual({ type: 'accept' })
+  expect(state.check(appendOf(3))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
 })
 
 test('an expired producer may resume at any sequence number', () => {
   const state = stateOf([0, 0, 4])
   state.expire(1000, 1000)
   expect(state.producerCount()).toBe(0)
-  expect(state.check(claim(4))).toEqual({ type: 'accept' })
+  expect(state.check(appendOf(4))).toEqual({ type: 'accept' })
 })
 
 test('a producer that wrote within the expiration time is kept', () => {
@@ -62,55 +62,55 @@ test('a producer that wrote within the expiration time is kept', () => {
 
 test('the next sequence is accepted, a gap is not', () => {
   const state = stateOf([0, 0, 4])
-  expect(state.check(claim(4, 2))).toEqual({ type: 'accept' })
-  expect(state.check(claim(5, 2))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
+  expect(state.check(appendOf(4, 2))).toEqual({ type: 'accept' })
+  expect(state.check(appendOf(5, 2))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
 })
 
 test('a retry is a duplicate with its original offset', () => {
   const state = stateOf([10, 0, 4], [20, 4, 2])
-  expect(state.check(claim(0, 4))).toMatchObject({ type: 'duplicate', baseOffset: 10 })
-  expect(state.check(claim(4, 2))).toMatchObject({ type: 'duplicate', baseOffset: 20 })
+  expect(state.check(appendOf(0, 4))).toMatchObject({ type: 'duplicate', baseOffset: 10 })
+  expect(state.check(appendOf(4, 2))).toMatchObject({ type: 'duplicate', baseOffset: 20 })
 })
 
 test('a retry of part of a sequence range is a duplicate', () => {
   const state = stateOf([10, 0, 4], [14, 4, 4])
-  expect(state.check(claim(2, 5))).toMatchObject({ type: 'duplicate', baseOffset: 12 })
+  expect(state.check(appendOf(2, 5))).toMatchObject({ type: 'duplicate', baseOffset: 12 })
 })
 
 test('a retry that only partly overlaps the log is out of order', () => {
   const state = stateOf([10, 0, 4])
-  expect(state.check(claim(2, 5))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
+  expect(state.check(appendOf(2, 5))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
 })
 
 test('five sequence ranges are kept, and a sixth evicts the oldest', () => {
   const state = stateOf([0, 0, 1], [2, 1, 1], [4, 2, 1], [6, 3, 1], [8, 4, 1])
-  expect(state.check(claim(0))).toMatchObject({ type: 'duplicate', baseOffset: 0 })
-  state.replayRun(batch({ id: 7, epoch: 0, baseSequence: 5 }, 1, 10), 0)
-  expect(state.check(claim(0))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
-  expect(state.check(claim(1))).toMatchObject({ type: 'duplicate', baseOffset: 2 })
+  expect(state.check(appendOf(0))).toMatchObject({ type: 'duplicate', baseOffset: 0 })
+  state.replayBatches(batch({ id: 7, epoch: 0, baseSequence: 5 }, 1, 10), 0)
+  expect(state.check(appendOf(0))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
+  expect(state.check(appendOf(1))).toMatchObject({ type: 'duplicate', baseOffset: 2 })
 })
 
 test('a higher epoch starts at sequence 0 and fences the previous epoch', () => {
   const state = stateOf([0, 0, 4])
-  expect(state.check(claim(4, 1, 1))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
-  expect(state.check(claim(0, 1, 1))).toEqual({ type: 'accept' })
-  state.replayRun(batch({ id: 7, epoch: 1, baseSequence: 0 }, 1, 4), 0)
-  expect(state.check(claim(4, 1, 0))).toMatchObject({ code: 'INVALID_PRODUCER_EPOCH' })
-  expect(state.check(claim(0, 4, 0))).toMatchObject({ code: 'INVALID_PRODUCER_EPOCH' })
-  expect(state.check(claim(0, 1, 1))).toMatchObject({ type: 'duplicate', baseOffset: 4 })
+  expect(state.check(appendOf(4, 1, 1))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
+  expect(state.check(appendOf(0, 1, 1))).toEqual({ type: 'accept' })
+  state.replayBatches(batch({ id: 7, epoch: 1, baseSequence: 0 }, 1, 4), 0)
+  expect(state.check(appendOf(4, 1, 0))).toMatchObject({ code: 'INVALID_PRODUCER_EPOCH' })
+  expect(state.check(appendOf(0, 4, 0))).toMatchObject({ code: 'INVALID_PRODUCER_EPOCH' })
+  expect(state.check(appendOf(0, 1, 1))).toMatchObject({ type: 'duplicate', baseOffset: 4 })
 })
 
 test('sequence numbers wrap around to 0', () => {
   const state = stateOf([0, lastSequence - 1, 2])
-  expect(state.check(claim(0))).toEqual({ type: 'accept' })
-  state.replayRun(batch({ id: 7, epoch: 0, baseSequence: 0 }, 2, 2), 0)
-  expect(state.check(claim(lastSequence, 2))).toMatchObject({ type: 'duplicate', baseOffset: 1 })
-  expect(state.check(claim(2))).toEqual({ type: 'accept' })
+  expect(state.check(appendOf(0))).toEqual({ type: 'accept' })
+  state.replayBatches(batch({ id: 7, epoch: 0, baseSequence: 0 }, 2, 2), 0)
+  expect(state.check(appendOf(lastSequence, 2))).toMatchObject({ type: 'duplicate', baseOffset: 1 })
+  expect(state.check(appendOf(2))).toEqual({ type: 'accept' })
 })
 
 test('batches without a producer ID only advance the end offset', () => {
   const state = stateOf([0, 0, 4])
-  state.replayRun(batch(undefined, 3, 4), 0)
+  state.replayBatches(batch(undefined, 3, 4), 0)
   expect(state.endOffset()).toBe(7)
   expect(state.producerCount()).toBe(1)
 })
@@ -120,8 +120,8 @@ test('consecutive batches of a producer form one append', () => {
     batch({ id: 7, epoch: 2, baseSequence: lastSequence }, 2),
     batch({ id: 7, epoch: 2, baseSequence: 1 }, 3),
   ])
-  expect(claimOf(run)).toEqual(claim(lastSequence, 5, 2))
-  expect(claimOf(concatBytes([batch(undefined, 1), batch(undefined, 2)]))).toBe('none')
+  expect(producerAppendOf(run)).toEqual(appendOf(lastSequence, 5, 2))
+  expect(producerAppendOf(concatBytes([batch(undefined, 1), batch(undefined, 2)]))).toBe('none')
 })
 
 test('batches with different producers or epochs, or with a sequence gap, do not form an append', () => {
@@ -132,19 +132,19 @@ test('batches with different producers or epochs, or with a sequence gap, do not
     batch({ id: 7, epoch: 0, baseSequence: 3 }, 1),
     batch(undefined, 1),
   ])
-    expect(claimOf(concatBytes([first, next]))).toBeUndefined()
-  expect(claimOf(batch({ id: 7, epoch: -1, baseSequence: 0 }, 1))).toBeUndefined()
+    expect(producerAppendOf(concatBytes([first, next]))).toBeUndefined()
+  expect(producerAppendOf(batch({ id: 7, epoch: -1, baseSequence: 0 }, 1))).toBeUndefined()
 })
 
 test('epoch and sequence are ignored without a producer ID', () => {
-  expect(claimOf(batch({ id: -1, epoch: 0, baseSequence: 0 }, 1))).toBe('none')
+  expect(producerAppendOf(batch({ id: -1, epoch: 0, baseSequence: 0 }, 1))).toBe('none')
 })
 
 test('after a skipped range, an unknown producer may use any sequence number', () => {
   const state = stateOf([0, 0, 4])
   state.skipTo(offset(9))
   expect(state.endOffset()).toBe(9)
-  expect(state.check(claim(5, 1, 0, 8))).toEqual({ type: 'accept' })
+  expect(state.check(appendOf(5, 1, 0, 8))).toEqual({ type: 'accept' })
 })
 
 test('a snapshot stores idle durations rather than timestamps', () => {
@@ -184,27 +184,27 @@ test('a compacted batch still covers its original sequence numbers', () => {
   const compacted = batch({ id: 7, epoch: 0, baseSequence: 0 }, 5)
   new DataView(compacted.buffer).setInt32(57, 2) // Two of the five records remain.
   const state = new ProducerState(offset(0))
-  state.replayRun(compacted, 0)
+  state.replayBatches(compacted, 0)
   expect(state.endOffset()).toBe(5)
-  expect(state.check(claim(5))).toEqual({ type: 'accept' })
-  expect(state.check(claim(0, 5))).toMatchObject({ type: 'duplicate', baseOffset: 0 })
+  expect(state.check(appendOf(5))).toEqual({ type: 'accept' })
+  expect(state.check(appendOf(0, 5))).toMatchObject({ type: 'duplicate', baseOffset: 0 })
 })
 
 test('a known producer may resume after a skipped range, also after a restore from a snapshot', () => {
   const state = stateOf([0, 0, 10])
   state.skipTo(offset(20)) // The range held sequences 10 to 19.
-  expect(state.check(claim(3))).toMatchObject({ type: 'duplicate', baseOffset: 3 })
-  expect(state.check(claim(20))).toEqual({ type: 'accept' })
+  expect(state.check(appendOf(3))).toMatchObject({ type: 'duplicate', baseOffset: 3 })
+  expect(state.check(appendOf(20))).toEqual({ type: 'accept' })
   const restored = decodeProducers(encodeProducers(state, 0), { endOffset: offset(20), nowMs: 0 })
-  expect(restored?.check(claim(20))).toEqual({ type: 'accept' })
-  state.replayRun(batch({ id: 7, epoch: 0, baseSequence: 20 }, 1, 20), 0)
-  expect(state.check(claim(25))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
+  expect(restored?.check(appendOf(20))).toEqual({ type: 'accept' })
+  state.replayBatches(batch({ id: 7, epoch: 0, baseSequence: 20 }, 1, 20), 0)
+  expect(state.check(appendOf(25))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
 })
 
 test('a producer may resume in an epoch that began in a skipped range', () => {
   const state = stateOf([0, 0, 10])
   state.skipTo(offset(20)) // The range held sequences 0 to 9 of epoch 1.
-  expect(state.check(claim(10, 1, 1))).toEqual({ type: 'accept' })
-  state.replayRun(batch({ id: 7, epoch: 1, baseSequence: 10 }, 1, 20), 0)
-  expect(state.check(claim(12, 1, 1))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
+  expect(state.check(appendOf(10, 1, 1))).toEqual({ type: 'accept' })
+  state.replayBatches(batch({ id: 7, epoch: 1, baseSequence: 10 }, 1, 20), 0)
+  expect(state.check(appendOf(12, 1, 1))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
 })

@@ -11,7 +11,7 @@ const segments: readonly RetainedSegment[] = [
   { base: offset(20), next: offset(30), bytes: 100, maxTimestampMs: 2000 },
 ]
 const ageAt = (nowMs: number) => (_key: string, storedAtMs: number) => nowMs - storedAtMs
-const unbounded = {
+const unlimited = {
   retentionMs: -1,
   retentionBytes: -1,
   highWatermark: offset(30),
@@ -19,32 +19,32 @@ const unbounded = {
 }
 
 test('a log without retention limits keeps everything', () => {
-  expect(planRetention(segments, unbounded)).toBeUndefined()
+  expect(planRetention(segments, unlimited)).toBeUndefined()
 })
 
 test('expired segments are deleted in order, up to the first unexpired one', () => {
-  expect(planRetention(segments, { ...unbounded, retentionMs: 7000 })).toBe(10)
-  expect(planRetention(segments, { ...unbounded, retentionMs: 8000 })).toBeUndefined()
-  expect(planRetention(segments, { ...unbounded, retentionMs: 5999 })).toBe(30)
+  expect(planRetention(segments, { ...unlimited, retentionMs: 7000 })).toBe(10)
+  expect(planRetention(segments, { ...unlimited, retentionMs: 8000 })).toBeUndefined()
+  expect(planRetention(segments, { ...unlimited, retentionMs: 5999 })).toBe(30)
 })
 
 test('a segment that compaction emptied expires with the next one', () => {
   const [first, ...others] = segments
   const emptied = [{ ...present(first, 'a segment'), maxTimestampMs: -1 }, ...others]
-  expect(planRetention(emptied, { ...unbounded, retentionMs: 5999 })).toBe(30)
-  expect(planRetention(emptied, { ...unbounded, retentionMs: 7000 })).toBeUndefined()
+  expect(planRetention(emptied, { ...unlimited, retentionMs: 5999 })).toBe(30)
+  expect(planRetention(emptied, { ...unlimited, retentionMs: 7000 })).toBeUndefined()
   const timeless = segments.map((segment) => ({ ...segment, maxTimestampMs: -1 }))
-  expect(planRetention(timeless, { ...unbounded, retentionMs: 0 })).toBeUndefined()
+  expect(planRetention(timeless, { ...unlimited, retentionMs: 0 })).toBeUndefined()
 })
 
 test('size-based retention deletes whole segments and keeps at least retention.bytes', () => {
-  expect(planRetention(segments, { ...unbounded, retentionBytes: 200 })).toBe(10)
-  expect(planRetention(segments, { ...unbounded, retentionBytes: 201 })).toBeUndefined()
-  expect(planRetention(segments, { ...unbounded, retentionBytes: 0 })).toBe(30)
+  expect(planRetention(segments, { ...unlimited, retentionBytes: 200 })).toBe(10)
+  expect(planRetention(segments, { ...unlimited, retentionBytes: 201 })).toBeUndefined()
+  expect(planRetention(segments, { ...unlimited, retentionBytes: 0 })).toBe(30)
 })
 
 test('only segments entirely below the high watermark are deleted', () => {
-  const rules = { ...unbounded, retentionBytes: 0, highWatermark: offset(19) }
+  const rules = { ...unlimited, retentionBytes: 0, highWatermark: offset(19) }
   expect(planRetention(segments, rules)).toBe(10)
 })
 
@@ -71,12 +71,12 @@ test('for any log, the new start offset is a committed segment boundary and enou
         ageOf: ageAt(120),
       })
       if (start === undefined) return
-      const gone = log.filter((segment) => segment.next <= start)
-      expect(gone.at(-1)?.next).toBe(start)
+      const deleted = log.filter((segment) => segment.next <= start)
+      expect(deleted.at(-1)?.next).toBe(start)
       expect(start).toBeLessThanOrEqual(mark)
-      const youngGone = gone.filter((segment) => 120 - segment.maxTimestampMs <= ageMs)
-      const kept = log.slice(gone.length).reduce((sum, { bytes }) => sum + bytes, 0)
-      if (youngGone.length === gone.length) expect(kept).toBeGreaterThanOrEqual(bytesMin)
+      const unexpiredDeleted = deleted.filter((segment) => 120 - segment.maxTimestampMs <= ageMs)
+      const kept = log.slice(deleted.length).reduce((sum, { bytes }) => sum + bytes, 0)
+      if (unexpiredDeleted.length === deleted.length) expect(kept).toBeGreaterThanOrEqual(bytesMin)
     }),
   )
 })

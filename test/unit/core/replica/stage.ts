@@ -14,12 +14,12 @@ import {
 import { type ReplicaPosition } from '../../../../src/core/api/replica-fetch.ts'
 import { type PartitionRegistration } from '../../../../src/core/metadata/image/image.ts'
 import { EpochHistory } from '../../../../src/core/record/epoch-history.ts'
-import { type BrokerFacts } from '../../../../src/core/replica/isr-change.ts'
+import { type BrokerInfo } from '../../../../src/core/replica/isr-change.ts'
 import { type LogView } from '../../../../src/core/replica/log-view.ts'
 import { Partition } from '../../../../src/core/replica/partition.ts'
 
 /** A log without records. It tracks only offsets, durability and epochs. */
-export class NumberLog implements LogView {
+export class OffsetLog implements LogView {
   #start = 0
   #end = 0
   #durable = 0
@@ -64,7 +64,7 @@ const onlyDirectory = directoryId('D'.repeat(22))
 
 /** A partition registration. By default the replicas and the ISR are 1, 2 and 3, and broker 1 leads. */
 export function registered(
-  given: {
+  overrides: {
     readonly replicas?: readonly number[]
     readonly isr?: readonly number[]
     readonly elr?: readonly number[]
@@ -74,20 +74,20 @@ export function registered(
     readonly removing?: readonly number[]
   } = {},
 ): PartitionRegistration {
-  const replicas = (given.replicas ?? [1, 2, 3]).map(nodeId)
-  const leader = given.leader ?? 1
+  const replicas = (overrides.replicas ?? [1, 2, 3]).map(nodeId)
+  const leader = overrides.leader ?? 1
   return {
     replicas,
     directories: replicas.map(() => onlyDirectory),
-    isr: (given.isr ?? replicas).map(nodeId),
-    elr: (given.elr ?? []).map(nodeId),
+    isr: (overrides.isr ?? replicas).map(nodeId),
+    elr: (overrides.elr ?? []).map(nodeId),
     lastKnownElr: [],
     addingReplicas: [],
-    removingReplicas: (given.removing ?? []).map(nodeId),
+    removingReplicas: (overrides.removing ?? []).map(nodeId),
     uncleanElectionCount: 0,
     ...(leader !== 'none' && { leader: nodeId(leader) }),
-    leaderEpoch: epoch(given.leaderEpoch ?? 1),
-    partitionEpoch: partitionEpoch(given.partitionEpoch ?? 1),
+    leaderEpoch: epoch(overrides.leaderEpoch ?? 1),
+    partitionEpoch: partitionEpoch(overrides.partitionEpoch ?? 1),
   }
 }
 
@@ -97,49 +97,54 @@ export function firstBrokerEpoch(id: number): ReturnType<typeof brokerEpoch> {
 }
 
 /** An active broker, by default in its first incarnation. */
-export function factsOf(id: number, given: Partial<BrokerFacts> = {}): BrokerFacts {
-  return { epoch: firstBrokerEpoch(id), isActive: true, directoryIds: [onlyDirectory], ...given }
+export function brokerInfoOf(id: number, overrides: Partial<BrokerInfo> = {}): BrokerInfo {
+  return {
+    epoch: firstBrokerEpoch(id),
+    isActive: true,
+    directoryIds: [onlyDirectory],
+    ...overrides,
+  }
 }
 
 /** One replica, by default on broker 1, with its log, broker metadata and clock. */
-export class Stage {
-  readonly log = new NumberLog()
+export class PartitionFixture {
+  readonly log = new OffsetLog()
   readonly partition: Partition
   readonly lagMsMax = 10_000
   readonly localId: NodeId
-  readonly facts = new Map<NodeId, BrokerFacts>()
+  readonly brokers = new Map<NodeId, BrokerInfo>()
   nowMs = 0
 
   constructor(localId = 1) {
     this.localId = nodeId(localId)
     this.partition = new Partition({ localId: this.localId, log: this.log })
     for (const id of [1, 2, 3]) {
-      this.facts.set(nodeId(id), factsOf(id))
+      this.brokers.set(nodeId(id), brokerInfoOf(id))
     }
   }
 
   /** Applies a metadata update. */
   image(
-    given: Parameters<typeof registered>[0] = {},
-    how: { readonly minIsr?: number; readonly isPresent?: boolean } = {},
+    overrides: Parameters<typeof registered>[0] = {},
+    options: { readonly minIsr?: number; readonly isPresent?: boolean } = {},
   ): boolean {
     return this.partition.replay({
-      registration: registered(given),
-      minIsrCount: how.minIsr ?? 2,
-      isPresent: how.isPresent ?? true,
+      registration: registered(overrides),
+      minIsrCount: options.minIsr ?? 2,
+      isUpToDate: options.isPresent ?? true,
       nowMs: this.nowMs,
     })
   }
 
   /** Appends as the leader, durably by default. */
-  append(recordCount: number, how: { readonly isDurable?: boolean } = {}): void {
+  append(recordCount: number, options: { readonly isDurable?: boolean } = {}): void {
     const leader = this.leader()
     const endBefore = this.log.endOffset()
     this.log.append(recordCount, leader.registration().leaderEpoch)
     leader.appended(endBefore, this.nowMs)
-    if (how.isDurable === false) return
+    if (options.isDurable === false) return
     this.log.flush()
-    leader.advance()
+    leader.advanceHighWatermark()
   }
 
   /** Applies a valid follower fetch. */
@@ -167,7 +172,7 @@ export class Stage {
   /** Runs the leader's ISR decision and returns the proposed ISR. */
   proposeIsr(): readonly number[] | undefined {
     const proposal = this.leader().decideIsr({
-      brokers: (id) => this.facts.get(id),
+      brokers: (id) => this.brokers.get(id),
       nowMs: this.nowMs,
       lagMsMax: this.lagMsMax,
     })
@@ -182,7 +187,7 @@ export class Stage {
 }
 
 /** A follower's position. Offsets default to 0. */
-export function positionOf(given: {
+export function positionOf(overrides: {
   readonly leaderEpoch?: number
   readonly fetchOffset?: number
   readonly lastFetchedEpoch?: number
@@ -190,15 +195,15 @@ export function positionOf(given: {
   readonly highWatermark?: number
   readonly partition?: number
 }): ReplicaPosition {
-  const { lastFetchedEpoch } = given
+  const { lastFetchedEpoch } = overrides
   return {
     topicId: topicId('T'.repeat(22)),
-    partition: partitionIndex(given.partition ?? 0),
-    leaderEpoch: epoch(given.leaderEpoch ?? 1),
-    fetchOffset: offset(given.fetchOffset ?? 0),
+    partition: partitionIndex(overrides.partition ?? 0),
+    leaderEpoch: epoch(overrides.leaderEpoch ?? 1),
+    fetchOffset: offset(overrides.fetchOffset ?? 0),
     ...(lastFetchedEpoch !== undefined && { lastFetchedEpoch: epoch(lastFetchedEpoch) }),
-    durableOffset: offset(given.durableOffset ?? 0),
-    highWatermark: offset(given.highWatermark ?? 0),
+    durableOffset: offset(overrides.durableOffset ?? 0),
+    highWatermark: offset(overrides.highWatermark ?? 0),
     logStartOffset: offset(0),
   }
 }

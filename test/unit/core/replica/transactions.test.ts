@@ -24,14 +24,14 @@ class Log {
     const producer = { id: producerId, epoch: producerEpoch, baseSequence: sequence }
     const records = [{ timestampMs: 1 }]
     const batch = { records, baseOffset, leaderEpoch: epoch(1), isTransactional: true, producer }
-    this.state.replayRun(encodeBatch(batch), 0)
+    this.state.replayBatches(encodeBatch(batch), 0)
     return this
   }
 
   mark(producerId: number, isCommit: boolean, producerEpoch = 0): this {
     const marker = encodeMarker({ producerId, producerEpoch, isCommit, coordinatorEpoch: 3 }, 1)
     stampBatch(marker, 0, { baseOffset: this.state.endOffset(), leaderEpoch: epoch(1) })
-    this.state.replayRun(marker, 0)
+    this.state.replayBatches(marker, 0)
     return this
   }
 }
@@ -45,10 +45,10 @@ test('a marker records whether its transaction committed or aborted', () => {
 test('a marker of any earlier transaction is recognized as stale', () => {
   const { transactions } = new Log().write(7, 0, 5).state
   const isLate = (endedEpoch: number): boolean =>
-    transactions.isLate({ producerId: 7, producerEpoch: endedEpoch + 1, hasNewEpoch: true })
+    transactions.isStaleMarker({ producerId: 7, producerEpoch: endedEpoch + 1, hasNewEpoch: true })
   expect([3, 4, 5].map(isLate)).toEqual([true, true, false])
-  expect(transactions.isLate({ producerId: 7, producerEpoch: 5 })).toBe(false)
-  expect(transactions.isLate({ producerId: 8, producerEpoch: 1 })).toBe(false)
+  expect(transactions.isStaleMarker({ producerId: 7, producerEpoch: 5 })).toBe(false)
+  expect(transactions.isStaleMarker({ producerId: 8, producerEpoch: 1 })).toBe(false)
 })
 
 test('the last stable offset waits for the oldest open transaction', () => {
@@ -84,11 +84,11 @@ test('aborted ranges are found by overlap, until the log start offset passes the
 
 test('a marker with a higher epoch fences the producer’s old epoch', () => {
   const { state } = new Log().write(7, 0).mark(7, true, 1)
-  const claim = { producerId: 7, firstSequence: 1, recordCount: 1 }
-  expect(state.check({ ...claim, producerEpoch: 0 })).toMatchObject({
+  const append = { producerId: 7, firstSequence: 1, recordCount: 1 }
+  expect(state.check({ ...append, producerEpoch: 0 })).toMatchObject({
     code: 'INVALID_PRODUCER_EPOCH',
   })
-  expect(state.check({ ...claim, producerEpoch: 1, firstSequence: 0 })).toEqual({ type: 'accept' })
+  expect(state.check({ ...append, producerEpoch: 1, firstSequence: 0 })).toEqual({ type: 'accept' })
 })
 
 test('a snapshot keeps open, ended and aborted transactions', () => {
@@ -136,7 +136,7 @@ test('a producer reset clears the source cluster’s producers but keeps its abo
   expect(verdicts(state)).toEqual(['duplicate', 'refuse'])
   const reset = encodeProducerReset(1)
   stampBatch(reset, 0, { baseOffset: state.endOffset(), leaderEpoch: epoch(1) })
-  state.replayRun(reset, 0)
+  state.replayBatches(reset, 0)
   const restored = decodeProducers(encodeProducers(state, 0), { endOffset: offset(5), nowMs: 0 })
   expect([...verdicts(state), ...verdicts(restored)]).toEqual(Array(4).fill('accept'))
   expect(restored?.transactions.abortedIn(offset(0), offset(5))).toEqual([

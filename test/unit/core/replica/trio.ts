@@ -18,7 +18,7 @@ import { checkReplicaFetch, planTruncation } from '../../../../src/core/replica/
 import { type Leader } from '../../../../src/core/replica/leader.ts'
 import { type LogView } from '../../../../src/core/replica/log-view.ts'
 import { Partition } from '../../../../src/core/replica/partition.ts'
-import { factsOf, positionOf, registered } from './stage.ts'
+import { brokerInfoOf, positionOf, registered } from './stage.ts'
 
 interface NumberedRecord {
   readonly epoch: number
@@ -60,7 +60,7 @@ export interface Replica {
 type Change = Partial<Pick<PartitionRegistration, 'isr' | 'leader' | 'leaderEpoch'>>
 
 /** The three replicas and their committed partition state. */
-export class Trio {
+export class ReplicaSet {
   readonly replicas: readonly Replica[]
   readonly minIsrCount = 2
   registration = registered({ leader: 1, leaderEpoch: 1 })
@@ -88,7 +88,7 @@ export class Trio {
     const leaders = this.replicas.filter(
       ({ isUp, partition }) => isUp && partition.leader() !== undefined,
     )
-    return leaders.sort((left, right) => epochOf(right) - epochOf(left))[0]
+    return leaders.sort((remaining, right) => epochOf(right) - epochOf(remaining))[0]
   }
 
   /** Appends to a replica if it considers itself leader, even in a stale epoch. */
@@ -109,7 +109,7 @@ export class Trio {
     const { log, partition, isUp } = this.replica(id)
     if (!isUp) return
     log.durableCount = log.records.length
-    partition.leader()?.advance()
+    partition.leader()?.advanceHighWatermark()
   }
 
   /** Runs one fetch of a follower and applies the response. Returns a description of the outcome. */
@@ -140,10 +140,10 @@ export class Trio {
       logStartOffset: position.logStartOffset,
       nowMs: this.nowMs,
     })
-    const taken = leading.log.records.slice(position.fetchOffset)
-    follower.log.records.push(...taken)
+    const fetched = leading.log.records.slice(position.fetchOffset)
+    follower.log.records.push(...fetched)
     follower.partition.updateFollowerHighWatermark(leading.partition.highWatermark())
-    return `takes ${taken.length}`
+    return `takes ${fetched.length}`
   }
 
   /** Sends the leader's ISR proposal to the controller, which accepts it if all members are eligible. */
@@ -154,7 +154,7 @@ export class Trio {
     const proposal =
       leader.proposal() ??
       leader.decideIsr({
-        brokers: (other) => this.#factsOf(other),
+        brokers: (other) => this.#brokerInfoOf(other),
         nowMs: this.nowMs,
         lagMsMax: 10_000,
       })
@@ -162,12 +162,12 @@ export class Trio {
     const { newIsr } = proposal
     const proposed = newIsr.map(({ brokerId }) => brokerId)
     if (proposal.partitionEpoch !== this.registration.partitionEpoch) return 'asked too late'
-    const isFit = newIsr.every(
+    const isEligible = newIsr.every(
       (member) =>
         this.replica(member.brokerId).isUp &&
         this.replica(member.brokerId).incarnation === member.brokerEpoch,
     )
-    if (!isFit) {
+    if (!isEligible) {
       leader.proposalRefused(proposal)
       return `refused [${proposed.join(',')}]`
     }
@@ -178,9 +178,9 @@ export class Trio {
   /** Fences a broker: removes it from the ISR unless it is the last member, and elects a new leader if it led. */
   fence(id: number): void {
     const { isr, leader, leaderEpoch } = this.registration
-    const left = isr.filter((member) => member !== id)
-    const next = left.find((member) => this.replica(member).isUp)
-    const change = left.length === 0 ? {} : { isr: left }
+    const remaining = isr.filter((member) => member !== id)
+    const next = remaining.find((member) => this.replica(member).isUp)
+    const change = remaining.length === 0 ? {} : { isr: remaining }
     if (leader !== id) this.#commit(change)
     else this.#commit({ ...change, leader: next, leaderEpoch: epoch(leaderEpoch + 1) } as Change)
   }
@@ -221,7 +221,7 @@ export class Trio {
     partition.replay({
       registration: this.registration,
       minIsrCount: this.minIsrCount,
-      isPresent: true,
+      isUpToDate: true,
       nowMs: this.nowMs,
     })
     for (const { id: other, incarnation } of this.replicas) {
@@ -240,9 +240,9 @@ export class Trio {
     })
   }
 
-  #factsOf(id: number): ReturnType<Parameters<Leader['decideIsr']>[0]['brokers']> {
+  #brokerInfoOf(id: number): ReturnType<Parameters<Leader['decideIsr']>[0]['brokers']> {
     const { incarnation, isUp } = this.replica(id)
-    return factsOf(id, { epoch: brokerEpoch(incarnation), isActive: isUp })
+    return brokerInfoOf(id, { epoch: brokerEpoch(incarnation), isActive: isUp })
   }
 
   #commit(change: Change): void {

@@ -8,7 +8,10 @@ import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { nativeCompressor } from '../../../../src/edge/compression/codecs.ts'
 import { connectionBytesMax } from '../../../../src/edge/listener/limits.ts'
-import { Repacker, type RepackFor } from '../../../../src/engine/partitions/repacker.ts'
+import {
+  Recompressor,
+  type RecompressionTarget,
+} from '../../../../src/engine/partitions/repacker.ts'
 import { SteadyTime } from '../../../../src/engine/runtime/steady-time.ts'
 import { connect, producedAt, serve, hostDeps, topic } from './fixture.ts'
 
@@ -21,7 +24,7 @@ const config = {
 test('cancelled requests count against the limit while the broker still holds their records', async () => {
   const { clock } = hostDeps
   const time = new SteadyTime(clock)
-  const repacker = new Repacker({ clock, time, compressor: nativeCompressor() })
+  const repacker = new Recompressor({ clock, time, compressor: nativeCompressor() })
   let heldBytes = 0
   let peakBytes = 0
   const listener = await serve({
@@ -30,7 +33,7 @@ test('cancelled requests count against the limit while the broker still holds th
       const bytes = partitions.reduce((sum, { records }) => sum + records.length, 0)
       heldBytes += bytes
       peakBytes = Math.max(peakBytes, heldBytes)
-      const partition: RepackFor = { key: 'p', config: () => config, deadlineAtMs }
+      const partition: RecompressionTarget = { key: 'p', config: () => config, deadlineAtMs }
       for (const { records } of partitions) await repacker.run(partition, records, () => undefined)
       heldBytes -= bytes
       return producedAt(1)

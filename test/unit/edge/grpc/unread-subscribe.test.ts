@@ -10,7 +10,10 @@ import {
   partitionEpoch,
   partitionIndex,
 } from '../../../../src/base/id.ts'
-import { batchHeaderBytes, repackBatch } from '../../../../src/core/record/batch-header.ts'
+import {
+  batchHeaderBytes,
+  withCompressedRecords,
+} from '../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { messageCodec } from '../../../../src/edge/grpc/proto.ts'
 import { cluster, serve, topic } from './fixture.ts'
@@ -25,7 +28,7 @@ test('an unread Subscribe call stays within the memory limit for connections', a
     baseOffset: offset(0),
     leaderEpoch: epoch(0),
   })
-  const batch = repackBatch(plain, 0, {
+  const batch = withCompressedRecords(plain, 0, {
     codec: 'gzip',
     records: gzipSync(plain.subarray(batchHeaderBytes)),
   })

@@ -7,19 +7,19 @@ import { utf8 } from '../../../../src/base/bytes.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
 import { keyedBatch, keyedRecordsOf, valuesByKey } from '../../../../src/sim/storage/keyed-log.ts'
-import { alter, onBrokers } from './stage.ts'
+import { alter, withBrokers } from './stage.ts'
 
 test('a deleted key stays deleted on a follower that refetches a corrupt range', async () => {
-  await onBrokers(
+  await withBrokers(
     2,
-    async (stage) => {
+    async (fixture) => {
       // The follower compacts more slowly than its leader.
-      await alter(stage, 1, '2', {
+      await alter(fixture, 1, '2', {
         key: 'log.cleaner.io.max.bytes.per.second',
         value: '1024',
         type: 'broker',
       })
-      const id = await stage.topic('t', [1, 2], {
+      const id = await fixture.topic('t', [1, 2], {
         'cleanup.policy': 'compact',
         'message.timestamp.type': 'LogAppendTime',
         'min.insync.replicas': '1',
@@ -28,13 +28,13 @@ test('a deleted key stays deleted on a follower that refetches a corrupt range',
         'delete.retention.ms': '1000',
       })
       const put = async (key: string, value?: string) =>
-        stage.produce(1, id, { bytes: keyedBatch(0, [[key, value]]) })
+        fixture.produce(1, id, { bytes: keyedBatch(0, [[key, value]]) })
       const more = async (): Promise<void> => {
         for (let n = 0; n < 12; n++) await put(`k${n % 5}`, 'x'.repeat(5000))
-        await stage.sleep(1500)
+        await fixture.sleep(1500)
       }
       const valueAt = async (on: number): Promise<string | undefined> => {
-        const log = present(stage.replica(on, 't'), 'a replica').log
+        const log = present(fixture.replica(on, 't'), 'a replica').log
         const slices: Uint8Array[] = []
         for (let from = log.startOffset(); from < log.endOffset();) {
           const read = await log.read({ from, bytesMax: 65_536 })
@@ -50,15 +50,15 @@ test('a deleted key stays deleted on a follower that refetches a corrupt range',
       for (let round = 0; round < 5; round++) await more()
       expect([await valueAt(1), await valueAt(2)]).toEqual([undefined, undefined])
       // Corrupt the log between the value and its tombstone.
-      const { disk } = stage.node(2).machine
+      const { disk } = fixture.node(2).machine
       disk.flipBit(
         disk.filePaths().find((path) => /^\/data\/.*\.segment$/.test(path)) ?? '',
         64 + 90_000,
       )
-      const corruptFrom = () => stage.replica(2, 't')?.log.corruptFrom()
-      await stage.until(() => corruptFrom() !== undefined)
-      await stage.until(() => corruptFrom() === undefined)
-      await stage.until(() => stage.replica(1, 't')?.state.registration()?.isr.length === 2)
+      const corruptFrom = () => fixture.replica(2, 't')?.log.corruptFrom()
+      await fixture.until(() => corruptFrom() !== undefined)
+      await fixture.until(() => corruptFrom() === undefined)
+      await fixture.until(() => fixture.replica(1, 't')?.state.registration()?.isr.length === 2)
       expect([await valueAt(1), await valueAt(2)]).toEqual([undefined, undefined])
     },
     {
@@ -78,26 +78,26 @@ function numbered(baseSequence: number, id: number): Uint8Array {
 test.each(['delete', 'compact'])(
   'a long-idle producer can resume after a failover, with cleanup.policy=%s',
   async (policy) => {
-    await onBrokers(
+    await withBrokers(
       3,
-      async (stage) => {
-        const id = await stage.topic('t', [1, 2], {
+      async (fixture) => {
+        const id = await fixture.topic('t', [1, 2], {
           'cleanup.policy': policy,
           'segment.bytes': '16384',
           'min.cleanable.dirty.ratio': '0',
           'min.insync.replicas': '1',
         })
-        stage.cluster.stop(stage.node(2), 'kill')
-        while ((await stage.describe('t')).isr.length > 1) await stage.sleep(10)
-        for (let n = 0; n < 3; n++) await stage.produce(1, id, { bytes: numbered(n, 5) })
-        await stage.sleep(75_000) // Longer than `producer.id.expiration.ms`.
-        for (let n = 0; n < 40; n++) await stage.produce(1, id, { bytes: numbered(n, 6) })
-        await stage.sleep(5000)
-        stage.cluster.start(stage.node(2))
-        await stage.until(() => stage.replica(1, 't')?.state.registration()?.isr.length === 2)
-        stage.cluster.stop(stage.node(1), 'kill')
-        await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
-        expect((await stage.produce(2, id, { bytes: numbered(3, 5) })).error).toBeUndefined()
+        fixture.cluster.stop(fixture.node(2), 'kill')
+        while ((await fixture.describe('t')).isr.length > 1) await fixture.sleep(10)
+        for (let n = 0; n < 3; n++) await fixture.produce(1, id, { bytes: numbered(n, 5) })
+        await fixture.sleep(75_000) // Longer than `producer.id.expiration.ms`.
+        for (let n = 0; n < 40; n++) await fixture.produce(1, id, { bytes: numbered(n, 6) })
+        await fixture.sleep(5000)
+        fixture.cluster.start(fixture.node(2))
+        await fixture.until(() => fixture.replica(1, 't')?.state.registration()?.isr.length === 2)
+        fixture.cluster.stop(fixture.node(1), 'kill')
+        await fixture.until(() => fixture.replica(2, 't')?.state.leader() !== undefined)
+        expect((await fixture.produce(2, id, { bytes: numbered(3, 5) })).error).toBeUndefined()
       },
       {
         'log.cleaner.backoff.ms': '200',

@@ -1,66 +1,69 @@
 /** Tests brokers with several log directories (JBOD). */
 import { expect, test } from 'vitest'
 import { type DirectoryState } from '../../../../src/engine/storage/partition-log.ts'
-import { onBrokers, type BrokerStage } from './stage.ts'
+import { withBrokers, type BrokerFixture } from './stage.ts'
 
 const settings = { 'log.dirs': '/data,/more' }
 
-function statesOf(stage: BrokerStage, id: number): readonly (DirectoryState | undefined)[] {
+function statesOf(fixture: BrokerFixture, id: number): readonly (DirectoryState | undefined)[] {
   return (
-    stage
+    fixture
       .node(id)
       .node?.status()
       .broker?.directories.map(({ state }) => state) ?? []
   )
 }
 
-function fail(stage: BrokerStage, id: number, path: string): void {
+function fail(fixture: BrokerFixture, id: number, path: string): void {
   const fault = { code: 'io', afterCount: 0, isPersistent: true, pathPrefix: path } as const
-  stage.node(id).machine.disk.faults.inject({ ...fault, on: 'write' })
-  stage.node(id).machine.disk.faults.inject({ ...fault, on: 'sync' })
+  fixture.node(id).machine.disk.faults.inject({ ...fault, on: 'write' })
+  fixture.node(id).machine.disk.faults.inject({ ...fault, on: 'sync' })
 }
 
-function homeOf(stage: BrokerStage, id: number, topic: string): string | undefined {
-  return stage.replica(id, topic)?.log.directory().path
+function directoryOf(fixture: BrokerFixture, id: number, topic: string): string | undefined {
+  return fixture.replica(id, topic)?.log.directory().path
 }
 
 test('a failed directory takes only its own partitions offline, and their leadership moves', async () => {
-  await onBrokers(
+  await withBrokers(
     3,
-    async (stage) => {
-      const one = await stage.topic('one', [1, 2, 3])
-      const two = await stage.topic('two', [1, 2, 3])
-      expect([homeOf(stage, 1, 'one'), homeOf(stage, 1, 'two')]).toEqual(['/data', '/more'])
-      await stage.produce(1, one)
-      fail(stage, 1, '/data/')
-      await stage.produce(1, one)
-      await stage.until(() => stage.replica(2, 'one')?.state.registration()?.leader !== 1)
-      await stage.until(() => stage.replica(2, 'one')?.state.registration()?.isr.length === 2)
-      expect(statesOf(stage, 1)).toEqual(['offline', 'online'])
-      expect(stage.node(1).incarnation).toBe(1)
-      expect(await stage.produce(1, two)).toMatchObject({ baseOffset: 0 })
-      expect(stage.replica(1, 'two')?.state.registration()?.isr).toHaveLength(3)
-      expect(await stage.produce(await stage.leaderOf('one'), one)).toMatchObject({
+    async (fixture) => {
+      const one = await fixture.topic('one', [1, 2, 3])
+      const two = await fixture.topic('two', [1, 2, 3])
+      expect([directoryOf(fixture, 1, 'one'), directoryOf(fixture, 1, 'two')]).toEqual([
+        '/data',
+        '/more',
+      ])
+      await fixture.produce(1, one)
+      fail(fixture, 1, '/data/')
+      await fixture.produce(1, one)
+      await fixture.until(() => fixture.replica(2, 'one')?.state.registration()?.leader !== 1)
+      await fixture.until(() => fixture.replica(2, 'one')?.state.registration()?.isr.length === 2)
+      expect(statesOf(fixture, 1)).toEqual(['offline', 'online'])
+      expect(fixture.node(1).incarnation).toBe(1)
+      expect(await fixture.produce(1, two)).toMatchObject({ baseOffset: 0 })
+      expect(fixture.replica(1, 'two')?.state.registration()?.isr).toHaveLength(3)
+      expect(await fixture.produce(await fixture.leaderOf('one'), one)).toMatchObject({
         logStartOffset: 0,
       })
-      const before = stage.replica(1, 'one')?.log.endOffset()
-      await stage.sleep(1000)
-      expect(stage.replica(1, 'one')?.log.endOffset()).toBe(before)
+      const before = fixture.replica(1, 'one')?.log.endOffset()
+      await fixture.sleep(1000)
+      expect(fixture.replica(1, 'one')?.log.endOffset()).toBe(before)
     },
     settings,
   )
 })
 
 test('after a restart with a failed directory, the other directory is served immediately', async () => {
-  await onBrokers(
+  await withBrokers(
     3,
-    async (stage) => {
-      await stage.topic('one', [1, 2, 3])
-      const two = await stage.topic('two', [1])
-      await stage.produce(1, two)
-      const { disk } = stage.node(1).machine
-      fail(stage, 1, '/data/')
-      stage.cluster.stop(stage.node(1), 'kill')
+    async (fixture) => {
+      await fixture.topic('one', [1, 2, 3])
+      const two = await fixture.topic('two', [1])
+      await fixture.produce(1, two)
+      const { disk } = fixture.node(1).machine
+      fail(fixture, 1, '/data/')
+      fixture.cluster.stop(fixture.node(1), 'kill')
       disk.faults.inject({
         on: 'read',
         code: 'io',
@@ -68,35 +71,35 @@ test('after a restart with a failed directory, the other directory is served imm
         isPersistent: true,
         pathPrefix: '/data/',
       })
-      stage.cluster.start(stage.node(1))
-      await stage.until(() => stage.isRunning(stage.node(1)))
-      expect(statesOf(stage, 1)).toEqual(['online', 'offline'])
-      await stage.until(() => stage.replica(1, 'two')?.state.leader() !== undefined)
-      expect(await stage.produce(1, two)).toMatchObject({ baseOffset: 1 })
-      await stage.sleep(500)
-      expect(stage.replica(1, 'one')).toBeUndefined()
-      expect(stage.replica(2, 'one')?.state.registration()?.isr).toEqual([2, 3])
+      fixture.cluster.start(fixture.node(1))
+      await fixture.until(() => fixture.isRunning(fixture.node(1)))
+      expect(statesOf(fixture, 1)).toEqual(['online', 'offline'])
+      await fixture.until(() => fixture.replica(1, 'two')?.state.leader() !== undefined)
+      expect(await fixture.produce(1, two)).toMatchObject({ baseOffset: 1 })
+      await fixture.sleep(500)
+      expect(fixture.replica(1, 'one')).toBeUndefined()
+      expect(fixture.replica(2, 'one')?.state.registration()?.isr).toEqual([2, 3])
       disk.faults.clear()
-      stage.cluster.stop(stage.node(1), 'kill')
-      stage.cluster.start(stage.node(1))
-      await stage.until(() => stage.replica(2, 'one')?.state.registration()?.isr.length === 3)
-      expect(homeOf(stage, 1, 'one')).toBe('/data')
+      fixture.cluster.stop(fixture.node(1), 'kill')
+      fixture.cluster.start(fixture.node(1))
+      await fixture.until(() => fixture.replica(2, 'one')?.state.registration()?.isr.length === 3)
+      expect(directoryOf(fixture, 1, 'one')).toBe('/data')
     },
     settings,
   )
 })
 
 test('a node stops when all of its log directories have failed, and lists them', async () => {
-  await onBrokers(
+  await withBrokers(
     1,
-    async (stage) => {
-      const one = await stage.topic('one', [1])
-      const two = await stage.topic('two', [1])
-      fail(stage, 1, '/data/')
-      fail(stage, 1, '/more/')
-      await Promise.all([stage.produce(1, one), stage.produce(1, two)])
-      await stage.until(() => stage.node(1).node === undefined)
-      const failure = stage.cluster.telemetry.lines().find(({ event }) => event === 'node-failed')
+    async (fixture) => {
+      const one = await fixture.topic('one', [1])
+      const two = await fixture.topic('two', [1])
+      fail(fixture, 1, '/data/')
+      fail(fixture, 1, '/more/')
+      await Promise.all([fixture.produce(1, one), fixture.produce(1, two)])
+      await fixture.until(() => fixture.node(1).node === undefined)
+      const failure = fixture.cluster.telemetry.lines().find(({ event }) => event === 'node-failed')
       expect(String(failure?.fields['cause'])).toContain(
         'Every log directory of this broker is offline (/data, /more)',
       )
@@ -108,16 +111,16 @@ test('a node stops when all of its log directories have failed, and lists them',
 test('the directories of a node share the tail cache', async () => {
   const readsWith = async (dirs: string): Promise<number> => {
     let reads = -1
-    await onBrokers(
+    await withBrokers(
       1,
-      async (stage) => {
-        const id = await stage.topic('t', [1])
+      async (fixture) => {
+        const id = await fixture.topic('t', [1])
         for (let count = 0; count < 4; count++)
-          await stage.produce(1, id, { values: ['x'.repeat(70_000)] })
-        await stage.sleep(1000) // Wait for the checkpoint, so that the cache may evict the batches.
-        const { faults } = stage.node(1).machine.disk
+          await fixture.produce(1, id, { values: ['x'.repeat(70_000)] })
+        await fixture.sleep(1000) // Wait for the checkpoint, so that the cache may evict the batches.
+        const { faults } = fixture.node(1).machine.disk
         const before = faults.count('read')
-        expect((await stage.fetch(1, id, { from: 0 }))?.records).not.toHaveLength(0)
+        expect((await fixture.fetch(1, id, { from: 0 }))?.records).not.toHaveLength(0)
         reads = faults.count('read') - before
       },
       { 'log.dirs': dirs, 'log.tail.cache.bytes': '400000', 'log.scrub.interval.ms': '0' },

@@ -2,83 +2,83 @@
 import { expect, test } from 'vitest'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
-import { alter, onBrokers, type BrokerStage } from './stage.ts'
+import { alter, withBrokers, type BrokerFixture } from './stage.ts'
 
 const mib = 1024 * 1024
 
-function stateOf(stage: BrokerStage, id: number): string | undefined {
-  return stage.node(id).node?.status().broker?.directories[0]?.state
+function stateOf(fixture: BrokerFixture, id: number): string | undefined {
+  return fixture.node(id).node?.status().broker?.directories[0]?.state
 }
 
-function failures(stage: BrokerStage): readonly string[] {
-  return stage.cluster.telemetry
+function failures(fixture: BrokerFixture): readonly string[] {
+  return fixture.cluster.telemetry
     .lines()
     .filter(({ event }) => event === 'node-failed')
     .map(({ fields }) => `${String(fields['name'])}: ${String(fields['cause'])}`)
 }
 
 test('a node survives a change of flush mode for a log in a failed directory', async () => {
-  await onBrokers(
+  await withBrokers(
     2,
-    async (stage) => {
-      const one = await stage.topic('one', [1])
+    async (fixture) => {
+      const one = await fixture.topic('one', [1])
       const fault = { code: 'io', afterCount: 0, isPersistent: true, pathPrefix: '/data/' } as const
-      stage.node(1).machine.disk.faults.inject({ ...fault, on: 'write' })
-      await stage.produce(1, one, { timeoutMs: 2000 })
-      await stage.sleep(1000)
-      await alter(stage, 2, 'one', { key: 'flush', value: 'interval' })
-      await stage.sleep(1000)
-      expect(failures(stage)).toEqual([])
+      fixture.node(1).machine.disk.faults.inject({ ...fault, on: 'write' })
+      await fixture.produce(1, one, { timeoutMs: 2000 })
+      await fixture.sleep(1000)
+      await alter(fixture, 2, 'one', { key: 'flush', value: 'interval' })
+      await fixture.sleep(1000)
+      expect(failures(fixture)).toEqual([])
     },
     { 'log.dirs': '/data,/more' },
   )
 })
 
 test('a node survives a full disk while it has unclean logs', async () => {
-  await onBrokers(3, async (stage) => {
-    const t = await stage.topic('t', [1, 2], { flush: 'interval' })
-    const u = await stage.topic('u', [1])
-    await stage.produce(1, t)
-    stage.cluster.stop(stage.node(1), 'power-loss')
-    while ((await stage.describe('t')).isr.length > 1) await stage.sleep(10)
-    stage.cluster.stop(stage.node(2), 'kill')
-    stage.cluster.start(stage.node(1))
-    await stage.until(() => stage.replica(1, 'u')?.state.leader() !== undefined)
-    await stage.sleep(1000)
-    stage.node(1).machine.disk.faults.inject({
+  await withBrokers(3, async (fixture) => {
+    const t = await fixture.topic('t', [1, 2], { flush: 'interval' })
+    const u = await fixture.topic('u', [1])
+    await fixture.produce(1, t)
+    fixture.cluster.stop(fixture.node(1), 'power-loss')
+    while ((await fixture.describe('t')).isr.length > 1) await fixture.sleep(10)
+    fixture.cluster.stop(fixture.node(2), 'kill')
+    fixture.cluster.start(fixture.node(1))
+    await fixture.until(() => fixture.replica(1, 'u')?.state.leader() !== undefined)
+    await fixture.sleep(1000)
+    fixture.node(1).machine.disk.faults.inject({
       on: 'write',
       code: 'no-space',
       afterCount: 0,
       isPersistent: true,
       pathPrefix: '/data',
     })
-    await stage.produce(1, u, { timeoutMs: 2000 })
-    await stage.until(() => stateOf(stage, 1) === 'full')
-    await stage.request(3, 'delete-topics', { names: ['t'] })
-    await stage.sleep(5000)
-    expect(failures(stage)).toEqual([])
+    await fixture.produce(1, u, { timeoutMs: 2000 })
+    await fixture.until(() => stateOf(fixture, 1) === 'full')
+    await fixture.request(3, 'delete-topics', { names: ['t'] })
+    await fixture.sleep(5000)
+    expect(failures(fixture)).toEqual([])
   })
 })
 
 test('retention frees space on a full disk', async () => {
-  await onBrokers(
+  await withBrokers(
     1,
-    async (stage) => {
+    async (fixture) => {
       const config = {
         'retention.ms': '-1',
         'file.delete.delay.ms': '0',
         'segment.bytes': String(mib),
       }
-      const id = await stage.topic('t', [1], config)
-      for (let n = 0; n < 30; n++) await stage.produce(1, id, { values: ['x'.repeat(500_000)] })
-      await stage.sleep(2000)
-      const { disk } = stage.node(1).machine
+      const id = await fixture.topic('t', [1], config)
+      for (let n = 0; n < 30; n++) await fixture.produce(1, id, { values: ['x'.repeat(500_000)] })
+      await fixture.sleep(2000)
+      const { disk } = fixture.node(1).machine
       disk.capacityBytes = disk.usedBytes() + mib / 2 // With 4 MiB free the disk would only be `low`.
-      await stage.until(() => stateOf(stage, 1) === 'full')
-      await alter(stage, 1, 't', { key: 'retention.bytes', value: '0' })
-      await stage.sleep(60_000)
-      expect(stateOf(stage, 1)).toBe('online')
-      expect((await stage.produce(1, id)).error).toBeUndefined()
+      await fixture.until(() => stateOf(fixture, 1) === 'full')
+      await alter(fixture, 1, 't', { key: 'retention.bytes', value: '0' })
+      await fixture.sleep(60_000)
+      expect(stateOf(fixture, 1)).toBe('online')
+      expect((await fixture.produce(1, id)).error).toBeUndefined()
     },
     {
       'log.dir.reserve.bytes': String(8 * mib),
@@ -89,10 +89,10 @@ test('retention frees space on a full disk', async () => {
 })
 
 test('compaction does not fill a disk that is low on space', async () => {
-  await onBrokers(
+  await withBrokers(
     1,
-    async (stage) => {
-      const id = await stage.topic('t', [1], {
+    async (fixture) => {
+      const id = await fixture.topic('t', [1], {
         'cleanup.policy': 'compact',
         'segment.bytes': String(10 * mib),
         'min.cleanable.dirty.ratio': '0',
@@ -100,13 +100,15 @@ test('compaction does not fill a disk that is low on space', async () => {
         'message.timestamp.type': 'LogAppendTime',
       })
       for (let n = 0; n < 90; n++)
-        await stage.produce(1, id, { bytes: keyedBatch(0, [[`k${n % 80}`, 'x'.repeat(300_000)]]) })
-      await stage.sleep(2000)
-      const { disk } = stage.node(1).machine
+        await fixture.produce(1, id, {
+          bytes: keyedBatch(0, [[`k${n % 80}`, 'x'.repeat(300_000)]]),
+        })
+      await fixture.sleep(2000)
+      const { disk } = fixture.node(1).machine
       disk.capacityBytes = disk.usedBytes() + 5 * mib
-      await stage.until(() => stateOf(stage, 1) === 'low')
-      await stage.sleep(300_000)
-      expect(stateOf(stage, 1)).toBe('low')
+      await fixture.until(() => stateOf(fixture, 1) === 'low')
+      await fixture.sleep(300_000)
+      expect(stateOf(fixture, 1)).toBe('low')
     },
     {
       'log.dir.reserve.bytes': String(16 * mib),
@@ -117,11 +119,11 @@ test('compaction does not fill a disk that is low on space', async () => {
 })
 
 test('a topic that is deleted on a full disk frees its space once the disk accepts writes', async () => {
-  await onBrokers(1, async (stage) => {
-    const [old, other] = [await stage.topic('old', [1]), await stage.topic('other', [1])]
-    for (let n = 0; n < 10; n++) await stage.produce(1, old, { values: ['x'.repeat(500_000)] })
-    await stage.sleep(70_000) // Wait out the only scan for stray logs, a minute after startup.
-    const { disk } = stage.node(1).machine
+  await withBrokers(1, async (fixture) => {
+    const [old, other] = [await fixture.topic('old', [1]), await fixture.topic('other', [1])]
+    for (let n = 0; n < 10; n++) await fixture.produce(1, old, { values: ['x'.repeat(500_000)] })
+    await fixture.sleep(70_000) // Wait out the only scan for stray logs, a minute after startup.
+    const { disk } = fixture.node(1).machine
     const fault = {
       code: 'no-space',
       afterCount: 0,
@@ -129,30 +131,30 @@ test('a topic that is deleted on a full disk frees its space once the disk accep
       pathPrefix: '/data',
     } as const
     disk.faults.inject({ ...fault, on: 'write' })
-    await stage.produce(1, other, { timeoutMs: 2000 })
-    await stage.until(() => stateOf(stage, 1) === 'full')
-    await stage.request(1, 'delete-topics', { names: ['old'] })
-    await stage.sleep(3000)
+    await fixture.produce(1, other, { timeoutMs: 2000 })
+    await fixture.until(() => stateOf(fixture, 1) === 'full')
+    await fixture.request(1, 'delete-topics', { names: ['old'] })
+    await fixture.sleep(3000)
     disk.faults.clear()
-    await stage.until(() => stateOf(stage, 1) === 'online')
-    await stage.sleep(90_000) // `file.delete.delay.ms` is one minute.
+    await fixture.until(() => stateOf(fixture, 1) === 'online')
+    await fixture.sleep(90_000) // `file.delete.delay.ms` is one minute.
     expect(disk.filePaths().filter((path) => path.startsWith('/data/segments'))).toEqual([])
-    expect(failures(stage)).toEqual([])
+    expect(failures(fixture)).toEqual([])
   })
 })
 
 test('a replica that is reassigned back to a broker gets a new log in a healthy directory', async () => {
-  await onBrokers(
+  await withBrokers(
     3,
-    async (stage) => {
-      const t = await stage.topic('t', [1, 2, 3])
-      await stage.produce(1, t)
-      const home = stage.replica(3, 't')?.log.directory()
+    async (fixture) => {
+      const t = await fixture.topic('t', [1, 2, 3])
+      await fixture.produce(1, t)
+      const home = fixture.replica(3, 't')?.log.directory()
       const fault = { code: 'io', afterCount: 0, isPersistent: true } as const
       const pathPrefix = `${home?.path}/`
-      stage.node(3).machine.disk.faults.inject({ ...fault, on: 'write', pathPrefix })
-      await stage.produce(1, t)
-      await stage.until(() => home?.state() === 'offline')
+      fixture.node(3).machine.disk.faults.inject({ ...fault, on: 'write', pathPrefix })
+      await fixture.produce(1, t)
+      await fixture.until(() => home?.state() === 'offline')
       for (const replicas of [
         [1, 2],
         [1, 2, 3],
@@ -162,21 +164,21 @@ test('a replica that is reassigned back to a broker gets a new log in a healthy 
           partition: partitionIndex(0),
           replicas: replicas.map(nodeId),
         }
-        const outcome = await stage.request(1, 'alter-reassignments', {
+        const outcome = await fixture.request(1, 'alter-reassignments', {
           partitions: [reassignment],
         })
         expect(outcome).toMatchObject({ ok: true })
-        await stage.until(
-          () => stage.replica(1, 't')?.state.registration()?.isr.length === replicas.length,
+        await fixture.until(
+          () => fixture.replica(1, 't')?.state.registration()?.isr.length === replicas.length,
         )
       }
-      await stage.produce(1, t)
-      expect(stage.replica(3, 't')?.log.directory().path).not.toBe(home?.path)
-      stage.node(3).machine.disk.faults.clear()
-      stage.cluster.stop(stage.node(3), 'power-loss')
-      stage.cluster.start(stage.node(3))
-      await stage.until(() => stage.replica(3, 't')?.log.endOffset() === 3)
-      expect(stage.replica(3, 't')?.log.directory().path).not.toBe(home?.path)
+      await fixture.produce(1, t)
+      expect(fixture.replica(3, 't')?.log.directory().path).not.toBe(home?.path)
+      fixture.node(3).machine.disk.faults.clear()
+      fixture.cluster.stop(fixture.node(3), 'power-loss')
+      fixture.cluster.start(fixture.node(3))
+      await fixture.until(() => fixture.replica(3, 't')?.log.endOffset() === 3)
+      expect(fixture.replica(3, 't')?.log.directory().path).not.toBe(home?.path)
     },
     { 'log.dirs': '/data,/more' },
   )
@@ -184,18 +186,18 @@ test('a replica that is reassigned back to a broker gets a new log in a healthy 
 
 // Simulator seed 731001, scenario `counters`: the next leader lost data and no replica was eligible.
 test('a leader that resigns because of a full disk stays in the ELR', async () => {
-  await onBrokers(3, async (stage) => {
-    const t = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
-    await stage.produce(1, t)
+  await withBrokers(3, async (fixture) => {
+    const t = await fixture.topic('t', [1, 2], { 'min.insync.replicas': '2' })
+    await fixture.produce(1, t)
     const fault = {
       code: 'no-space',
       afterCount: 0,
       isPersistent: true,
       pathPrefix: '/data',
     } as const
-    stage.node(1).machine.disk.faults.inject({ ...fault, on: 'write' })
-    await stage.produce(1, t, { timeoutMs: 2000 })
-    await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
-    expect(stage.replica(2, 't')?.state.registration()).toMatchObject({ isr: [2], elr: [1] })
+    fixture.node(1).machine.disk.faults.inject({ ...fault, on: 'write' })
+    await fixture.produce(1, t, { timeoutMs: 2000 })
+    await fixture.until(() => fixture.replica(2, 't')?.state.leader() !== undefined)
+    expect(fixture.replica(2, 't')?.state.registration()).toMatchObject({ isr: [2], elr: [1] })
   })
 })

@@ -5,42 +5,45 @@ import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset, partitionIndex, type TopicId, topicId } from '../../../../src/base/id.ts'
 import { type OffsetQuestion } from '../../../../src/core/api/list-offsets.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { batchHeaderBytes, repackBatch } from '../../../../src/core/record/batch-header.ts'
+import {
+  batchHeaderBytes,
+  withCompressedRecords,
+} from '../../../../src/core/record/batch-header.ts'
 import { simCompressor } from '../../../../src/sim/sim-compressor.ts'
-import { batchOf, offsetsOf, onBrokers } from './stage.ts'
+import { batchOf, offsetsOf, withBrokers } from './stage.ts'
 
 test('a delayed fetch completes as soon as records are committed', async () => {
-  await onBrokers(3, async (stage) => {
-    const id = await stage.topic('t', [1, 2, 3])
-    const before = stage.nowMs()
-    const fetching = stage.fetch(1, id, { waitMs: 20_000 })
-    await stage.sleep(100)
-    await stage.produce(1, id)
+  await withBrokers(3, async (fixture) => {
+    const id = await fixture.topic('t', [1, 2, 3])
+    const before = fixture.nowMs()
+    const fetching = fixture.fetch(1, id, { waitMs: 20_000 })
+    await fixture.sleep(100)
+    await fixture.produce(1, id)
     expect(offsetsOf(await fetching)).toEqual([0])
-    expect(stage.nowMs() - before).toBeLessThan(150)
+    expect(fixture.nowMs() - before).toBeLessThan(150)
   })
 })
 
 test('a delayed fetch waits for its minimum bytes or its maximum wait', async () => {
-  await onBrokers(1, async (stage) => {
-    const id = await stage.topic('t', [1])
-    const before = stage.nowMs()
-    expect(await stage.fetch(1, id, { waitMs: 300 })).toBeUndefined()
-    expect(stage.nowMs() - before).toBeGreaterThanOrEqual(300)
+  await withBrokers(1, async (fixture) => {
+    const id = await fixture.topic('t', [1])
+    const before = fixture.nowMs()
+    expect(await fixture.fetch(1, id, { waitMs: 300 })).toBeUndefined()
+    expect(fixture.nowMs() - before).toBeGreaterThanOrEqual(300)
     const size = batchOf(['value']).length
-    const fetching = stage.fetch(1, id, { waitMs: 20_000, bytesMin: size + 1 })
-    await stage.produce(1, id)
-    await stage.sleep(50)
-    await stage.produce(1, id)
+    const fetching = fixture.fetch(1, id, { waitMs: 20_000, bytesMin: size + 1 })
+    await fixture.produce(1, id)
+    await fixture.sleep(50)
+    await fixture.produce(1, id)
     expect(offsetsOf(await fetching)).toEqual([0, 1])
   })
 })
 
 test('a response has records for the partitions that fit, and only offsets for the rest', async () => {
-  await onBrokers(1, async (stage) => {
+  await withBrokers(1, async (fixture) => {
     const ids: TopicId[] = []
-    for (const name of ['a', 'b', 'c', 'd']) ids.push(await stage.topic(name, [1]))
-    for (const id of ids) await stage.produce(1, id)
+    for (const name of ['a', 'b', 'c', 'd']) ids.push(await fixture.topic(name, [1]))
+    for (const id of ids) await fixture.produce(1, id)
     const size = batchOf(['value']).length
     const fetched = async (bytesMax: number, partBytesMax: number): Promise<unknown> => {
       const partitions = ids.map((id) => ({
@@ -49,8 +52,8 @@ test('a response has records for the partitions that fit, and only offsets for t
         fetchOffset: offset(0),
         bytesMax: partBytesMax,
       }))
-      const how = { waitMsMax: 0, bytesMin: 1, isolation: 'uncommitted' as const }
-      const outcome = await stage.request(1, 'fetch', { ...how, bytesMax, partitions })
+      const options = { waitMsMax: 0, bytesMin: 1, isolation: 'uncommitted' as const }
+      const outcome = await fixture.request(1, 'fetch', { ...options, bytesMax, partitions })
       return (
         outcome.ok && outcome.value.partitions.map((one) => [one.highWatermark, offsetsOf(one)])
       )
@@ -66,26 +69,26 @@ test('a response has records for the partitions that fit, and only offsets for t
 })
 
 test('a consumer receives nothing above the high watermark', async () => {
-  await onBrokers(2, async (stage) => {
-    const id = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
-    await stage.produce(1, id)
-    stage.cluster.stop(stage.node(2), 'kill')
-    await stage.produce(1, id, { acks: 1, timeoutMs: 1000 })
-    expect(stage.replica(1, 't')?.log.endOffset()).toBe(2)
-    expect(offsetsOf(await stage.fetch(1, id))).toEqual([0])
-    expect(await stage.fetch(1, id, { from: 1 })).toBeUndefined()
-    expect(await stage.fetch(1, id, { from: 3 })).toMatchObject({
+  await withBrokers(2, async (fixture) => {
+    const id = await fixture.topic('t', [1, 2], { 'min.insync.replicas': '2' })
+    await fixture.produce(1, id)
+    fixture.cluster.stop(fixture.node(2), 'kill')
+    await fixture.produce(1, id, { acks: 1, timeoutMs: 1000 })
+    expect(fixture.replica(1, 't')?.log.endOffset()).toBe(2)
+    expect(offsetsOf(await fixture.fetch(1, id))).toEqual([0])
+    expect(await fixture.fetch(1, id, { from: 1 })).toBeUndefined()
+    expect(await fixture.fetch(1, id, { from: 3 })).toMatchObject({
       error: { code: 'OFFSET_OUT_OF_RANGE' },
     })
   })
 })
 
 test('a fetch is rejected by a follower and for an unknown leader epoch', async () => {
-  await onBrokers(2, async (stage) => {
-    const id = await stage.topic('t', [1, 2])
-    const { leaderEpoch } = await stage.describe('t')
+  await withBrokers(2, async (fixture) => {
+    const id = await fixture.topic('t', [1, 2])
+    const { leaderEpoch } = await fixture.describe('t')
     const codeOf = async (at: number, entry?: number): Promise<string | undefined> =>
-      (await stage.fetch(at, id, entry === undefined ? {} : { leaderEpoch: entry }))?.error?.code
+      (await fixture.fetch(at, id, entry === undefined ? {} : { leaderEpoch: entry }))?.error?.code
     expect(await codeOf(1, leaderEpoch + 1)).toBe('UNKNOWN_LEADER_EPOCH')
     expect(await codeOf(1, leaderEpoch)).toBeUndefined()
     expect(await codeOf(2)).toBe('NOT_LEADER_OR_FOLLOWER')
@@ -93,29 +96,29 @@ test('a fetch is rejected by a follower and for an unknown leader epoch', async 
 })
 
 test('a delayed fetch completes when its broker loses leadership', async () => {
-  await onBrokers(3, async (stage) => {
-    const id = await stage.topic('t', [1, 2, 3])
-    const before = stage.nowMs()
-    const fetching = stage.fetch(1, id, { waitMs: 20_000 })
-    await stage.sleep(50)
-    const stopping = stage.node(1).node?.shutdown()
+  await withBrokers(3, async (fixture) => {
+    const id = await fixture.topic('t', [1, 2, 3])
+    const before = fixture.nowMs()
+    const fetching = fixture.fetch(1, id, { waitMs: 20_000 })
+    await fixture.sleep(50)
+    const stopping = fixture.node(1).node?.shutdown()
     const fetched = await fetching
     expect(fetched?.error?.code ?? 'ended').toMatch(/NOT_LEADER_OR_FOLLOWER|ended/)
-    expect(stage.nowMs() - before).toBeLessThan(5000)
+    expect(fixture.nowMs() - before).toBeLessThan(5000)
     await stopping
   })
 })
 
 test('ListOffsets returns the earliest offset, the latest offset and offsets by timestamp', async () => {
-  await onBrokers(1, async (stage) => {
-    const id = await stage.topic('t', [1])
-    await stage.produce(1, id, { values: ['a', 'b'] })
-    await stage.produce(1, id)
+  await withBrokers(1, async (fixture) => {
+    const id = await fixture.topic('t', [1])
+    await fixture.produce(1, id, { values: ['a', 'b'] })
+    await fixture.produce(1, id)
     const list = async (query: OffsetQuestion, leaderEpoch?: number): Promise<unknown> => {
       const entry = { topicId: id, partition: partitionIndex(0), question: query }
       const fenced =
         leaderEpoch === undefined ? entry : { ...entry, leaderEpoch: epoch(leaderEpoch) }
-      const outcome = await stage.request(1, 'list-offsets', { partitions: [fenced] })
+      const outcome = await fixture.request(1, 'list-offsets', { partitions: [fenced] })
       const [result] = outcome.ok ? outcome.value.partitions : []
       return result?.error?.code ?? result?.offset
     }
@@ -128,16 +131,16 @@ test('ListOffsets returns the earliest offset, the latest offset and offsets by 
 })
 
 test('ListOffsets succeeds immediately after a topic is created', async () => {
-  await onBrokers(1, async (stage) => {
+  await withBrokers(1, async (fixture) => {
     const topics = [{ name: 't', partitionCount: 50, configs: {} }]
-    const created = await stage.request(1, 'create-topics', { topics, validateOnly: false })
+    const created = await fixture.request(1, 'create-topics', { topics, validateOnly: false })
     const topicId = present(created.ok ? created.value.topics[0]?.topicId : undefined, 'the topic')
     const partitions = Array.from({ length: 50 }, (_, index) => ({
       topicId,
       partition: partitionIndex(49 - index),
       question: { type: 'latest' } as const,
     }))
-    const outcome = await stage.request(1, 'list-offsets', { partitions })
+    const outcome = await fixture.request(1, 'list-offsets', { partitions })
     const results =
       outcome.ok && outcome.value.partitions.map((one) => one.error?.code ?? one.offset)
     expect(results).toEqual(partitions.map(() => 0))
@@ -145,8 +148,8 @@ test('ListOffsets succeeds immediately after a topic is created', async () => {
 })
 
 test('a timestamp lookup searches inside compressed batches and respects the log start offset', async () => {
-  await onBrokers(1, async (stage) => {
-    const id = await stage.topic('t', [1])
+  await withBrokers(1, async (fixture) => {
+    const id = await fixture.topic('t', [1])
     const compressor = simCompressor()
     for (const times of [[10, 30, 20], [15], [30, 5]]) {
       const plain = encodeBatch({
@@ -155,18 +158,20 @@ test('a timestamp lookup searches inside compressed batches and respects the log
         leaderEpoch: epoch(0),
       })
       const records = await compressor.compress('lz4', plain.subarray(batchHeaderBytes))
-      await stage.produce(1, id, { bytes: repackBatch(plain, 0, { codec: 'lz4', records }) })
+      await fixture.produce(1, id, {
+        bytes: withCompressedRecords(plain, 0, { codec: 'lz4', records }),
+      })
     }
     const list = async (query: OffsetQuestion): Promise<unknown> => {
       const entry = { topicId: id, partition: partitionIndex(0), question: query }
-      const outcome = await stage.request(1, 'list-offsets', { partitions: [entry] })
+      const outcome = await fixture.request(1, 'list-offsets', { partitions: [entry] })
       const [result] = outcome.ok ? outcome.value.partitions : []
       return [result?.offset, result?.timestampMs]
     }
     expect(await list({ type: 'at-time', timestampMs: 11 })).toEqual([1, 30])
     expect(await list({ type: 'max-timestamp' })).toEqual([1, 30])
     expect(await list({ type: 'at-time', timestampMs: 31 })).toEqual([undefined, undefined])
-    await stage.replica(1, 't')?.log.startAt(offset(2))
+    await fixture.replica(1, 't')?.log.startAt(offset(2))
     expect(await list({ type: 'at-time', timestampMs: 11 })).toEqual([2, 20])
     expect(await list({ type: 'at-time', timestampMs: 21 })).toEqual([4, 30])
     expect(await list({ type: 'max-timestamp' })).toEqual([4, 30])
@@ -174,34 +179,34 @@ test('a timestamp lookup searches inside compressed batches and respects the log
 })
 
 test('a timestamp lookup stops at a batch that cannot be decoded', async () => {
-  await onBrokers(1, async (stage) => {
-    const id = await stage.topic('t', [1])
-    await stage.produce(1, id)
+  await withBrokers(1, async (fixture) => {
+    const id = await fixture.topic('t', [1])
+    await fixture.produce(1, id)
     const records = new Uint8Array([1, 2, 3])
-    const bytes = repackBatch(batchOf(['x', 'y']), 0, { codec: 'lz4', records })
-    await stage.produce(1, id, { bytes })
+    const bytes = withCompressedRecords(batchOf(['x', 'y']), 0, { codec: 'lz4', records })
+    await fixture.produce(1, id, { bytes })
     const ask = async (query: OffsetQuestion): Promise<unknown> => {
       const entry = { topicId: id, partition: partitionIndex(0), question: query }
-      const outcome = await stage.request(1, 'list-offsets', { partitions: [entry] })
+      const outcome = await fixture.request(1, 'list-offsets', { partitions: [entry] })
       return outcome.ok ? outcome.value.partitions[0]?.offset : outcome
     }
     expect(await ask({ type: 'at-time', timestampMs: 1 })).toBe(0)
-    await stage.replica(1, 't')?.log.startAt(offset(1))
+    await fixture.replica(1, 't')?.log.startAt(offset(1))
     expect(await ask({ type: 'at-time', timestampMs: 1 })).toBe(1)
   })
 })
 
 test('any broker serves metadata and admin requests', async () => {
-  await onBrokers(3, async (stage) => {
-    await stage.topic('t', [2, 3])
+  await withBrokers(3, async (fixture) => {
+    await fixture.topic('t', [2, 3])
     for (const id of [1, 2, 3]) {
-      const outcome = await stage.request(id, 'metadata', { topics: ['t', 'nothing'] })
+      const outcome = await fixture.request(id, 'metadata', { topics: ['t', 'nothing'] })
       expect(outcome.ok && outcome.value.brokers.length).toBe(3)
       expect(outcome.ok && outcome.value.topics[1]?.error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION')
-      const quorum = await stage.request(id, 'describe-quorum', {})
+      const quorum = await fixture.request(id, 'describe-quorum', {})
       expect(quorum.ok && quorum.value.voters.length).toBe(3)
     }
-    const described = await stage.request(1, 'describe-configs', {
+    const described = await fixture.request(1, 'describe-configs', {
       resources: [
         { type: 'topic', name: 't' },
         { type: 'broker', name: '1' },
@@ -216,9 +221,9 @@ test('any broker serves metadata and admin requests', async () => {
 })
 
 test('a replica fetch is accepted only on a connection that identified itself as that broker', async () => {
-  await onBrokers(2, async (stage) => {
-    const outcome = await stage.request(1, 'replica-fetch', {
-      replicaId: stage.node(2).planned.id as never,
+  await withBrokers(2, async (fixture) => {
+    const outcome = await fixture.request(1, 'replica-fetch', {
+      replicaId: fixture.node(2).planned.id as never,
       brokerEpoch: 1 as never,
       sessionId: 9,
       sessionEpoch: 0,
@@ -230,7 +235,7 @@ test('a replica fetch is accepted only on a connection that identified itself as
       forgotten: [],
     })
     expect(outcome).toMatchObject({ ok: false, code: 'CLUSTER_AUTHORIZATION_FAILED' })
-    expect(await stage.fetch(1, topicId('X'.repeat(22)))).toMatchObject({
+    expect(await fixture.fetch(1, topicId('X'.repeat(22)))).toMatchObject({
       error: { code: 'UNKNOWN_TOPIC_OR_PARTITION' },
     })
   })

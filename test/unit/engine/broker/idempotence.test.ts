@@ -4,7 +4,7 @@ import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type PartitionProduced } from '../../../../src/core/api/produce.ts'
 import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
-import { offsetsOf, onBrokers } from './stage.ts'
+import { offsetsOf, withBrokers } from './stage.ts'
 
 /** A batch of `count` empty records, starting at `baseSequence`. */
 function numbered(baseSequence: number, count = 1, epoch = 0, id = 5): Uint8Array {
@@ -24,10 +24,10 @@ function batchOf(
 }
 
 test('producer IDs are unique across brokers', async () => {
-  await onBrokers(3, async (stage) => {
+  await withBrokers(3, async (fixture) => {
     const ids: number[] = []
     for (const id of [1, 2, 3, 1, 2]) {
-      const outcome = await stage.request(id, 'init-producer-id', {})
+      const outcome = await fixture.request(id, 'init-producer-id', {})
       expect(outcome).toMatchObject({ ok: true, value: { producerEpoch: 0 } })
       if (outcome.ok) ids.push(outcome.value.producerId)
     }
@@ -36,63 +36,63 @@ test('producer IDs are unique across brokers', async () => {
 })
 
 test('a retry returns the original offset and is not appended again', async () => {
-  await onBrokers(1, async (stage) => {
-    const id = await stage.topic('t', [1])
-    await stage.produce(1, id)
+  await withBrokers(1, async (fixture) => {
+    const id = await fixture.topic('t', [1])
+    await fixture.produce(1, id)
     const run = concatBytes([numbered(0, 2), numbered(2, 3)])
-    expect(await stage.produce(1, id, { bytes: run })).toMatchObject({ baseOffset: 1 })
-    expect(await stage.produce(1, id, { bytes: run })).toMatchObject({ baseOffset: 1 })
-    expect(await stage.produce(1, id, { bytes: numbered(2, 3) })).toMatchObject({ baseOffset: 3 })
-    expect(offsetsOf(await stage.fetch(1, id))).toEqual([0, 1, 3])
+    expect(await fixture.produce(1, id, { bytes: run })).toMatchObject({ baseOffset: 1 })
+    expect(await fixture.produce(1, id, { bytes: run })).toMatchObject({ baseOffset: 1 })
+    expect(await fixture.produce(1, id, { bytes: numbered(2, 3) })).toMatchObject({ baseOffset: 3 })
+    expect(offsetsOf(await fixture.fetch(1, id))).toEqual([0, 1, 3])
   })
 })
 
 test('a retry with LogAppendTime returns the original append time', async () => {
-  await onBrokers(1, async (stage) => {
-    const id = await stage.topic('t', [1], { 'message.timestamp.type': 'LogAppendTime' })
-    const first = await stage.produce(1, id, { bytes: numbered(0, 2) })
-    await stage.sleep(1000)
-    expect(await stage.produce(1, id, { bytes: numbered(0, 2) })).toEqual(first)
-    const next = await stage.produce(1, id, { bytes: numbered(2) })
+  await withBrokers(1, async (fixture) => {
+    const id = await fixture.topic('t', [1], { 'message.timestamp.type': 'LogAppendTime' })
+    const first = await fixture.produce(1, id, { bytes: numbered(0, 2) })
+    await fixture.sleep(1000)
+    expect(await fixture.produce(1, id, { bytes: numbered(0, 2) })).toEqual(first)
+    const next = await fixture.produce(1, id, { bytes: numbered(2) })
     expect(next).not.toHaveProperty('error')
     expect(next).not.toMatchObject({
       logAppendTimeMs: (first as PartitionProduced).logAppendTimeMs,
     })
-    expect(offsetsOf(await stage.fetch(1, id))).toEqual([0, 2])
+    expect(offsetsOf(await fixture.fetch(1, id))).toEqual([0, 2])
   })
 })
 
 test('a retry that arrives before the original is durable is not appended again', async () => {
-  await onBrokers(3, async (stage) => {
-    const id = await stage.topic('t', [1, 2, 3])
+  await withBrokers(3, async (fixture) => {
+    const id = await fixture.topic('t', [1, 2, 3])
     const responses = await Promise.all([
-      stage.produce(1, id, { bytes: numbered(0, 2) }),
-      stage.produce(1, id, { bytes: numbered(0, 2) }),
+      fixture.produce(1, id, { bytes: numbered(0, 2) }),
+      fixture.produce(1, id, { bytes: numbered(0, 2) }),
     ])
     expect(responses).toMatchObject([{ baseOffset: 0 }, { baseOffset: 0 }])
     expect(responses.map(({ error }) => error)).toEqual([undefined, undefined])
-    expect(stage.replica(1, 't')?.log.endOffset()).toBe(2)
+    expect(fixture.replica(1, 't')?.log.endOffset()).toBe(2)
   })
 })
 
 test('a retry of an uncommitted batch is not acknowledged', async () => {
-  await onBrokers(3, async (stage) => {
-    const id = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
-    stage.cluster.stop(stage.node(2), 'kill')
+  await withBrokers(3, async (fixture) => {
+    const id = await fixture.topic('t', [1, 2], { 'min.insync.replicas': '2' })
+    fixture.cluster.stop(fixture.node(2), 'kill')
     const timeoutMs = 500
-    const first = await stage.produce(1, id, { bytes: numbered(0), timeoutMs })
+    const first = await fixture.produce(1, id, { bytes: numbered(0), timeoutMs })
     expect(first.error).toBeDefined()
-    const again = await stage.produce(1, id, { bytes: numbered(0), timeoutMs })
+    const again = await fixture.produce(1, id, { bytes: numbered(0), timeoutMs })
     expect(again.error).toBeDefined()
-    expect(stage.replica(1, 't')?.log.endOffset()).toBe(1)
+    expect(fixture.replica(1, 't')?.log.endOffset()).toBe(1)
   })
 })
 
 test('a sequence gap, an old epoch and non-consecutive batches are rejected', async () => {
-  await onBrokers(1, async (stage) => {
-    const id = await stage.topic('t', [1])
+  await withBrokers(1, async (fixture) => {
+    const id = await fixture.topic('t', [1])
     const code = async (bytes: Uint8Array): Promise<unknown> =>
-      (await stage.produce(1, id, { bytes })).error?.code
+      (await fixture.produce(1, id, { bytes })).error?.code
     expect(await code(numbered(1))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
     expect(await code(numbered(0, 1, 2))).toBeUndefined()
     expect(await code(numbered(2, 1, 2))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
@@ -100,40 +100,44 @@ test('a sequence gap, an old epoch and non-consecutive batches are rejected', as
     expect(await code(numbered(0, 1, 3))).toBeUndefined()
     const torn = concatBytes([numbered(1, 1, 3), numbered(3, 1, 3)])
     expect(await code(torn)).toBe('INVALID_RECORD')
-    expect(stage.replica(1, 't')?.log.endOffset()).toBe(2)
+    expect(fixture.replica(1, 't')?.log.endOffset()).toBe(2)
   })
 })
 
 test('a new leader detects duplicates of the previous leader’s appends', async () => {
-  await onBrokers(3, async (stage) => {
-    const id = await stage.topic('t', [1, 2, 3])
-    for (const sequence of [0, 1, 2]) await stage.produce(1, id, { bytes: numbered(sequence) })
-    stage.cluster.stop(stage.node(1), 'kill')
-    await stage.until(() => [2, 3].some((node) => stage.replica(node, 't')?.state.leader()))
-    const leader = stage.replica(2, 't')?.state.leader() === undefined ? 3 : 2
-    expect(await stage.produce(leader, id, { bytes: numbered(1) })).toMatchObject({ baseOffset: 1 })
-    expect(await stage.produce(leader, id, { bytes: numbered(3) })).toMatchObject({ baseOffset: 3 })
+  await withBrokers(3, async (fixture) => {
+    const id = await fixture.topic('t', [1, 2, 3])
+    for (const sequence of [0, 1, 2]) await fixture.produce(1, id, { bytes: numbered(sequence) })
+    fixture.cluster.stop(fixture.node(1), 'kill')
+    await fixture.until(() => [2, 3].some((node) => fixture.replica(node, 't')?.state.leader()))
+    const leader = fixture.replica(2, 't')?.state.leader() === undefined ? 3 : 2
+    expect(await fixture.produce(leader, id, { bytes: numbered(1) })).toMatchObject({
+      baseOffset: 1,
+    })
+    expect(await fixture.produce(leader, id, { bytes: numbered(3) })).toMatchObject({
+      baseOffset: 3,
+    })
   })
 })
 
 for (const how of ['kill', 'power-loss'] as const)
   test(`after a ${how}, producer state is rebuilt from the snapshot and the log`, async () => {
-    await onBrokers(1, async (stage) => {
-      const id = await stage.topic('t', [1])
-      await stage.produce(1, id, { bytes: numbered(0) })
-      await stage.produce(1, id, { bytes: batchOf(1, [new Uint8Array(100_000)]) })
-      await stage.sleep(3000) // A snapshot is taken and the log is checkpointed up to here.
-      await stage.produce(1, id, { bytes: numbered(2) })
-      await stage.sleep(3000) // This batch is only in the journal.
-      stage.cluster.stop(stage.node(1), how)
-      stage.cluster.start(stage.node(1))
-      await stage.until(() => stage.replica(1, 't')?.producers.isCurrent() === true)
-      await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
-      await stage.until(() => stage.node(1).node?.status().broker?.state === 'running')
-      expect(stage.replica(1, 't')?.log.producersSnapshot()?.endOffset).toBe(2)
-      expect(await stage.produce(1, id, { bytes: numbered(0) })).toMatchObject({ baseOffset: 0 })
-      expect(await stage.produce(1, id, { bytes: numbered(2) })).toMatchObject({ baseOffset: 2 })
-      expect(await stage.produce(1, id, { bytes: numbered(3) })).toMatchObject({ baseOffset: 3 })
+    await withBrokers(1, async (fixture) => {
+      const id = await fixture.topic('t', [1])
+      await fixture.produce(1, id, { bytes: numbered(0) })
+      await fixture.produce(1, id, { bytes: batchOf(1, [new Uint8Array(100_000)]) })
+      await fixture.sleep(3000) // A snapshot is taken and the log is checkpointed up to here.
+      await fixture.produce(1, id, { bytes: numbered(2) })
+      await fixture.sleep(3000) // This batch is only in the journal.
+      fixture.cluster.stop(fixture.node(1), how)
+      fixture.cluster.start(fixture.node(1))
+      await fixture.until(() => fixture.replica(1, 't')?.producers.isCurrent() === true)
+      await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
+      await fixture.until(() => fixture.node(1).node?.status().broker?.state === 'running')
+      expect(fixture.replica(1, 't')?.log.producersSnapshot()?.endOffset).toBe(2)
+      expect(await fixture.produce(1, id, { bytes: numbered(0) })).toMatchObject({ baseOffset: 0 })
+      expect(await fixture.produce(1, id, { bytes: numbered(2) })).toMatchObject({ baseOffset: 2 })
+      expect(await fixture.produce(1, id, { bytes: numbered(3) })).toMatchObject({ baseOffset: 3 })
     })
   })
 
@@ -144,53 +148,53 @@ for (const [before, how] of [
   [2, 'power-loss'],
 ] as const)
   test(`after a ${how}, producer state survives the deletion of ${before} of 3 records`, async () => {
-    await onBrokers(1, async (stage) => {
-      const id = await stage.topic('t', [1])
-      for (const sequence of [0, 1, 2]) await stage.produce(1, id, { bytes: numbered(sequence) })
+    await withBrokers(1, async (fixture) => {
+      const id = await fixture.topic('t', [1])
+      for (const sequence of [0, 1, 2]) await fixture.produce(1, id, { bytes: numbered(sequence) })
       const partitions = [{ topicId: id, partition: partitionIndex(0), before: offset(before) }]
       expect(
-        await stage.request(1, 'delete-records', { partitions, waitMsMax: 5000 }),
+        await fixture.request(1, 'delete-records', { partitions, waitMsMax: 5000 }),
       ).toMatchObject({
         value: { partitions: [{ lowWatermark: before }] },
       })
-      stage.cluster.stop(stage.node(1), how)
-      stage.cluster.start(stage.node(1))
-      await stage.until(() => stage.replica(1, 't')?.producers.isCurrent() === true)
-      await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
-      await stage.until(() => stage.node(1).node?.status().broker?.state === 'running')
-      expect(stage.replica(1, 't')?.log.startOffset()).toBe(before)
-      expect(await stage.produce(1, id, { bytes: numbered(1) })).toMatchObject({ baseOffset: 1 })
-      expect(await stage.produce(1, id, { bytes: numbered(3) })).toMatchObject({ baseOffset: 3 })
+      fixture.cluster.stop(fixture.node(1), how)
+      fixture.cluster.start(fixture.node(1))
+      await fixture.until(() => fixture.replica(1, 't')?.producers.isCurrent() === true)
+      await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
+      await fixture.until(() => fixture.node(1).node?.status().broker?.state === 'running')
+      expect(fixture.replica(1, 't')?.log.startOffset()).toBe(before)
+      expect(await fixture.produce(1, id, { bytes: numbered(1) })).toMatchObject({ baseOffset: 1 })
+      expect(await fixture.produce(1, id, { bytes: numbered(3) })).toMatchObject({ baseOffset: 3 })
     })
   })
 
 test('a large producer snapshot is not retaken after a small append', async () => {
-  await onBrokers(1, async (stage) => {
-    const id = await stage.topic('t', [1])
+  await withBrokers(1, async (fixture) => {
+    const id = await fixture.topic('t', [1])
     for (let producer = 0; producer < 100; producer++)
-      await stage.produce(1, id, { bytes: numbered(0, 1, 0, producer) })
-    const log = stage.replica(1, 't')?.log
-    await stage.until(() => log?.producersSnapshot()?.endOffset === 100)
-    await stage.produce(1, id, { bytes: numbered(0, 1, 0, 100) })
-    await stage.sleep(3000)
+      await fixture.produce(1, id, { bytes: numbered(0, 1, 0, producer) })
+    const log = fixture.replica(1, 't')?.log
+    await fixture.until(() => log?.producersSnapshot()?.endOffset === 100)
+    await fixture.produce(1, id, { bytes: numbered(0, 1, 0, 100) })
+    await fixture.sleep(3000)
     expect(log?.producersSnapshot()?.endOffset).toBe(100)
-    await stage.produce(1, id, { bytes: batchOf(1, [new Uint8Array(30_000)]) })
-    await stage.sleep(3000)
+    await fixture.produce(1, id, { bytes: batchOf(1, [new Uint8Array(30_000)]) })
+    await fixture.sleep(3000)
     expect(log?.producersSnapshot()?.endOffset).toBe(102)
   })
 })
 
 test('a producer expires after producer.id.expiration.ms and may then resume at any sequence number', async () => {
-  await onBrokers(
+  await withBrokers(
     1,
-    async (stage) => {
-      const id = await stage.topic('t', [1])
+    async (fixture) => {
+      const id = await fixture.topic('t', [1])
       const code = async (bytes: Uint8Array): Promise<unknown> =>
-        (await stage.produce(1, id, { bytes })).error?.code
-      await stage.produce(1, id, { bytes: numbered(0) })
-      await stage.sleep(15_000)
+        (await fixture.produce(1, id, { bytes })).error?.code
+      await fixture.produce(1, id, { bytes: numbered(0) })
+      await fixture.sleep(15_000)
       expect(await code(numbered(7))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
-      await stage.sleep(60_000)
+      await fixture.sleep(60_000)
       expect(await code(numbered(7))).toBeUndefined()
     },
     { 'producer.id.expiration.ms': '30000' },
@@ -198,14 +202,14 @@ test('a producer expires after producer.id.expiration.ms and may then resume at 
 })
 
 test('a new leader returns the original offset of a duplicate for every acks setting', async () => {
-  await onBrokers(3, async (stage) => {
-    const id = await stage.topic('t', [1, 2, 3])
-    await stage.produce(1, id, { bytes: numbered(0) })
-    stage.cluster.stop(stage.node(1), 'kill')
-    await stage.until(() => [2, 3].some((node) => stage.replica(node, 't')?.state.leader()))
-    const leader = stage.replica(2, 't')?.state.leader() === undefined ? 3 : 2
+  await withBrokers(3, async (fixture) => {
+    const id = await fixture.topic('t', [1, 2, 3])
+    await fixture.produce(1, id, { bytes: numbered(0) })
+    fixture.cluster.stop(fixture.node(1), 'kill')
+    await fixture.until(() => [2, 3].some((node) => fixture.replica(node, 't')?.state.leader()))
+    const leader = fixture.replica(2, 't')?.state.leader() === undefined ? 3 : 2
     for (const acks of [1, 0, 'all'] as const) {
-      const again = await stage.produce(leader, id, { bytes: numbered(0), acks })
+      const again = await fixture.produce(leader, id, { bytes: numbered(0), acks })
       expect(again).toMatchObject({ baseOffset: 0 })
       expect(again.error).toBeUndefined()
     }
@@ -216,25 +220,25 @@ test('a new leader returns the original offset of a duplicate for every acks set
 test.each([2, 3])(
   'a former leader with %i uncommitted records drops their producer state, even if the log now starts at 2',
   async (count) => {
-    await onBrokers(3, async (stage) => {
-      const id = await stage.topic('t', [1, 2, 3])
-      const { cluster } = stage
+    await withBrokers(3, async (fixture) => {
+      const id = await fixture.topic('t', [1, 2, 3])
+      const { cluster } = fixture
       for (const other of [2, 3]) cluster.network.links.cut('node-1', `node-${other}`)
       for (let sequence = 0; sequence < count; sequence++)
-        await stage.produce(1, id, { bytes: numbered(sequence), timeoutMs: 50 })
-      cluster.stop(stage.node(1), 'kill')
-      await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
+        await fixture.produce(1, id, { bytes: numbered(sequence), timeoutMs: 50 })
+      cluster.stop(fixture.node(1), 'kill')
+      await fixture.until(() => fixture.replica(2, 't')?.state.leader() !== undefined)
       cluster.network.links.healAll()
-      expect(await stage.produce(2, id, { values: ['a', 'b'] })).toMatchObject({ baseOffset: 0 })
+      expect(await fixture.produce(2, id, { values: ['a', 'b'] })).toMatchObject({ baseOffset: 0 })
       const partition = partitionIndex(0)
       const partitions = [{ topicId: id, partition, before: offset(2) }]
-      await stage.request(2, 'delete-records', { partitions, waitMsMax: 5000 })
-      cluster.start(stage.node(1))
-      while ((await stage.describe('t')).isr.length < 3) await stage.sleep(10)
-      cluster.stop(stage.node(2), 'kill')
-      await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
-      await stage.sleep(1000)
-      expect(await stage.produce(1, id, { bytes: numbered(0) })).toMatchObject({ baseOffset: 2 })
+      await fixture.request(2, 'delete-records', { partitions, waitMsMax: 5000 })
+      cluster.start(fixture.node(1))
+      while ((await fixture.describe('t')).isr.length < 3) await fixture.sleep(10)
+      cluster.stop(fixture.node(2), 'kill')
+      await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
+      await fixture.sleep(1000)
+      expect(await fixture.produce(1, id, { bytes: numbered(0) })).toMatchObject({ baseOffset: 2 })
     })
   },
 )

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { type AlterPartitionRequest } from '../../../../src/core/api/alter-partition.ts'
 import { type PartitionId, partitionKey } from '../../../../src/core/replica/fetch-plan.ts'
-import { IsrChanges } from '../../../../src/engine/broker/isr-changes.ts'
+import { AlterPartitionManager } from '../../../../src/engine/broker/isr-changes.ts'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 
 test.each([
@@ -13,16 +13,16 @@ test.each([
 ])(
   'a leader transfers only with an intact log and controller support: corrupt from $corruptAt, supported $isSupported',
   ({ corruptAt, isSupported, resignCount }) => {
-    const changes = new IsrChanges({
+    const manager = new AlterPartitionManager({
       clock: { nowMs: () => 0 },
-      mayHandOver: () => isSupported,
+      mayTransferLeadership: () => isSupported,
       telemetry: { log: () => undefined },
     } as never)
-    const resign = vi.spyOn(changes, 'resign').mockReturnValue()
+    const resign = vi.spyOn(manager, 'resign').mockReturnValue()
     const none = (): undefined => undefined
-    const leader = { proposal: none, decideIsr: none, decideHandOver: () => true }
+    const leader = { proposal: none, decideIsr: none, decideLeadershipTransfer: () => true }
     const hosted = { state: { leader: () => leader }, log: { corruptFrom: () => corruptAt } }
-    changes.consider(hosted as never)
+    manager.maybeUpdateIsr(hosted as never)
     expect(resign).toHaveBeenCalledTimes(resignCount)
   },
 )
@@ -36,19 +36,19 @@ test('a late response to one resignation does not complete the partition’s nex
     await responseGate.wait()
     return { ok: true, value: { partitions } }
   }
-  const changes = new IsrChanges({
-    link: { request },
+  const manager = new AlterPartitionManager({
+    connection: { request },
     standing: { brokerEpoch: () => 1 },
     telemetry: { log: () => undefined },
   } as never)
   const stop = new AbortController()
-  const running = changes.run(stop.signal)
+  const running = manager.run(stop.signal)
   let leaderEpoch = 0
   const leader = { registration: () => ({ leaderEpoch, partitionEpoch: leaderEpoch, isr: [] }) }
   const id = { topicId: 't', partition: 0 } as never as PartitionId
   const hosted = { ...id, key: partitionKey(id), isDropped: () => false, state: leader }
   for (leaderEpoch of [1, 2]) {
-    changes.resign(hosted as never, leader as never, false)
+    manager.resign(hosted as never, leader as never, false)
     await nextTurn()
   }
   responseGate.notify()

@@ -4,41 +4,46 @@ import { nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type DescribedLogDir } from '../../../../src/core/api/log-directories.ts'
 import { LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import { keyedBatch, keyedRecordsOf, valuesByKey } from '../../../../src/sim/storage/keyed-log.ts'
-import { onBrokers, type BrokerStage } from './stage.ts'
+import { withBrokers, type BrokerFixture } from './stage.ts'
 
 const settings = { 'log.dirs': '/data,/more', 'log.tail.cache.bytes': '100000' }
-type Topic = Parameters<BrokerStage['produce']>[1]
+type Topic = Parameters<BrokerFixture['produce']>[1]
 
-async function fill(stage: BrokerStage, topic: Topic, batchCount: number): Promise<number> {
+async function fill(fixture: BrokerFixture, topic: Topic, batchCount: number): Promise<number> {
   let end = 0
   for (let count = 0; count < batchCount; count++) {
-    const response = await stage.produce(1, topic, { values: [`v${count}`.repeat(3000)] })
+    const response = await fixture.produce(1, topic, { values: [`v${count}`.repeat(3000)] })
     if ('baseOffset' in response && response.error === undefined) end = response.baseOffset + 1
   }
   return end
 }
 
-async function move(stage: BrokerStage, id: number, topic: string, path: string): Promise<unknown> {
+async function move(
+  fixture: BrokerFixture,
+  id: number,
+  topic: string,
+  path: string,
+): Promise<unknown> {
   const moves = [{ topic, partition: partitionIndex(0), path }]
-  const outcome = await stage.request(id, 'alter-replica-log-dirs', { moves })
+  const outcome = await fixture.request(id, 'alter-replica-log-dirs', { moves })
   return outcome.ok ? (outcome.value.moves[0]?.error?.code ?? 'accepted') : outcome.code
 }
 
-async function describe(stage: BrokerStage, id: number): Promise<readonly DescribedLogDir[]> {
-  const outcome = await stage.request(id, 'describe-log-dirs', {})
+async function describe(fixture: BrokerFixture, id: number): Promise<readonly DescribedLogDir[]> {
+  const outcome = await fixture.request(id, 'describe-log-dirs', {})
   return outcome.ok ? outcome.value.directories : []
 }
 
-function homeOf(stage: BrokerStage, id: number, topic: string): string | undefined {
-  return stage.replica(id, topic)?.log.directory().path
+function directoryOf(fixture: BrokerFixture, id: number, topic: string): string | undefined {
+  return fixture.replica(id, topic)?.log.directory().path
 }
 
 function otherThan(path: string | undefined): string {
   return path === '/data' ? '/more' : '/data'
 }
 
-async function readAll(stage: BrokerStage, id: number, topic: string): Promise<number> {
-  const log = stage.replica(id, topic)?.log
+async function readAll(fixture: BrokerFixture, id: number, topic: string): Promise<number> {
+  const log = fixture.replica(id, topic)?.log
   let at = log?.startOffset() ?? 0
   while (log !== undefined && at < log.endOffset())
     at = (await log.read({ from: at as never, bytesMax: 1_000_000 })).nextOffset
@@ -46,50 +51,53 @@ async function readAll(stage: BrokerStage, id: number, topic: string): Promise<n
 }
 
 /** Counts a topic's logs in both directories, served or not. Extra topics provide access to the directories. */
-async function countLogs(stage: BrokerStage, id: number, topic: Topic): Promise<number> {
-  const homes = new Set<LogDirectory>()
-  for (let count = 0; homes.size < 2; count++) {
-    await stage.topic(`beside-${count}`, [id])
-    const home = stage.replica(id, `beside-${count}`)?.log.directory()
-    if (home instanceof LogDirectory) homes.add(home)
+async function countLogs(fixture: BrokerFixture, id: number, topic: Topic): Promise<number> {
+  const directories = new Set<LogDirectory>()
+  for (let count = 0; directories.size < 2; count++) {
+    await fixture.topic(`beside-${count}`, [id])
+    const home = fixture.replica(id, `beside-${count}`)?.log.directory()
+    if (home instanceof LogDirectory) directories.add(home)
   }
-  return [...homes].flatMap((home) => home.copies()).filter(({ state }) => state.topicId === topic)
-    .length
+  return [...directories]
+    .flatMap((home) => home.copies())
+    .filter(({ state }) => state.topicId === topic).length
 }
 
 /** Partitions broker 3 from the controller and moves its log of `t`. Returns the source directory. */
-async function moveUnheard(stage: BrokerStage): Promise<string> {
-  const { cluster } = stage
-  for (const { host } of cluster.nodes) cluster.network.links.cut(stage.node(3).host, host)
-  const from = homeOf(stage, 3, 't') ?? ''
-  expect(await move(stage, 3, 't', otherThan(from))).toBe('accepted')
-  await stage.until(() => homeOf(stage, 3, 't') !== from)
-  await stage.sleep(500)
+async function moveUnreported(fixture: BrokerFixture): Promise<string> {
+  const { cluster } = fixture
+  for (const { host } of cluster.nodes) cluster.network.links.cut(fixture.node(3).host, host)
+  const from = directoryOf(fixture, 3, 't') ?? ''
+  expect(await move(fixture, 3, 't', otherThan(from))).toBe('accepted')
+  await fixture.until(() => directoryOf(fixture, 3, 't') !== from)
+  await fixture.sleep(500)
   return from
 }
 
 test('a log moves between directories during produces, and the controller records the move', async () => {
-  await onBrokers(
+  await withBrokers(
     3,
-    async (stage) => {
-      const id = await stage.topic('t', [1, 2, 3])
-      await fill(stage, id, 40)
-      expect(homeOf(stage, 1, 't')).toBe('/data')
-      expect(await move(stage, 1, 't', '/elsewhere')).toBe('INVALID_REQUEST')
-      expect(await move(stage, 1, 't', '/more')).toBe('accepted')
-      const whileMoving = fill(stage, id, 40)
-      await stage.until(() => homeOf(stage, 1, 't') === '/more')
+    async (fixture) => {
+      const id = await fixture.topic('t', [1, 2, 3])
+      await fill(fixture, id, 40)
+      expect(directoryOf(fixture, 1, 't')).toBe('/data')
+      expect(await move(fixture, 1, 't', '/elsewhere')).toBe('INVALID_REQUEST')
+      expect(await move(fixture, 1, 't', '/more')).toBe('accepted')
+      const whileMoving = fill(fixture, id, 40)
+      await fixture.until(() => directoryOf(fixture, 1, 't') === '/more')
       const end = await whileMoving
       expect(end).toBeGreaterThan(40)
-      const other = stage.node(1).node?.status().broker?.directories[1]?.directoryId
-      await stage.until(() => stage.replica(2, 't')?.state.registration()?.directories[0] === other)
-      expect(await readAll(stage, 1, 't')).toBe(stage.replica(1, 't')?.log.endOffset())
-      expect(await move(stage, 2, 't', '/more')).toBe('accepted')
-      await stage.until(() => homeOf(stage, 2, 't') === '/more')
-      await fill(stage, id, 5)
-      await stage.until(() => stage.replica(1, 't')?.state.registration()?.isr.length === 3)
-      await stage.sleep(500)
-      const [first, second] = await describe(stage, 1)
+      const other = fixture.node(1).node?.status().broker?.directories[1]?.directoryId
+      await fixture.until(
+        () => fixture.replica(2, 't')?.state.registration()?.directories[0] === other,
+      )
+      expect(await readAll(fixture, 1, 't')).toBe(fixture.replica(1, 't')?.log.endOffset())
+      expect(await move(fixture, 2, 't', '/more')).toBe('accepted')
+      await fixture.until(() => directoryOf(fixture, 2, 't') === '/more')
+      await fill(fixture, id, 5)
+      await fixture.until(() => fixture.replica(1, 't')?.state.registration()?.isr.length === 3)
+      await fixture.sleep(500)
+      const [first, second] = await describe(fixture, 1)
       expect(first?.logs).toEqual([])
       expect(second?.logs).toMatchObject([{ topic: 't', partition: 0, offsetLag: 0 }])
       expect(second?.logs[0]?.bytes).toBeGreaterThan(100_000)
@@ -100,18 +108,18 @@ test('a log moves between directories during produces, and the controller record
 
 test('a throttled move shows as a future log and can be cancelled', async () => {
   const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '1024' }
-  await onBrokers(
+  await withBrokers(
     1,
-    async (stage) => {
-      const id = await stage.topic('t', [1])
-      await fill(stage, id, 60)
-      await move(stage, 1, 't', '/more')
-      await stage.sleep(1000)
-      const [, second] = await describe(stage, 1)
+    async (fixture) => {
+      const id = await fixture.topic('t', [1])
+      await fill(fixture, id, 60)
+      await move(fixture, 1, 't', '/more')
+      await fixture.sleep(1000)
+      const [, second] = await describe(fixture, 1)
       expect(second?.logs).toMatchObject([{ topic: 't', isFuture: true }])
-      expect(await move(stage, 1, 't', '/data')).toBe('accepted')
-      await stage.sleep(2000)
-      const [first, other] = await describe(stage, 1)
+      expect(await move(fixture, 1, 't', '/data')).toBe('accepted')
+      await fixture.sleep(2000)
+      const [first, other] = await describe(fixture, 1)
       expect(first?.logs).toMatchObject([{ topic: 't', isFuture: false }])
       expect(other?.logs).toEqual([])
     },
@@ -120,20 +128,20 @@ test('a throttled move shows as a future log and can be cancelled', async () => 
 })
 
 test('a follower keeps reporting its position when its move is cancelled at any point', async () => {
-  await onBrokers(
+  await withBrokers(
     2,
-    async (stage) => {
-      const id = await stage.topic('t', [1, 2])
+    async (fixture) => {
+      const id = await fixture.topic('t', [1, 2])
       for (let round = 0; round < 20; round++) {
-        const from = homeOf(stage, 2, 't') ?? ''
-        const filling = fill(stage, id, 5)
-        await move(stage, 2, 't', otherThan(from))
-        await stage.sleep(round * 0.1)
-        await move(stage, 2, 't', from)
-        const startMs = stage.nowMs()
+        const from = directoryOf(fixture, 2, 't') ?? ''
+        const filling = fill(fixture, id, 5)
+        await move(fixture, 2, 't', otherThan(from))
+        await fixture.sleep(round * 0.1)
+        await move(fixture, 2, 't', from)
+        const startMs = fixture.nowMs()
         await filling
-        expect(stage.nowMs() - startMs).toBeLessThan(1000)
-        await stage.sleep(100)
+        expect(fixture.nowMs() - startMs).toBeLessThan(1000)
+        await fixture.sleep(100)
       }
     },
     settings,
@@ -143,30 +151,30 @@ test('a follower keeps reporting its position when its move is cancelled at any 
 /** Fails the power at the given write of a move and checks recovery. Returns false if the move finished first. */
 async function crashAt(write: number): Promise<boolean> {
   let hasCrashed = false
-  await onBrokers(
+  await withBrokers(
     1,
-    async (stage) => {
-      const id = await stage.topic('t', [1])
-      const end = await fill(stage, id, 30)
-      const node = stage.node(1)
+    async (fixture) => {
+      const id = await fixture.topic('t', [1])
+      const end = await fill(fixture, id, 30)
+      const node = fixture.node(1)
       const { faults } = node.machine.disk
       const from = faults.count('write')
-      stage.cluster.scheduler.afterEachEvent(() => {
+      fixture.cluster.scheduler.afterEachEvent(() => {
         if (hasCrashed || faults.count('write') < from + write) return
         hasCrashed = true
-        stage.cluster.stop(node, 'power-loss')
+        fixture.cluster.stop(node, 'power-loss')
       })
-      await move(stage, 1, 't', '/more')
-      await stage.until(() => hasCrashed || homeOf(stage, 1, 't') === '/more')
-      await stage.sleep(200)
+      await move(fixture, 1, 't', '/more')
+      await fixture.until(() => hasCrashed || directoryOf(fixture, 1, 't') === '/more')
+      await fixture.sleep(200)
       if (!hasCrashed) return
-      stage.cluster.start(node)
-      await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
-      expect(await readAll(stage, 1, 't')).toBe(end)
-      await stage.sleep(2000)
-      expect(await countLogs(stage, 1, id)).toBe(1)
-      expect(await stage.produce(1, id)).toMatchObject({ baseOffset: end })
-      expect(await readAll(stage, 1, 't')).toBe(end + 1)
+      fixture.cluster.start(node)
+      await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
+      expect(await readAll(fixture, 1, 't')).toBe(end)
+      await fixture.sleep(2000)
+      expect(await countLogs(fixture, 1, id)).toBe(1)
+      expect(await fixture.produce(1, id)).toMatchObject({ baseOffset: end })
+      expect(await readAll(fixture, 1, 't')).toBe(end + 1)
     },
     settings,
   )
@@ -186,27 +194,27 @@ test.each([
 ])(
   'a log that moved to a directory that fails to open is not replaced by an empty one, if the controller %s',
   async (_, isPartitioned) => {
-    await onBrokers(
+    await withBrokers(
       3,
-      async (stage) => {
-        const { cluster } = stage
-        const leader = await stage.request(1, 'describe-quorum', {})
+      async (fixture) => {
+        const { cluster } = fixture
+        const leader = await fixture.request(1, 'describe-quorum', {})
         const id = leader.ok && leader.value.leaderId === 3 ? 2 : 3
-        const node = stage.node(id)
-        const topic = await stage.topic('t', [id])
-        await stage.produce(id, topic)
+        const node = fixture.node(id)
+        const topic = await fixture.topic('t', [id])
+        await fixture.produce(id, topic)
         // Startup begins from the latest metadata snapshot, and this one predates the move.
         const hasSnapshot = (): boolean =>
           cluster.telemetry
             .lines()
             .some((line) => line.node === node.host && line.event === 'snapshot-taken')
-        for (let count = 0; !hasSnapshot(); count++) await stage.topic(`other-${count}`, [1])
-        const to = otherThan(homeOf(stage, id, 't'))
+        for (let count = 0; !hasSnapshot(); count++) await fixture.topic(`other-${count}`, [1])
+        const to = otherThan(directoryOf(fixture, id, 't'))
         if (isPartitioned)
           for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
-        expect(await move(stage, id, 't', to)).toBe('accepted')
-        await stage.until(() => homeOf(stage, id, 't') === to)
-        await stage.sleep(500)
+        expect(await move(fixture, id, 't', to)).toBe('accepted')
+        await fixture.until(() => directoryOf(fixture, id, 't') === to)
+        await fixture.sleep(500)
         cluster.stop(node, 'power-loss')
         cluster.network.links.healAll()
         const { faults } = node.machine.disk
@@ -218,14 +226,14 @@ test.each([
           pathPrefix: `${to}/journal`,
         })
         cluster.start(node)
-        await stage.until(() => stage.isRunning(node))
-        await stage.sleep(1000)
-        expect(stage.replica(id, 't')?.log.endOffset()).toBeUndefined()
+        await fixture.until(() => fixture.isRunning(node))
+        await fixture.sleep(1000)
+        expect(fixture.replica(id, 't')?.log.endOffset()).toBeUndefined()
         cluster.stop(node, 'kill')
         faults.clear()
         cluster.start(node)
-        await stage.until(() => stage.replica(id, 't')?.state.leader() !== undefined)
-        expect(await readAll(stage, id, 't')).toBe(1)
+        await fixture.until(() => fixture.replica(id, 't')?.state.leader() !== undefined)
+        expect(await readAll(fixture, id, 't')).toBe(1)
       },
       { ...settings, 'metadata.log.max.record.bytes.between.snapshots': '3000' },
     )
@@ -238,35 +246,35 @@ test.each([
 ])(
   'a replica does not lead if the target directory of an unreported move is removed %s',
   async (_, isRestarted) => {
-    await onBrokers(
+    await withBrokers(
       3,
-      async (stage) => {
-        const { cluster } = stage
-        const [node, other] = [stage.node(3), stage.node(2)]
-        const topic = await stage.topic('t', [3, 2], { 'min.insync.replicas': '2' })
-        await stage.produce(3, topic)
+      async (fixture) => {
+        const { cluster } = fixture
+        const [node, other] = [fixture.node(3), fixture.node(2)]
+        const topic = await fixture.topic('t', [3, 2], { 'min.insync.replicas': '2' })
+        await fixture.produce(3, topic)
         cluster.stop(other, 'kill')
-        await stage.until(() => stage.replica(3, 't')?.state.registration()?.elr.length === 1)
-        const from = await moveUnheard(stage)
+        await fixture.until(() => fixture.replica(3, 't')?.state.registration()?.elr.length === 1)
+        const from = await moveUnreported(fixture)
         if (isRestarted) {
           // The move back must wait, because its future log would overwrite the source log.
-          expect(await move(stage, 3, 't', from)).toBe('accepted')
-          await stage.sleep(500)
-          expect(homeOf(stage, 3, 't')).toBe(otherThan(from))
+          expect(await move(fixture, 3, 't', from)).toBe('accepted')
+          await fixture.sleep(500)
+          expect(directoryOf(fixture, 3, 't')).toBe(otherThan(from))
           cluster.stop(node, 'kill')
           cluster.start(node)
-          await stage.sleep(1500)
+          await fixture.sleep(1500)
         }
         cluster.stop(node, 'power-loss')
         cluster.network.links.healAll()
         Object.assign(node, { settings: { ...node.settings, 'log.dirs': [from] } })
         cluster.start(node)
-        await stage.until(() => stage.isRunning(node))
-        await stage.sleep(500)
-        expect((await stage.describe('t')).leader).toBeUndefined()
+        await fixture.until(() => fixture.isRunning(node))
+        await fixture.sleep(500)
+        expect((await fixture.describe('t')).leader).toBeUndefined()
         cluster.start(other)
-        await stage.until(() => stage.replica(2, 't')?.state.registration()?.isr.length === 2)
-        for (const id of [2, 3]) expect(await readAll(stage, id, 't')).toBe(1)
+        await fixture.until(() => fixture.replica(2, 't')?.state.registration()?.isr.length === 2)
+        for (const id of [2, 3]) expect(await readAll(fixture, id, 't')).toBe(1)
       },
       settings,
     )
@@ -278,31 +286,31 @@ test.each([
   ['is replaced by the leader’s records', true],
 ])(
   'the source log of an unclean replica whose target directory fails to open %s',
-  async (_, isLed) => {
-    await onBrokers(
+  async (_, hasLeader) => {
+    await withBrokers(
       3,
-      async (stage) => {
-        const { cluster } = stage
-        const [node, other] = [stage.node(3), stage.node(2)]
-        const registration = () => stage.replica(3, 't')?.state.registration()
-        const topic = await stage.topic('t', [3, 2], {
+      async (fixture) => {
+        const { cluster } = fixture
+        const [node, other] = [fixture.node(3), fixture.node(2)]
+        const registration = () => fixture.replica(3, 't')?.state.registration()
+        const topic = await fixture.topic('t', [3, 2], {
           'min.insync.replicas': '2',
           flush: 'interval',
         })
-        await stage.produce(3, topic)
+        await fixture.produce(3, topic)
         cluster.stop(other, 'kill')
-        await stage.until(() => registration()?.elr.length === 1)
-        await stage.sleep(2000)
+        await fixture.until(() => registration()?.elr.length === 1)
+        await fixture.sleep(2000)
         const restart = async (): Promise<void> => {
           cluster.stop(node, 'power-loss')
           cluster.network.links.healAll()
           cluster.start(node)
-          await stage.until(() => stage.isRunning(node))
-          await stage.sleep(500)
+          await fixture.until(() => fixture.isRunning(node))
+          await fixture.sleep(500)
         }
         await restart()
         expect(registration()?.lastKnownElr).toEqual([3])
-        const from = await moveUnheard(stage)
+        const from = await moveUnreported(fixture)
         const pathPrefix = `${otherThan(from)}/journal`
         node.machine.disk.faults.inject({
           on: 'read',
@@ -312,14 +320,14 @@ test.each([
           pathPrefix,
         })
         await restart()
-        if (isLed) {
+        if (hasLeader) {
           cluster.start(other)
-          await stage.until(() => registration()?.isr.length === 2)
+          await fixture.until(() => registration()?.isr.length === 2)
         } else {
           Object.assign(node, { settings: { ...node.settings, 'log.dirs': [from] } })
           await restart()
         }
-        expect(await readAll(stage, 3, 't')).toBe(1)
+        expect(await readAll(fixture, 3, 't')).toBe(1)
       },
       settings,
     )
@@ -327,12 +335,12 @@ test.each([
 )
 
 test('DescribeLogDirs omits the source log of a completed move', async () => {
-  await onBrokers(
+  await withBrokers(
     3,
-    async (stage) => {
-      await stage.topic('t', [3])
-      const from = await moveUnheard(stage)
-      const described = await describe(stage, 3)
+    async (fixture) => {
+      await fixture.topic('t', [3])
+      const from = await moveUnreported(fixture)
+      const described = await describe(fixture, 3)
       expect(described.flatMap(({ path, logs }) => logs.map(() => path))).toEqual([otherThan(from)])
     },
     settings,
@@ -340,25 +348,25 @@ test('DescribeLogDirs omits the source log of a completed move', async () => {
 })
 
 test('the source log of a move is deleted after a restart, even if the move is requested again', async () => {
-  await onBrokers(
+  await withBrokers(
     3,
-    async (stage) => {
-      const { cluster } = stage
-      const node = stage.node(3)
-      const topic = await stage.topic('t', [3])
-      const to = otherThan(await moveUnheard(stage))
+    async (fixture) => {
+      const { cluster } = fixture
+      const node = fixture.node(3)
+      const topic = await fixture.topic('t', [3])
+      const to = otherThan(await moveUnreported(fixture))
       const own = () => cluster.partsOf(node)?.metadata.current().brokers.get(nodeId(3))
       const before = own()?.incarnationId
       cluster.stop(node, 'kill')
       cluster.network.links.healAll()
       cluster.start(node)
       // The request arrives while the broker is registered but still fenced.
-      while ((own()?.incarnationId ?? before) === before) await stage.sleep(0.1)
+      while ((own()?.incarnationId ?? before) === before) await fixture.sleep(0.1)
       for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
-      expect([await move(stage, 3, 't', to), own()?.isFenced]).toEqual(['accepted', true])
+      expect([await move(fixture, 3, 't', to), own()?.isFenced]).toEqual(['accepted', true])
       cluster.network.links.healAll()
-      await stage.sleep(3000)
-      expect(await countLogs(stage, 3, topic)).toBe(1)
+      await fixture.sleep(3000)
+      expect(await countLogs(fixture, 3, topic)).toBe(1)
     },
     settings,
   )
@@ -366,20 +374,20 @@ test('the source log of a move is deleted after a restart, even if the move is r
 
 test('a move of a deleted topic does not block the next move', async () => {
   const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '4096' }
-  await onBrokers(
+  await withBrokers(
     1,
-    async (stage) => {
-      const first = await stage.topic('first', [1])
-      const second = await stage.topic('second', [1])
-      await fill(stage, first, 20)
-      await fill(stage, second, 1)
-      await move(stage, 1, 'first', otherThan(homeOf(stage, 1, 'first')))
-      await stage.sleep(1000)
-      await stage.request(1, 'delete-topics', { names: ['first'] })
-      await stage.until(() => stage.replica(1, 'first') === undefined)
-      const to = otherThan(homeOf(stage, 1, 'second'))
-      expect(await move(stage, 1, 'second', to)).toBe('accepted')
-      await stage.until(() => homeOf(stage, 1, 'second') === to)
+    async (fixture) => {
+      const first = await fixture.topic('first', [1])
+      const second = await fixture.topic('second', [1])
+      await fill(fixture, first, 20)
+      await fill(fixture, second, 1)
+      await move(fixture, 1, 'first', otherThan(directoryOf(fixture, 1, 'first')))
+      await fixture.sleep(1000)
+      await fixture.request(1, 'delete-topics', { names: ['first'] })
+      await fixture.until(() => fixture.replica(1, 'first') === undefined)
+      const to = otherThan(directoryOf(fixture, 1, 'second'))
+      expect(await move(fixture, 1, 'second', to)).toBe('accepted')
+      await fixture.until(() => directoryOf(fixture, 1, 'second') === to)
     },
     slow,
   )
@@ -388,43 +396,45 @@ test('a move of a deleted topic does not block the next move', async () => {
 // Simulator seed 179829027920634, scenario `transactions`.
 test('a future log is deleted at the next start if its topic was deleted while its directory was offline', async () => {
   const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '4096' }
-  await onBrokers(
+  await withBrokers(
     1,
-    async (stage) => {
-      const id = await stage.topic('t', [1])
-      await fill(stage, id, 20)
-      const to = otherThan(homeOf(stage, 1, 't'))
-      await move(stage, 1, 't', to)
-      await stage.sleep(1000)
-      const node = stage.node(1)
+    async (fixture) => {
+      const id = await fixture.topic('t', [1])
+      await fill(fixture, id, 20)
+      const to = otherThan(directoryOf(fixture, 1, 't'))
+      await move(fixture, 1, 't', to)
+      await fixture.sleep(1000)
+      const node = fixture.node(1)
       node.machine.disk.faults.inject({ on: 'write', code: 'io', afterCount: 0, pathPrefix: to })
-      await stage.sleep(3000)
-      await stage.request(1, 'delete-topics', { names: ['t'] })
-      await stage.sleep(1000)
-      stage.cluster.stop(node, 'kill')
-      stage.cluster.start(node)
-      await stage.sleep(90_000) // `file.delete.delay.ms` is one minute.
-      expect(await countLogs(stage, 1, id)).toBe(0)
+      await fixture.sleep(3000)
+      await fixture.request(1, 'delete-topics', { names: ['t'] })
+      await fixture.sleep(1000)
+      fixture.cluster.stop(node, 'kill')
+      fixture.cluster.start(node)
+      await fixture.sleep(90_000) // `file.delete.delay.ms` is one minute.
+      expect(await countLogs(fixture, 1, id)).toBe(0)
     },
     slow,
   )
 })
 
 test('a node survives the deletion of a topic during a move', async () => {
-  await onBrokers(
+  await withBrokers(
     1,
-    async (stage) => {
+    async (fixture) => {
       for (let round = 0; round < 20; round++) {
         const topic = `t${round}`
-        const id = await stage.topic(topic, [1])
-        await fill(stage, id, 5)
-        expect(await move(stage, 1, topic, otherThan(homeOf(stage, 1, topic)))).toBe('accepted')
-        const producing = stage.produce(1, id, { values: ['v'.repeat(3000)] })
-        await stage.sleep(round * 0.25)
-        await stage.request(1, 'delete-topics', { names: [topic] })
+        const id = await fixture.topic(topic, [1])
+        await fill(fixture, id, 5)
+        expect(await move(fixture, 1, topic, otherThan(directoryOf(fixture, 1, topic)))).toBe(
+          'accepted',
+        )
+        const producing = fixture.produce(1, id, { values: ['v'.repeat(3000)] })
+        await fixture.sleep(round * 0.25)
+        await fixture.request(1, 'delete-topics', { names: [topic] })
         await producing
-        await stage.sleep(50)
-        const lines = stage.cluster.telemetry.lines()
+        await fixture.sleep(50)
+        const lines = fixture.cluster.telemetry.lines()
         const failures = lines.filter(({ event }) => event === 'node-failed')
         expect(failures.map(({ fields }) => String(fields['cause']))).toEqual([])
       }
@@ -438,7 +448,7 @@ test.each([
   ['is temporarily offline', true],
 ])(
   'a key that was deleted during a move stays deleted, if the target directory %s',
-  async (_, isAway) => {
+  async (_, isOffline) => {
     const config = {
       'cleanup.policy': 'compact',
       'message.timestamp.type': 'LogAppendTime',
@@ -446,27 +456,27 @@ test.each([
       'min.cleanable.dirty.ratio': '0',
       'delete.retention.ms': '1000',
     }
-    await onBrokers(
+    await withBrokers(
       1,
-      async (stage) => {
-        const id = await stage.topic('t', [1], config)
+      async (fixture) => {
+        const id = await fixture.topic('t', [1], config)
         const put = async (key: string, value?: string): Promise<void> => {
-          await stage.produce(1, id, { bytes: keyedBatch(0, [[key, value]]) })
+          await fixture.produce(1, id, { bytes: keyedBatch(0, [[key, value]]) })
         }
         await put('secret', 'old')
         for (let count = 0; count < 40; count++) await put(`k${count % 5}`, 'x'.repeat(5000))
-        const path = otherThan(homeOf(stage, 1, 't'))
-        expect(await move(stage, 1, 't', path)).toBe('accepted')
-        await stage.sleep(200)
-        const node = stage.node(1)
+        const path = otherThan(directoryOf(fixture, 1, 't'))
+        expect(await move(fixture, 1, 't', path)).toBe('accepted')
+        await fixture.sleep(200)
+        const node = fixture.node(1)
         const { faults } = node.machine.disk
         const restart = async (): Promise<void> => {
-          stage.cluster.stop(node, 'kill')
-          stage.cluster.start(node)
-          await stage.until(() => stage.isRunning(node))
-          await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
+          fixture.cluster.stop(node, 'kill')
+          fixture.cluster.start(node)
+          await fixture.until(() => fixture.isRunning(node))
+          await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
         }
-        if (isAway) {
+        if (isOffline) {
           const pathPrefix = `${path}/journal`
           faults.inject({ on: 'read', code: 'io', afterCount: 0, isPersistent: true, pathPrefix })
           await restart()
@@ -474,12 +484,12 @@ test.each([
         await put('secret')
         for (let round = 0; round < 6; round++) {
           for (let count = 0; count < 8; count++) await put(`k${count % 5}`, 'x'.repeat(5000))
-          await stage.sleep(1500) // Long enough for compaction to remove the value and then the tombstone.
+          await fixture.sleep(1500) // Long enough for compaction to remove the value and then the tombstone.
         }
         faults.clear()
-        if (isAway) await restart()
-        await stage.until(() => homeOf(stage, 1, 't') === path)
-        const log = stage.replica(1, 't')?.log
+        if (isOffline) await restart()
+        await fixture.until(() => directoryOf(fixture, 1, 't') === path)
+        const log = fixture.replica(1, 't')?.log
         const slices: Uint8Array[] = []
         let at = log?.startOffset() ?? offset(0)
         while (log !== undefined && at < log.endOffset()) {

@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest'
 import { epoch, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { type LeaderEpochEnd } from '../../../../src/core/api/offset-for-leader-epoch.ts'
-import { onBrokers, type BrokerStage } from './stage.ts'
+import { withBrokers, type BrokerFixture } from './stage.ts'
 
 async function endsOf(
-  stage: BrokerStage,
+  fixture: BrokerFixture,
   of: { readonly on: number; readonly topicId: TopicId; readonly epochs: readonly number[] },
 ): Promise<readonly (LeaderEpochEnd['end'] | string)[]> {
   const { topicId, epochs } = of
@@ -14,27 +14,27 @@ async function endsOf(
     partition: partitionIndex(0),
     epoch: epoch(requested),
   }))
-  const outcome = await stage.request(of.on, 'offset-for-leader-epoch', { partitions })
+  const outcome = await fixture.request(of.on, 'offset-for-leader-epoch', { partitions })
   if (!outcome.ok) throw new Error(outcome.message)
   return outcome.value.partitions.map(({ error, end }) => error?.code ?? end)
 }
 
 test('an epoch ends at the first record of a later epoch, and the last one at the log end offset', async () => {
-  await onBrokers(3, async (stage) => {
-    const topicId = await stage.topic('t', [1, 2, 3])
-    const first = (await stage.describe('t')).leaderEpoch
-    for (let count = 0; count < 3; count++) await stage.produce(1, topicId)
-    stage.cluster.stop(stage.node(1), 'kill')
-    await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
-    const second = (await stage.describe('t')).leaderEpoch
+  await withBrokers(3, async (fixture) => {
+    const topicId = await fixture.topic('t', [1, 2, 3])
+    const first = (await fixture.describe('t')).leaderEpoch
+    for (let count = 0; count < 3; count++) await fixture.produce(1, topicId)
+    fixture.cluster.stop(fixture.node(1), 'kill')
+    await fixture.until(() => fixture.replica(2, 't')?.state.leader() !== undefined)
+    const second = (await fixture.describe('t')).leaderEpoch
     expect(second).toBeGreaterThan(first)
-    await stage.produce(2, topicId)
-    expect(await endsOf(stage, { on: 2, topicId, epochs: [first, second, second + 1] })).toEqual([
+    await fixture.produce(2, topicId)
+    expect(await endsOf(fixture, { on: 2, topicId, epochs: [first, second, second + 1] })).toEqual([
       { epoch: first, endOffset: 3 },
       { epoch: second, endOffset: 4 },
       undefined,
     ])
-    expect(await endsOf(stage, { on: 3, topicId, epochs: [first] })).toEqual([
+    expect(await endsOf(fixture, { on: 3, topicId, epochs: [first] })).toEqual([
       'NOT_LEADER_OR_FOLLOWER',
     ])
   })

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { incarnationId, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { restoreKey } from '../../../../src/core/config/remote-settings.ts'
-import { batchOf, onBrokers, type BrokerStage } from './stage.ts'
+import { batchOf, withBrokers, type BrokerFixture } from './stage.ts'
 
 const partition = partitionIndex(0)
 
@@ -16,25 +16,25 @@ const partition = partitionIndex(0)
  */
 async function onFailedLeader(
   configs: Readonly<Record<string, string>>,
-  work: (stage: BrokerStage) => Promise<void>,
+  work: (fixture: BrokerFixture) => Promise<void>,
 ): Promise<void> {
-  await onBrokers(
+  await withBrokers(
     3,
-    async (stage) => {
-      await stage.topic('t', [1], configs)
-      await stage.topic('spare', [1]) // Lands in the other directory.
-      const neighbour = await stage.topic('neighbour', [1])
-      const home = present(stage.replica(1, 't'), 'a replica').log.directory()
+    async (fixture) => {
+      await fixture.topic('t', [1], configs)
+      await fixture.topic('spare', [1]) // Lands in the other directory.
+      const neighbour = await fixture.topic('neighbour', [1])
+      const home = present(fixture.replica(1, 't'), 'a replica').log.directory()
       for (const other of ['node-2', 'node-3']) {
-        stage.cluster.network.links.cut('node-1', other)
-        stage.cluster.network.links.cut(other, 'node-1')
+        fixture.cluster.network.links.cut('node-1', other)
+        fixture.cluster.network.links.cut(other, 'node-1')
       }
       const fault = { on: 'write', code: 'io', afterCount: 0, isPersistent: true } as const
-      stage.node(1).machine.disk.faults.inject({ ...fault, pathPrefix: `${home.path}/` })
-      await stage.produce(1, neighbour)
+      fixture.node(1).machine.disk.faults.inject({ ...fault, pathPrefix: `${home.path}/` })
+      await fixture.produce(1, neighbour)
       expect(home.state()).toBe('offline')
-      expect(stage.replica(1, 't')?.state.leader()).toBeDefined()
-      await work(stage)
+      expect(fixture.replica(1, 't')?.state.leader()).toBeDefined()
+      await work(fixture)
     },
     { 'log.dirs': '/data,/more' },
   )
@@ -42,7 +42,7 @@ async function onFailedLeader(
 
 // Simulator seed 179828781393931, scenario `transactions`.
 test('a marker that the log rejected is not reported as written', async () => {
-  await onFailedLeader({}, async (stage) => {
+  await onFailedLeader({}, async (fixture) => {
     const topics = [{ topic: 't', partitions: [partition] }]
     const marker = { producerId: 7, producerEpoch: 1, isCommit: true, coordinatorEpoch: 0, topics }
     const broker = {
@@ -52,7 +52,7 @@ test('a marker that the log rejected is not reported as written', async () => {
     }
     const hello = { protocolMin: 1, protocolMax: 1, clientId: 'coordinator', features: [], broker }
     expect(
-      await stage.request(1, 'write-transaction-markers', { markers: [marker] }, { hello }),
+      await fixture.request(1, 'write-transaction-markers', { markers: [marker] }, { hello }),
     ).toMatchObject({ value: { failed: [{ topic: 't', error: { code: 'REQUEST_TIMED_OUT' } }] } })
   })
 })
@@ -62,10 +62,10 @@ test.each([
   ['the final request', { records: [], finalStart: offset(0) }],
   ['records with the final request', { records: [batchOf(['old'])], finalStart: offset(0) }],
 ])('a restore gets an unknown outcome when the log rejects %s', async (_, what) => {
-  await onFailedLeader({ [restoreKey]: 'backup' }, async (stage) => {
-    const { topicId } = present(stage.replica(1, 't'), 'a replica')
+  await onFailedLeader({ [restoreKey]: 'backup' }, async (fixture) => {
+    const { topicId } = present(fixture.replica(1, 't'), 'a replica')
     const request = { topicId, partition, reached: offset(0), ...what }
-    expect(await stage.request(1, 'restore-records', request)).toMatchObject({
+    expect(await fixture.request(1, 'restore-records', request)).toMatchObject({
       code: 'UNKNOWN_OUTCOME',
     })
   })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { onCluster } from '../client/cluster.ts'
 
 test('brokers stay unfenced while each controller response takes more than a second', async () => {
-  const patient = {
+  const longTimeouts = {
     'broker.session.timeout.ms': '9000',
     'controller.quorum.fetch.timeout.ms': '20000',
     'controller.quorum.request.timeout.ms': '10000',
@@ -20,6 +20,6 @@ test('brokers stay unfenced while each controller response takes more than a sec
       }
       expect([...states]).toEqual(['running'])
     },
-    { settings: patient },
+    { settings: longTimeouts },
   )
 })

@@ -31,9 +31,9 @@ const host = openSimHost()
 const clientHello: Hello = { protocolMin: 1, protocolMax: 1, clientId: 'test', features: [] }
 
 /** Runs a test once all brokers of a new cluster are unfenced. */
-export async function onBrokers(
+export async function withBrokers(
   brokerCount: number,
-  work: (stage: BrokerStage) => Promise<void>,
+  body: (fixture: BrokerFixture) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
   portsOf: PortsHook = (_, __, ports) => ports,
 ): Promise<void> {
@@ -49,16 +49,16 @@ export async function onBrokers(
     async () => {
       await cluster.format()
       for (const node of cluster.nodes) cluster.start(node)
-      const stage = new BrokerStage(cluster, served)
-      await stage.until(() => cluster.nodes.every((node) => stage.isRunning(node)))
-      await work(stage)
+      const fixture = new BrokerFixture(cluster, served)
+      await fixture.until(() => cluster.nodes.every((node) => fixture.isRunning(node)))
+      await body(fixture)
     },
     { virtualMsMax: 600_000, eventCountMax: 2_000_000 },
   )
   if (violations.length > 0) throw new Error(violations.map(({ message }) => message).join('\n'))
 }
 
-export class BrokerStage {
+export class BrokerFixture {
   readonly cluster: SimCluster
   /** Every request that a broker has served, including those from other brokers. */
   readonly served: readonly ServedRequest[]
@@ -80,8 +80,8 @@ export class BrokerStage {
   }
 
   /** Polls a condition. The scheduler's time limit fails the test if it never holds. */
-  async until(holds: () => boolean): Promise<void> {
-    while (!holds()) await this.sleep(5)
+  async until(condition: () => boolean): Promise<void> {
+    while (!condition()) await this.sleep(5)
   }
 
   isRunning(node: ClusterNode): boolean {
@@ -106,11 +106,11 @@ export class BrokerStage {
     id: number,
     api: A,
     request: Apis[A]['request'],
-    how: { readonly timeoutMs?: number; readonly hello?: Hello } = {},
+    options: { readonly timeoutMs?: number; readonly hello?: Hello } = {},
   ): Promise<Outcome<Apis[A]['response']>> {
     try {
-      const channel = this.#channel(id, how.hello ?? clientHello)
-      return await channel.request(api, request, { timeoutMs: how.timeoutMs ?? 30_000 })
+      const channel = this.#channel(id, options.hello ?? clientHello)
+      return await channel.request(api, request, { timeoutMs: options.timeoutMs ?? 30_000 })
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       return { ok: false, code: 'BROKER_NOT_AVAILABLE', message: cause.code }
@@ -155,20 +155,20 @@ export class BrokerStage {
   async produce(
     id: number,
     topicId: TopicId,
-    what: {
+    options: {
       readonly values?: readonly string[]
       readonly bytes?: Uint8Array
       readonly acks?: Acks
       readonly timeoutMs?: number
     } = {},
   ): Promise<PartitionProduced | { readonly error: { readonly code: ErrorCode } }> {
-    const records = what.bytes ?? batchOf(what.values ?? ['value'])
+    const records = options.bytes ?? batchOf(options.values ?? ['value'])
     const request = {
-      acks: what.acks ?? ('all' as const),
+      acks: options.acks ?? ('all' as const),
       partitions: [{ topicId, partition: partitionIndex(0), records }],
     }
     const outcome = await this.request(id, 'produce', request, {
-      timeoutMs: what.timeoutMs ?? 30_000,
+      timeoutMs: options.timeoutMs ?? 30_000,
     })
     if (!outcome.ok) return { error: { code: outcome.code } }
     return present(outcome.value.partitions[0], 'a partition response')
@@ -178,7 +178,7 @@ export class BrokerStage {
   async fetch(
     id: number,
     topicId: TopicId,
-    what: {
+    options: {
       readonly from?: number
       readonly waitMs?: number
       readonly leaderEpoch?: number
@@ -186,17 +186,17 @@ export class BrokerStage {
       readonly isSuspect?: true
     } = {},
   ): Promise<PartitionFetched | undefined> {
-    const { leaderEpoch, isSuspect } = what
+    const { leaderEpoch, isSuspect } = options
     const outcome = await this.request(id, 'fetch', {
-      waitMsMax: what.waitMs ?? 0,
-      bytesMin: what.bytesMin ?? 1,
+      waitMsMax: options.waitMs ?? 0,
+      bytesMin: options.bytesMin ?? 1,
       bytesMax: 1_000_000,
       isolation: 'uncommitted',
       partitions: [
         {
           topicId,
           partition: partitionIndex(0),
-          fetchOffset: offset(what.from ?? 0),
+          fetchOffset: offset(options.from ?? 0),
           bytesMax: 1_000_000,
           ...(leaderEpoch !== undefined && { leaderEpoch: epoch(leaderEpoch) }),
           ...(isSuspect && { isSuspect }),
@@ -257,13 +257,13 @@ function shapeOf(
 
 /** Changes a setting of a topic or a broker. */
 export async function alter(
-  stage: BrokerStage,
+  fixture: BrokerFixture,
   on: number,
   name: string,
   change: { readonly key: string; readonly value: string; readonly type?: 'broker' },
 ): Promise<void> {
   const { key, value, type = 'topic' } = change
   const resources = [{ resource: { type, name } as const, changes: [{ key, value }] }]
-  const outcome = await stage.request(on, 'alter-configs', { resources, validateOnly: false })
+  const outcome = await fixture.request(on, 'alter-configs', { resources, validateOnly: false })
   if (!outcome.ok) throw new Error(outcome.message)
 }

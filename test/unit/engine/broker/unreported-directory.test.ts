@@ -8,7 +8,7 @@ import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { type BrokerHeartbeatRequest } from '../../../../src/core/api/broker-heartbeat.ts'
 import { type PortsHook } from '../../../../src/sim/sim-cluster.ts'
 import { wrapRequests } from '../../../../src/sim/wrap-requests.ts'
-import { type BrokerStage, offsetsOf, onBrokers } from './stage.ts'
+import { type BrokerFixture, offsetsOf, withBrokers } from './stage.ts'
 
 type Moves = BrokerHeartbeatRequest['movedReplicas']
 
@@ -27,25 +27,25 @@ function withHeartbeats(change: (moves: Moves) => Moves): PortsHook {
   })
 }
 
-function homeOf(stage: BrokerStage): string {
-  return present(stage.replica(3, 't'), 'a replica').log.directory().path
+function directoryOf(fixture: BrokerFixture): string {
+  return present(fixture.replica(3, 't'), 'a replica').log.directory().path
 }
 
 /** Restarts broker 3 without the directory of its log, and then broker 2. Returns the record count. */
-async function loseDirectory(stage: BrokerStage): Promise<number> {
-  const { cluster } = stage
-  const node = stage.node(3)
-  const { topicId } = present(stage.replica(3, 't'), 'a replica')
-  const left = homeOf(stage) === '/data' ? '/more' : '/data'
+async function loseDirectory(fixture: BrokerFixture): Promise<number> {
+  const { cluster } = fixture
+  const node = fixture.node(3)
+  const { topicId } = present(fixture.replica(3, 't'), 'a replica')
+  const remaining = directoryOf(fixture) === '/data' ? '/more' : '/data'
   cluster.stop(node, 'power-loss')
-  Object.assign(node, { settings: { ...node.settings, 'log.dirs': [left] } })
+  Object.assign(node, { settings: { ...node.settings, 'log.dirs': [remaining] } })
   cluster.start(node)
-  await stage.until(() => stage.isRunning(node))
-  await stage.sleep(500)
-  cluster.start(stage.node(2))
-  await stage.until(() => stage.replica(2, 't')?.state.registration()?.isr.length === 2)
-  await stage.sleep(500)
-  return offsetsOf(await stage.fetch(await stage.leaderOf('t'), topicId)).length
+  await fixture.until(() => fixture.isRunning(node))
+  await fixture.sleep(500)
+  cluster.start(fixture.node(2))
+  await fixture.until(() => fixture.replica(2, 't')?.state.registration()?.isr.length === 2)
+  await fixture.sleep(500)
+  return offsetsOf(await fixture.fetch(await fixture.leaderOf('t'), topicId)).length
 }
 
 test('a delayed heartbeat does not reassign a log to a directory that it has left', async () => {
@@ -55,46 +55,46 @@ test('a delayed heartbeat does not reassign a log to a directory that it has lef
     if (moves.length > 0) first ??= moves
     return isLate ? (first ?? []) : moves
   }
-  const play = async (stage: BrokerStage): Promise<void> => {
-    await stage.produce(3, await stage.topic('t', [3, 2], { 'min.insync.replicas': '2' }))
-    for (const path of homeOf(stage) === '/data' ? ['/more', '/data'] : ['/data', '/more']) {
-      await stage.request(3, 'alter-replica-log-dirs', { moves: [{ ...topicPartition, path }] })
-      await stage.until(() => homeOf(stage) === path)
-      await stage.sleep(2000)
+  const play = async (fixture: BrokerFixture): Promise<void> => {
+    await fixture.produce(3, await fixture.topic('t', [3, 2], { 'min.insync.replicas': '2' }))
+    for (const path of directoryOf(fixture) === '/data' ? ['/more', '/data'] : ['/data', '/more']) {
+      await fixture.request(3, 'alter-replica-log-dirs', { moves: [{ ...topicPartition, path }] })
+      await fixture.until(() => directoryOf(fixture) === path)
+      await fixture.sleep(2000)
     }
-    await stopFollower(stage)
+    await stopFollower(fixture)
     isLate = true
-    await stage.sleep(2000)
+    await fixture.sleep(2000)
     isLate = false
-    expect(await loseDirectory(stage)).toBe(1)
+    expect(await loseDirectory(fixture)).toBe(1)
   }
-  await onBrokers(5, play, settings, withHeartbeats(change))
+  await withBrokers(5, play, settings, withHeartbeats(change))
 })
 
 test('a replica that returns to a broker does not use its old log in another directory', async () => {
-  const play = async (stage: BrokerStage): Promise<void> => {
+  const play = async (fixture: BrokerFixture): Promise<void> => {
     const reassign = async (ids: readonly number[]): Promise<void> => {
       const partitions = [{ ...topicPartition, replicas: ids.map((id) => nodeId(id)) }]
-      await stage.request(1, 'alter-reassignments', { partitions })
+      await fixture.request(1, 'alter-reassignments', { partitions })
     }
     // Makes the first directory the emptier one by the time the replica returns.
-    await stage.topic('deleted', [3])
-    await stage.produce(2, await stage.topic('t', [2, 3], { 'min.insync.replicas': '2' }))
-    expect(homeOf(stage)).toBe('/more')
-    await stage.request(1, 'delete-topics', { names: ['deleted'] })
-    stage.cluster.stop(stage.node(3), 'kill')
+    await fixture.topic('deleted', [3])
+    await fixture.produce(2, await fixture.topic('t', [2, 3], { 'min.insync.replicas': '2' }))
+    expect(directoryOf(fixture)).toBe('/more')
+    await fixture.request(1, 'delete-topics', { names: ['deleted'] })
+    fixture.cluster.stop(fixture.node(3), 'kill')
     await reassign([2])
     await reassign([2, 3])
-    stage.cluster.start(stage.node(3))
-    await stage.until(
+    fixture.cluster.start(fixture.node(3))
+    await fixture.until(
       () =>
-        stage.replica(2, 't')?.state.registration()?.addingReplicas.length === 0 &&
-        stage.replica(3, 't')?.log.endOffset() === 1,
+        fixture.replica(2, 't')?.state.registration()?.addingReplicas.length === 0 &&
+        fixture.replica(3, 't')?.log.endOffset() === 1,
     )
-    await stopFollower(stage)
-    expect(await loseDirectory(stage)).toBe(1)
+    await stopFollower(fixture)
+    expect(await loseDirectory(fixture)).toBe(1)
   }
-  await onBrokers(
+  await withBrokers(
     5,
     play,
     settings,
@@ -103,7 +103,7 @@ test('a replica that returns to a broker does not use its old log in another dir
 })
 
 /** Stops broker 2, which stays in the ELR. */
-async function stopFollower(stage: BrokerStage): Promise<void> {
-  stage.cluster.stop(stage.node(2), 'power-loss')
-  await stage.until(() => stage.replica(3, 't')?.state.registration()?.elr.length === 1)
+async function stopFollower(fixture: BrokerFixture): Promise<void> {
+  fixture.cluster.stop(fixture.node(2), 'power-loss')
+  await fixture.until(() => fixture.replica(3, 't')?.state.registration()?.elr.length === 1)
 }

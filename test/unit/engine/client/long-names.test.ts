@@ -33,7 +33,7 @@ async function store(
     baseOffset: replica.log.endOffset(),
     leaderEpoch: present(replica.state.leader(), 'a leader').registration().leaderEpoch,
   })
-  await replica.lead(batch, stage.on.nowMs())
+  await replica.appendAsLeader(batch, stage.on.nowMs())
 }
 
 test('a stored group and transactional ID of 40,000 bytes load, hide no others, and can be removed', async () => {

@@ -1,11 +1,11 @@
 /** Tests the session expiry of classic groups on a simulated broker. */
 import { expect, test } from 'vitest'
-import { onBrokers } from '../broker/stage.ts'
+import { withBrokers } from '../broker/stage.ts'
 
 const sessionTimeoutMs = 6000
 
 test('a classic group can be deleted as soon as its last session has expired', async () => {
-  await onBrokers(1, async (stage) => {
+  await withBrokers(1, async (stage) => {
     for (const groupId of ['a', 'b', 'c', 'd', 'e']) {
       const joining = {
         groupId,

@@ -5,7 +5,7 @@ import { epoch, incarnationId, nodeId, offset, partitionIndex } from '../../../.
 import { offsetsTopic, transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 import { clientBehind, startCluster } from '../client/start-cluster.ts'
 
 test.each([
@@ -45,7 +45,7 @@ const transactionalId = 'transfers'
 const partition = partitionIndex(0)
 const topics = ['t', offsetsTopic].map((topic) => ({ topic, partitions: [partition] }))
 
-async function restart(stage: BrokerStage, id: number): Promise<void> {
+async function restart(stage: BrokerFixture, id: number): Promise<void> {
   await stage.sleep(3000) // Wait until the producer state has a snapshot.
   stage.cluster.stop(stage.node(id), 'kill')
   stage.cluster.start(stage.node(id))
@@ -58,7 +58,7 @@ test('a replaced coordinator’s marker does not end the next transaction, for e
     'transaction.state.log.num.partitions': '1',
     'offsets.topic.num.partitions': '1',
   }
-  await onBrokers(
+  await withBrokers(
     1,
     async (stage) => {
       const topicId = await stage.topic('t', [1])

@@ -1,10 +1,10 @@
 /** Tests that the coordinator detects reordered heartbeats even before the member has a session. */
 import { expect, test } from 'vitest'
 import { offsetsTopic } from '../../../../src/core/api/internal-topics.ts'
-import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 
 /** Creates the topic `shared`, and returns the coordinator of group `g`. */
-async function findCoordinator(stage: BrokerStage): Promise<number> {
+async function findCoordinator(stage: BrokerFixture): Promise<number> {
   await stage.request(1, 'create-topics', {
     topics: [{ name: 'shared', partitionCount: 2, replicationFactor: 1, configs: {} }],
     validateOnly: false,
@@ -16,7 +16,7 @@ async function findCoordinator(stage: BrokerStage): Promise<number> {
 
 /** Returns the member's assigned partitions, or the error code. */
 async function join(
-  stage: BrokerStage,
+  stage: BrokerFixture,
   coordinator: number,
   memberId: string,
   reportNumber: number,
@@ -30,7 +30,7 @@ async function join(
 
 // Found by seed 179827842279230 of the `groups` scenario.
 test('a stale join releases no partition while the newer join is waiting for its commit', async () => {
-  const play = async (stage: BrokerStage): Promise<void> => {
+  const play = async (stage: BrokerFixture): Promise<void> => {
     const coordinator = await findCoordinator(stage)
     const { links } = stage.cluster.network
     for (const { host } of stage.cluster.nodes.filter(({ planned }) => planned.id !== coordinator))
@@ -46,14 +46,14 @@ test('a stale join releases no partition while the newer join is waiting for its
     links.healAll()
     expect(await Promise.all(responses)).toEqual([[0, 1], [], 'STALE_MEMBER_EPOCH', []])
   }
-  await onBrokers(3, play, { 'offsets.topic.num.partitions': '1' })
+  await withBrokers(3, play, { 'offsets.topic.num.partitions': '1' })
 })
 
 test('a stale join is rejected even before the member’s next heartbeat', async () => {
-  const play = async (stage: BrokerStage): Promise<void> => {
+  const play = async (stage: BrokerFixture): Promise<void> => {
     const coordinator = await findCoordinator(stage)
     expect(await join(stage, coordinator, 'ann', 2)).toEqual([0, 1])
     expect(await join(stage, coordinator, 'ann', 1)).toBe('STALE_MEMBER_EPOCH')
   }
-  await onBrokers(3, play, { 'offsets.topic.num.partitions': '1' })
+  await withBrokers(3, play, { 'offsets.topic.num.partitions': '1' })
 })

@@ -13,7 +13,7 @@ import { SteadyTime } from '../../../../src/engine/runtime/steady-time.ts'
 import { TimerWheel } from '../../../../src/engine/runtime/timer-wheel.ts'
 import { type CoordinatorShard } from '../../../../src/engine/term/seat.ts'
 import { GroupClerk } from '../../core/coordinator/group-clerk.ts'
-import { onBrokers } from '../broker/stage.ts'
+import { withBrokers } from '../broker/stage.ts'
 
 const sessionTimeoutMs = 6000
 const context = { principal: 'User:u', listener: 'l', clientId: 'c', peer: 'h' }
@@ -59,7 +59,7 @@ async function openService(
 }
 
 test('an expired member that sends a heartbeat before its removal is written stays in the group', async () => {
-  await onBrokers(1, async (stage) => {
+  await withBrokers(1, async (stage) => {
     const clerk = new GroupClerk()
     const log = { isRejecting: false }
     const service = await openService(stage.cluster.clientPorts(), clerk, log)

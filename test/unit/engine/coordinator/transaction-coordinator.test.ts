@@ -5,13 +5,13 @@ import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { offsetsTopic, transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type TransactionOf } from '../../../../src/core/api/transactions.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 
 const transactionalId = 'transfers'
 const partition = partitionIndex(0)
 
 interface Play {
-  readonly stage: BrokerStage
+  readonly stage: BrokerFixture
   readonly controller: number
   readonly coordinator: number
   readonly followers: readonly number[]
@@ -29,7 +29,7 @@ async function onCoordinator(work: (play: Play) => Promise<void>): Promise<void>
     'transaction.state.log.num.partitions': '1',
     'offsets.topic.num.partitions': '1',
   }
-  const play = async (stage: BrokerStage): Promise<void> => {
+  const play = async (stage: BrokerFixture): Promise<void> => {
     const described = await stage.request(1, 'describe-quorum', {})
     const controller = present(described.ok ? described.value.leaderId : undefined, 'a controller')
     const [other = 0, ...ids] = [1, 2, 3, 4, 5].filter((id) => id !== controller)
@@ -59,7 +59,7 @@ async function onCoordinator(work: (play: Play) => Promise<void>): Promise<void>
     }
     await work({ stage, controller, coordinator, followers, other, producer, lines, move })
   }
-  await onBrokers(5, play, settings)
+  await withBrokers(5, play, settings)
 }
 
 const topicsOf = (...names: string[]) => names.map((topic) => ({ topic, partitions: [partition] }))

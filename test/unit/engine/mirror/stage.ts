@@ -9,7 +9,7 @@ import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { checkMirrorLog, replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
 import { SimKafka, simKafkaAddress } from '../../../../src/sim/mirror/sim-kafka.ts'
 import { type SourceLog } from '../../../../src/sim/mirror/source-log.ts'
-import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 
 export async function besideKafka(
   brokerCount: number,
@@ -19,7 +19,7 @@ export async function besideKafka(
 ): Promise<void> {
   let kafka: SimKafka | undefined
   const small = { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' }
-  await onBrokers(
+  await withBrokers(
     brokerCount,
     async (brokers) => {
       const stage = new MirrorStage(brokers, present(kafka, 'the source'))
@@ -35,11 +35,11 @@ export async function besideKafka(
 }
 
 export class MirrorStage {
-  readonly brokers: BrokerStage
+  readonly brokers: BrokerFixture
   readonly kafka: SimKafka
   readonly client: ClusterClient
 
-  constructor(brokers: BrokerStage, kafka: SimKafka) {
+  constructor(brokers: BrokerFixture, kafka: SimKafka) {
     this.brokers = brokers
     this.kafka = kafka
     const bootstrap = brokers.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)

@@ -6,7 +6,7 @@ import { type ApiName, apis } from '../../../../src/core/api/apis.ts'
 import { apisOfBrokers, operationOf } from '../../../../src/core/api/operations.ts'
 import { rejectStrings } from '../../../../src/core/api/string-check.ts'
 import { shapePaths, shapeValue } from '../../../limits/large-requests.ts'
-import { onBrokers } from '../broker/stage.ts'
+import { withBrokers } from '../broker/stage.ts'
 
 /** 32,768 bytes in fewer than 32,767 characters. */
 const tooLong = 'é'.repeat(16_384)
@@ -55,7 +55,7 @@ test.each(strings.filter(({ name }) => !withOwnError.includes(name)))(
 )
 
 test('a broker rejects each string that Kafka’s protocol cannot carry', async () => {
-  await onBrokers(
+  await withBrokers(
     1,
     async (stage) => {
       const topicId = await stage.topic('t', [1])
@@ -100,7 +100,7 @@ test('a broker rejects each string that Kafka’s protocol cannot carry', async 
 })
 
 test('a small request cannot build a huge response or a huge batch of metadata records', async () => {
-  await onBrokers(1, async (stage) => {
+  await withBrokers(1, async (stage) => {
     const topicId = await stage.topic('t', [1])
     const many = <T>(length: number, make: (index: number) => T): T[] =>
       Array.from({ length }, (_, index) => make(index))
@@ -153,7 +153,7 @@ test('a small request cannot build a huge response or a huge batch of metadata r
 test('the subscriptions inside a JoinGroup request share one item limit', async () => {
   // Version 0, then 393,216 empty topic names and empty user data.
   const metadata = concatBytes([Uint8Array.of(0, 0, 0, 6, 0, 0), new Uint8Array(2 * 393_216 + 4)])
-  await onBrokers(1, async (stage) => {
+  await withBrokers(1, async (stage) => {
     const protocols = ['a', 'b', 'c'].map((name) => ({ name, metadata }))
     const request = shapeValue(apis['join-group'].request, {
       path: ['protocols'],

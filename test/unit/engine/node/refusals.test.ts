@@ -4,7 +4,7 @@ import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type ErrorCode, reject } from '../../../../src/core/api/error-code.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 import { type Between, transportBehind } from '../client/start-cluster.ts'
 
 const words = 'the other node has its reasons'
@@ -17,18 +17,18 @@ const codes: readonly ErrorCode[] = [
 interface Loop {
   readonly api: ApiName
   /** Gives the retry loop something to request. Topic `t` is on brokers 1 and 2, and `u` is on broker 2. */
-  readonly begin?: (stage: BrokerStage, client: ClusterClient) => unknown
+  readonly begin?: (stage: BrokerFixture, client: ClusterClient) => unknown
   /** The request succeeds, but with an error for each partition. */
   readonly isEach?: true
 }
 
-function restart(stage: BrokerStage): void {
+function restart(stage: BrokerFixture): void {
   stage.cluster.stop(stage.node(2), 'kill')
   stage.cluster.start(stage.node(2))
 }
 
 /** The send is abandoned when its client closes. */
-function send(_: BrokerStage, client: ClusterClient): void {
+function send(_: BrokerFixture, client: ClusterClient): void {
   client
     .producer()
     .send('t', { value: 'x' })
@@ -73,7 +73,7 @@ test.each(
       value: { partitions: positions.map((one) => ({ ...one, records: [], error })) },
     }
   }
-  await onBrokers(
+  await withBrokers(
     3,
     async (stage) => {
       await stage.topic('t', [1, 2])
@@ -125,7 +125,7 @@ test.each(ofQuorum)(
       if (code === 'rejected') throw new TransportFault(code, words)
       return { ok: true, value: { error: code, leader: { epoch: 0 }, isGranted: false } }
     }
-    await onBrokers(
+    await withBrokers(
       3,
       async (stage) => {
         isRejecting = true

@@ -10,7 +10,7 @@ import { type Acl } from '../../../../src/core/security/acl.ts'
 import { consumerSubscription } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../../../src/core/wire/versioned.ts'
 import { type AuditLine } from '../../../../src/engine/ports/audit.ts'
-import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 
 const settings = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -26,7 +26,7 @@ type Send = <A extends ApiName>(
 ) => Promise<Outcome<Apis[A]['response']>>
 
 interface Secured {
-  readonly stage: BrokerStage
+  readonly stage: BrokerFixture
   /** May read the topic `open` and only describe `pay`. May do everything with topics that begin with `own`. */
   readonly ann: Send
   /** May read all topics. */
@@ -55,7 +55,7 @@ async function onSecured(work: (secured: Secured) => Promise<void>): Promise<voi
     record: (line: AuditLine) => lines.push(line),
     close: async () => Promise.resolve(),
   }
-  const run = async (stage: BrokerStage): Promise<void> => {
+  const run = async (stage: BrokerFixture): Promise<void> => {
     for (const name of ['open', 'pay']) await stage.topic(name, [1])
     const acls = [
       entry('*', 'read', '*', { resourceType: 'group' }),
@@ -76,7 +76,7 @@ async function onSecured(work: (secured: Secured) => Promise<void>): Promise<voi
     lines.length = 0
     await work({ stage, ann: as('ann'), bob: as('bob'), lines })
   }
-  await onBrokers(1, run, settings, (_, __, ports) => ({ ...ports, openAudit: () => audit }))
+  await withBrokers(1, run, settings, (_, __, ports) => ({ ...ports, openAudit: () => audit }))
 }
 
 const joining = { memberId: '', memberEpoch: 0, rebalanceTimeoutMs: 60_000 }

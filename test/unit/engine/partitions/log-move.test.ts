@@ -47,12 +47,12 @@ async function moveWith(
       hosted,
       to: present(to, '/b'),
       bytesPerSecondMax: () => 1_000_000,
-      admit: async () => {
+      throttle: async () => {
         if (isFirst) await meanwhile(hosted, directories)
         isFirst = false
       },
-      isWanted: () => !hosted.isDropped(),
-      released: () => undefined,
+      isActive: () => !hosted.isDropped(),
+      onUnpaused: () => undefined,
     })
     await check(isMoved, log)
     await directories.close()
@@ -79,7 +79,7 @@ test('when a compacted log is refetched, its future log keeps no record that the
     'compact',
     async (hosted) => {
       await hosted.truncate(async (log) => log.restartAt(offset(0)))
-      await hosted.follow(left.slice())
+      await hosted.appendAsFollower(left.slice())
     },
     async (_, log) => {
       expect(log.directory().path).toBe('/b')

@@ -6,7 +6,7 @@ import { stampBatch } from '../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { encodeMarker } from '../../../../src/core/record/transaction-marker.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
-import { PartitionProducers } from '../../../../src/engine/partitions/partition-producers.ts'
+import { ProducerStateManager } from '../../../../src/engine/partitions/partition-producers.ts'
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { segmentHeaderBytes } from '../../../../src/engine/storage/files/segment-files.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
@@ -41,20 +41,20 @@ function segmentPath({ machine }: StorageFixture): string {
 }
 
 /** Flips a bit in the header of the batch with this tag. */
-function rot(world: StorageFixture, tag: string): void {
+function corrupt(world: StorageFixture, tag: string): void {
   const [bytes = new Uint8Array(0)] = world.rawContents().segments.values()
   world.machine.disk.flipBit(segmentPath(world), Buffer.from(bytes).indexOf(tag) - 40)
 }
 
 /** Writes an aborted transaction at offsets 0 and 1, an intact batch at 2 and a corrupt batch at 3. */
-async function abortThenRot(log: PartitionLog, world: StorageFixture): Promise<void> {
+async function abortThenCorrupt(log: PartitionLog, world: StorageFixture): Promise<void> {
   await write(log, 7, 'record')
   await write(log, 7, 'abort')
   for (const tag of ['sound', 'rotten']) {
     await appendTo(log, tag, { bytes: 2000 })
     await world.sleep(500)
   }
-  rot(world, 'rotten')
+  corrupt(world, 'rotten')
 }
 
 const aborted = [{ producerId: 7, first: 0, last: 1 }]
@@ -68,12 +68,12 @@ test('transactions before and after a corrupt range are replayed', async () => {
     }
     await write(log, 7, 'abort')
     await write(log, 8, 'record')
-    rot(world, 'rotten')
-    const producers = new PartitionProducers(log, world.clock)
+    corrupt(world, 'rotten')
+    const producers = new ProducerStateManager(log, world.clock)
     await producers.load()
     expect(log.corruptFrom()).toBe(2)
     // The range may hold a marker of producer 7, in which case the abort at 4 ends a different transaction.
-    expect([0, 3].map((from) => producers.unsureFrom(offset(from)))).toEqual([0, undefined])
+    expect([0, 3].map((from) => producers.firstUndecidedFrom(offset(from)))).toEqual([0, undefined])
     expect(producers.openTransactions()).toMatchObject([{ producerId: 8, first: 5 }])
   })
 })
@@ -81,9 +81,9 @@ test('transactions before and after a corrupt range are replayed', async () => {
 // Simulator seed 179828510852908, scenario `transactions`.
 test('a truncated corrupt range does not affect earlier records, even while the segment table still lists it', async () => {
   await onLog(async (log, world) => {
-    await abortThenRot(log, world)
+    await abortThenCorrupt(log, world)
     await log.truncateTo(offset(3))
-    const producers = new PartitionProducers(log, world.clock)
+    const producers = new ProducerStateManager(log, world.clock)
     await producers.load()
     expect(log.corruptFrom()).toBeUndefined()
     expect(producers.abortedIn(offset(0), offset(3))).toEqual(aborted)
@@ -96,7 +96,7 @@ test('a truncated corrupt range does not affect earlier records, even while the 
 test('a failed read has registered its corrupt range, whenever a truncation races with it', async () => {
   for (let afterMs = 0; afterMs < 0.6; afterMs += 0.05)
     await onLog(async (log, world) => {
-      await abortThenRot(log, world)
+      await abortThenCorrupt(log, world)
       await appendTo(log, 'last', { bytes: 2000 })
       await world.sleep(500)
       const lasting = { afterCount: 0, isPersistent: true, pathPrefix: `${world.path}/segments` }
@@ -113,7 +113,7 @@ test('a read that fails without a corrupt range skips nothing and leaves the sta
   await onLog(async (log, world) => {
     await write(log, 7, 'record')
     await write(log, 7, 'abort')
-    const producers = new PartitionProducers(log, world.clock)
+    const producers = new ProducerStateManager(log, world.clock)
     vi.spyOn(log, 'read').mockRejectedValueOnce(new StorageFault('corrupt', 'a block of the table'))
     await expect(producers.load()).rejects.toMatchObject({ code: 'corrupt' })
     expect(producers.lastStableOffset(offset(2))).toBe(0)
@@ -137,9 +137,9 @@ test.each([
       log.checkpointSoon()
       await world.sleep(500)
       world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + at, bit)
-      const producers = new PartitionProducers(log, world.clock)
+      const producers = new ProducerStateManager(log, world.clock)
       await producers.load()
-      expect(producers.unsureFrom(offset(0))).toBe(0)
+      expect(producers.firstUndecidedFrom(offset(0))).toBe(0)
       expect(log.corruptFrom()).toBe(1)
     })
   },
@@ -151,7 +151,7 @@ test('a corrupt record does not hide an adjacent marker', async () => {
     log.checkpointSoon()
     await world.sleep(500)
     world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + 63)
-    const producers = new PartitionProducers(log, world.clock)
+    const producers = new ProducerStateManager(log, world.clock)
     await producers.load()
     expect(producers.abortedIn(offset(0), offset(2))).toEqual(aborted)
   })
@@ -159,7 +159,7 @@ test('a corrupt record does not hide an adjacent marker', async () => {
 
 test('a log that was truncated and regrew to the same offset gets a new snapshot', async () => {
   await onLog(async (log, world) => {
-    const producers = new PartitionProducers(log, world.clock)
+    const producers = new ProducerStateManager(log, world.clock)
     for (const id of [7, 8]) {
       await log.restartAt(offset(0))
       producers.invalidate()
@@ -168,7 +168,7 @@ test('a log that was truncated and regrew to the same offset gets a new snapshot
       producers.save()
     }
     await log.startAt(offset(1))
-    expect(new PartitionProducers(log, world.clock).describe()).toMatchObject([{ producerId: 8 }])
+    expect(new ProducerStateManager(log, world.clock).describe()).toMatchObject([{ producerId: 8 }])
   })
 })
 
@@ -187,14 +187,14 @@ test('a state that skipped a range is discarded once the range is no longer corr
     flip()
     // The disk has no space to persist the quarantine.
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
-    const producers = new PartitionProducers(log, world.clock)
+    const producers = new ProducerStateManager(log, world.clock)
     await producers.load()
     expect(log.corruptFrom()).toBe(1)
     flip()
     await world.sleep(10_000)
     expect(log.corruptFrom()).toBeUndefined()
     producers.save()
-    for (const each of [new PartitionProducers(log, world.clock), producers]) {
+    for (const each of [new ProducerStateManager(log, world.clock), producers]) {
       await each.load()
       expect(each.abortedIn(offset(0), offset(3))).toEqual(aborted)
     }
@@ -214,7 +214,7 @@ async function withCorruptMarker(log: PartitionLog, world: StorageFixture) {
   }
   const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
   world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + 69, 0)
-  const producers = new PartitionProducers(log, world.clock)
+  const producers = new ProducerStateManager(log, world.clock)
   await producers.load()
   producers.save()
   return producers
@@ -223,13 +223,13 @@ async function withCorruptMarker(log: PartitionLog, world: StorageFixture) {
 test('a snapshot over a corrupt range preserves the producers and the undecided records', async () => {
   await onLog(async (log, world) => {
     await withCorruptMarker(log, world)
-    const restored = new PartitionProducers(log, world.clock)
+    const restored = new ProducerStateManager(log, world.clock)
     expect(restored.isCurrent(), 'without reading the log').toBe(true)
-    expect(restored.unsureFrom(offset(0))).toBe(0)
+    expect(restored.firstUndecidedFrom(offset(0))).toBe(0)
     expect(restored.lastStableOffset(offset(3))).toBe(2)
-    const claim = { producerId: 7, producerEpoch: 0, recordCount: 1 }
-    expect(restored.check({ ...claim, firstSequence: 0 })).toMatchObject({ type: 'duplicate' })
-    expect(restored.check({ ...claim, firstSequence: 9 })).toMatchObject({ type: 'accept' })
+    const append = { producerId: 7, producerEpoch: 0, recordCount: 1 }
+    expect(restored.check({ ...append, firstSequence: 0 })).toMatchObject({ type: 'duplicate' })
+    expect(restored.check({ ...append, firstSequence: 9 })).toMatchObject({ type: 'accept' })
   })
 })
 
@@ -242,7 +242,7 @@ test('once retention deletes a corrupt marker, snapshots no longer contain its t
       present((await log.read({ from: offset(3), bytesMax: 1 })).slices[0], 'a marker'),
     )
     producers.save()
-    const restored = new PartitionProducers(log, world.clock)
+    const restored = new ProducerStateManager(log, world.clock)
     expect(restored.lastStableOffset(offset(4))).toBe(4)
     expect(log.producersSnapshot()?.bytes[0], 'a format that older releases read').toBe(2)
   })

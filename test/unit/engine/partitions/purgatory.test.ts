@@ -16,8 +16,13 @@ test('delayed fetches do not use up the capacity for delayed produces', () => {
     wheel: new TimerWheel({ clock, slotMs: 10 }),
     countMax: 2,
   })
-  const poll = { partitions: [], deadlineAtMs: Infinity, look: () => false, late: () => undefined }
-  for (let count = 0; count < 2; count++) purgatory.parkLook(poll)
+  const poll = {
+    partitions: [],
+    deadlineAtMs: Infinity,
+    tryComplete: () => false,
+    onExpiration: () => undefined,
+  }
+  for (let count = 0; count < 2; count++) purgatory.delay(poll)
   expect(purgatory.hasCapacity('look')).toBe(false)
   expect(purgatory.hasCapacity('append')).toBe(true)
 })

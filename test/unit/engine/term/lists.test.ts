@@ -3,7 +3,7 @@
  */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { onBrokers } from '../broker/stage.ts'
+import { withBrokers } from '../broker/stage.ts'
 
 const settings = {
   'offsets.topic.num.partitions': '3',
@@ -14,7 +14,7 @@ test.each([
   { api: 'list-groups', type: 'group', topic: '__consumer_offsets' },
   { api: 'list-transactions', type: 'transaction', topic: '__transaction_state' },
 ] as const)('$api responds immediately while a follower hangs', async ({ api, type, topic }) => {
-  await onBrokers(
+  await withBrokers(
     3,
     async (fixture) => {
       await fixture.request(1, 'find-coordinator', { type, keys: ['any'] })

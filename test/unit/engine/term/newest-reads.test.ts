@@ -9,12 +9,12 @@ import {
   Counters,
   type CounterOperation,
 } from '../../../../src/sim/counters/counter-machine.ts'
-import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 
 const partition = partitionIndex(0)
 
 interface Scenario {
-  readonly stage: BrokerStage
+  readonly stage: BrokerFixture
   /** The replicas, leader first. None of them is the active controller. */
   readonly ids: readonly [number, number, number]
   readonly controller: number
@@ -31,7 +31,7 @@ async function onCounter(work: (scenario: Scenario) => Promise<void>): Promise<v
     'log.dir.reserve.bytes': '8000000',
     'log.dir.ballast.bytes': '1000000',
   }
-  await onBrokers(
+  await withBrokers(
     5,
     async (fixture) => {
       const described = await fixture.request(1, 'describe-quorum', {})

@@ -12,7 +12,7 @@ import {
   Counters,
   type CounterOperation,
 } from '../../../../src/sim/counters/counter-machine.ts'
-import { type BrokerStage, onBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 
 const settings = { 'log.dir.reserve.bytes': '0', 'log.dir.ballast.bytes': '0' }
 
@@ -20,7 +20,7 @@ const settings = { 'log.dir.reserve.bytes': '0', 'log.dir.ballast.bytes': '0' }
  * Replicates a counter on these brokers. Reads allow stale results, like the maintenance reads that send transaction
  * markers.
  */
-async function counterOn(fixture: BrokerStage, ids: readonly number[]) {
+async function counterOn(fixture: BrokerFixture, ids: readonly number[]) {
   await fixture.topic('counters', ids, { 'cleanup.policy': 'compact' })
   const plan = { topic: 'counters', createStateMachine: () => new Counters(), codec: counterCodec }
   const coordinators = new Map(
@@ -61,7 +61,7 @@ async function counterOn(fixture: BrokerStage, ids: readonly number[]) {
 }
 
 test('a coordinator serves nothing from restored records until they are committed', async () => {
-  await onBrokers(
+  await withBrokers(
     5,
     async (fixture) => {
       const described = await fixture.request(1, 'describe-quorum', {})
@@ -97,7 +97,7 @@ test('a coordinator serves nothing from restored records until they are committe
 })
 
 test('a sole replica becomes the coordinator again after records are restored', async () => {
-  await onBrokers(
+  await withBrokers(
     3,
     async (fixture) => {
       const counter = await counterOn(fixture, [1])

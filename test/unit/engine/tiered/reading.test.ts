@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
-import { batchOf, offsetsOf, onBrokers } from '../broker/stage.ts'
+import { batchOf, offsetsOf, withBrokers } from '../broker/stage.ts'
 import { numbers, onTiers, storeSettings, tiered } from './tiered-stage.ts'
 
 test('clients see the log start offset, not the local start offset, and can read everything from there', async () => {
-  await onBrokers(
+  await withBrokers(
     1,
     async (stage) => {
       const topicId = await stage.topic('t', [1], tiered)
@@ -41,7 +41,7 @@ test('clients see the log start offset, not the local start offset, and can read
 })
 
 test('a fetch returns local records immediately while the store hangs', async () => {
-  await onBrokers(
+  await withBrokers(
     1,
     async (stage) => {
       const [old, fresh] = [await stage.topic('old', [1], tiered), await stage.topic('fresh', [1])]
@@ -158,7 +158,7 @@ test('a new leader reads from a store that rejects writes', async () => {
 })
 
 test('the end offset of an epoch is known when only the store has its records', async () => {
-  await onBrokers(
+  await withBrokers(
     3,
     async (stage) => {
       const topicId = await stage.topic('t', [1, 2, 3], tiered)

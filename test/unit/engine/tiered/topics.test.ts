@@ -101,10 +101,10 @@ test('records deleted while tiered storage was disabled and the store unreachabl
     await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 10)
     stage.store.faults = () => 'refused'
     await stage.alter({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
-    await stage.on.until(() => stage.replica(1)?.old() === undefined)
+    await stage.on.until(() => stage.replica(1)?.remote() === undefined)
     await stage.admin.deleteRecords('t', [{ partition: 0, before: 6 }])
     await stage.alter({ 'remote.storage.enable': 'true' })
-    await stage.on.until(() => stage.replica(1)?.old() !== undefined)
+    await stage.on.until(() => stage.replica(1)?.remote() !== undefined)
     const firstWhileAway = stage.replica(1)?.firstOffset()
     stage.store.faults = () => undefined
     await stage.on.sleep(1000)

@@ -221,7 +221,7 @@ test.each(
         'remote.storage.enable': 'false',
         'remote.log.delete.on.disable': 'true',
       })
-      await stage.on.until(() => stage.replica(1)?.old() === undefined)
+      await stage.on.until(() => stage.replica(1)?.remote() === undefined)
       const start = await remove(stage)
       await change(stage)
       await stage.alter({ 'remote.storage.enable': 'true' })

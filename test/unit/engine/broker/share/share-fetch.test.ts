@@ -17,14 +17,14 @@ import { readRecords } from '../../../../../src/core/record/batch-reader.ts'
 import { ShareMember } from '../../../../../src/engine/client/queue/share-member.ts'
 import { startCluster, warningsTo } from '../../client/start-cluster.ts'
 
-type FetchOptions = Partial<ShareFetchRequest> & { readonly words?: readonly Acknowledgement[] }
+type FetchOptions = Partial<ShareFetchRequest> & { readonly acks?: readonly Acknowledgement[] }
 type Fetch = (
   memberId: string,
   options?: FetchOptions,
 ) => Promise<Partial<PartitionShared> & { got: string[] }>
 
-function word(type: Acknowledgement['type'], first: number, last = first): FetchOptions {
-  return { words: [{ type, first: offset(first), last: offset(last) }], recordCountMax: 0 }
+function ack(type: Acknowledgement['type'], first: number, last = first): FetchOptions {
+  return { acks: [{ type, first: offset(first), last: offset(last) }], recordCountMax: 0 }
 }
 
 /**
@@ -49,9 +49,9 @@ async function prepare(
   await new ShareMember(client.connection(), 'g', ['jobs']).heartbeat(new AbortController().signal)
   return async (memberId, { words: acknowledgements = [], ...options } = {}) => {
     const partitions = [{ topicId, partition: partitionIndex(0), acknowledgements }]
-    const usual = { groupId: 'g', memberId, waitMsMax: 100, bytesMax: 1e6, recordCountMax: 500 }
+    const defaults = { groupId: 'g', memberId, waitMsMax: 100, bytesMax: 1e6, recordCountMax: 500 }
     const leader = nodeId(await cluster.leaderOf('jobs'))
-    const request = { ...usual, partitions, ...options }
+    const request = { ...defaults, partitions, ...options }
     const outcome = await client
       .connection()
       .request(leader, 'share-fetch', request, { timeoutMs: 60_000 })
@@ -83,12 +83,12 @@ test('an expired lock passes the record to the next member, and the first member
   })
   expect((await fetch('ann')).got).toEqual(['0-0/1'])
   await cluster.advance(1500)
-  await fetch('ann', word('renew', 0))
+  await fetch('ann', ack('renew', 0))
   const sinceMs = cluster.nowMs()
   expect((await fetch('bob', { waitMsMax: 10_000 })).got).toEqual(['0-0/2'])
   expect(Math.round((cluster.nowMs() - sinceMs) / 1000)).toBe(2)
-  expect((await fetch('ann', word('accept', 0))).lost).toEqual([{ first: 0, last: 0 }])
-  expect((await fetch('bob', word('accept', 0))).lost).toEqual([])
+  expect((await fetch('ann', ack('accept', 0))).lost).toEqual([{ first: 0, last: 0 }])
+  expect((await fetch('bob', ack('accept', 0))).lost).toEqual([])
 })
 
 test('a fetch that waits at the in-flight limit completes as soon as another member acknowledges', async () => {
@@ -100,7 +100,7 @@ test('a fetch that waits at the in-flight limit completes as soon as another mem
   const waiting = fetch('bob', { waitMsMax: 20_000 })
   await cluster.advance(100)
   const sinceMs = cluster.nowMs()
-  await fetch('ann', word('accept', 1))
+  await fetch('ann', ack('accept', 1))
   expect((await waiting).got).toEqual(['2-2/1'])
   expect(cluster.nowMs() - sinceMs).toBeLessThan(100)
 })
@@ -142,8 +142,8 @@ test('released records follow the group’s backoff, and exhausted or rejected r
   }
   const fetch = await prepare(cluster, client, { values: ['bad', 'worse'], config })
   await fetch('ann')
-  await fetch('ann', word('reject', 0))
-  await fetch('ann', word('release', 1))
+  await fetch('ann', ack('reject', 0))
+  await fetch('ann', ack('release', 1))
   expect((await fetch('ann', { waitMsMax: 800 })).got).toEqual([])
   expect((await fetch('ann', { waitMsMax: 800 })).got).toEqual(['1-1/2'])
   await fetch('ann', { isLeaving: true })
@@ -176,12 +176,12 @@ test('the admin API lists the dead-letter records of the broker, and retries tho
   const config = { 'errors.deadletterqueue.topic.name': 'dlq' }
   const fetch = await prepare(cluster, client, { values: ['not copied', 'copied'], config })
   await fetch('ann')
-  await fetch('ann', word('reject', 0))
+  await fetch('ann', ack('reject', 0))
   await cluster.advance(1000)
   const copying = { 'errors.deadletterqueue.copy.record.enable': 'true' }
   await admin.alterConfig({ type: 'group', name: 'g' }, copying)
   await cluster.advance(1000)
-  await fetch('ann', word('reject', 1))
+  await fetch('ann', ack('reject', 1))
   await cluster.advance(1000)
   const letter = { reason: 'Offset rejected by client.', topic: 'jobs', group: 'g' }
   expect((await admin.deadLetters.list('dlq')).letters).toMatchObject([
@@ -208,7 +208,7 @@ test('pending dead-letter records are discarded with a warning when the topic is
   const fetch = await prepare(cluster, client, { values: ['0', '1'], config: { [key]: 'dlq' } })
   await client.admin.deleteTopic('dlq')
   await fetch('ann')
-  await fetch('ann', word('reject', 0, 1))
+  await fetch('ann', ack('reject', 0, 1))
   await client.admin.alterConfig({ type: 'group', name: 'g' }, { [key]: undefined })
   await cluster.advance(3000)
   expect(warnings.filter((line) => line.includes('share-records-given-up'))).toEqual([
@@ -221,13 +221,13 @@ test('in-flight records that were deleted are skipped and do not count as lag', 
   await using client = cluster.client()
   const fetch = await prepare(cluster, client, { values: ['0', '1', '2', '3'] })
   await fetch('ann', { recordCountMax: 2 })
-  await fetch('ann', word('release', 0, 1))
+  await fetch('ann', ack('release', 0, 1))
   await client.admin.deleteRecords('jobs', [{ partition: 0, before: 3 }])
   const { partitions } = await client.admin.groups.describe('g')
   expect(partitions).toMatchObject([{ lag: 1, shared: { retrying: 0 } }])
   const { cluster: nodes } = cluster.parts()
   const broker = nodes.nodes.flatMap((node) => nodes.partsOf(node)?.broker() ?? [])[0]
-  expect(await broker?.groupProgress()).toMatchObject([{ group: 'g', topic: 'jobs', lag: 1 }])
+  expect(await broker?.groupPositions()).toMatchObject([{ group: 'g', topic: 'jobs', lag: 1 }])
   expect((await fetch('ann')).got).toEqual(['3-3/1'])
 })
 
