@@ -4,7 +4,7 @@ import {
   type DirectoryLock,
   type File,
   type FileStore,
-  type OpenFile,
+  type OpenFileOptions,
 } from '../engine/ports/file-store.ts'
 import { type Namespace, parentOf, type SimDisk } from './sim-disk.ts'
 import { type PendingWrite, type SimInode } from './sim-inode.ts'
@@ -141,7 +141,7 @@ function takeLock(
 function openFile(
   target: { readonly disk: SimDisk; readonly process: SimProcess },
   path: string,
-  options: OpenFile,
+  options: OpenFileOptions,
 ): File {
   const { disk } = target
   const entry = disk.find(path)
@@ -163,12 +163,12 @@ class SimFile implements File {
   readonly #target: { readonly disk: SimDisk; readonly process: SimProcess }
   readonly #path: string
   readonly #inode: SimInode
-  readonly #options: OpenFile
+  readonly #options: OpenFileOptions
   #isClosed = false
 
   constructor(
     target: { readonly disk: SimDisk; readonly process: SimProcess },
-    what: { readonly path: string; readonly inode: SimInode; readonly options: OpenFile },
+    what: { readonly path: string; readonly inode: SimInode; readonly options: OpenFileOptions },
   ) {
     this.#target = target
     this.#path = what.path

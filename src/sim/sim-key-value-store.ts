@@ -10,7 +10,7 @@ import {
   type KeyValueOperation,
   type KeyValueStore,
   type KeyValueStores,
-  type OpenHow,
+  type OpenStoreOptions,
 } from '../engine/ports/key-value-store.ts'
 import {
   type BatchOutcome,
@@ -46,7 +46,7 @@ export function simKeyValueStores(disk: SimDisk, process: SimProcess): KeyValueS
 function openStore(
   access: DiskAccess,
   path: string,
-  { create, replace = false }: OpenHow,
+  { create, replace = false }: OpenStoreOptions,
 ): KeyValueStore {
   const { disk, process } = access
   const entry = disk.find(path)

@@ -16,7 +16,11 @@
 import { concatBytes } from '../base/bytes.ts'
 import { crc32c } from '../base/crc32c.ts'
 import { type Random } from '../base/random.ts'
-import { type ObjectStore, ObjectStoreFault, type Versioned } from '../engine/ports/object-store.ts'
+import {
+  type ObjectStore,
+  ObjectStoreFault,
+  type VersionedObject,
+} from '../engine/ports/object-store.ts'
 import { type SimProcess } from './sim-process.ts'
 import { type Timeline } from './timeline.ts'
 
@@ -130,7 +134,7 @@ export class SimObjectStore {
     })
   }
 
-  #get(key: string): Versioned | undefined {
+  #get(key: string): VersionedObject | undefined {
     const bytes = this.objects.get(key)
     return bytes && { bytes: bytes.slice(), version: versionOf(bytes) }
   }

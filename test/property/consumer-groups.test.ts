@@ -11,16 +11,16 @@ import {
   decideRemoveMember,
 } from '../../src/core/coordinator/group/consumer-decisions.ts'
 import { consumerGroupState } from '../../src/core/coordinator/group/consumer-group.ts'
-import { Groups } from '../../src/core/coordinator/group/groups.ts'
+import { GroupStateMachine } from '../../src/core/coordinator/group/groups.ts'
 import {
   fromList,
   keysOf,
-  joined,
+  union,
   noPartitions,
   toList,
   without,
 } from '../../src/core/coordinator/group/topic-partitions.ts'
-import { GroupClerk } from '../unit/core/coordinator/group-clerk.ts'
+import { CoordinatorFixture } from '../unit/core/coordinator/group-clerk.ts'
 
 class Member {
   readonly id: string
@@ -43,12 +43,12 @@ class Member {
     this.owned = this.#assigned
   }
 
-  heartbeat(clerk: GroupClerk, isResponseLost: boolean): void {
+  heartbeat(clerk: CoordinatorFixture, isResponseLost: boolean): void {
     // Assigned partitions that the member may take at any moment are reported as owned, because it would not learn of
     // their revocation in time.
-    const kept = joined(this.owned, without(this.#assigned, this.owned))
+    const kept = union(this.owned, without(this.#assigned, this.owned))
     const isFull = this.#hasLostResponse || this.epoch === 0
-    const outcome = clerk.do((view) =>
+    const outcome = clerk.execute((view) =>
       decideConsumerGroupHeartbeat(
         view,
         {
@@ -90,7 +90,7 @@ function checkOwners(members: Iterable<Member>): void {
 
 const topics = ['a', 'b', 'c'] as const
 
-function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): void {
+function act(clerk: CoordinatorFixture, members: Map<string, Member>, random: Random): void {
   const all = [...members.values()]
   const member = all[random.below(Math.max(all.length, 1))]
   const dice = random.below(100)
@@ -103,10 +103,10 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
     members.delete(member.id)
     const leave = { groupId: 'g', memberId: member.id, memberEpoch: -1 }
     const caller = { clientId: 'c', host: 'h', newMemberId: '' }
-    clerk.do((view) => decideConsumerGroupHeartbeat(view, leave, caller))
+    clerk.execute((view) => decideConsumerGroupHeartbeat(view, leave, caller))
   } else if (dice < 13) {
     members.delete(member.id)
-    clerk.do((view) => decideRemoveMember(view, 'g', member.id))
+    clerk.execute((view) => decideRemoveMember(view, 'g', member.id))
   } else if (dice < 15) {
     clerk.setTopic(topics[random.below(3)] ?? 'a', 1 + random.below(9))
   } else if (dice < 55) member.reconcile()
@@ -116,7 +116,7 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
 test('no partition ever has two owners, and all are assigned once the group is stable', () => {
   for (let seed = 0; seed < 100; seed++) {
     const random = seededRandom(`groups-${seed}`)
-    const clerk = new GroupClerk()
+    const clerk = new CoordinatorFixture()
     for (const name of topics) clerk.setTopic(name, 1 + random.below(7))
     const members = new Map<string, Member>()
     for (let step = 0; step < 150; step++) {
@@ -141,7 +141,7 @@ test('no partition ever has two owners, and all are assigned once the group is s
 
 test('replaying only the newest record of each key gives the same group state as replaying all records', () => {
   const random = seededRandom('compacted')
-  const clerk = new GroupClerk()
+  const clerk = new CoordinatorFixture()
   for (const name of topics) clerk.setTopic(name, 5)
   const members = new Map<string, Member>()
   for (let step = 0; step < 400; step++) act(clerk, members, random)
@@ -151,7 +151,7 @@ test('replaying only the newest record of each key gives the same group state as
     newest.delete(key)
     newest.set(key, record)
   }
-  const compacted = new Groups()
+  const compacted = new GroupStateMachine()
   for (const record of newest.values()) compacted.replay(record)
   expect(compacted.group('g')).toEqual(clerk.groups.group('g'))
 })

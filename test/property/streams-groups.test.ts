@@ -9,9 +9,12 @@ import { type Random, seededRandom } from '../../src/base/random.ts'
 import { type SubtopologySpec, type TopologySpec } from '../../src/core/api/streams-groups.ts'
 import { type TopicPartitions } from '../../src/core/coordinator/assignor/assignor.ts'
 import { decideRemoveMember } from '../../src/core/coordinator/group/consumer-decisions.ts'
-import { Groups } from '../../src/core/coordinator/group/groups.ts'
+import { GroupStateMachine } from '../../src/core/coordinator/group/groups.ts'
 import { groupRecordCodec } from '../../src/core/coordinator/group/record-codec.ts'
-import { areSame, noPartitions } from '../../src/core/coordinator/group/topic-partitions.ts'
+import {
+  areSamePartitions,
+  noPartitions,
+} from '../../src/core/coordinator/group/topic-partitions.ts'
 import { decideStreamsGroupHeartbeat } from '../../src/core/coordinator/streams/streams-decisions.ts'
 import { streamsGroupState } from '../../src/core/coordinator/streams/streams-group.ts'
 import {
@@ -20,7 +23,7 @@ import {
   tasksIn,
   toTaskSets,
 } from '../../src/core/coordinator/streams/tasks.ts'
-import { GroupClerk } from '../unit/core/coordinator/group-clerk.ts'
+import { CoordinatorFixture } from '../unit/core/coordinator/group-clerk.ts'
 
 const blank = {
   sourcePatterns: [],
@@ -77,7 +80,7 @@ class Member {
     for (const task of tasksIn(this.owned)) this.#stores.set(taskName(task), 20_000)
   }
 
-  heartbeat(clerk: GroupClerk, isResponseLost: boolean): void {
+  heartbeat(clerk: CoordinatorFixture, isResponseLost: boolean): void {
     // Assigned tasks that the member may take at any moment are reported as owned, because it would not learn of their
     // revocation in time.
     const kept = fromTaskSets(merged(toTaskSets(this.owned), toTaskSets(this.#assigned)))
@@ -87,7 +90,7 @@ class Member {
       memberId: this.id,
       memberEpoch: this.epoch,
       ...(isFull && { rebalanceTimeoutMs: 1000, topology, processId: this.processId }),
-      ...((isFull || !areSame(kept, this.#reported ?? noPartitions)) && {
+      ...((isFull || !areSamePartitions(kept, this.#reported ?? noPartitions)) && {
         owned: toTaskSets(kept),
       }),
       ...(isFull && { standbyCount: 1 }),
@@ -96,8 +99,8 @@ class Member {
         return { subtopologyId, partition: partitionIndex(Number(partition)), offset }
       }),
     }
-    clerk.storeReports.note(request)
-    const outcome = clerk.do((view) => decideStreamsGroupHeartbeat(view, request, caller))
+    clerk.storeReports.record(request)
+    const outcome = clerk.execute((view) => decideStreamsGroupHeartbeat(view, request, caller))
     this.#reported = isResponseLost ? undefined : kept
     if (isResponseLost) return
     if (outcome.ok) {
@@ -135,13 +138,16 @@ function checkOwners(members: Iterable<Member>): void {
 }
 
 /** Creates the application's internal topics, as the coordinator would request. */
-function makeTopics(clerk: GroupClerk, counts: { readonly a: number; readonly b: number }): void {
+function makeTopics(
+  clerk: CoordinatorFixture,
+  counts: { readonly a: number; readonly b: number },
+): void {
   clerk.setTopic('g-words-repartition', counts.a)
   clerk.setTopic('g-counts-changelog', counts.a)
   clerk.setTopic('g-b-changelog', counts.b)
 }
 
-function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): void {
+function act(clerk: CoordinatorFixture, members: Map<string, Member>, random: Random): void {
   const all = [...members.values()]
   const member = all[random.below(Math.max(all.length, 1))]
   const dice = random.below(100)
@@ -152,11 +158,11 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
   } else if (dice < 10) {
     members.delete(member.id)
     const leave = { groupId: 'g', memberId: member.id, memberEpoch: -1 }
-    clerk.do((view) => decideStreamsGroupHeartbeat(view, leave, caller))
+    clerk.execute((view) => decideStreamsGroupHeartbeat(view, leave, caller))
     clerk.storeReports.forget('g', member.id)
   } else if (dice < 13) {
     members.delete(member.id)
-    clerk.do((view) => decideRemoveMember(view, 'g', member.id))
+    clerk.execute((view) => decideRemoveMember(view, 'g', member.id))
     clerk.storeReports.forget('g', member.id)
   } else if (dice < 20) member.catchUp()
   else if (dice < 55) member.reconcile()
@@ -166,7 +172,7 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
 test('no task ever has two owners, and a stable group runs all tasks with standbys in other processes', () => {
   for (let seed = 0; seed < 15; seed++) {
     const random = seededRandom(`streams-groups-${seed}`)
-    const clerk = new GroupClerk()
+    const clerk = new CoordinatorFixture()
     const counts = { a: 1 + random.below(7), b: 1 + random.below(7) }
     clerk.setTopic('a', counts.a)
     clerk.setTopic('b', counts.b)
@@ -199,7 +205,7 @@ test('no task ever has two owners, and a stable group runs all tasks with standb
 
 test('replaying only the newest record of each key, in Kafka’s format, gives the same group as replaying all records', () => {
   const random = seededRandom('compacted-streams')
-  const clerk = new GroupClerk()
+  const clerk = new CoordinatorFixture()
   clerk.setTopic('a', 5)
   clerk.setTopic('b', 3)
   makeTopics(clerk, { a: 5, b: 3 })
@@ -211,7 +217,7 @@ test('replaying only the newest record of each key, in Kafka’s format, gives t
     newest.delete(key)
     newest.set(key, record)
   }
-  const compacted = new Groups()
+  const compacted = new GroupStateMachine()
   for (const record of newest.values()) {
     const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
     if (read !== undefined) compacted.replay(read)

@@ -9,7 +9,7 @@ import { kafkaConnector } from '../../edge/kafka/lines.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
 import { systemSecrets } from '../../edge/system/system-secrets.ts'
 import { partitionLeaders } from '../../engine/client/door-client.ts'
-import { type KafkaLines } from '../../engine/ports/kafka-lines.ts'
+import { type KafkaConnector } from '../../engine/ports/kafka-lines.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Listener, type ListenOptions } from '../../engine/ports/transport.ts'
 import { type ClusterNode } from '../../sim/sim-cluster.ts'
@@ -74,7 +74,7 @@ export class RealPorts {
 }
 
 /** Connections to a mirror's source cluster, which are closed when the broker is killed. */
-function linesOf(process: SimProcess, { clock }: Ports): KafkaLines {
+function linesOf(process: SimProcess, { clock }: Ports): KafkaConnector {
   const lines = kafkaConnector(clock)
   return {
     ...lines,

@@ -5,7 +5,7 @@
  */
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
-import { Gate } from '../../engine/runtime/gate.ts'
+import { Semaphore } from '../../engine/runtime/gate.ts'
 import { type Scanned, type ScanOrder } from './records/scan.ts'
 
 /** The bundle is in a directory with the same name and depth, so the relative path works for both. */
@@ -15,8 +15,8 @@ const idleMsMax = 60_000
 
 export class Scanner {
   /** Limits concurrent search steps, which buffer their matches. As many may queue as the web server admits. */
-  readonly steps = new Gate({ widthMax: 4, queueCountMax: 256 })
-  readonly #turns = new Gate({ widthMax: 1, queueCountMax: 256 })
+  readonly steps = new Semaphore({ concurrencyMax: 4, queueCountMax: 256 })
+  readonly #turns = new Semaphore({ concurrencyMax: 1, queueCountMax: 256 })
   #worker: Worker | undefined
   #idle: NodeJS.Timeout | undefined
 

@@ -22,14 +22,14 @@ import { encodeBatch, type RecordToEncode } from '../record/batch-writer.ts'
 import { encodeEntry, type Entry, type Sender } from './entry.ts'
 import { ItemCounter, requestItemCountMax, TooManyItemsError } from '../api/request-limits.ts'
 import { type EntryValidator } from './judge.ts'
-import { entryKey, type Stamp } from './records.ts'
+import { entryKey, type ClockStamp } from './records.ts'
 
 const dayMs = 86_400_000
 
 export interface Admission {
   readonly validator: EntryValidator
   readonly sender: Sender
-  readonly now: Stamp
+  readonly now: ClockStamp
   /** The offset that the first record will get. */
   readonly endOffset: Offset
 }

@@ -48,7 +48,7 @@ export interface Entry extends Target, Sender {
 }
 
 /** The fields of an entry that the index needs. They hold no reference to the entry's buffer. */
-export interface Placing {
+export interface EntryHeader {
   /** The encoded target and kind. */
   readonly lane: Uint8Array
   readonly dueMs: number
@@ -60,16 +60,16 @@ export interface Placing {
 export const laneBytes = 21
 
 /** This text is stored in dead letters and matched by `isInDoubt`, so it must not change. */
-const doubt = ' (an earlier try may have arrived)'
+const inDoubtSuffix = ' (an earlier try may have arrived)'
 
 /** Whether the record may already be in its topic, because a delivery attempt got no response. */
 export function isInDoubt({ reason }: Pick<Entry, 'reason'>): boolean {
-  return reason.endsWith(doubt)
+  return reason.endsWith(inDoubtSuffix)
 }
 
 /** Appends the in-doubt suffix to a reason if the record may have been delivered. */
-export function withDoubt(reason: string, mayHaveArrived: boolean): string {
-  return mayHaveArrived && !isInDoubt({ reason }) ? reason + doubt : reason
+export function markInDoubt(reason: string, mayHaveArrived: boolean): string {
+  return mayHaveArrived && !isInDoubt({ reason }) ? reason + inDoubtSuffix : reason
 }
 
 /** Encodes an entry. Many entries can share one writer and its buffer, and each result is a view of its own range. */
@@ -87,7 +87,7 @@ export function encodeEntry(entry: Entry, writer = new ByteWriter()): Uint8Array
 }
 
 /** Verifies an entry's trailing CRC. LevelDB does not verify the data that it reads. */
-export function isSound(bytes: Uint8Array): boolean {
+export function hasValidCrc(bytes: Uint8Array): boolean {
   return bytes.length > 4 && crc32c(bytes.subarray(0, -4)) === uint32At(bytes, bytes.length - 4)
 }
 
@@ -112,7 +112,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
 }
 
 /** Throws `MalformedBytesError`. */
-export function placingOf(bytes: Uint8Array): Placing {
+export function entryHeaderOf(bytes: Uint8Array): EntryHeader {
   const reader = new ByteReader(bytes)
   const lane = new Uint8Array(reader.bytes(laneBytes))
   return { lane, dueMs: reader.int64(), topic: reader.text(), entryBytes: bytes.length }

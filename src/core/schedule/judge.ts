@@ -18,7 +18,7 @@ import { batchHeaderBytes } from '../record/batch-header.ts'
 import { recordBytesMax } from '../record/batch-writer.ts'
 import { schemaIdAt } from '../schema/framing.ts'
 import { type RequestOperation } from '../security/acl.ts'
-import { isInDoubt, withDoubt, type Entry, type Sender } from './entry.ts'
+import { isInDoubt, markInDoubt, type Entry, type Sender } from './entry.ts'
 
 export interface ValidationContext {
   readonly image: MetadataImage
@@ -29,27 +29,27 @@ export interface ValidationContext {
 
 export class EntryValidator {
   readonly image: MetadataImage
-  readonly #facts: ValidationContext
+  readonly #context: ValidationContext
   readonly #configs = new Map<string, TopicConfig>()
 
-  constructor(facts: ValidationContext) {
-    this.image = facts.image
-    this.#facts = facts
+  constructor(context: ValidationContext) {
+    this.image = context.image
+    this.#context = context
   }
 
   delayMsMax(): number {
-    return dynamicSetting(this.image, this.#facts.viewer, 'scheduled.delay.max.ms')
+    return dynamicSetting(this.image, this.#context.viewer, 'scheduled.delay.max.ms')
   }
 
   config(topic: string): TopicConfig {
-    const config = this.#configs.get(topic) ?? topicConfig(this.image, this.#facts.viewer, topic)
+    const config = this.#configs.get(topic) ?? topicConfig(this.image, this.#context.viewer, topic)
     this.#configs.set(topic, config)
     return config
   }
 
   /** Returns the denial if the caller lacks this permission on the topic. */
   authorize(caller: Sender, operation: RequestOperation, topic: string): Rejection | undefined {
-    const access = this.#facts.authorizer?.accessOf(caller.principal, caller.peer)
+    const access = this.#context.authorizer?.accessOf(caller.principal, caller.peer)
     if (access === undefined) return undefined
     const id = this.image.topicIds.get(topic)
     if (id !== undefined) return access.denialByTopicId(operation, id)
@@ -101,8 +101,8 @@ export class EntryValidator {
   }
 
   /** Returns the reason to dead-letter a due entry, or undefined if it can be delivered. */
-  deathOf(entry: Entry, timeOfDayMs: number): string | undefined {
-    if (!this.image.topics.has(entry.topicId)) return goneReason(this.image, entry.topic)
+  deadLetterReason(entry: Entry, timeOfDayMs: number): string | undefined {
+    if (!this.image.topics.has(entry.topicId)) return topicDeletedReason(this.image, entry.topic)
     const rejection =
       this.authorize(entry, 'write', entry.topic) ?? this.validateRecord(entry, timeOfDayMs)
     return rejection?.message
@@ -142,7 +142,7 @@ export class EntryValidator {
         : entry.partition % partitions.length
     const { principal, peer } = caller
     const target = { topicId, partition: partitionIndex(partition) }
-    const reason = withDoubt('', isInDoubt(entry))
+    const reason = markInDoubt('', isInDoubt(entry))
     const due = { kind: 'at', dueMs: timeOfDayMs, reason } as const
     return { ok: true, value: { ...entry, ...target, ...due, principal, peer } }
   }
@@ -160,6 +160,6 @@ function sideWithoutSchema(entry: Entry, config: TopicConfig): 'key' | 'value' |
 }
 
 /** The dead-letter reason for entries whose topic was deleted. */
-export function goneReason(image: MetadataImage, topic: string): string {
+export function topicDeletedReason(image: MetadataImage, topic: string): string {
   return `the topic ${topic} was deleted${image.topicIds.has(topic) ? ' and recreated' : ''}`
 }

@@ -19,7 +19,7 @@ export interface DeliveryBatch extends Target {
 }
 
 /** A simultaneous reading of a partition's two clocks, taken by its leader. */
-export interface Stamp {
+export interface ClockStamp {
   readonly elapsedMs: number
   readonly timeOfDayMs: number
 }
@@ -29,13 +29,13 @@ export type ScheduleRecord =
   | { readonly type: 'entry'; readonly id: Offset; readonly bytes: Uint8Array | undefined }
   | { readonly type: 'shipment'; readonly delivery: DeliveryBatch }
   | { readonly type: 'shipment-ended'; readonly target: Target }
-  | { readonly type: 'stamp'; readonly stamp: Stamp }
+  | { readonly type: 'stamp'; readonly stamp: ClockStamp }
 
 /** The first byte of a key. The types from `position` onward exist only in the index. */
 export const keyTypes = { entry: 1, shipment: 2, stamp: 3, position: 4, held: 5, lane: 6 } as const
 
 export function entryKey(id: number): Uint8Array {
-  const key = smallBytes(9)
+  const key = allocateFromSlab(9)
   key[0] = keyTypes.entry
   setInt64(key, 1, id)
   return key
@@ -48,7 +48,7 @@ let slabAt = 0
  * Allocates zeroed memory for a key from a shared slab. A separate buffer per key cost about a tenth of the total
  * running time.
  */
-export function smallBytes(length: number): Uint8Array {
+export function allocateFromSlab(length: number): Uint8Array {
   if (slabAt + length > slab.length) [slab, slabAt] = [new Uint8Array(8192), 0]
   slabAt += length
   return slab.subarray(slabAt - length, slabAt)

@@ -18,12 +18,12 @@ import {
   encodeEntry,
   isInDoubt,
   targetKey,
-  withDoubt,
+  markInDoubt,
   type Entry,
   type Sender,
 } from './entry.ts'
 import { type EntryValidator } from './judge.ts'
-import { type ScheduleRecord, type DeliveryBatch, type Stamp } from './records.ts'
+import { type ScheduleRecord, type DeliveryBatch, type ClockStamp } from './records.ts'
 import { timeFor } from './schedule-clock.ts'
 import { type Lane, type LaneRow, type Schedule } from './schedule.ts'
 
@@ -37,10 +37,10 @@ const roundBytesMax = 4 * 1024 * 1024
  * for 256.
  */
 const deliveryBytesMax = 512 * 1024
-const shippingBytes = 8 * 1024 * 1024
+const inFlightBytesMax = 8 * 1024 * 1024
 
 /** An entry with its ID. */
-export interface Kept {
+export interface StoredEntry {
   readonly id: Offset
   readonly entry: Entry
 }
@@ -48,15 +48,15 @@ export interface Kept {
 export class Round {
   readonly records: ScheduleRecord[] = []
   /** The number of entries dead-lettered in this round, by reason. */
-  readonly deaths = new Map<string, { readonly topic: string; count: number }>()
+  readonly deadLettered = new Map<string, { readonly topic: string; count: number }>()
   readonly #schedule: Schedule
   readonly #validator: EntryValidator
-  readonly #now: Stamp
+  readonly #now: ClockStamp
   readonly #changed = new Set<Offset>()
-  readonly #loaded = new Set<string>()
+  readonly #startedTargets = new Set<string>()
   #entryBytes = 0
 
-  constructor(schedule: Schedule, validator: EntryValidator, now: Stamp) {
+  constructor(schedule: Schedule, validator: EntryValidator, now: ClockStamp) {
     this.#schedule = schedule
     this.#validator = validator
     this.#now = now
@@ -67,11 +67,15 @@ export class Round {
   }
 
   /** Finishes a delivery batch. Its entries are deleted, or dead-lettered if `reason` is set. */
-  end(delivery: DeliveryBatch, entries: readonly Kept[], reason: string | undefined): void {
+  finishDelivery(
+    delivery: DeliveryBatch,
+    entries: readonly StoredEntry[],
+    reason: string | undefined,
+  ): void {
     this.records.push({ type: 'shipment-ended', target: delivery })
-    for (const kept of entries) {
-      if (reason === undefined) this.#write(kept.id, undefined)
-      else this.#bury(kept, reason)
+    for (const stored of entries) {
+      if (reason === undefined) this.#write(stored.id, undefined)
+      else this.#deadLetter(stored, reason)
     }
   }
 
@@ -95,7 +99,7 @@ export class Round {
     if (this.#schedule.deliveries.get(targetKey(entry))?.ids.includes(id) === true)
       return { isDone: false }
     if (sparesDoubtful === true && isInDoubt(entry))
-      return { isDone: false, ...(action === 'cancel' && { error: doubtError(entry) }) }
+      return { isDone: false, ...(action === 'cancel' && { error: inDoubtError(entry) }) }
     if (action === 'cancel') {
       this.#write(id, undefined)
       return { isDone: true }
@@ -131,16 +135,20 @@ export class Round {
 
   /** Returns the IDs of as many of the lane's first due rows as fit in one delivery batch. */
   pick(lane: Lane, rows: readonly LaneRow[]): readonly Offset[] {
-    if (this.#loaded.has(lane.targetKey)) return []
-    const inFlightCount = this.#schedule.deliveries.size + this.#loaded.size + 1
+    if (this.#startedTargets.has(lane.targetKey)) return []
+    const inFlightCount = this.#schedule.deliveries.size + this.#startedTargets.size + 1
     const batchBytesMax = this.#validator.config(lane.topic)['max.message.bytes']
     // Use half of `max.message.bytes`, to allow for the batch header and for a codec that expands the data.
-    let leftBytes = Math.min(deliveryBytesMax, shippingBytes / inFlightCount, batchBytesMax / 2)
+    let remainingBytes = Math.min(
+      deliveryBytesMax,
+      inFlightBytesMax / inFlightCount,
+      batchBytesMax / 2,
+    )
     const ids: Offset[] = []
     for (const { id, entryBytes } of rows) {
       if (this.#changed.has(id)) continue
-      leftBytes -= entryBytes
-      if (leftBytes < 0 && ids.length > 0) break
+      remainingBytes -= entryBytes
+      if (remainingBytes < 0 && ids.length > 0) break
       this.#entryBytes += entryBytes
       ids.push(id)
     }
@@ -148,22 +156,23 @@ export class Round {
   }
 
   /** Creates a delivery batch from the picked entries, and dead-letters those that fail validation. */
-  ship(
+  startDelivery(
     lane: Lane,
-    entries: readonly Kept[],
+    entries: readonly StoredEntry[],
     producer: Pick<DeliveryBatch, 'producerId' | 'producerEpoch'>,
   ): void {
     const ids: Offset[] = []
-    for (const kept of entries) {
-      const reason = this.#validator.deathOf(kept.entry, this.#now.timeOfDayMs)
-      if (reason === undefined) ids.push(kept.id)
-      else this.#bury(kept, reason)
+    for (const stored of entries) {
+      const reason = this.#validator.deadLetterReason(stored.entry, this.#now.timeOfDayMs)
+      if (reason === undefined) ids.push(stored.id)
+      else this.#deadLetter(stored, reason)
     }
     if (ids.length === 0) return
-    const isBusy = this.#schedule.deliveries.has(lane.targetKey) || this.#loaded.has(lane.targetKey)
+    const isBusy =
+      this.#schedule.deliveries.has(lane.targetKey) || this.#startedTargets.has(lane.targetKey)
     assert(!isBusy, 'a target already has a delivery batch in flight')
     for (const id of ids) this.#changed.add(id)
-    this.#loaded.add(lane.targetKey)
+    this.#startedTargets.add(lane.targetKey)
     const { topicId, partition } = lane
     this.records.push({ type: 'shipment', delivery: { topicId, partition, ...producer, ids } })
   }
@@ -173,12 +182,12 @@ export class Round {
     return lane.first.dueMs - timeFor(lane.kind, this.#now)
   }
 
-  #bury({ id, entry }: Kept, cause: string): void {
-    const reason = withDoubt(cause, isInDoubt(entry))
+  #deadLetter({ id, entry }: StoredEntry, cause: string): void {
+    const reason = markInDoubt(cause, isInDoubt(entry))
     this.#write(id, { ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason })
-    const deaths = this.deaths.get(reason) ?? { topic: entry.topic, count: 0 }
-    deaths.count += 1
-    this.deaths.set(reason, deaths)
+    const tally = this.deadLettered.get(reason) ?? { topic: entry.topic, count: 0 }
+    tally.count += 1
+    this.deadLettered.set(reason, tally)
   }
 
   #write(id: Offset, entry: Entry | undefined): void {
@@ -189,7 +198,7 @@ export class Round {
   }
 }
 
-function doubtError({ topic }: Entry): ItemError {
+function inDoubtError({ topic }: Entry): ItemError {
   const message = `the record was not cancelled, and may have arrived in ${topic}: a delivery attempt got no response. Check that topic and the dead-letter records of ${topic}`
   return { code: 'UNKNOWN_OUTCOME', message }
 }

@@ -10,74 +10,75 @@
 import { type Moment } from '../../base/ages.ts'
 import { type Epoch } from '../../base/id.ts'
 import { type EntryKind } from './entry.ts'
-import { type Stamp } from './records.ts'
+import { type ClockStamp } from './records.ts'
 
 /** A clock adjustment up to this size does not count as a jump. */
 export const stepMsMax = 1000
 /** A jump is accepted once it has persisted for this long. */
-const doubtMs = 30_000
+const jumpConfirmMs = 30_000
 
 export class ScheduleClock {
   /** The offsets of the accepted wall-clock time and of the elapsed time from the monotonic clock. */
-  #dayLeadMs: number
-  #elapsedLeadMs: number
+  #wallOffsetMs: number
+  #elapsedOffsetMs: number
   #jumpedAtMs: number | undefined
   /** The leader epoch in which this replica saw a stamp arrive, or was the leader. */
-  #witnessedEpoch: Epoch | undefined
+  #syncedEpoch: Epoch | undefined
 
   constructor({ nowMs, wallMs }: Moment) {
-    this.#dayLeadMs = wallMs - nowMs
-    this.#elapsedLeadMs = wallMs - nowMs
+    this.#wallOffsetMs = wallMs - nowMs
+    this.#elapsedOffsetMs = wallMs - nowMs
   }
 
   /** Reads both clocks to decide what is due. Must be called every few seconds to detect jumps. */
-  read(moment: Moment): Stamp {
+  read(moment: Moment): ClockStamp {
     const { elapsedMs, timeOfDayMs } = this.stamp(moment)
     return { elapsedMs, timeOfDayMs: Math.min(timeOfDayMs, moment.wallMs) }
   }
 
   /** Reads both clocks for the log. Unlike `read`, it also ignores a backward jump that is not yet accepted. */
-  stamp({ nowMs, wallMs }: Moment): Stamp {
-    const leadMs = wallMs - nowMs
-    const hasJumped = Math.abs(leadMs - this.#dayLeadMs) > stepMsMax
+  stamp({ nowMs, wallMs }: Moment): ClockStamp {
+    const offsetMs = wallMs - nowMs
+    const hasJumped = Math.abs(offsetMs - this.#wallOffsetMs) > stepMsMax
     this.#jumpedAtMs = hasJumped ? (this.#jumpedAtMs ?? nowMs) : undefined
-    if (nowMs - (this.#jumpedAtMs ?? -Infinity) >= doubtMs) {
-      this.#dayLeadMs = leadMs
+    if (nowMs - (this.#jumpedAtMs ?? -Infinity) >= jumpConfirmMs) {
+      this.#wallOffsetMs = offsetMs
       this.#jumpedAtMs = undefined
     }
     return {
-      elapsedMs: Math.floor(nowMs + this.#elapsedLeadMs),
-      timeOfDayMs: Math.round(nowMs + this.#dayLeadMs),
+      elapsedMs: Math.floor(nowMs + this.#elapsedOffsetMs),
+      timeOfDayMs: Math.round(nowMs + this.#wallOffsetMs),
     }
   }
 
   /** Marks this replica as the leader, so that its own stamps do not adjust its elapsed time. */
-  lead(epoch: Epoch): void {
-    this.#witnessedEpoch = epoch
+  becomeLeader(epoch: Epoch): void {
+    this.#syncedEpoch = epoch
   }
 
   /**
    * Synchronizes the elapsed time to a stamp from the leader of `epoch`. `isFresh` means that the stamp was only just
    * written.
    */
-  learn(
-    stamp: Stamp,
+  syncTo(
+    stamp: ClockStamp,
     { epoch, isFresh }: { readonly epoch: Epoch | undefined; readonly isFresh: boolean },
     moment: Moment,
   ): void {
     const { timeOfDayMs } = this.stamp(moment)
-    const leastMs = stamp.elapsedMs - moment.nowMs
-    if (epoch !== undefined && epoch === this.#witnessedEpoch) {
+    const minOffsetMs = stamp.elapsedMs - moment.nowMs
+    if (epoch !== undefined && epoch === this.#syncedEpoch) {
       // The stamp that arrived with the least delay is the best estimate of the leader's clock.
-      this.#elapsedLeadMs = Math.max(this.#elapsedLeadMs, leastMs)
+      this.#elapsedOffsetMs = Math.max(this.#elapsedOffsetMs, minOffsetMs)
       return
     }
-    this.#witnessedEpoch = isFresh ? epoch : undefined
-    this.#elapsedLeadMs = leastMs + (isFresh ? 0 : Math.max(0, timeOfDayMs - stamp.timeOfDayMs))
+    this.#syncedEpoch = isFresh ? epoch : undefined
+    this.#elapsedOffsetMs =
+      minOffsetMs + (isFresh ? 0 : Math.max(0, timeOfDayMs - stamp.timeOfDayMs))
   }
 }
 
 /** Returns the time on the clock that applies to entries of this kind. */
-export function timeFor(kind: EntryKind, now: Stamp): number {
+export function timeFor(kind: EntryKind, now: ClockStamp): number {
   return kind === 'delay' ? now.elapsedMs : now.timeOfDayMs
 }

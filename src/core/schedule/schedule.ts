@@ -12,18 +12,18 @@ import { setInt32, setInt64 } from '../../base/fields.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import {
   laneBytes,
-  placingOf,
+  entryHeaderOf,
   readLane,
   targetKey,
   type EntryKind,
-  type Placing,
+  type EntryHeader,
   type Target,
 } from './entry.ts'
 import {
   entryKey,
   keyTypes,
   scheduleCodec,
-  smallBytes,
+  allocateFromSlab,
   type ScheduleRecord,
   type DeliveryBatch,
 } from './records.ts'
@@ -67,7 +67,7 @@ export class RowDraft {
   /**
    * Entry headers as they will be after `changes`. The caller must first load those of the entries that it will change.
    */
-  readonly placings = new Map<number, Placing | undefined>()
+  readonly headers = new Map<number, EntryHeader | undefined>()
   readonly lanes = new Set<Lane>()
 
   put(key: Uint8Array, value: Uint8Array | undefined): void {
@@ -91,7 +91,7 @@ export class Schedule {
     } else if (key[0] === keyTypes.held) {
       const reader = new ByteReader(key, 1)
       const [producerId, from] = [reader.int64(), offset(reader.int64())]
-      this.#noteHeld({ producerId, from, to: offset(new ByteReader(value).int64()) })
+      this.#trackHeld({ producerId, from, to: offset(new ByteReader(value).int64()) })
     } else {
       const record = scheduleCodec.decode({ key, value })
       if (record !== undefined) this.#trackDelivery(record)
@@ -100,7 +100,7 @@ export class Schedule {
 
   /** Keeps the entries of a transactional batch out of their lanes. Must be called before they are replayed. */
   hold(batch: HeldBatch, draft: RowDraft): void {
-    this.#noteHeld(batch)
+    this.#trackHeld(batch)
     draft.put(heldKey(batch), new ByteWriter(8).int64(batch.to).finish())
   }
 
@@ -112,11 +112,11 @@ export class Schedule {
       return
     }
     const { id, bytes } = record
-    const [before, after] = [draft.placings.get(id), bytes && placingOf(bytes)]
-    draft.placings.set(id, after)
+    const [before, after] = [draft.headers.get(id), bytes && entryHeaderOf(bytes)]
+    draft.headers.set(id, after)
     if (this.#isHeld(id)) return
-    if (before !== undefined) this.#leave(id, before, draft)
-    if (after !== undefined) this.#enter(id, after, draft)
+    if (before !== undefined) this.#removeFromLane(id, before, draft)
+    if (after !== undefined) this.#addToLane(id, after, draft)
   }
 
   /** Returns the oldest batch of the producer's open transaction. */
@@ -131,15 +131,15 @@ export class Schedule {
     if (batches?.length === 0) this.#held.delete(batch.producerId)
     draft.put(heldKey(batch), undefined)
     for (let id = batch.from; id < batch.to; id = offset(id + 1)) {
-      const placing = draft.placings.get(id)
-      if (placing === undefined) continue
-      if (isCommit) this.#enter(id, placing, draft)
+      const header = draft.headers.get(id)
+      if (header === undefined) continue
+      if (isCommit) this.#addToLane(id, header, draft)
       else draft.put(entryKey(id), undefined)
     }
   }
 
   /** Finishes a draft by writing the counts of the lanes that it changed. */
-  seal(draft: RowDraft): void {
+  finish(draft: RowDraft): void {
     for (const lane of draft.lanes) {
       if (lane.count === 0) this.lanes.delete(nameOf(lane.key.subarray(1)))
       const value = new ByteWriter(64).text(lane.topic).varint(lane.count).finish()
@@ -147,31 +147,31 @@ export class Schedule {
     }
   }
 
-  #enter(id: Offset, placing: Placing, draft: RowDraft): void {
-    const position = { dueMs: placing.dueMs, id }
-    const lane = this.#laneOf(placing, position)
+  #addToLane(id: Offset, header: EntryHeader, draft: RowDraft): void {
+    const position = { dueMs: header.dueMs, id }
+    const lane = this.#laneOf(header, position)
     if (lane.count === 0 || comparePositions(position, lane.first) < 0) lane.first = position
     lane.count += 1
     draft.lanes.add(lane)
-    const value = smallBytes(4)
-    setInt32(value, 0, placing.entryBytes)
+    const value = allocateFromSlab(4)
+    setInt32(value, 0, header.entryBytes)
     draft.put(laneRowKey(lane, position), value)
   }
 
-  #leave(id: Offset, placing: Placing, draft: RowDraft): void {
-    const lane = this.#laneOf(placing, start)
+  #removeFromLane(id: Offset, header: EntryHeader, draft: RowDraft): void {
+    const lane = this.#laneOf(header, start)
     lane.count -= 1
     draft.lanes.add(lane)
-    draft.put(laneRowKey(lane, { dueMs: placing.dueMs, id }), undefined)
+    draft.put(laneRowKey(lane, { dueMs: header.dueMs, id }), undefined)
   }
 
-  #laneOf({ lane: bytes, topic }: Pick<Placing, 'lane' | 'topic'>, first: LanePosition): Lane {
+  #laneOf({ lane: bytes, topic }: Pick<EntryHeader, 'lane' | 'topic'>, first: LanePosition): Lane {
     const name = nameOf(bytes)
     const known = this.lanes.get(name)
     if (known !== undefined) return known
-    const of = readLane(new ByteReader(bytes))
+    const target = readLane(new ByteReader(bytes))
     const key = Uint8Array.of(keyTypes.lane, ...bytes)
-    const lane = { ...of, topic, targetKey: targetKey(of), key, count: 0, first }
+    const lane = { ...target, topic, targetKey: targetKey(target), key, count: 0, first }
     this.lanes.set(name, lane)
     return lane
   }
@@ -181,7 +181,7 @@ export class Schedule {
     if (record.type === 'shipment-ended') this.deliveries.delete(targetKey(record.target))
   }
 
-  #noteHeld(batch: HeldBatch): void {
+  #trackHeld(batch: HeldBatch): void {
     const batches = this.#held.get(batch.producerId)
     if (batches === undefined) this.#held.set(batch.producerId, [batch])
     else batches.push(batch)
@@ -203,7 +203,7 @@ export function comparePositions(left: LanePosition, right: LanePosition): numbe
 
 /** The key of an entry's row in its lane. */
 export function laneRowKey(lane: Pick<Lane, 'key'>, { dueMs, id }: LanePosition): Uint8Array {
-  const key = smallBytes(17 + laneBytes)
+  const key = allocateFromSlab(17 + laneBytes)
   key.set(lane.key)
   setInt64(key, 1 + laneBytes, dueMs)
   setInt64(key, 9 + laneBytes, id)

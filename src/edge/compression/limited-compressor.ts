@@ -4,7 +4,7 @@
  */
 import { type Compressor } from '../../engine/ports/compressor.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
-import { Gate } from '../../engine/runtime/gate.ts'
+import { Semaphore } from '../../engine/runtime/gate.ts'
 
 /** Batches that decompress to at most this size, as nearly all do, never wait for a larger one. */
 const ordinaryBytesMax = 8 * 1024 * 1024
@@ -13,8 +13,8 @@ const ordinaryCountMax = 8
 /** Wraps a compressor so that it decompresses at most a few ordinary batches and one large batch at a time. */
 export function limitedCompressor(compressor: Compressor): Compressor {
   // Each caller waits for one batch at a time, so the number of callers limits the queues.
-  const ordinary = new Gate({ widthMax: ordinaryCountMax, queueCountMax: Infinity })
-  const large = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  const ordinary = new Semaphore({ concurrencyMax: ordinaryCountMax, queueCountMax: Infinity })
+  const large = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   return {
     ...compressor,
     decompress: async (codec, compressed, plainBytesMax) => {

@@ -7,7 +7,7 @@
  * affected.
  */
 import { type ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
-import { Gate } from '../../engine/runtime/gate.ts'
+import { Semaphore } from '../../engine/runtime/gate.ts'
 import type { ConnectionMemory } from '../listener/holdings.ts'
 
 interface DecompressingCall extends Pick<ServerInterceptingCall, 'getPeer'> {
@@ -27,7 +27,7 @@ export function limitDecompression(
   memoryOf: (peer: string) => ConnectionMemory,
 ): ServerInterceptor {
   // The receive windows limit how many messages can wait.
-  const semaphore = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  const semaphore = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   return (_method, call) => {
     const base = call as unknown as DecompressingCall
     if (base.incomingEncoding !== 'identity') limitCall(base, memoryOf(base.getPeer()), semaphore)
@@ -35,7 +35,7 @@ export function limitDecompression(
   }
 }
 
-function limitCall(call: DecompressingCall, memory: ConnectionMemory, semaphore: Gate): void {
+function limitCall(call: DecompressingCall, memory: ConnectionMemory, semaphore: Semaphore): void {
   const decompress = call.decompressMessage.bind(call)
   const start = call.start.bind(call)
   /** The sizes of the messages that are decompressed and not yet delivered, oldest first. */

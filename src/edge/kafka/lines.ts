@@ -8,7 +8,11 @@ import { type SourceCredentials, type SourceTls } from '../../core/api/mirrors.t
 import { addressText } from '../../core/client/address.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
-import { type KafkaLine, type KafkaLines, type LineTarget } from '../../engine/ports/kafka-lines.ts'
+import {
+  type KafkaConnection,
+  type KafkaConnector,
+  type KafkaEndpoint,
+} from '../../engine/ports/kafka-lines.ts'
 import { encrypt } from '../tls/caller.ts'
 import { Certificates } from '../tls/certificates.ts'
 import { CertificateError } from '../tls/store.ts'
@@ -16,7 +20,7 @@ import { ResponseAssembler } from './arriving-answer.ts'
 
 const tokenTimeoutMs = 10_000
 
-export function kafkaConnector(clock: Clock): KafkaLines {
+export function kafkaConnector(clock: Clock): KafkaConnector {
   return { open: (target) => new SourceConnection(target, clock), token: fetchToken }
 }
 
@@ -25,8 +29,8 @@ interface PendingRequest {
   readonly reject: (fault: TransportFault) => void
 }
 
-class SourceConnection implements KafkaLine {
-  readonly #target: LineTarget
+class SourceConnection implements KafkaConnection {
+  readonly #target: KafkaEndpoint
   readonly #clock: Clock
   readonly #assembler = new ResponseAssembler((response) => {
     this.#onResponse(response)
@@ -38,7 +42,7 @@ class SourceConnection implements KafkaLine {
   #hasResponded = false
   #receivedAtMs = 0
 
-  constructor(target: LineTarget, clock: Clock) {
+  constructor(target: KafkaEndpoint, clock: Clock) {
     this.#target = target
     this.#clock = clock
     const { host, port, tls } = target

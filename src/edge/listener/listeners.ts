@@ -121,7 +121,7 @@ class SocketListener implements Listener {
         rejections.add(peer, reason)
       },
       pendingConnections,
-      throttleMs: listen.earlyMs ?? (() => 0),
+      throttleMs: listen.connectionThrottleMs ?? (() => 0),
       grpc: (socket) => {
         markActive(socket)
         grpc.accept(socket)

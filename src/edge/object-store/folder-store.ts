@@ -13,7 +13,7 @@ import {
   type ByteRange,
   type ObjectStore,
   ObjectStoreFault,
-  type Versioned,
+  type VersionedObject,
 } from '../../engine/ports/object-store.ts'
 import { lockDirectory } from '../system/directory-lock.ts'
 import { systemCodeOf } from '../system/file-fault.ts'
@@ -36,7 +36,7 @@ export class DirectoryStore implements ObjectStore {
     this.#root = path.resolve(root)
   }
 
-  async get(key: string): Promise<Versioned | undefined> {
+  async get(key: string): Promise<VersionedObject | undefined> {
     const bytes = await this.#wrapErrors(`reading ${key}`, async () =>
       orAbsent(fs.readFile(this.#pathOf(key))),
     )

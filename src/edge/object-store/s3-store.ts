@@ -9,7 +9,7 @@ import {
   type ByteRange,
   type ObjectStore,
   ObjectStoreFault,
-  type Versioned,
+  type VersionedObject,
 } from '../../engine/ports/object-store.ts'
 import { optionalModule } from '../system/optional-module.ts'
 
@@ -94,7 +94,7 @@ export class S3Store implements ObjectStore {
     return new S3Store(address, client)
   }
 
-  async get(key: string, signal: AbortSignal): Promise<Versioned | undefined> {
+  async get(key: string, signal: AbortSignal): Promise<VersionedObject | undefined> {
     return this.#download(key, undefined, signal)
   }
 
@@ -157,7 +157,7 @@ export class S3Store implements ObjectStore {
     key: string,
     range: ByteRange | undefined,
     abortSignal: AbortSignal,
-  ): Promise<Versioned | undefined> {
+  ): Promise<VersionedObject | undefined> {
     const Range = range && `bytes=${range.position}-${range.position + range.length - 1}`
     return this.#wrapErrors(`reading ${key}`, ['NoSuchKey'], async () => {
       const response = await this.#client.getObject(

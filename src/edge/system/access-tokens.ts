@@ -8,7 +8,7 @@ import { type Outcome, reject } from '../../core/api/error-code.ts'
 import type { Settings } from '../../core/config/settings.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
-import type { TokenOwner, Tokens } from '../../engine/ports/tokens.ts'
+import type { TokenSubject, TokenValidator } from '../../engine/ports/tokens.ts'
 
 /** Timeout for fetching the JWKS. */
 const fetchMsMax = 5000
@@ -19,7 +19,7 @@ const retryMs = fetchMsMax
 
 type Jose = typeof joseModule
 
-export class JwtValidator implements Tokens {
+export class JwtValidator implements TokenValidator {
   readonly #settings: Settings
   readonly #parts: { readonly clock: Clock; readonly telemetry: Telemetry }
   #keys: joseModule.JWTVerifyGetKey | undefined
@@ -32,7 +32,7 @@ export class JwtValidator implements Tokens {
     this.#parts = parts
   }
 
-  async check(token: string): Promise<Outcome<TokenOwner>> {
+  async check(token: string): Promise<Outcome<TokenSubject>> {
     const jose = await import('jose')
     const refreshMs = this.#settings['sasl.oauthbearer.jwks.endpoint.refresh.ms']
     const { hasFailed } = this.#lastFetch
@@ -52,7 +52,7 @@ export class JwtValidator implements Tokens {
     )
   }
 
-  async #verify(jose: Jose, token: string): Promise<Outcome<TokenOwner> | 'no-key'> {
+  async #verify(jose: Jose, token: string): Promise<Outcome<TokenSubject> | 'no-key'> {
     if (this.#keys === undefined) return 'no-key'
     const settings = this.#settings
     const issuer = settings['sasl.oauthbearer.expected.issuer']
@@ -72,7 +72,7 @@ export class JwtValidator implements Tokens {
     }
   }
 
-  #subjectOf(payload: joseModule.JWTVerifyResult['payload']): Outcome<TokenOwner> {
+  #subjectOf(payload: joseModule.JWTVerifyResult['payload']): Outcome<TokenSubject> {
     const claim = this.#settings['sasl.oauthbearer.sub.claim.name']
     const name = payload[claim]
     if (typeof name !== 'string' || name === '') return invalidToken(`it has no claim "${claim}"`)

@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type CheckRequest, type Verdict } from '../../core/schema/question.ts'
 import { type SchemaChecker } from '../../engine/ports/schema-judge.ts'
-import { Gate, GateFullError } from '../../engine/runtime/gate.ts'
+import { Semaphore, SemaphoreFullError } from '../../engine/runtime/gate.ts'
 
 const idleMs = 60_000
 const waitingCountMax = 256
@@ -18,7 +18,7 @@ export type CheckerMessage = 'ready' | Outcome<Verdict>
 
 /** `program` is the module that the thread runs. A request's timeout starts once the thread is ready. */
 export function threadSchemaChecker(program: URL, timeoutMs = 5000): SchemaChecker {
-  const semaphore = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
+  const semaphore = new Semaphore({ concurrencyMax: 1, queueCountMax: waitingCountMax })
   let worker: Worker | undefined
   let idleTimer: NodeJS.Timeout | undefined
   const terminate = (): void => {
@@ -49,7 +49,7 @@ export function threadSchemaChecker(program: URL, timeoutMs = 5000): SchemaCheck
     try {
       return await semaphore.run(async () => check(request))
     } catch (cause) {
-      if (!(cause instanceof GateFullError)) throw cause
+      if (!(cause instanceof SemaphoreFullError)) throw cause
       return reject('THROTTLED', 'Too many schema checks are pending: try again shortly.')
     }
   }

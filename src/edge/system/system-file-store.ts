@@ -7,7 +7,7 @@ import fs from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
 import { StorageFault } from '../../engine/ports/fault.ts'
-import { type FileStore, type OpenFile } from '../../engine/ports/file-store.ts'
+import { type FileStore, type OpenFileOptions } from '../../engine/ports/file-store.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { withStorageFault, systemCodeOf } from './file-fault.ts'
 import { PrivateDirectories } from './private-directories.ts'
@@ -63,7 +63,7 @@ function blockSizeOf(space: { readonly bsize: number; readonly frsize?: number }
   return frsize > 0 ? frsize : bsize
 }
 
-function flagsOf(options: OpenFile, isDurable: boolean): number {
+function flagsOf(options: OpenFileOptions, isDurable: boolean): number {
   const access = options.mode === 'read' ? constants.O_RDONLY : constants.O_RDWR
   const creation = options.mode === 'create' ? constants.O_CREAT | constants.O_EXCL : 0
   return access | creation | (isDurable ? constants.O_DSYNC : 0)

@@ -248,7 +248,7 @@ export class BrokerLifecycle {
     const outcome = await this.#send(request, signal, isOverdue)
     if (typeof outcome === 'string') return outcome
     if (outcome.ok) {
-      this.#heartbeatRejections.passed()
+      this.#heartbeatRejections.recordSuccess()
       return outcome.value
     }
     this.#heartbeatRejections.recordRejection(outcome)

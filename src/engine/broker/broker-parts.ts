@@ -25,7 +25,7 @@ import { type Notifier } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { SteadyTime } from '../runtime/steady-time.ts'
 import { TimerWheel } from '../runtime/timer-wheel.ts'
-import { type Schedules } from '../schedule/schedules.ts'
+import { type ScheduleManager } from '../schedule/schedules.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type AddPartitionsToTransaction } from '../term/enlist.ts'
 import { LeaderCalls } from '../term/leader-calls.ts'
@@ -72,7 +72,7 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly schemas: SchemaRegistry
   readonly timestampLookup: TimestampLookup
   readonly producerIds: ProducerIdManager
-  readonly schedules: Schedules
+  readonly schedules: ScheduleManager
   /** The leader of the metadata quorum, as known to this node. */
   readonly leadership: () => Leadership
   /** Notified when `leadership` changes. */

@@ -9,7 +9,7 @@ import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type StateMachine } from '../../core/term/machine.ts'
 import { GroupCoordinator, groupPlan } from '../coordinator/group-coordinator.ts'
-import { Markers } from '../coordinator/markers.ts'
+import { MarkerWriter } from '../coordinator/markers.ts'
 import { TransactionCoordinator, transactionPlan } from '../coordinator/transaction-coordinator.ts'
 import { LogCleaner } from '../partitions/compactions.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -66,8 +66,8 @@ export class Broker {
       coordinator: coordinate(deps, groupPlan),
       image: () => metadata.current(),
       authorizer: options.authorizer,
-      enlist: deps.addPartitions,
-      makeTopics: async (topics, { onTopicMade }) => {
+      addToTransaction: deps.addPartitions,
+      createTopics: async (topics, { onTopicMade }) => {
         const deadlineAtMs = ports.clock.nowMs() + topicsTimeoutMs
         const [rejected] = await createTopics(deps, topics, { deadlineAtMs, onTopicMade })
         return rejected?.[1]
@@ -83,9 +83,9 @@ export class Broker {
       coordinator: coordinate(deps, transactionPlan),
       image: () => metadata.current(),
       newProducerId: async (context) => deps.producerIds.takeForTransactions(context),
-      makeOffsetsTopic: async (groupId, context) =>
+      createOffsetsTopic: async (groupId, context) =>
         findCoordinator(deps, { type: 'group', keys: [groupId] }, context),
-      markers: new Markers({
+      markers: new MarkerWriter({
         clock: ports.clock,
         telemetry: ports.telemetry,
         image: () => metadata.current(),

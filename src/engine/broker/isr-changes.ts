@@ -159,7 +159,7 @@ export class AlterPartitionManager {
         this.#rejections.recordRejection(outcome)
         return false
       }
-      this.#rejections.passed()
+      this.#rejections.recordSuccess()
       // A partition may be in the list twice, with a resignation and then a proposal. The map keeps the resignation.
       const byKey = new Map(
         alterations.toReversed().map((requested) => [partitionKey(requested), requested]),
@@ -169,7 +169,7 @@ export class AlterPartitionManager {
       let isComplete = true
       for (const result of outcome.value.partitions) {
         const [key, code] = [partitionKey(result), result.error?.code]
-        if (result.error === undefined) this.#rejections.passed(key)
+        if (result.error === undefined) this.#rejections.recordSuccess(key)
         else this.#rejections.recordRejection(result.error, key)
         this.#log(byKey.get(key), code, isMany)
         if (!this.#handleResult(key, byKey.get(key), code)) isComplete = false

@@ -80,7 +80,7 @@ export class ProducerIdManager {
       if (outcome.ok) {
         this.#next = outcome.value.firstProducerId
         this.#end = this.#next + outcome.value.producerIdCount
-        this.#rejections.passed()
+        this.#rejections.recordSuccess()
       } else this.#rejections.recordRejection(outcome)
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause

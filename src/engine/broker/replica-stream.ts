@@ -201,7 +201,7 @@ export class ReplicaFetcher {
         this.#rejections.recordRejection(outcome, this.#id.leaderId)
         return 'badly'
       }
-      this.#rejections.passed(this.#id.leaderId)
+      this.#rejections.recordSuccess(this.#id.leaderId)
       await this.#apply(outcome.value.partitions)
       return 'well'
     } catch (cause) {

@@ -46,7 +46,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { Turns } from '../runtime/turns.ts'
+import { TimeSlicer } from '../runtime/turns.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
@@ -120,7 +120,7 @@ export class ReplicaManager {
     for (;;) {
       const publication = await this.#deps.metadata.next(this.#image.offset, signal)
       if (publication === undefined) return
-      const turns = new Turns(this.#deps.ports.clock, sliceMsMax)
+      const turns = new TimeSlicer(this.#deps.ports.clock, sliceMsMax)
       for (const _ of this.#replay(publication.image, publication.delta)) {
         if (!turns.isPauseDueAfterStep()) continue
         this.#deps.announcer.flush()

@@ -17,7 +17,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type ScheduleDeps } from '../schedule/schedule-parts.ts'
-import { Schedules } from '../schedule/schedules.ts'
+import { ScheduleManager } from '../schedule/schedules.ts'
 import { inflatedLog } from '../schemas/inflated-log.ts'
 import { SchemaRegistry } from '../schemas/schema-registry.ts'
 import { CoordinatorRuntime } from '../term/coordinator.ts'
@@ -105,9 +105,9 @@ interface SchedulingDeps
 export function createSchedules(
   deps: SchedulingDeps,
   authorizer: Authorizer | undefined,
-): Schedules {
+): ScheduleManager {
   const { ports, background, viewer, metadata, identity } = deps
-  const schedules = new Schedules({
+  const schedules = new ScheduleManager({
     ports,
     background,
     viewer,

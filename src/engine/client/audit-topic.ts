@@ -4,7 +4,7 @@
  */
 import { utf8 } from '../../base/bytes.ts'
 import { producerDefaults } from '../../core/config/client-defaults.ts'
-import { type Audit, type AuditLine, type OpenAudit } from '../ports/audit.ts'
+import { type Audit, type AuditRecord, type OpenAudit } from '../ports/audit.ts'
 import { Admin } from './admin.ts'
 import { type ClientPorts, ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
@@ -44,7 +44,7 @@ class AuditTopic implements Audit {
     this.#producer = new Producer(cluster, { ...producerDefaults, bufferBytesMax })
   }
 
-  record(entry: AuditLine): void {
+  record(entry: AuditRecord): void {
     this.#write(entry).catch((cause: unknown) => {
       this.#reportLoss(cause)
     })
@@ -55,7 +55,7 @@ class AuditTopic implements Audit {
     await this.#cluster.close()
   }
 
-  async #write(entry: AuditLine): Promise<void> {
+  async #write(entry: AuditRecord): Promise<void> {
     this.#topicCreated ??= this.#create()
     await this.#topicCreated
     await this.#producer.send(this.#topic, {

@@ -10,7 +10,7 @@ import { inflatedBytesMax } from '../../core/record/compression.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { keepAlive } from '../runtime/background.ts'
 import { Notifier } from '../runtime/bell.ts'
-import { Turns } from '../runtime/turns.ts'
+import { TimeSlicer } from '../runtime/turns.ts'
 import { type ClientPorts, type ClusterView } from './cluster-view.ts'
 import {
   BatchIterator,
@@ -42,7 +42,7 @@ export class FetchCollector {
   readonly fetcher: Fetcher
   readonly schemas: ConsumerSchemas
   /** Yields to the event loop while the application works through records that are already fetched. */
-  readonly turns: Turns
+  readonly turns: TimeSlicer
   readonly #cluster: ClusterView
   readonly #bufferBytesMax: number
   readonly #isClosed: () => boolean
@@ -75,7 +75,7 @@ export class FetchCollector {
     this.ownerOf = host.ownerOf ?? (() => undefined)
     this.schemas = new ConsumerSchemas(cluster)
     this.fetcher = new Fetcher(cluster, options)
-    this.turns = new Turns(cluster.ports.clock, handlerSliceMs)
+    this.turns = new TimeSlicer(cluster.ports.clock, handlerSliceMs)
   }
 
   /** The readers of all current partitions. */

@@ -16,15 +16,15 @@ import {
 import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
 import { stringBytesMax, truncateUtf8 } from '../../core/api/request-limits.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
-import { ClassicGroup, type ClassicStore } from '../../core/coordinator/group/classic-group.ts'
-import { topicsNamedIn } from '../../core/coordinator/group/consumer-protocol.ts'
+import { ClassicGroup, type ClassicGroupWrite } from '../../core/coordinator/group/classic-group.ts'
+import { subscribedTopicsOf } from '../../core/coordinator/group/consumer-protocol.ts'
 import { type StoredClassicGroup } from '../../core/coordinator/group/records.ts'
 import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
-import { type Topics } from '../../core/coordinator/group/topics.ts'
+import { type SubscriptionResolver } from '../../core/coordinator/group/topics.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
-import { Parking } from './parking.ts'
+import { DelayedRequests } from './parking.ts'
 
 /** A member ID is the client ID, a dash and a UUID, and must fit in a Kafka protocol string. */
 const memberIdPrefixBytesMax = stringBytesMax - 64
@@ -35,49 +35,52 @@ export interface ClassicGroupServiceDeps {
   readonly background: Lifecycle
   readonly settings: GroupSettings
   /** Returns the topics of the latest metadata image. */
-  readonly topics: () => Topics
+  readonly topics: () => SubscriptionResolver
   /** Persists a group's metadata. Resolves with undefined once it is committed, or with the error. */
-  readonly store: (groupId: string, group: ClassicStore['group']) => Promise<Rejection | undefined>
+  readonly store: (
+    groupId: string,
+    group: ClassicGroupWrite['group'],
+  ) => Promise<Rejection | undefined>
 }
 
 export class ClassicGroupService {
   readonly #deps: ClassicGroupServiceDeps
-  readonly #served = new Map<string, ClassicGroup>()
-  readonly #wakes = new Map<string, { readonly atMs: number; readonly entry: WheelEntry }>()
-  readonly #joins: Parking<JoinGroupResponse>
-  readonly #syncs: Parking<SyncGroupResponse>
+  readonly #active = new Map<string, ClassicGroup>()
+  readonly #timers = new Map<string, { readonly atMs: number; readonly entry: WheelEntry }>()
+  readonly #joins: DelayedRequests<JoinGroupResponse>
+  readonly #syncs: DelayedRequests<SyncGroupResponse>
 
   constructor(deps: ClassicGroupServiceDeps) {
     this.#deps = deps
-    this.#joins = new Parking(deps.wheel)
-    this.#syncs = new Parking(deps.wheel)
+    this.#joins = new DelayedRequests(deps.wheel)
+    this.#syncs = new DelayedRequests(deps.wheel)
   }
 
   /** The groups that are active in memory. */
-  get served(): ReadonlyMap<string, ClassicGroup> {
-    return this.#served
+  get active(): ReadonlyMap<string, ClassicGroup> {
+    return this.#active
   }
 
   /** Returns the active group, first restoring it from its persisted state if necessary. */
-  serve(groupId: string, stored: StoredClassicGroup | undefined): ClassicGroup {
-    const before = this.#served.get(groupId)
+  activate(groupId: string, stored: StoredClassicGroup | undefined): ClassicGroup {
+    const before = this.#active.get(groupId)
     if (before !== undefined) return before
     const group = new ClassicGroup(groupId, this.#deps.settings)
-    this.#served.set(groupId, group)
+    this.#active.set(groupId, group)
     if (stored !== undefined) group.restore(stored, this.#nowMs())
-    this.#follow(group)
+    this.#flush(group)
     return group
   }
 
   /** Drops a classic group that was upgraded or deleted. */
-  end(groupId: string): void {
-    const group = this.#served.get(groupId)
+  deactivate(groupId: string): void {
+    const group = this.#active.get(groupId)
     if (group === undefined) return
-    group.disband()
-    this.#follow(group)
-    this.#served.delete(groupId)
-    this.#wakes.get(groupId)?.entry.cancel()
-    this.#wakes.delete(groupId)
+    group.abortPendingRequests()
+    this.#flush(group)
+    this.#active.delete(groupId)
+    this.#timers.get(groupId)?.entry.cancel()
+    this.#timers.delete(groupId)
   }
 
   /** Resolves when the join phase completes. */
@@ -88,10 +91,12 @@ export class ClassicGroupService {
   ): Promise<Outcome<JoinGroupResponse>> {
     const newMemberId = `${truncateUtf8(context.clientId, memberIdPrefixBytesMax)}-${this.#deps.ports.entropy.uuid()}`
     const { clientId, peer: host, principal } = context
-    const lack = this.#deps.topics().authorizeNames({ principal, host }, topicsNamedIn(request))
-    return this.#joins.park(context, (ticket) => {
-      group.join({ request, clientId, host, principal, lack, ticket }, newMemberId, this.#nowMs())
-      this.#follow(group)
+    const denial = this.#deps
+      .topics()
+      .authorizeNames({ principal, host }, subscribedTopicsOf(request))
+    return this.#joins.delay(context, (ticket) => {
+      group.join({ request, clientId, host, principal, denial, ticket }, newMemberId, this.#nowMs())
+      this.#flush(group)
     })
   }
 
@@ -101,9 +106,9 @@ export class ClassicGroupService {
     request: SyncGroupRequest,
     context: RequestContext,
   ): Promise<Outcome<SyncGroupResponse>> {
-    return this.#syncs.park(context, (ticket) => {
+    return this.#syncs.delay(context, (ticket) => {
       group.sync(request, ticket, this.#nowMs())
-      this.#follow(group)
+      this.#flush(group)
     })
   }
 
@@ -114,25 +119,25 @@ export class ClassicGroupService {
 
   leave(group: ClassicGroup, request: LeaveGroupRequest): Outcome<LeaveGroupResponse> {
     const value = group.leave(request, this.#nowMs())
-    this.#follow(group)
+    this.#flush(group)
     return { ok: true, value }
   }
 
   /** Expires the group's overdue sessions now, because its timer may fire a few milliseconds late. */
-  catchUp(groupId: string): void {
-    const group = this.#served.get(groupId)
+  expireDueSessions(groupId: string): void {
+    const group = this.#active.get(groupId)
     if (group === undefined || group.wakeAtMs() > this.#nowMs()) return
     group.tick(this.#nowMs())
-    this.#follow(group)
+    this.#flush(group)
   }
 
   /** Rejects all delayed requests. */
   close(rejection: Rejection): void {
-    for (const { entry } of this.#wakes.values()) entry.cancel()
-    this.#wakes.clear()
-    this.#served.clear()
-    this.#joins.callAll(rejection)
-    this.#syncs.callAll(rejection)
+    for (const { entry } of this.#timers.values()) entry.cancel()
+    this.#timers.clear()
+    this.#active.clear()
+    this.#joins.completeAll(rejection)
+    this.#syncs.completeAll(rejection)
   }
 
   #nowMs(): number {
@@ -140,37 +145,37 @@ export class ClassicGroupService {
   }
 
   /** Sends the group's ready responses, starts its pending writes and schedules its next `tick`. */
-  #follow(group: ClassicGroup): void {
-    const { joins, syncs, stores } = group.take()
-    for (const [ticket, outcome] of joins) this.#joins.call(ticket, outcome)
-    for (const [ticket, outcome] of syncs) this.#syncs.call(ticket, outcome)
-    for (const { id, group: state } of stores) {
+  #flush(group: ClassicGroup): void {
+    const { joins, syncs, writes } = group.drain()
+    for (const [ticket, outcome] of joins) this.#joins.complete(ticket, outcome)
+    for (const [ticket, outcome] of syncs) this.#syncs.complete(ticket, outcome)
+    for (const { id, group: state } of writes) {
       this.#deps.background.spawn('store-group', async () => {
         const rejection = await this.#deps.store(group.id, state)
-        group.stored(id, rejection, this.#nowMs())
-        this.#follow(group)
+        group.onWritten(id, rejection, this.#nowMs())
+        this.#flush(group)
       })
     }
-    if (this.#served.get(group.id) === group) this.#wakeInTime(group)
+    if (this.#active.get(group.id) === group) this.#scheduleTick(group)
   }
 
-  #wakeInTime(group: ClassicGroup): void {
+  #scheduleTick(group: ClassicGroup): void {
     const atMs = group.wakeAtMs()
-    const armed = this.#wakes.get(group.id)
+    const armed = this.#timers.get(group.id)
     // An earlier timer can stay: if it fires too soon, `tick` does nothing and the timer is set again.
     if (atMs === Infinity || (armed !== undefined && armed.atMs <= atMs)) return
     armed?.entry.cancel()
     const entry = this.#deps.wheel.at(atMs, () => {
-      this.#wakes.delete(group.id)
+      this.#timers.delete(group.id)
       group.tick(this.#nowMs())
-      this.#follow(group)
+      this.#flush(group)
     })
-    this.#wakes.set(group.id, { atMs, entry })
+    this.#timers.set(group.id, { atMs, entry })
   }
 }
 
 /** The response to all delayed requests when this broker stops being the coordinator. */
-export const movedAway: Rejection = reject(
+export const coordinatorMoved: Rejection = reject(
   'NOT_COORDINATOR',
   'The group coordinator has changed: find the new coordinator and retry.',
 )

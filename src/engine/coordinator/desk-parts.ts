@@ -3,7 +3,10 @@ import { type ItemError } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type GroupConfig } from '../../core/config/group-settings.ts'
 import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
-import { type MemberAuthorizer, type Topics } from '../../core/coordinator/group/topics.ts'
+import {
+  type MemberAuthorizer,
+  type SubscriptionResolver,
+} from '../../core/coordinator/group/topics.ts'
 import { type MissingTopic } from '../../core/coordinator/streams/plan-topology.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
@@ -21,12 +24,12 @@ export interface GroupServiceDeps {
   /** Returns a group's effective configuration. */
   readonly configOf: (groupId: string) => GroupConfig
   /** Returns the topics of the latest metadata image. */
-  readonly topics: () => Topics
+  readonly topics: () => SubscriptionResolver
   /** Undefined if authorization is disabled. */
   readonly authorizer: MemberAuthorizer | undefined
   readonly history: GroupHistory
   /** Creates the internal topics of a streams group. A topic that already exists is not an error. */
-  readonly makeTopics: (
+  readonly createTopics: (
     topics: readonly MissingTopic[],
     context: RequestContext,
   ) => Promise<ItemError | undefined>

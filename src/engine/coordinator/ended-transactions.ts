@@ -6,19 +6,19 @@
 import { type TransactionEnd } from '../../core/coordinator/group/offsets.ts'
 import { type Clock } from '../ports/clock.ts'
 
-interface Ended {
+interface EndedTransaction {
   /** The producer epoch in which the transaction was written. */
   readonly epoch: number
   readonly atMs: number
 }
 
 /** Longer than any request can be in flight. */
-const rememberedMs = 120_000
+const retentionMs = 120_000
 
 export class EndedTransactions {
   readonly #clock: Clock
   /** By producer ID, ordered by the time of the producer's last marker. */
-  readonly #ended = new Map<number, Ended>()
+  readonly #ended = new Map<number, EndedTransaction>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -28,20 +28,20 @@ export class EndedTransactions {
    * Records a marker, after which the transaction accepts no more offsets. Producers that keep their epoch are not
    * tracked, because their next transaction reuses it.
    */
-  decided({ producerId, producerEpoch, hasNewEpoch }: TransactionEnd): void {
+  markEnded({ producerId, producerEpoch, hasNewEpoch }: TransactionEnd): void {
     const epoch = producerEpoch - 1
-    if (hasNewEpoch !== true || this.isOver(producerId, epoch)) return
+    if (hasNewEpoch !== true || this.hasEnded(producerId, epoch)) return
     const atMs = this.#clock.nowMs()
     this.#ended.delete(producerId)
     this.#ended.set(producerId, { epoch, atMs })
     for (const [id, oldest] of this.#ended) {
-      if (oldest.atMs > atMs - rememberedMs) break
+      if (oldest.atMs > atMs - retentionMs) break
       this.#ended.delete(id)
     }
   }
 
   /** Whether the producer's transaction in this epoch has ended in this partition. */
-  isOver(producerId: number, producerEpoch: number): boolean {
+  hasEnded(producerId: number, producerEpoch: number): boolean {
     return (this.#ended.get(producerId)?.epoch ?? -1) >= producerEpoch
   }
 }

@@ -25,7 +25,7 @@ import {
   decideDescribeGroups,
   decideListGroups,
 } from '../../core/coordinator/group/group-admin.ts'
-import { Groups } from '../../core/coordinator/group/groups.ts'
+import { GroupStateMachine } from '../../core/coordinator/group/groups.ts'
 import {
   committedPositions,
   type CommittedPosition,
@@ -36,7 +36,7 @@ import {
 import { groupRecordCodec } from '../../core/coordinator/group/record-codec.ts'
 import { type GroupRecord } from '../../core/coordinator/group/records.ts'
 import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
-import { Topics } from '../../core/coordinator/group/topics.ts'
+import { SubscriptionResolver } from '../../core/coordinator/group/topics.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { decided } from '../../core/term/machine.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -56,9 +56,9 @@ import { GroupHistory } from './group-history.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
 
 /** The state machine that runs on each partition of `__consumer_offsets`. */
-export const groupPlan: StateMachineSpec<Groups, GroupRecord> = {
+export const groupPlan: StateMachineSpec<GroupStateMachine, GroupRecord> = {
   topic: offsetsTopic,
-  createStateMachine: () => new Groups(),
+  createStateMachine: () => new GroupStateMachine(),
   codec: groupRecordCodec,
 }
 
@@ -81,13 +81,13 @@ export interface GroupCoordinatorOptions {
   readonly wheel: TimerWheel
   readonly background: Lifecycle
   readonly settings: Settings
-  readonly coordinator: CoordinatorRuntime<Groups, GroupRecord>
+  readonly coordinator: CoordinatorRuntime<GroupStateMachine, GroupRecord>
   readonly image: () => MetadataImage
   readonly authorizer: Authorizer | undefined
   /** Adds a partition to a producer's transaction. */
-  readonly enlist: AddPartitionsToTransaction
+  readonly addToTransaction: AddPartitionsToTransaction
   /** Creates the internal topics of a streams group. */
-  readonly makeTopics: GroupServiceDeps['makeTopics']
+  readonly createTopics: GroupServiceDeps['createTopics']
   readonly configOf: GroupServiceDeps['configOf']
   readonly shareStorage: ShareStorage
 }
@@ -100,21 +100,25 @@ export class GroupCoordinator {
   readonly #options: GroupCoordinatorOptions
   readonly #settings: GroupSettings
   readonly #services = new Map<
-    CoordinatorShard<Groups, GroupRecord>,
+    CoordinatorShard<GroupStateMachine, GroupRecord>,
     Promise<Outcome<GroupShardService>>
   >()
   readonly #history: GroupHistory
   readonly #shares: ShareOffsets
-  #topics: { readonly image: MetadataImage; readonly topics: Topics } | undefined
+  #topics: { readonly image: MetadataImage; readonly topics: SubscriptionResolver } | undefined
 
   readonly #handlers: { readonly [A in GroupApi]: Handler<A> } = {
     'consumer-group-heartbeat': async (request, context) =>
-      this.#at(request, async (service) => service.consumerGroupHeartbeat(request, context)),
+      this.#withService(request, async (service) =>
+        service.consumerGroupHeartbeat(request, context),
+      ),
     'streams-group-heartbeat': async (request, context) =>
-      this.#at(request, async (service) => service.streamsGroupHeartbeat(request, context)),
+      this.#withService(request, async (service) =>
+        service.streamsGroupHeartbeat(request, context),
+      ),
     'share-group-heartbeat': async (request, context) =>
       (await this.#shares.refuseJoin(request, context)) ??
-      this.#at(
+      this.#withService(
         request,
         async (service) =>
           this.#shares.refuseBusy(request.groupId) ?? service.shareGroupHeartbeat(request, context),
@@ -122,13 +126,13 @@ export class GroupCoordinator {
     'describe-share-offsets': async (request, context) => this.#shares.describe(request, context),
     'alter-share-offsets': async (request, context) => this.#shares.alter(request, context),
     'join-group': async (request, context) =>
-      this.#at(request, async (service) => service.join(request, context)),
+      this.#withService(request, async (service) => service.join(request, context)),
     'sync-group': async (request, context) =>
-      this.#at(request, async (service) => service.sync(request, context)),
+      this.#withService(request, async (service) => service.sync(request, context)),
     heartbeat: async (request, context) =>
-      this.#at(request, async (service) => service.heartbeat(request, context)),
+      this.#withService(request, async (service) => service.heartbeat(request, context)),
     'leave-group': async (request, context) =>
-      this.#at(request, async (service) => service.leave(request, context)),
+      this.#withService(request, async (service) => service.leave(request, context)),
     'commit-offsets': async (request, context) => {
       this.#committing.add(request)
       const outcome = await this.#commit(request, context).finally(() => {
@@ -136,7 +140,7 @@ export class GroupCoordinator {
       })
       const { groupId, member, transaction } = request
       if (outcome.ok && member === undefined && transaction === undefined)
-        this.#history.note(
+        this.#history.recordEvent(
           groupId,
           `offsets were set by ${context.clientId}, which is not a member`,
         )
@@ -161,7 +165,7 @@ export class GroupCoordinator {
   constructor(options: GroupCoordinatorOptions) {
     this.#options = options
     this.#settings = groupSettingsOf(options.settings)
-    const topics = (): Topics => this.#currentTopics()
+    const topics = (): SubscriptionResolver => this.#currentTopics()
     this.#history = new GroupHistory({ clock: options.ports.clock, topics })
     this.#shares = new ShareOffsets({
       topics,
@@ -196,14 +200,14 @@ export class GroupCoordinator {
       const deadlineAtMs = this.#options.ports.clock.nowMs() + timeoutMs
       const service = await this.#serviceOfShard(shard)
       if (!service.ok) continue
-      const leftCount = countMax - foundCount
-      const some = await service.value.executeUnconfirmed(
-        (view) => decided([], committedPositions(view, leftCount)),
+      const remainingCount = countMax - foundCount
+      const positions = await service.value.executeUnconfirmed(
+        (view) => decided([], committedPositions(view, remainingCount)),
         deadlineAtMs,
       )
-      if (!some.ok) continue
-      found.set(shard.partition, some.value)
-      foundCount += some.value.length
+      if (!positions.ok) continue
+      found.set(shard.partition, positions.value)
+      foundCount += positions.value.length
       if (foundCount >= countMax) break
     }
     return found
@@ -261,10 +265,10 @@ export class GroupCoordinator {
     request: CommitOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<CommitOffsetsResponse>> {
-    const entered = await this.#enter(request, context)
-    if (!entered.ok) return entered
-    const { coordinatorEpoch } = entered.value
-    return this.#at(request, async (service) =>
+    const added = await this.#addToTransaction(request, context)
+    if (!added.ok) return added
+    const { coordinatorEpoch } = added.value
+    return this.#withService(request, async (service) =>
       service.commitOffsets(request, context, coordinatorEpoch),
     )
   }
@@ -273,16 +277,16 @@ export class GroupCoordinator {
    * Adds the group's partition to the transaction, or verifies that the producer has done so, before any offset is
    * stored. This ensures that the partition receives the transaction's marker.
    */
-  async #enter(
+  async #addToTransaction(
     { groupId, transaction }: CommitOffsetsRequest,
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<AddPartitionsToTransactionResponse>> {
     const partition = this.#partitionOf(groupId)
     if (transaction === undefined || partition === undefined) return { ok: true, value: {} }
-    const { addsGroup, ...of } = transaction
+    const { addsGroup, ...producer } = transaction
     const topics = [{ topic: offsetsTopic, partitions: [partition] }]
-    const request = { ...of, topics, ...(addsGroup && { verifyOnly: addsGroup }) }
-    return this.#options.enlist(request, deadlineAtMs)
+    const request = { ...producer, topics, ...(addsGroup && { verifyOnly: addsGroup }) }
+    return this.#options.addToTransaction(request, deadlineAtMs)
   }
 
   /** Opens a service for each shard as soon as it is loaded, and expires offsets periodically. */
@@ -312,7 +316,7 @@ export class GroupCoordinator {
 
   /** Returns the service of a shard, opening it on first use. A failed open is retried by the next call. */
   async #serviceOfShard(
-    shard: CoordinatorShard<Groups, GroupRecord>,
+    shard: CoordinatorShard<GroupStateMachine, GroupRecord>,
   ): Promise<Outcome<GroupShardService>> {
     const known = this.#services.get(shard)
     if (known !== undefined) return known
@@ -332,10 +336,10 @@ export class GroupCoordinator {
     return opened
   }
 
-  #currentTopics(): Topics {
+  #currentTopics(): SubscriptionResolver {
     const image = this.#options.image()
     if (this.#topics?.image !== image)
-      this.#topics = { image, topics: new Topics(image, this.#options.authorizer) }
+      this.#topics = { image, topics: new SubscriptionResolver(image, this.#options.authorizer) }
     return this.#topics.topics
   }
 
@@ -357,7 +361,7 @@ export class GroupCoordinator {
     return shard.ok ? this.#serviceOfShard(shard.value) : shard
   }
 
-  async #at<T>(
+  async #withService<T>(
     { groupId }: { readonly groupId: string },
     serve: (service: GroupShardService) => Promise<Outcome<T>>,
   ): Promise<Outcome<T>> {
@@ -371,7 +375,7 @@ export class GroupCoordinator {
     { deadlineAtMs }: RequestContext,
     decide: (view: GroupsView) => GroupDecision<T>,
   ): Promise<Outcome<T>> {
-    return this.#at(request, async (service) => service.execute(decide, deadlineAtMs))
+    return this.#withService(request, async (service) => service.execute(decide, deadlineAtMs))
   }
 
   /**
@@ -382,9 +386,9 @@ export class GroupCoordinator {
     { deadlineAtMs }: RequestContext,
     decide: (
       view: GroupsView,
-      about: { readonly groupIds: readonly string[] },
+      query: { readonly groupIds: readonly string[] },
     ) => GroupDecision<WithGroups<G>>,
-    blank: (groupId: string) => G,
+    emptyResult: (groupId: string) => G,
   ): Promise<Outcome<WithGroups<G>>> {
     const found = new Map<string, G>()
     await mapBounded(
@@ -392,19 +396,19 @@ export class GroupCoordinator {
       [...this.#byPartition(groupIds)],
       async ([partition, ids]) => {
         const service = await this.#serviceForPartition(partition)
-        const about = { groupIds: ids }
-        if (service.ok) service.value.catchUp(ids)
+        const query = { groupIds: ids }
+        if (service.ok) service.value.expireDueSessions(ids)
         const outcome = service.ok
-          ? await service.value.execute((view) => decide(view, about), deadlineAtMs)
+          ? await service.value.execute((view) => decide(view, query), deadlineAtMs)
           : service
         if (outcome.ok) for (const group of outcome.value.groups) found.set(group.groupId, group)
         else {
           const error = { code: outcome.code, message: outcome.message }
-          for (const groupId of ids) found.set(groupId, { ...blank(groupId), error })
+          for (const groupId of ids) found.set(groupId, { ...emptyResult(groupId), error })
         }
       },
     )
-    const groups = groupIds.map((groupId) => found.get(groupId) ?? blank(groupId))
+    const groups = groupIds.map((groupId) => found.get(groupId) ?? emptyResult(groupId))
     return { ok: true, value: { groups } }
   }
 

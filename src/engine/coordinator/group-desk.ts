@@ -38,17 +38,20 @@ import {
   decideJoinConsumerGroup,
   decideLeaveConsumerGroup,
   decideSyncConsumerGroup,
-  mustJoinAgain,
+  mustRejoin,
 } from '../../core/coordinator/group/classic-bridge.ts'
-import { type ClassicGroup, type ClassicStore } from '../../core/coordinator/group/classic-group.ts'
+import {
+  type ClassicGroup,
+  type ClassicGroupWrite,
+} from '../../core/coordinator/group/classic-group.ts'
 import { decideRemoveMember } from '../../core/coordinator/group/consumer-decisions.ts'
 import { type ConsumerGroup } from '../../core/coordinator/group/consumer-group.ts'
 import { type Caller } from '../../core/coordinator/group/consumer-heartbeat.ts'
 import { groupTombstones } from '../../core/coordinator/group/group-admin.ts'
-import { type Group, type Groups } from '../../core/coordinator/group/groups.ts'
+import { type Group, type GroupStateMachine } from '../../core/coordinator/group/groups.ts'
 import {
   decideCommitOffsets,
-  decideEndOffsets,
+  decideCompleteTransaction,
   decideExpireOffsets,
   rejectStaleEnd,
   type TransactionEnd,
@@ -63,10 +66,10 @@ import { type StreamsGroup } from '../../core/coordinator/streams/streams-group.
 import { decided } from '../../core/term/machine.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type CoordinatorShard } from '../term/seat.ts'
-import { ClassicGroupService, movedAway } from './classic-desk.ts'
+import { ClassicGroupService, coordinatorMoved } from './classic-desk.ts'
 import { EndedTransactions } from './ended-transactions.ts'
 import { type GroupServiceDeps } from './desk-parts.ts'
-import { Heartbeats } from './heartbeats.ts'
+import { HeartbeatHandler } from './heartbeats.ts'
 import { type SessionEnd, Sessions } from './sessions.ts'
 import { rejectShareGroupId } from '../../core/coordinator/share/share-decisions.ts'
 import { type ShareGroup } from '../../core/coordinator/share/share-group.ts'
@@ -76,66 +79,66 @@ import {
 } from '../../core/api/share-groups.ts'
 
 /** The commit timeout for writes that have no request deadline, like Kafka's `offsets.commit.timeout.ms`. */
-const storeTimeoutMs = 5000
+const commitTimeoutMs = 5000
 
-const endings: Readonly<Record<SessionEnd, string>> = {
+const removalReasons: Readonly<Record<SessionEnd, string>> = {
   silent: 'its session timed out: it crashed, was stopped, or lost its connection',
   late: 'it did not revoke its partitions or rejoin within its rebalance timeout',
 }
 
 export class GroupShardService {
-  readonly #shard: CoordinatorShard<Groups, GroupRecord>
-  readonly #groups: Groups
+  readonly #shard: CoordinatorShard<GroupStateMachine, GroupRecord>
+  readonly #groups: GroupStateMachine
   readonly #deps: GroupServiceDeps
   readonly #classic: ClassicGroupService
   readonly #sessions: Sessions
-  readonly #ended: EndedTransactions
-  readonly #heartbeats: Heartbeats
+  readonly #endedTransactions: EndedTransactions
+  readonly #heartbeats: HeartbeatHandler
   /** Tracks the age of committed offsets. */
   readonly #ages = new Ages()
   /** By source cluster: the token that a mirror's commits must carry. A new coordinator has none, and so rejects all older commits. */
   readonly #mirrorFences = new Map<string, string>()
 
   private constructor(
-    shard: CoordinatorShard<Groups, GroupRecord>,
-    groups: Groups,
+    shard: CoordinatorShard<GroupStateMachine, GroupRecord>,
+    groups: GroupStateMachine,
     deps: GroupServiceDeps,
   ) {
     this.#shard = shard
     this.#groups = groups
     this.#deps = deps
-    this.#ended = new EndedTransactions(deps.ports.clock)
+    this.#endedTransactions = new EndedTransactions(deps.ports.clock)
     this.#classic = new ClassicGroupService({
       ...deps,
-      store: async (groupId, group) => this.#store(groupId, group),
+      store: async (groupId, group) => this.#persistClassicGroup(groupId, group),
     })
     const { background } = deps
     this.#sessions = new Sessions({
       clock: deps.ports.clock,
       wheel: deps.wheel,
-      ended: (groupId, memberId, why) => {
-        background.spawn('end-session', async () => this.#remove(groupId, memberId, why))
+      onExpired: (groupId, memberId, why) => {
+        background.spawn('end-session', async () => this.#removeMember(groupId, memberId, why))
       },
     })
-    this.#heartbeats = new Heartbeats({
+    this.#heartbeats = new HeartbeatHandler({
       ...deps,
       groups,
       sessions: this.#sessions,
       epoch: shard.epoch,
       signal: shard.signal,
       change: async (groupId, decide, deadlineAtMs) => this.#change(groupId, decide, deadlineAtMs),
-      follow: (groupId, memberId) => {
-        this.#follow(groupId, memberId)
+      afterMemberChange: (groupId, memberId) => {
+        this.#afterMemberChange(groupId, memberId)
       },
     })
   }
 
   /** Starts serving a shard. Every member gets a full session timeout to contact the new coordinator. */
   static async open(
-    shard: CoordinatorShard<Groups, GroupRecord>,
+    shard: CoordinatorShard<GroupStateMachine, GroupRecord>,
     deps: GroupServiceDeps,
   ): Promise<Outcome<GroupShardService>> {
-    const deadlineAtMs = deps.ports.clock.nowMs() + storeTimeoutMs
+    const deadlineAtMs = deps.ports.clock.nowMs() + commitTimeoutMs
     const loaded = await shard.execute((groups) => decided([], groups), {
       deadlineAtMs,
       allowsStale: true,
@@ -146,12 +149,12 @@ export class GroupShardService {
       'abort',
       () => {
         service.#sessions.close()
-        service.#classic.close(movedAway)
+        service.#classic.close(coordinatorMoved)
         service.#heartbeats.close()
       },
       { once: true },
     )
-    for (const groupId of loaded.value.ids()) service.#watch(groupId)
+    for (const groupId of loaded.value.ids()) service.#trackGroup(groupId)
     service.#sessions.inheritAll()
     return { ok: true, value: service }
   }
@@ -190,7 +193,7 @@ export class GroupShardService {
         return decided([], fencedMirrorCommit(request))
       if (transaction === undefined) return decideCommitOffsets(view, request)
       const { producerId, producerEpoch, transactionalId } = transaction
-      if (!this.#ended.isOver(producerId, producerEpoch))
+      if (!this.#endedTransactions.hasEnded(producerId, producerEpoch))
         return decideCommitOffsets(view, request, coordinatorEpoch)
       return reject('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
     }, deadlineAtMs)
@@ -214,8 +217,8 @@ export class GroupShardService {
     deadlineAtMs: number,
   ): Promise<Outcome<{ readonly hasNext: boolean }>> {
     return this.execute((view) => {
-      this.#ended.decided(end)
-      return rejectStaleEnd(view, end) ?? decideEndOffsets(view, end)
+      this.#endedTransactions.markEnded(end)
+      return rejectStaleEnd(view, end) ?? decideCompleteTransaction(view, end)
     }, deadlineAtMs)
   }
 
@@ -223,21 +226,21 @@ export class GroupShardService {
     request: ConsumerGroupHeartbeatRequest,
     context: RequestContext,
   ): Promise<Outcome<ConsumerGroupHeartbeatResponse>> {
-    return this.#heartbeats.ofConsumer(request, this.#callerOf(context), context)
+    return this.#heartbeats.handleConsumer(request, this.#callerOf(context), context)
   }
 
   async streamsGroupHeartbeat(
     request: StreamsGroupHeartbeatRequest,
     context: RequestContext,
   ): Promise<Outcome<StreamsGroupHeartbeatResponse>> {
-    return this.#heartbeats.ofStreams(request, this.#callerOf(context), context)
+    return this.#heartbeats.handleStreams(request, this.#callerOf(context), context)
   }
 
   async shareGroupHeartbeat(
     request: ShareGroupHeartbeatRequest,
     context: RequestContext,
   ): Promise<Outcome<ShareGroupHeartbeatResponse>> {
-    return this.#heartbeats.ofShare(request, this.#callerOf(context), context)
+    return this.#heartbeats.handleShare(request, this.#callerOf(context), context)
   }
 
   async join(
@@ -245,23 +248,23 @@ export class GroupShardService {
     context: RequestContext,
   ): Promise<Outcome<JoinGroupResponse>> {
     const { groupId } = request
-    const taken = rejectShareGroupId({ groups: this.#groups }, groupId)
-    if (taken !== undefined) return taken
-    const consumers = this.#consumers(groupId)
-    if (consumers === undefined) {
+    const nameConflict = rejectShareGroupId({ groups: this.#groups }, groupId)
+    if (nameConflict !== undefined) return nameConflict
+    const consumerGroup = this.#consumerGroup(groupId)
+    if (consumerGroup === undefined) {
       const group = this.#groups.group(groupId)
       if (group?.type === 'streams' && group.members.size > 0) {
         const message = `Group ${groupId} belongs to a Streams application.`
         return reject('INCONSISTENT_GROUP_PROTOCOL', message)
       }
       const stored = group?.type === 'classic' ? group : undefined
-      return this.#classic.join(this.#classic.serve(groupId, stored), request, context)
+      return this.#classic.join(this.#classic.activate(groupId, stored), request, context)
     }
     const caller = this.#callerOf(context)
     const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
       decideJoinConsumerGroup(view, group, { ...caller, request }),
     )
-    if (outcome.ok) this.#follow(groupId, outcome.value.memberId)
+    if (outcome.ok) this.#afterMemberChange(groupId, outcome.value.memberId)
     return outcome
   }
 
@@ -270,12 +273,12 @@ export class GroupShardService {
     context: RequestContext,
   ): Promise<Outcome<SyncGroupResponse>> {
     const { groupId, memberId } = request
-    const inMemory = this.#inMemory(groupId)
+    const inMemory = this.#activeClassicGroup(groupId)
     if (inMemory !== undefined) return this.#classic.sync(inMemory, request, context)
     const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
       decideSyncConsumerGroup(view, group, request),
     )
-    this.#follow(groupId, memberId)
+    this.#afterMemberChange(groupId, memberId)
     return outcome
   }
 
@@ -284,13 +287,14 @@ export class GroupShardService {
     context: RequestContext,
   ): Promise<Outcome<HeartbeatResponse>> {
     const { groupId, memberId } = request
-    const inMemory = this.#inMemory(groupId)
+    const inMemory = this.#activeClassicGroup(groupId)
     if (inMemory !== undefined) return this.#classic.heartbeat(inMemory, request)
     const outcome = await this.#changeConsumerGroup(groupId, context, (_view, group) => {
-      this.#sessions.heard(groupId, memberId)
+      this.#sessions.extend(groupId, memberId)
       return decideHeartbeatConsumerGroup(group, request)
     })
-    if (outcome.ok || outcome.code === 'REBALANCE_IN_PROGRESS') this.#follow(groupId, memberId)
+    if (outcome.ok || outcome.code === 'REBALANCE_IN_PROGRESS')
+      this.#afterMemberChange(groupId, memberId)
     return outcome
   }
 
@@ -300,13 +304,14 @@ export class GroupShardService {
   ): Promise<Outcome<LeaveGroupResponse>> {
     const { groupId } = request
     for (const { memberId } of request.members)
-      this.#deps.history.leaves(groupId, memberId, 'it left')
-    const inMemory = this.#inMemory(groupId)
+      this.#deps.history.recordRemovalReason(groupId, memberId, 'it left')
+    const inMemory = this.#activeClassicGroup(groupId)
     if (inMemory !== undefined) return this.#classic.leave(inMemory, request)
     const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
       decideLeaveConsumerGroup(view, group, request),
     )
-    if (outcome.ok) for (const { memberId } of request.members) this.#follow(groupId, memberId)
+    if (outcome.ok)
+      for (const { memberId } of request.members) this.#afterMemberChange(groupId, memberId)
     return outcome
   }
 
@@ -314,18 +319,18 @@ export class GroupShardService {
    * Called before these groups are described or deleted, so that a caller who waited out a session timeout finds the
    * member gone.
    */
-  catchUp(groupIds: readonly string[]): void {
-    for (const groupId of groupIds) this.#classic.catchUp(groupId)
+  expireDueSessions(groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.#classic.expireDueSessions(groupId)
   }
 
   /** Deletes expired offsets, and drops deleted classic groups from memory. */
   async expireOffsets(): Promise<void> {
-    for (const groupId of this.#classic.served.keys()) {
-      if (!hasGroup(this.#view(this.#groups), groupId)) this.#classic.end(groupId)
+    for (const groupId of this.#classic.active.keys()) {
+      if (!hasGroup(this.#view(this.#groups), groupId)) this.#classic.deactivate(groupId)
     }
     const ageOf = this.#ages.at(this.#deps.time.now())
     for (const groupId of this.#groups.ids()) {
-      const deadlineAtMs = this.#deps.ports.clock.nowMs() + storeTimeoutMs
+      const deadlineAtMs = this.#deps.ports.clock.nowMs() + commitTimeoutMs
       const outcome = await this.executeUnconfirmed(
         (view) => decideExpireOffsets(view, groupId, ageOf),
         deadlineAtMs,
@@ -334,16 +339,16 @@ export class GroupShardService {
       const { expiredCount } = outcome.value
       if (expiredCount === 0) continue
       const why = 'it had no members for offsets.retention.minutes, or the topics were deleted'
-      this.#deps.history.note(groupId, `${expiredCount} committed offsets expired`, why)
+      this.#deps.history.recordEvent(groupId, `${expiredCount} committed offsets expired`, why)
       this.#deps.ports.telemetry.log('info', 'group-offsets-expired', { groupId, expiredCount })
     }
     this.#ages.sweep()
   }
 
-  #view(groups: Groups): GroupsView {
+  #view(groups: GroupStateMachine): GroupsView {
     const { ports, settings, topics } = this.#deps
     const time = { nowMs: ports.clock.nowMs(), timeMs: ports.clock.wallMs() }
-    const inMemory = { classic: this.#classic.served, storeReports: this.#heartbeats.storeReports }
+    const inMemory = { classic: this.#classic.active, storeReports: this.#heartbeats.storeReports }
     return { groups, ...inMemory, topics: topics(), settings, ...time }
   }
 
@@ -358,12 +363,14 @@ export class GroupShardService {
    * (`classic-group-service.ts`). Once one member uses the consumer protocol, all members are served from the
    * replicated state.
    */
-  #inMemory(groupId: string): ClassicGroup | undefined {
-    return this.#consumers(groupId) === undefined ? this.#classic.served.get(groupId) : undefined
+  #activeClassicGroup(groupId: string): ClassicGroup | undefined {
+    return this.#consumerGroup(groupId) === undefined
+      ? this.#classic.active.get(groupId)
+      : undefined
   }
 
   /** Returns the group if the replicated state has it as a non-empty consumer group. */
-  #consumers(groupId: string): ConsumerGroup | undefined {
+  #consumerGroup(groupId: string): ConsumerGroup | undefined {
     const group = this.#groups.group(groupId)
     return group?.type === 'consumer' && group.members.size > 0 ? group : undefined
   }
@@ -398,15 +405,18 @@ export class GroupShardService {
       before = view.groups.group(groupId)
       return decide(view)
     }, deadlineAtMs)
-    const now = this.#groups.group(groupId)
-    this.#deps.history.saw(groupId, before, now)
-    if (!outcome.ok && outcome.code === 'REQUEST_TIMED_OUT' && now?.type !== 'classic')
-      for (const id of now?.members.keys() ?? [])
-        if (!this.#sessions.isKnown(groupId, id)) this.#follow(groupId, id)
+    const after = this.#groups.group(groupId)
+    this.#deps.history.recordChange(groupId, before, after)
+    if (!outcome.ok && outcome.code === 'REQUEST_TIMED_OUT' && after?.type !== 'classic')
+      for (const id of after?.members.keys() ?? [])
+        if (!this.#sessions.isKnown(groupId, id)) this.#afterMemberChange(groupId, id)
     return outcome
   }
 
-  async #store(groupId: string, group: ClassicStore['group']): Promise<Rejection | undefined> {
+  async #persistClassicGroup(
+    groupId: string,
+    group: ClassicGroupWrite['group'],
+  ): Promise<Rejection | undefined> {
     const { clock } = this.#deps.ports
     const decide = ({ groups, timeMs }: GroupsView): GroupDecision<undefined> => {
       const before = groups.group(groupId)
@@ -419,7 +429,7 @@ export class GroupShardService {
       const value = { ...group, changedAtMs: timeMs }
       return decided([...ended, { type: 'classic-group', groupId, value }], undefined)
     }
-    const outcome = await this.#change(groupId, decide, clock.nowMs() + storeTimeoutMs)
+    const outcome = await this.#change(groupId, decide, clock.nowMs() + commitTimeoutMs)
     return outcome.ok ? undefined : outcome
   }
 
@@ -427,37 +437,37 @@ export class GroupShardService {
    * Updates the in-memory state after a decision about a member: wakes waiting heartbeats, drops the classic group if
    * it was converted, and renews or deletes the member's session.
    */
-  #follow(groupId: string, memberId: string): void {
-    this.#heartbeats.changed(groupId)
+  #afterMemberChange(groupId: string, memberId: string): void {
+    this.#heartbeats.notifyChanged(groupId)
     const group = this.#groups.group(groupId)
     if (group === undefined || group.type === 'classic') {
       this.#sessions.forget(groupId, memberId)
-      if (group !== undefined) this.#watch(groupId)
+      if (group !== undefined) this.#trackGroup(groupId)
       return
     }
-    this.#classic.end(groupId)
-    this.#see(group, memberId)
+    this.#classic.deactivate(groupId)
+    this.#trackMember(group, memberId)
   }
 
-  #watch(groupId: string): void {
+  #trackGroup(groupId: string): void {
     const group = this.#groups.group(groupId)
     if (group?.type === 'classic') {
-      if (group.members.length > 0) this.#classic.serve(groupId, group)
+      if (group.members.length > 0) this.#classic.activate(groupId, group)
       return
     }
-    if (group !== undefined) for (const id of group.members.keys()) this.#see(group, id)
+    if (group !== undefined) for (const id of group.members.keys()) this.#trackMember(group, id)
   }
 
-  #seeSharing({ id: groupId, members }: ShareGroup, memberId: string): void {
+  #trackShareMember({ id: groupId, members }: ShareGroup, memberId: string): void {
     const sessionTimeoutMs = this.#deps.configOf(groupId)['share.session.timeout.ms']
-    const session = { sessionTimeoutMs, owedSinceEpoch: undefined, rebalanceTimeoutMs: 0 }
-    if (members.has(memberId)) this.#sessions.seen({ groupId, memberId, ...session })
+    const session = { sessionTimeoutMs, pendingSinceEpoch: undefined, rebalanceTimeoutMs: 0 }
+    if (members.has(memberId)) this.#sessions.renew({ groupId, memberId, ...session })
     else this.#sessions.forget(groupId, memberId)
   }
 
-  #see(group: ConsumerGroup | StreamsGroup | ShareGroup, memberId: string): void {
+  #trackMember(group: ConsumerGroup | StreamsGroup | ShareGroup, memberId: string): void {
     if (group.type === 'share') {
-      this.#seeSharing(group, memberId)
+      this.#trackShareMember(group, memberId)
       return
     }
     const member = group.members.get(memberId)
@@ -469,31 +479,32 @@ export class GroupShardService {
     const { state, epoch, rebalanceTimeoutMs } = member
     const consumer = group.type === 'consumer' ? group.members.get(memberId) : undefined
     const classic = consumer?.classic
-    const owesStep =
+    const mustReconcile =
       group.type === 'consumer' && consumer !== undefined && classic !== undefined
-        ? mustJoinAgain(group, consumer)
+        ? mustRejoin(group, consumer)
         : state === 'unrevoked'
     const sessionMsOfGroup = this.#deps.configOf(group.id)['consumer.session.timeout.ms']
-    this.#sessions.seen({
+    this.#sessions.renew({
       groupId: group.id,
       memberId,
       sessionTimeoutMs: classic?.sessionTimeoutMs ?? sessionMsOfGroup,
-      owedSinceEpoch: owesStep ? epoch : undefined,
+      pendingSinceEpoch: mustReconcile ? epoch : undefined,
       rebalanceTimeoutMs,
     })
   }
 
   /** Removes a member, unless its session expired and it sends a heartbeat before the removal is decided. */
-  async #remove(groupId: string, memberId: string, why: SessionEnd): Promise<void> {
+  async #removeMember(groupId: string, memberId: string, why: SessionEnd): Promise<void> {
     const { clock, telemetry } = this.#deps.ports
-    const mayStay = (): boolean => why === 'silent' && !this.#sessions.isSilent(groupId, memberId)
-    this.#deps.history.leaves(groupId, memberId, endings[why])
+    const hasRecovered = (): boolean =>
+      why === 'silent' && !this.#sessions.isExpired(groupId, memberId)
+    this.#deps.history.recordRemovalReason(groupId, memberId, removalReasons[why])
     while (!this.#shard.signal.aborted) {
-      const deadlineAtMs = clock.nowMs() + storeTimeoutMs
+      const deadlineAtMs = clock.nowMs() + commitTimeoutMs
       const outcome = await this.#change(
         groupId,
         (view) =>
-          mayStay()
+          hasRecovered()
             ? decided([], { isRemoved: false })
             : decideRemoveMember(view, groupId, memberId),
         deadlineAtMs,
@@ -501,7 +512,7 @@ export class GroupShardService {
       if (outcome.ok) {
         if (outcome.value.isRemoved)
           telemetry.log('info', 'group-member-removed', { groupId, memberId, why })
-        this.#follow(groupId, memberId)
+        this.#afterMemberChange(groupId, memberId)
         return
       }
       await sleep(clock, 1000, this.#shard.signal)

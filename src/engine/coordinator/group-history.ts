@@ -6,13 +6,13 @@ import { RecentMap } from '../../base/recent-map.ts'
 import { type PastEvent } from '../../core/api/explain.ts'
 import { type Group } from '../../core/coordinator/group/groups.ts'
 import { changesBetween, type RedactedEvent } from '../../core/coordinator/group/history.ts'
-import { type Topics } from '../../core/coordinator/group/topics.ts'
+import { type SubscriptionResolver } from '../../core/coordinator/group/topics.ts'
 import { type Clock } from '../ports/clock.ts'
 import { PastEvents } from './past-events.ts'
 
 const keyCountMax = 1000
 
-interface SeenGroup {
+interface ObservedGroup {
   readonly group: Group | undefined
   /** The most recent event that can cause a rebalance. It is given as the reason for subsequent partition moves. */
   readonly cause: string | undefined
@@ -21,19 +21,19 @@ interface SeenGroup {
 /** Shared by all shards on a broker. */
 export class GroupHistory {
   readonly #clock: Clock
-  readonly #topics: () => Topics
+  readonly #topics: () => SubscriptionResolver
   readonly #events = new PastEvents<PastEvent & { readonly redacted: RedactedEvent | undefined }>()
-  readonly #seen = new RecentMap<string, SeenGroup>(keyCountMax)
+  readonly #seen = new RecentMap<string, ObservedGroup>(keyCountMax)
   /** The reasons for upcoming member removals, by group and member. */
   readonly #reasons = new RecentMap<string, string>(keyCountMax)
 
-  constructor(of: { readonly clock: Clock; readonly topics: () => Topics }) {
-    this.#clock = of.clock
-    this.#topics = of.topics
+  constructor(deps: { readonly clock: Clock; readonly topics: () => SubscriptionResolver }) {
+    this.#clock = deps.clock
+    this.#topics = deps.topics
   }
 
   /** Records the reason that a member is about to be removed. */
-  leaves(groupId: string, memberId: string, why: string): void {
+  recordRemovalReason(groupId: string, memberId: string, why: string): void {
     this.#reasons.set(`${groupId}/${memberId}`, why)
   }
 
@@ -41,21 +41,21 @@ export class GroupHistory {
    * Records the changes that a request made to a group. Several requests may share a batch, so the baseline is the last
    * observed state, and `before` is used only if there is none.
    */
-  saw(groupId: string, before: Group | undefined, after: Group | undefined): void {
+  recordChange(groupId: string, before: Group | undefined, after: Group | undefined): void {
     if (before === after) return
     const seen = this.#seen.get(groupId)
     const changes = changesBetween(seen === undefined ? before : seen.group, after, {
       topics: this.#topics(),
-      whyGone: (memberId) => this.#reasons.get(`${groupId}/${memberId}`),
+      removalReason: (memberId) => this.#reasons.get(`${groupId}/${memberId}`),
     })
     let cause = seen?.cause
     for (const { type, what, why, redacted } of changes) {
       if (type === 'cause') {
         // Later events quote the cause, so it must not name a topic.
         cause = redacted?.what ?? what
-        this.note(groupId, what, why, redacted)
+        this.recordEvent(groupId, what, why, redacted)
       } else
-        this.note(
+        this.recordEvent(
           groupId,
           what,
           cause,
@@ -66,7 +66,7 @@ export class GroupHistory {
   }
 
   /** Records an event other than a membership change. Pass `redacted` if the text names topics. */
-  note(groupId: string, what: string, why?: string, redacted?: RedactedEvent): void {
+  recordEvent(groupId: string, what: string, why?: string, redacted?: RedactedEvent): void {
     const event = { atMs: this.#clock.wallMs(), what, ...(why !== undefined && { why }) }
     this.#events.add(groupId, { ...event, redacted })
   }

@@ -15,15 +15,15 @@ import {
   type StreamsStatus,
 } from '../../core/api/streams-groups.ts'
 import { decideConsumerGroupHeartbeat } from '../../core/coordinator/group/consumer-decisions.ts'
-import { consumerGoal } from '../../core/coordinator/group/consumer-group.ts'
+import { consumerTarget } from '../../core/coordinator/group/consumer-group.ts'
 import { type Caller } from '../../core/coordinator/group/consumer-heartbeat.ts'
-import { type Group, type Groups } from '../../core/coordinator/group/groups.ts'
-import { hasNews } from '../../core/coordinator/group/reconcile.ts'
+import { type Group, type GroupStateMachine } from '../../core/coordinator/group/groups.ts'
+import { hasAssignmentUpdate } from '../../core/coordinator/group/reconcile.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { planTopology } from '../../core/coordinator/streams/plan-topology.ts'
 import { StoreReports } from '../../core/coordinator/streams/store-reports.ts'
 import { decideStreamsGroupHeartbeat } from '../../core/coordinator/streams/streams-decisions.ts'
-import { streamsGoal } from '../../core/coordinator/streams/streams-group.ts'
+import { streamsTarget } from '../../core/coordinator/streams/streams-group.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { type GroupServiceDeps } from './desk-parts.ts'
 import { type Sessions } from './sessions.ts'
@@ -36,33 +36,33 @@ import {
 /** The part of a long poll's deadline that is reserved for sending the response. */
 const responseMarginMs = 500
 /** A long-polling member whose connection closes is removed unless it sends a heartbeat within this time. */
-export const comeBackMs = 700
+export const reconnectGraceMs = 700
 /** How long a long poll waits before it checks again for the missing topics of a streams group. */
-const topicsPauseMs = 200
+const topicPollMs = 200
 
 /** The fields of a heartbeat that reports no changes. */
-interface Bare {
+interface MinimalHeartbeat {
   readonly groupId: string
   readonly memberId: string
   readonly memberEpoch: number
 }
 
 /** The fields common to the heartbeats of all three group types. */
-interface Report extends Bare {
+interface HeartbeatFields extends MinimalHeartbeat {
   readonly waitMsMax?: number
   readonly reportNumber?: number
   readonly coordinatorEpoch?: number
   readonly owned?: unknown
 }
 
-interface HeartbeatResult extends Omit<Bare, 'groupId'> {
+interface HeartbeatResult extends Omit<MinimalHeartbeat, 'groupId'> {
   readonly heartbeatIntervalMs: number
   readonly assignment?: unknown
   readonly statuses?: readonly unknown[]
 }
 
 interface HeartbeatDeps extends GroupServiceDeps {
-  readonly groups: Groups
+  readonly groups: GroupStateMachine
   readonly sessions: Sessions
   /** The coordinator epoch. */
   readonly epoch: number
@@ -75,79 +75,79 @@ interface HeartbeatDeps extends GroupServiceDeps {
     deadlineAtMs: number,
   ) => Promise<Outcome<T>>
   /** Called after each decision about a member. */
-  readonly follow: (groupId: string, memberId: string) => void
+  readonly afterMemberChange: (groupId: string, memberId: string) => void
 }
 
-export class Heartbeats {
+export class HeartbeatHandler {
   /** The changelog offsets that members of streams groups have reported. */
   readonly storeReports = new StoreReports()
   readonly #deps: HeartbeatDeps
   /** One notifier per group that has long-polling heartbeats. It fires after each change to the group. */
-  readonly #changed = new Map<string, Notifier>()
+  readonly #notifiers = new Map<string, Notifier>()
   /** Streams groups whose internal topics are being created. */
-  readonly #makingTopics = new Set<string>()
+  readonly #creatingTopics = new Set<string>()
 
   constructor(deps: HeartbeatDeps) {
     this.#deps = deps
   }
 
   /** Wakes the long-polling heartbeats of a group. */
-  changed(groupId: string): void {
-    this.#changed.get(groupId)?.notify()
+  notifyChanged(groupId: string): void {
+    this.#notifiers.get(groupId)?.notify()
   }
 
   /** Wakes all long-polling heartbeats. Must be called after `signal` has aborted. */
   close(): void {
-    for (const changed of this.#changed.values()) changed.notify()
+    for (const notifier of this.#notifiers.values()) notifier.notify()
   }
 
   /** Handles ConsumerGroupHeartbeat. */
-  async ofConsumer(
+  async handleConsumer(
     request: ConsumerGroupHeartbeatRequest,
     caller: Caller,
     context: RequestContext,
   ): Promise<Outcome<ConsumerGroupHeartbeatResponse>> {
-    const doubt = this.#doubt(request)
-    if (doubt !== undefined) return { ok: true, value: doubt }
-    const outcome = await this.#hear(request, context, (view, again) =>
-      decideConsumerGroupHeartbeat(view, again ?? request, caller),
+    const resend = this.#resendIfStale(request)
+    if (resend !== undefined) return { ok: true, value: resend }
+    const outcome = await this.#process(request, context, (view, followUp) =>
+      decideConsumerGroupHeartbeat(view, followUp ?? request, caller),
     )
     return this.#withSession(request.groupId, outcome)
   }
 
   /** Handles StreamsGroupHeartbeat. */
-  async ofStreams(
+  async handleStreams(
     request: StreamsGroupHeartbeatRequest,
     caller: Caller,
     context: RequestContext,
   ): Promise<Outcome<StreamsGroupHeartbeatResponse>> {
     const memberId = request.memberId === '' ? caller.newMemberId : request.memberId
-    const report = { ...request, memberId }
-    const doubt = this.#doubt(report)
-    if (doubt !== undefined)
-      return { ok: true, value: { ...doubt, recoveryLagMax: 0, statuses: [] } }
-    this.storeReports.note(report)
-    const outcome = await this.#hear(report, context, (view, again) =>
-      decideStreamsGroupHeartbeat(view, again ?? report, caller),
+    const heartbeat = { ...request, memberId }
+    const resend = this.#resendIfStale(heartbeat)
+    if (resend !== undefined)
+      return { ok: true, value: { ...resend, recoveryLagMax: 0, statuses: [] } }
+    this.storeReports.record(heartbeat)
+    const outcome = await this.#process(heartbeat, context, (view, followUp) =>
+      decideStreamsGroupHeartbeat(view, followUp ?? heartbeat, caller),
     )
     const isMissing = ({ type }: StreamsStatus): boolean => type === 'missing-internal-topics'
     if (outcome.ok && outcome.value.statuses.some(isMissing))
-      this.#makeTopics(request.groupId, context)
+      this.#createTopics(request.groupId, context)
     return this.#withSession(request.groupId, outcome)
   }
 
   /** Handles ShareGroupHeartbeat. */
-  async ofShare(
+  async handleShare(
     request: ShareGroupHeartbeatRequest,
     caller: Caller,
     context: RequestContext,
   ): Promise<Outcome<ShareGroupHeartbeatResponse>> {
     const config = this.#deps.configOf(request.groupId)
-    const silentMsMax = Math.floor(config['share.session.timeout.ms'] / 3)
-    const heartbeatIntervalMs = Math.min(config['share.heartbeat.interval.ms'], silentMsMax)
-    const report = { ...request, waitMsMax: Math.min(request.waitMsMax ?? 0, silentMsMax) }
-    return this.#hear(report, context, (view, again) =>
-      decideShareGroupHeartbeat(view, again ?? request, { ...caller, heartbeatIntervalMs }),
+    const pollMsMax = Math.floor(config['share.session.timeout.ms'] / 3)
+    const heartbeatIntervalMs = Math.min(config['share.heartbeat.interval.ms'], pollMsMax)
+    const heartbeat = { ...request, waitMsMax: Math.min(request.waitMsMax ?? 0, pollMsMax) }
+    return this.#process(heartbeat, context, (view, followUp) =>
+      decideShareGroupHeartbeat(view, followUp ?? request, { ...caller, heartbeatIntervalMs }),
     )
   }
 
@@ -155,12 +155,14 @@ export class Heartbeats {
    * Returns a response that makes the member resend its heartbeat, if its owned partitions may predate an assignment
    * from an earlier coordinator. A heartbeat that carries this coordinator's epoch was sent after any such assignment.
    */
-  #doubt(report: Report): Omit<ConsumerGroupHeartbeatResponse, 'assignment'> | undefined {
+  #resendIfStale(
+    heartbeat: HeartbeatFields,
+  ): Omit<ConsumerGroupHeartbeatResponse, 'assignment'> | undefined {
     const { sessions, epoch } = this.#deps
-    const { groupId, memberId, memberEpoch, owned, coordinatorEpoch = epoch } = report
+    const { groupId, memberId, memberEpoch, owned, coordinatorEpoch = epoch } = heartbeat
     if (owned === undefined || coordinatorEpoch === epoch) return undefined
     if (!sessions.isInherited(groupId, memberId)) return undefined
-    sessions.heard(groupId, memberId)
+    sessions.extend(groupId, memberId)
     return { memberId, memberEpoch, heartbeatIntervalMs: 0, repeatFor: epoch }
   }
 
@@ -173,86 +175,87 @@ export class Heartbeats {
    * Runs the decision for a heartbeat. If the request allows long polling and there is nothing to report, waits for a
    * change and decides again.
    */
-  async #hear<A extends HeartbeatResult>(
-    report: Report,
+  async #process<A extends HeartbeatResult>(
+    heartbeat: HeartbeatFields,
     context: RequestContext,
-    decide: (view: GroupsView, again: Bare | undefined) => GroupDecision<A>,
+    decide: (view: GroupsView, followUp: MinimalHeartbeat | undefined) => GroupDecision<A>,
   ): Promise<Outcome<A>> {
-    const { groupId, memberEpoch, reportNumber, waitMsMax = 0 } = report
+    const { groupId, memberEpoch, reportNumber, waitMsMax = 0 } = heartbeat
     const { sessions } = this.#deps
-    if (memberEpoch === leavingEpoch) this.#deps.history.leaves(groupId, report.memberId, 'it left')
-    const run = async (again?: Bare): Promise<Outcome<A>> => {
-      const decideHeard = (view: GroupsView): GroupDecision<A> => {
-        const memberId = again?.memberId ?? report.memberId
-        if (sessions.count(groupId, memberId, reportNumber) === 'overtaken')
+    if (memberEpoch === leavingEpoch)
+      this.#deps.history.recordRemovalReason(groupId, heartbeat.memberId, 'it left')
+    const run = async (followUp?: MinimalHeartbeat): Promise<Outcome<A>> => {
+      const decideInOrder = (view: GroupsView): GroupDecision<A> => {
+        const memberId = followUp?.memberId ?? heartbeat.memberId
+        if (sessions.checkSequence(groupId, memberId, reportNumber) === 'overtaken')
           return reject('STALE_MEMBER_EPOCH', `Member ${memberId} has sent a newer heartbeat.`)
-        sessions.heard(groupId, memberId)
-        return decide(view, again)
+        sessions.extend(groupId, memberId)
+        return decide(view, followUp)
       }
-      const outcome = await this.#deps.change(groupId, decideHeard, context.deadlineAtMs)
-      if (outcome.ok) this.#deps.follow(groupId, outcome.value.memberId)
-      sessions.finishHeartbeat(groupId, again?.memberId ?? report.memberId)
+      const outcome = await this.#deps.change(groupId, decideInOrder, context.deadlineAtMs)
+      if (outcome.ok) this.#deps.afterMemberChange(groupId, outcome.value.memberId)
+      sessions.finishHeartbeat(groupId, followUp?.memberId ?? heartbeat.memberId)
       return outcome
     }
     const outcome = await run()
     if (!outcome.ok || waitMsMax <= 0 || memberEpoch < 0) return outcome
     const { memberId, memberEpoch: epoch, assignment, statuses = [] } = outcome.value
     const { connection = context.signal } = context
-    sessions.follow(groupId, memberId, { connection, withinMs: comeBackMs })
+    sessions.watchConnection(groupId, memberId, { connection, withinMs: reconnectGraceMs })
     const response = { ...outcome.value, heartbeatIntervalMs: 0 }
-    const again = { groupId, memberId, memberEpoch: epoch }
+    const followUp = { groupId, memberId, memberEpoch: epoch }
     // A long-polling member sends no heartbeats, so respond well before its session expires.
     const sessionMs = this.#deps.configOf(groupId)['consumer.session.timeout.ms']
-    const silentMs = Math.min(waitMsMax, sessionMs / 2)
+    const pollMs = Math.min(waitMsMax, sessionMs / 2)
     // Nothing notifies the group when a missing topic is created, so poll for it.
-    const waitMs = statuses.length > 0 ? Math.min(silentMs, topicsPauseMs) : silentMs
+    const waitMs = statuses.length > 0 ? Math.min(pollMs, topicPollMs) : pollMs
     const respondsNow = assignment !== undefined && statuses.length === 0
-    if (respondsNow || !(await this.#hasNews(again, waitMs, context))) return { ok: true, value: response } // prettier-ignore
-    const news = await run(again)
-    return news.ok ? { ok: true, value: { ...news.value, heartbeatIntervalMs: 0 } } : news
+    if (respondsNow || !(await this.#waitForUpdate(followUp, waitMs, context))) return { ok: true, value: response } // prettier-ignore
+    const update = await run(followUp)
+    return update.ok ? { ok: true, value: { ...update.value, heartbeatIntervalMs: 0 } } : update
   }
 
   /**
    * Waits until there is an update for the member. If its connection closes meanwhile, it has `reconnectGraceMs` to
    * send another heartbeat.
    */
-  async #hasNews(
-    { groupId, memberId }: Bare,
+  async #waitForUpdate(
+    { groupId, memberId }: MinimalHeartbeat,
     waitMsMax: number,
-    { deadlineAtMs, signal: gone }: RequestContext,
+    { deadlineAtMs, signal: disconnected }: RequestContext,
   ): Promise<boolean> {
     const { clock } = this.#deps.ports
     const ms = Math.min(waitMsMax, deadlineAtMs - clock.nowMs() - responseMarginMs)
-    const changed = this.#changed.get(groupId) ?? new Notifier()
-    this.#changed.set(groupId, changed)
-    const isNews = (): boolean => {
+    const notifier = this.#notifiers.get(groupId) ?? new Notifier()
+    this.#notifiers.set(groupId, notifier)
+    const hasUpdate = (): boolean => {
       const group = this.#deps.groups.group(groupId)
-      return this.#deps.signal.aborted || group === undefined || hasNewsFor(group, memberId)
+      return this.#deps.signal.aborted || group === undefined || hasUpdateFor(group, memberId)
     }
-    const isChanged = await changed.until(isNews, {
-      ...(gone && { signal: gone }),
+    const isChanged = await notifier.until(hasUpdate, {
+      ...(disconnected && { signal: disconnected }),
       timeout: { clock, ms },
     })
-    if (changed.waiterCount === 0) this.#changed.delete(groupId)
+    if (notifier.waiterCount === 0) this.#notifiers.delete(groupId)
     return isChanged
   }
 
   /**
    * Creates a streams group's internal topics in the background. Members learn of them through their next heartbeats.
    */
-  #makeTopics(groupId: string, context: RequestContext): void {
+  #createTopics(groupId: string, context: RequestContext): void {
     const group = this.#deps.groups.group(groupId)
     if (group?.type !== 'streams' || group.topology === undefined) return
-    if (this.#makingTopics.has(groupId)) return
-    this.#makingTopics.add(groupId)
+    if (this.#creatingTopics.has(groupId)) return
+    this.#creatingTopics.add(groupId)
     const { missingTopics } = planTopology(group.topology, this.#deps.topics())
     this.#deps.background.spawn('make-topics', async () => {
-      const rejection = await this.#deps.makeTopics(missingTopics, context)
-      this.#makingTopics.delete(groupId)
+      const rejection = await this.#deps.createTopics(missingTopics, context)
+      this.#creatingTopics.delete(groupId)
       if (rejection === undefined) return
       const what = 'its internal topics could not be created'
       const topics = missingTopics.map(({ name }) => name)
-      this.#deps.history.note(groupId, what, rejection.message, {
+      this.#deps.history.recordEvent(groupId, what, rejection.message, {
         topics,
         what,
         why: rejection.code,
@@ -262,13 +265,13 @@ export class Heartbeats {
   }
 }
 
-function hasNewsFor(group: Group, memberId: string): boolean {
+function hasUpdateFor(group: Group, memberId: string): boolean {
   if (group.type === 'classic') return true
   if (group.type === 'share') return !group.members.has(memberId)
   if (group.type === 'streams') {
     const member = group.members.get(memberId)
-    return member === undefined || hasNews(streamsGoal(group, member), member)
+    return member === undefined || hasAssignmentUpdate(streamsTarget(group, member), member)
   }
   const member = group.members.get(memberId)
-  return member === undefined || hasNews(consumerGoal(group, member), member)
+  return member === undefined || hasAssignmentUpdate(consumerTarget(group, member), member)
 }

@@ -28,7 +28,7 @@ export interface MarkerWriterDeps {
 type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
 
 /** A request that collects further markers until it is sent in the next microtask. */
-interface Leaving {
+interface PendingRequest {
   readonly markers: MarkerToWrite[]
   readonly outcome: Promise<Outcome<WriteTransactionMarkersResponse> | undefined>
 }
@@ -43,11 +43,11 @@ interface MarkedPartition {
  * The result of writing markers. `followed` means that all markers are written, and that the producer's next
  * transaction has begun or is about to begin in one of the partitions.
  */
-export type MarkersEnd = 'written' | 'followed' | 'stopped'
+export type MarkerWriteResult = 'written' | 'followed' | 'stopped'
 
-export class Markers {
+export class MarkerWriter {
   readonly #deps: MarkerWriterDeps
-  readonly #leaving = new Map<NodeId, Leaving>()
+  readonly #pending = new Map<NodeId, PendingRequest>()
   readonly #rejections: RejectionMonitor
 
   constructor(deps: MarkerWriterDeps) {
@@ -58,27 +58,29 @@ export class Markers {
   /** Resolves once every partition has its marker, or with `stopped` if `signal` aborts first. */
   async write(
     ending: EndingTransaction,
-    by: { readonly coordinatorEpoch: number; readonly signal: AbortSignal },
-  ): Promise<MarkersEnd> {
-    let end: MarkersEnd = 'written'
-    let left: readonly MarkedPartition[] = ending.topics.flatMap(({ topic, partitions }) =>
+    coordinator: { readonly coordinatorEpoch: number; readonly signal: AbortSignal },
+  ): Promise<MarkerWriteResult> {
+    let result: MarkerWriteResult = 'written'
+    let remaining: readonly MarkedPartition[] = ending.topics.flatMap(({ topic, partitions }) =>
       partitions.map((partition) => ({ topic, partition })),
     )
-    const leaders = (): string => [...this.#byLeader(left).keys()].join()
-    const retries = this.#deps.leaderCalls.retries(leaders, by)
-    while (!by.signal.aborted) {
-      const byLeader = this.#byLeader(left)
+    const leaders = (): string => [...this.#byLeader(remaining).keys()].join()
+    const retries = this.#deps.leaderCalls.retries(leaders, coordinator)
+    while (!coordinator.signal.aborted) {
+      const byLeader = this.#byLeader(remaining)
       const failed = [...byLeader].map(async ([leader, partitions]) =>
-        leader === undefined ? partitions : this.#writeAt(leader, partitions, { ending, ...by }),
+        leader === undefined
+          ? partitions
+          : this.#writeAt(leader, partitions, { ending, ...coordinator }),
       )
       const results = (await Promise.all(failed)).flat()
-      left = results.filter(({ error }) => error?.code !== 'CONCURRENT_TRANSACTIONS')
-      if (left.length < results.length) end = 'followed'
-      if (left.length === 0) {
-        this.#rejections.passed(ending.producerId)
-        return end
+      remaining = results.filter(({ error }) => error?.code !== 'CONCURRENT_TRANSACTIONS')
+      if (remaining.length < results.length) result = 'followed'
+      if (remaining.length === 0) {
+        this.#rejections.recordSuccess(ending.producerId)
+        return result
       }
-      const error = left.find((marked) => marked.error !== undefined)?.error
+      const error = remaining.find((marked) => marked.error !== undefined)?.error
       if (error !== undefined) this.#rejections.recordRejection(error, ending.producerId)
       if (!(await retries.backOff())) break
     }
@@ -89,14 +91,14 @@ export class Markers {
   async #writeAt(
     leader: NodeId,
     partitions: readonly MarkedPartition[],
-    what: {
+    context: {
       readonly ending: EndingTransaction
       readonly coordinatorEpoch: number
     },
   ): Promise<readonly MarkedPartition[]> {
-    const { producerId, producerEpoch, isCommit, hasNewEpoch } = what.ending
+    const { producerId, producerEpoch, isCommit, hasNewEpoch } = context.ending
     const topics = partitions.map(({ topic, partition }) => ({ topic, partitions: [partition] }))
-    const { coordinatorEpoch } = what
+    const { coordinatorEpoch } = context
     const outcome = await this.#send(leader, {
       producerId,
       producerEpoch,
@@ -111,21 +113,21 @@ export class Markers {
   }
 
   /** Markers for the same leader that are submitted in the same turn of the event loop share one request. */
-  async #send(to: NodeId, marker: MarkerToWrite): Promise<Awaited<Leaving['outcome']>> {
-    const leaving = this.#leaving.get(to)
-    if (leaving !== undefined) {
-      leaving.markers.push(marker)
-      return leaving.outcome
+  async #send(to: NodeId, marker: MarkerToWrite): Promise<Awaited<PendingRequest['outcome']>> {
+    const pending = this.#pending.get(to)
+    if (pending !== undefined) {
+      pending.markers.push(marker)
+      return pending.outcome
     }
     const markers = [marker]
     const outcome = Promise.resolve().then(async () => {
-      this.#leaving.delete(to)
+      this.#pending.delete(to)
       // A broker that still leads one of the partitions is alive, and reports the others in its response.
       const leader: LeaderLookup = () => (this.#leadsAny(to, markers) ? to : undefined)
       const call = { api: 'write-transaction-markers', request: { markers } } as const
       return this.#deps.leaderCalls.attempt(leader, call, { timeoutMs })
     })
-    this.#leaving.set(to, { markers, outcome })
+    this.#pending.set(to, { markers, outcome })
     return outcome
   }
 

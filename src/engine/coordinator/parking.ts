@@ -8,7 +8,7 @@ import { type Ticket } from '../../core/coordinator/group/classic-members.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 
 /** Delayed requests that share a response type. */
-export class Parking<T> {
+export class DelayedRequests<T> {
   readonly #wheel: TimerWheel
   readonly #waiting = new Map<Ticket, (outcome: Outcome<T>) => void>()
   #ticketCount = 0
@@ -18,23 +18,23 @@ export class Parking<T> {
   }
 
   /** Passes a new ticket to `begin`, and resolves when that ticket is completed. */
-  async park(
+  async delay(
     { deadlineAtMs, signal }: Pick<RequestContext, 'deadlineAtMs' | 'signal'>,
     begin: (ticket: Ticket) => void,
   ): Promise<Outcome<T>> {
     const ticket = this.#ticketCount++
     return new Promise((resolve) => {
-      const late = (): void => {
-        this.call(
+      const expire = (): void => {
+        this.complete(
           ticket,
           reject('REQUEST_TIMED_OUT', 'Timed out waiting for the other members of the group.'),
         )
       }
-      const timer = this.#wheel.at(deadlineAtMs, late)
-      signal?.addEventListener('abort', late, { once: true })
+      const timer = this.#wheel.at(deadlineAtMs, expire)
+      signal?.addEventListener('abort', expire, { once: true })
       this.#waiting.set(ticket, (outcome) => {
         timer.cancel()
-        signal?.removeEventListener('abort', late)
+        signal?.removeEventListener('abort', expire)
         resolve(outcome)
       })
       begin(ticket)
@@ -42,13 +42,13 @@ export class Parking<T> {
   }
 
   /** Completes the request with this ticket, unless it has already completed. */
-  call(ticket: Ticket, outcome: Outcome<T>): void {
+  complete(ticket: Ticket, outcome: Outcome<T>): void {
     const respond = this.#waiting.get(ticket)
     this.#waiting.delete(ticket)
     respond?.(outcome)
   }
 
-  callAll(outcome: Outcome<never>): void {
-    for (const ticket of [...this.#waiting.keys()]) this.call(ticket, outcome)
+  completeAll(outcome: Outcome<never>): void {
+    for (const ticket of [...this.#waiting.keys()]) this.complete(ticket, outcome)
   }
 }

@@ -10,14 +10,14 @@ import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 export type SessionEnd = 'silent' | 'late'
 
 /** A member's state at the time of a heartbeat. */
-export interface Sighting {
+export interface SessionUpdate {
   readonly groupId: string
   readonly memberId: string
   readonly sessionTimeoutMs: number
   /**
    * The member epoch at which the member was told to revoke partitions or to rejoin. Undefined if nothing is pending.
    */
-  readonly owedSinceEpoch: number | undefined
+  readonly pendingSinceEpoch: number | undefined
   readonly rebalanceTimeoutMs: number
 }
 
@@ -25,36 +25,36 @@ interface MemberSession {
   readonly groupId: string
   readonly memberId: string
   sessionTimeoutMs: number
-  aliveUntilMs: number
-  owedSinceEpoch: number | undefined
-  owedUntilMs: number
+  expiresAtMs: number
+  pendingSinceEpoch: number | undefined
+  rebalanceDeadlineMs: number
   /** The connection of the member's last heartbeat, if it is being watched. */
   connection: AbortSignal | undefined
   /** The sequence number of the member's latest heartbeat, or 0 if the member does not number them. */
   reportNumber: number
   /** The member joined under an earlier coordinator, so its latest sequence number is unknown. */
   isInherited: boolean
-  wake: WheelEntry
+  timer: WheelEntry
 }
 
 export class Sessions {
   readonly #clock: Clock
   readonly #wheel: TimerWheel
-  readonly #ended: (groupId: string, memberId: string, why: SessionEnd) => void
+  readonly #onExpired: (groupId: string, memberId: string, why: SessionEnd) => void
   readonly #sessions = new Map<string, MemberSession>()
   /** Members whose sessions have expired and that have not sent a heartbeat since. */
-  readonly #silent = new Set<string>()
+  readonly #expired = new Set<string>()
   /** The latest sequence number of each member whose join is not yet committed, and which therefore has no session. */
   readonly #joining = new Map<string, number>()
 
   constructor(options: {
     readonly clock: Clock
     readonly wheel: TimerWheel
-    readonly ended: (groupId: string, memberId: string, why: SessionEnd) => void
+    readonly onExpired: (groupId: string, memberId: string, why: SessionEnd) => void
   }) {
     this.#clock = options.clock
     this.#wheel = options.wheel
-    this.#ended = options.ended
+    this.#onExpired = options.onExpired
   }
 
   /** Marks all current sessions as inherited from the previous coordinator. */
@@ -68,16 +68,16 @@ export class Sessions {
   }
 
   /** Extends a session when a request is being decided, so that a slow commit does not expire it. */
-  heard(groupId: string, memberId: string): void {
+  extend(groupId: string, memberId: string): void {
     const key = keyOf(groupId, memberId)
-    this.#silent.delete(key)
+    this.#expired.delete(key)
     const session = this.#sessions.get(key)
     if (session === undefined) return
-    session.aliveUntilMs = this.#clock.nowMs() + session.sessionTimeoutMs
+    session.expiresAtMs = this.#clock.nowMs() + session.sessionTimeoutMs
   }
 
   /** Records a heartbeat's sequence number, and reports whether a newer heartbeat has already arrived. */
-  count(
+  checkSequence(
     groupId: string,
     memberId: string,
     reportNumber: number | undefined,
@@ -101,118 +101,125 @@ export class Sessions {
   }
 
   /** True from the expiry of a session until the member's next heartbeat. */
-  isSilent(groupId: string, memberId: string): boolean {
-    return this.#silent.has(keyOf(groupId, memberId))
+  isExpired(groupId: string, memberId: string): boolean {
+    return this.#expired.has(keyOf(groupId, memberId))
   }
 
   /** Whether the member has a session, or is being removed because its session expired. */
   isKnown(groupId: string, memberId: string): boolean {
     const key = keyOf(groupId, memberId)
-    return this.#sessions.has(key) || this.#silent.has(key)
+    return this.#sessions.has(key) || this.#expired.has(key)
   }
 
   /** Creates or renews a member's session, and starts or clears its rebalance timeout. */
-  seen(sighting: Sighting): void {
-    const { groupId, memberId, owedSinceEpoch } = sighting
+  renew(update: SessionUpdate): void {
+    const { groupId, memberId, pendingSinceEpoch } = update
     const key = keyOf(groupId, memberId)
-    this.#silent.delete(key)
+    this.#expired.delete(key)
     const nowMs = this.#clock.nowMs()
-    const { sessionTimeoutMs } = sighting
-    const aliveUntilMs = nowMs + sessionTimeoutMs
+    const { sessionTimeoutMs } = update
+    const expiresAtMs = nowMs + sessionTimeoutMs
     const before = this.#sessions.get(key)
-    const isSameDebt = before !== undefined && before.owedSinceEpoch === owedSinceEpoch
-    const newDebtMs = owedSinceEpoch === undefined ? Infinity : nowMs + sighting.rebalanceTimeoutMs
-    const owedUntilMs = isSameDebt ? before.owedUntilMs : newDebtMs
+    const isSameRebalance = before !== undefined && before.pendingSinceEpoch === pendingSinceEpoch
+    const newDeadlineMs =
+      pendingSinceEpoch === undefined ? Infinity : nowMs + update.rebalanceTimeoutMs
+    const rebalanceDeadlineMs = isSameRebalance ? before.rebalanceDeadlineMs : newDeadlineMs
     if (before === undefined) {
       const identity = { groupId, memberId, sessionTimeoutMs }
-      const until = { aliveUntilMs, owedSinceEpoch, owedUntilMs }
+      const deadlines = { expiresAtMs, pendingSinceEpoch, rebalanceDeadlineMs }
       this.#sessions.set(key, {
         ...identity,
-        ...until,
+        ...deadlines,
         connection: undefined,
         reportNumber: 0,
         isInherited: false,
-        wake: this.#wake(key, until),
+        timer: this.#schedule(key, deadlines),
       })
       return
     }
-    before.owedSinceEpoch = owedSinceEpoch
+    before.pendingSinceEpoch = pendingSinceEpoch
     before.sessionTimeoutMs = sessionTimeoutMs
-    this.#move(key, before, { aliveUntilMs, owedUntilMs })
+    this.#setDeadlines(key, before, { expiresAtMs, rebalanceDeadlineMs })
   }
 
   /**
    * Uses the member's connection as a liveness signal. If it closes, the session expires after `withinMs` unless the
    * member sends another heartbeat.
    */
-  follow(
+  watchConnection(
     groupId: string,
     memberId: string,
-    line: { readonly connection: AbortSignal | undefined; readonly withinMs: number },
+    options: { readonly connection: AbortSignal | undefined; readonly withinMs: number },
   ): void {
     const key = keyOf(groupId, memberId)
     const session = this.#sessions.get(key)
-    const { connection, withinMs } = line
+    const { connection, withinMs } = options
     if (session === undefined || connection === undefined) return
     if (session.connection === connection) return
     session.connection = connection
-    const lost = (): void => {
+    const onClose = (): void => {
       if (this.#sessions.get(key) !== session || session.connection !== connection) return
-      const aliveUntilMs = Math.min(session.aliveUntilMs, this.#clock.nowMs() + withinMs)
-      this.#move(key, session, { aliveUntilMs, owedUntilMs: session.owedUntilMs })
+      const expiresAtMs = Math.min(session.expiresAtMs, this.#clock.nowMs() + withinMs)
+      this.#setDeadlines(key, session, {
+        expiresAtMs,
+        rebalanceDeadlineMs: session.rebalanceDeadlineMs,
+      })
     }
-    if (connection.aborted) lost()
-    else connection.addEventListener('abort', lost, { once: true })
+    if (connection.aborted) onClose()
+    else connection.addEventListener('abort', onClose, { once: true })
   }
 
   forget(groupId: string, memberId: string): void {
     const key = keyOf(groupId, memberId)
-    this.#sessions.get(key)?.wake.cancel()
+    this.#sessions.get(key)?.timer.cancel()
     this.#sessions.delete(key)
-    this.#silent.delete(key)
+    this.#expired.delete(key)
   }
 
   /** Drops all sessions without removing their members. */
   close(): void {
-    for (const { wake } of this.#sessions.values()) wake.cancel()
+    for (const { timer } of this.#sessions.values()) timer.cancel()
     this.#sessions.clear()
-    this.#silent.clear()
+    this.#expired.clear()
   }
 
   /**
    * Only an earlier deadline needs a new timer. After an extension, the existing timer fires and reschedules itself.
    */
-  #move(
+  #setDeadlines(
     key: string,
     session: MemberSession,
-    to: { readonly aliveUntilMs: number; readonly owedUntilMs: number },
+    to: { readonly expiresAtMs: number; readonly rebalanceDeadlineMs: number },
   ): void {
-    const beforeMs = Math.min(session.aliveUntilMs, session.owedUntilMs)
+    const beforeMs = Math.min(session.expiresAtMs, session.rebalanceDeadlineMs)
     Object.assign(session, to)
-    if (Math.min(to.aliveUntilMs, to.owedUntilMs) >= beforeMs) return
-    session.wake.cancel()
-    session.wake = this.#wake(key, session)
+    if (Math.min(to.expiresAtMs, to.rebalanceDeadlineMs) >= beforeMs) return
+    session.timer.cancel()
+    session.timer = this.#schedule(key, session)
   }
 
-  #wake(key: string, session: Pick<MemberSession, 'aliveUntilMs' | 'owedUntilMs'>): WheelEntry {
-    const { aliveUntilMs, owedUntilMs } = session
-    return this.#wheel.at(Math.min(aliveUntilMs, owedUntilMs), () => {
-      this.#look(key)
+  #schedule(
+    key: string,
+    session: Pick<MemberSession, 'expiresAtMs' | 'rebalanceDeadlineMs'>,
+  ): WheelEntry {
+    const { expiresAtMs, rebalanceDeadlineMs } = session
+    return this.#wheel.at(Math.min(expiresAtMs, rebalanceDeadlineMs), () => {
+      this.#checkExpiry(key)
     })
   }
 
-  #look(key: string): void {
+  #checkExpiry(key: string): void {
     const session = this.#sessions.get(key)
     if (session === undefined) return
     const nowMs = this.#clock.nowMs()
-    if (Math.min(session.aliveUntilMs, session.owedUntilMs) > nowMs) {
-      session.wake = this.#wake(key, session)
+    if (Math.min(session.expiresAtMs, session.rebalanceDeadlineMs) > nowMs) {
+      session.timer = this.#schedule(key, session)
       return
     }
     this.#sessions.delete(key)
-    const why = session.aliveUntilMs <= nowMs ? 'silent' : 'late'
-    if (why === 'silent') this.#silent.add(key)
-    this.#ended(session.groupId, session.memberId, why)
+    const why = session.expiresAtMs <= nowMs ? 'silent' : 'late'
+    if (why === 'silent') this.#expired.add(key)
+    this.#onExpired(session.groupId, session.memberId, why)
   }
 }
 

@@ -19,7 +19,7 @@ import {
   type ShareStart,
   type ShareState,
 } from '../../core/api/share-groups.ts'
-import { type Topics } from '../../core/coordinator/group/topics.ts'
+import { type SubscriptionResolver } from '../../core/coordinator/group/topics.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { decideShareGroupIsEmpty } from '../../core/coordinator/share/share-decisions.ts'
 import { type PartitionId, partitionKey } from '../../core/replica/fetch-plan.ts'
@@ -36,14 +36,14 @@ export interface ShareStorage {
     context: RequestContext,
   ) => Promise<Outcome<ResetShareStateResponse>>
   /** Returns the earliest or latest offsets, keyed by `partitionKey`. */
-  readonly endsOf: (
+  readonly listOffsets: (
     partitions: readonly PartitionId[],
     type: 'earliest' | 'latest',
   ) => Promise<ReadonlyMap<string, Offset>>
 }
 
 interface ShareOffsetsDeps {
-  readonly topics: () => Topics
+  readonly topics: () => SubscriptionResolver
   readonly history: GroupHistory
   readonly storage: ShareStorage
   /** Runs a decision on the group's coordinator shard. */
@@ -96,8 +96,8 @@ export class ShareOffsets {
       return { ok: true, value: { partitions: [], ...(token !== undefined && { token }) } }
     const states = read.value.partitions.filter(({ topicId }) => topics().byId(topicId))
     const [starts, ends] = await Promise.all([
-      storage.endsOf(states, 'earliest'),
-      storage.endsOf(states, 'latest'),
+      storage.listOffsets(states, 'earliest'),
+      storage.listOffsets(states, 'latest'),
     ])
     const partitions = states.map((state) => {
       const key = partitionKey(state)
@@ -116,14 +116,17 @@ export class ShareOffsets {
       return { topicId, partition, ...(error && { error }) }
     })
     const changes = requested.filter((_, index) => partitions[index]?.error === undefined)
-    const makesIt = requested.some(({ startOffset }) => startOffset !== undefined)
+    const createIfMissing = requested.some(({ startOffset }) => startOffset !== undefined)
     const rejection = (await storage.prepare(context)) ?? this.refuseBusy(groupId)
     if (rejection !== undefined) return rejection
     return this.#whileBusy([groupId], async () => {
       const request = { groupId, partitions: changes, ...(token !== undefined && { token }) }
-      const reset = await this.#reset(request, { makesIt }, context)
+      const reset = await this.#reset(request, { createIfMissing }, context)
       if (!reset.ok) return reset
-      history.note(groupId, `offsets were ${makesIt ? 'set' : 'deleted'} by ${context.clientId}`)
+      history.recordEvent(
+        groupId,
+        `offsets were ${createIfMissing ? 'set' : 'deleted'} by ${context.clientId}`,
+      )
       return { ok: true, value: { partitions } }
     })
   }
@@ -138,17 +141,19 @@ export class ShareOffsets {
     remove: (groupIds: readonly string[]) => Promise<Outcome<DeleteGroupsResponse>>,
   ): Promise<Outcome<DeleteGroupsResponse>> {
     const rejections = new Map<string, Rejection>()
-    const shares: string[] = []
+    const shareGroupIds: string[] = []
     for (const groupId of new Set(groupIds)) {
       const isShare = await this.#isShareGroup(groupId, context)
-      if (isShare.ok && isShare.value) shares.push(groupId)
+      if (isShare.ok && isShare.value) shareGroupIds.push(groupId)
       else if (!isShare.ok && groupId !== '') rejections.set(groupId, isShare)
     }
-    const busy = shares.map((groupId) => this.refuseBusy(groupId)).find((one) => one !== undefined)
+    const busy = shareGroupIds
+      .map((groupId) => this.refuseBusy(groupId))
+      .find((one) => one !== undefined)
     if (busy !== undefined) return busy
-    return this.#whileBusy(shares, async () => {
-      for (const groupId of shares) {
-        const rejection = await this.#forget(groupId, context)
+    return this.#whileBusy(shareGroupIds, async () => {
+      for (const groupId of shareGroupIds) {
+        const rejection = await this.#deleteOffsets(groupId, context)
         if (rejection !== undefined) rejections.set(groupId, rejection)
       }
       const removed = await remove(groupIds.filter((groupId) => !rejections.has(groupId)))
@@ -161,9 +166,9 @@ export class ShareOffsets {
     })
   }
 
-  async #forget(groupId: string, context: RequestContext): Promise<Rejection | undefined> {
+  async #deleteOffsets(groupId: string, context: RequestContext): Promise<Rejection | undefined> {
     const request = { groupId, partitions: [], forgetsAll: true } as const
-    const outcome = await this.#reset(request, { makesIt: false }, context)
+    const outcome = await this.#reset(request, { createIfMissing: false }, context)
     return outcome.ok ? undefined : outcome
   }
 
@@ -173,7 +178,7 @@ export class ShareOffsets {
    */
   async #reset(
     request: ResetShareStateRequest,
-    how: { readonly makesIt: boolean },
+    options: { readonly createIfMissing: boolean },
     context: RequestContext,
   ): Promise<Outcome<ResetShareStateResponse>> {
     const { storage, decide } = this.#deps
@@ -182,7 +187,7 @@ export class ShareOffsets {
       const read = await storage.reset({ groupId, partitions: [] }, context)
       if (!read.ok) return read
       const empty = await decide(groupId, context, (view) =>
-        decideShareGroupIsEmpty(view, groupId, how),
+        decideShareGroupIsEmpty(view, groupId, options),
       )
       if (!empty.ok) return empty
       const token = request.token ?? read.value.token // An older broker returns no token.

@@ -25,9 +25,9 @@ import {
   type TransactionRecord,
 } from '../../core/coordinator/transaction/transaction.ts'
 import {
-  Transactions,
+  TransactionStateMachine,
   type EndingTransaction,
-  type InitTransactions,
+  type InitTransactionsRequest,
   type NextTransaction,
 } from '../../core/coordinator/transaction/transactions.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -41,13 +41,13 @@ import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type CoordinatorRuntime } from '../term/coordinator.ts'
 import { type StateMachineSpec, type CoordinatorShard } from '../term/seat.ts'
 import { loadMsMax } from './group-coordinator.ts'
-import { type Markers } from './markers.ts'
+import { type MarkerWriter } from './markers.ts'
 import { PastEvents } from './past-events.ts'
 
 /** The state machine that runs on each partition of `__transaction_state`. */
-export const transactionPlan: StateMachineSpec<Transactions, TransactionRecord> = {
+export const transactionPlan: StateMachineSpec<TransactionStateMachine, TransactionRecord> = {
   topic: transactionsTopic,
-  createStateMachine: () => new Transactions(),
+  createStateMachine: () => new TransactionStateMachine(),
   codec: transactionCodec,
 }
 
@@ -60,16 +60,16 @@ export interface TransactionCoordinatorOptions {
   readonly time: SteadyTime
   readonly background: Lifecycle
   readonly settings: Settings
-  readonly coordinator: CoordinatorRuntime<Transactions, TransactionRecord>
+  readonly coordinator: CoordinatorRuntime<TransactionStateMachine, TransactionRecord>
   readonly image: () => MetadataImage
-  readonly markers: Markers
+  readonly markers: MarkerWriter
   /** Allocates an unused producer ID. */
   readonly newProducerId: (context: RequestContext) => Promise<Outcome<number>>
   /** Creates `__consumer_offsets` and waits until it appears in the metadata image. */
-  readonly makeOffsetsTopic: (groupId: string, context: RequestContext) => Promise<unknown>
+  readonly createOffsetsTopic: (groupId: string, context: RequestContext) => Promise<unknown>
 }
 
-type TransactionShard = CoordinatorShard<Transactions, TransactionRecord>
+type TransactionShard = CoordinatorShard<TransactionStateMachine, TransactionRecord>
 type Handler<A extends TransactionApi> = (
   request: Apis[A]['request'],
   context: RequestContext,
@@ -82,9 +82,9 @@ interface ShardAges {
 }
 
 /** A transaction whose markers are all written, but whose `complete-…` record has not been appended yet. */
-interface Unnoted {
+interface PendingCompletion {
   /** Appends the `complete-…` record, including the start of the next transaction if that has begun. */
-  readonly note: () => void
+  readonly flush: () => void
   /**
    * Lets the producer's next transaction begin in partitions of this one, and resolves with whether it did. No log
    * write is needed first: a new coordinator would find this transaction still prepared, with its list of partitions.
@@ -95,13 +95,13 @@ interface Unnoted {
   ) => Promise<boolean>
 }
 
-const lookMs = 1000
+const checkIntervalMs = 1000
 const decisionTimeoutMs = 10_000
 /**
  * How long the `complete-…` record may be deferred, so that it can share an append with the next request for the same
  * ID.
  */
-const noteAfterMs = 100
+const completionDelayMs = 100
 /**
  * For this long after deciding a commit or abort, a coordinator lets the next transaction begin without confirming its
  * leadership with the followers. Its successor waits equally long before it asks the partitions whether a transaction
@@ -116,11 +116,11 @@ export class TransactionCoordinator {
   /** Transactions whose markers are being written, keyed by transactional ID, producer ID and epoch. */
   readonly #completing = new Set<string>()
   /** By transactional ID. The next request for the ID flushes the completion first, so that both share one append. */
-  readonly #unnoted = new Map<string, Unnoted>()
+  readonly #pendingCompletions = new Map<string, PendingCompletion>()
   /**
    * By transactional ID. Notified when all markers are written, for requests that wait to begin the next transaction.
    */
-  readonly #ends = new Map<string, Notifier>()
+  readonly #markersWritten = new Map<string, Notifier>()
   readonly #ages = new WeakMap<TransactionShard, ShardAges>()
   /** Recent aborts and their reasons, which the log does not store. */
   readonly #aborts = new PastEvents()
@@ -134,27 +134,27 @@ export class TransactionCoordinator {
         : added
     },
     'add-offsets-to-transaction': async (request, context) => {
-      const { groupId, ...of } = request
+      const { groupId, ...producer } = request
       // A producer may add offsets before any client has looked up a group coordinator, so the topic may not exist yet.
       if (this.#partitionCountOf(offsetsTopic) === 0)
-        await this.#options.makeOffsetsTopic(groupId, context)
+        await this.#options.createOffsetsTopic(groupId, context)
       const count = this.#partitionCountOf(offsetsTopic)
       if (count === 0)
         return reject('COORDINATOR_NOT_AVAILABLE', `Group “${groupId}” has no coordinator yet.`)
       const partitions = [coordinatorPartition(groupId, count)]
       const topics = [{ topic: offsetsTopic, partitions }]
-      return this.#add({ ...of, topics }, context)
+      return this.#add({ ...producer, topics }, context)
     },
     'end-transaction': async (request, context) => {
       const isLastEpoch = request.producerEpoch + 1 >= producerEpochMax
-      const taken = isLastEpoch ? await this.#options.newProducerId(context) : noProducerId
-      if (!taken.ok) return taken
-      const requested = { ...request, newProducerId: taken.value }
+      const allocated = isLastEpoch ? await this.#options.newProducerId(context) : noProducerId
+      if (!allocated.ok) return allocated
+      const requested = { ...request, newProducerId: allocated.value }
       const outcome = await this.#execute(request.transactionalId, context, (machine, nowMs) =>
         machine.decideEnd(requested, nowMs),
       )
       if (outcome.ok && !request.isCommit)
-        this.#aborted(request.transactionalId, `its producer (${context.clientId}) aborted it`)
+        this.#recordAbort(request.transactionalId, `its producer (${context.clientId}) aborted it`)
       return outcome
     },
     'describe-transactions': async ({ transactionalIds }, context) => {
@@ -175,7 +175,7 @@ export class TransactionCoordinator {
         machine.decideAbort(transactionalId, nowMs),
       )
       if (outcome.ok && outcome.value)
-        this.#aborted(transactionalId, `an operator (${context.clientId}) aborted it`)
+        this.#recordAbort(transactionalId, `an operator (${context.clientId}) aborted it`)
       return outcome.ok ? { ok: true, value: { wasOpen: outcome.value } } : outcome
     },
     'list-transactions': async (request, context) => this.#list(request, context),
@@ -195,14 +195,14 @@ export class TransactionCoordinator {
   ): Promise<Outcome<Apis['add-offsets-to-transaction']['response']>> {
     const { clock } = this.#options.ports
     for (;;) {
-      const last = this.#unnoted.get(request.transactionalId)
+      const last = this.#pendingCompletions.get(request.transactionalId)
       if ((await last?.begin(request, context)) === true) return { ok: true, value: {} }
       let ended: Promise<void> | undefined
       const outcome = await this.#execute(request.transactionalId, context, (machine, nowMs) => {
         const decision = machine.decideAdd(request, nowMs)
-        const leftMs = Math.min(lookMs, context.deadlineAtMs - clock.nowMs())
-        if (!decision.ok && decision.code === 'CONCURRENT_TRANSACTIONS' && leftMs > 0)
-          ended = this.#endOf(request.transactionalId, leftMs)
+        const remainingMs = Math.min(checkIntervalMs, context.deadlineAtMs - clock.nowMs())
+        if (!decision.ok && decision.code === 'CONCURRENT_TRANSACTIONS' && remainingMs > 0)
+          ended = this.#waitForMarkers(request.transactionalId, remainingMs)
         return decision
       })
       if (ended === undefined) return outcome.ok ? { ok: true, value: {} } : outcome
@@ -211,13 +211,13 @@ export class TransactionCoordinator {
   }
 
   /** Resolves when this ID's prepared transaction has all its markers, or after `ms`. */
-  async #endOf(transactionalId: string, ms: number): Promise<void> {
-    if (this.#unnoted.has(transactionalId)) return // The last marker was just written.
-    const notifier = this.#ends.get(transactionalId) ?? new Notifier()
-    this.#ends.set(transactionalId, notifier)
+  async #waitForMarkers(transactionalId: string, ms: number): Promise<void> {
+    if (this.#pendingCompletions.has(transactionalId)) return // The last marker was just written.
+    const notifier = this.#markersWritten.get(transactionalId) ?? new Notifier()
+    this.#markersWritten.set(transactionalId, notifier)
     await notifier.wait({ timeout: { clock: this.#options.ports.clock, ms } })
-    if (notifier.waiterCount === 0 && this.#ends.get(transactionalId) === notifier)
-      this.#ends.delete(transactionalId)
+    if (notifier.waiterCount === 0 && this.#markersWritten.get(transactionalId) === notifier)
+      this.#markersWritten.delete(transactionalId)
   }
 
   /** Handles a request, provided that this broker coordinates the transactional ID. */
@@ -231,7 +231,7 @@ export class TransactionCoordinator {
 
   /** Handles InitProducerId for a transactional ID, which fences the ID's previous producer. */
   async init(
-    request: Omit<InitTransactions, 'newProducerId'>,
+    request: Omit<InitTransactionsRequest, 'newProducerId'>,
     context: RequestContext,
   ): Promise<Outcome<ProducerIdentity>> {
     const { transactionalId, timeoutMs } = request
@@ -250,10 +250,10 @@ export class TransactionCoordinator {
     )
     if (!outcome.ok) return outcome
     if (outcome.value !== 'aborting') return { ok: true, value: outcome.value }
-    const who = `${context.clientId} at ${context.peer}`
-    this.#aborted(
+    const client = `${context.clientId} at ${context.peer}`
+    this.#recordAbort(
       transactionalId,
-      `a new producer initialized this transactional ID (${who}) while it was open`,
+      `a new producer initialized this transactional ID (${client}) while it was open`,
     )
     const message = `The open transaction of “${transactionalId}” is being aborted: try again shortly.`
     return reject('CONCURRENT_TRANSACTIONS', message)
@@ -286,22 +286,25 @@ export class TransactionCoordinator {
   async run(signal: AbortSignal): Promise<void> {
     const { coordinator, ports } = this.#options
     while (!signal.aborted) {
-      for (const shard of coordinator.seats()) await this.#look(shard)
-      await sleep(ports.clock, lookMs, signal)
+      for (const shard of coordinator.seats()) await this.#checkShard(shard)
+      await sleep(ports.clock, checkIntervalMs, signal)
     }
   }
 
-  async #look(shard: TransactionShard): Promise<void> {
+  async #checkShard(shard: TransactionShard): Promise<void> {
     const { ports, settings, time } = this.#options
     const nowMs = ports.clock.wallMs()
-    const deadline = this.#soon()
+    const deadline = this.#backgroundOptions()
     const ages = this.#ages.get(shard) ?? newAges()
     this.#ages.set(shard, ages)
     const openFor = ages.open.at(time.now())
-    const late = await shard.execute((machine) => machine.decideTimeouts(openFor, nowMs), deadline)
-    for (const transactionalId of late.ok ? late.value : []) {
+    const timedOut = await shard.execute(
+      (machine) => machine.decideTimeouts(openFor, nowMs),
+      deadline,
+    )
+    for (const transactionalId of timedOut.ok ? timedOut.value : []) {
       ports.telemetry.log('warn', 'transaction-timed-out', { transactionalId })
-      this.#aborted(
+      this.#recordAbort(
         transactionalId,
         'it exceeded its timeout (transaction.timeout.ms): the producer crashed, lost its connection, or is slow',
       )
@@ -312,13 +315,13 @@ export class TransactionCoordinator {
       (machine) => machine.decideExpire(idleMsMax, idleFor),
       deadline,
     )
-    if (late.ok) ages.open.sweep()
+    if (timedOut.ok) ages.open.sweep()
     if (expired.ok) ages.idle.sweep()
     const ending = await shard.execute((machine) => decided([], machine.ending()), deadline)
-    for (const each of ending.ok ? ending.value : []) this.#end(shard, each)
+    for (const each of ending.ok ? ending.value : []) this.#startCompletion(shard, each)
   }
 
-  #aborted(transactionalId: string, why: string): void {
+  #recordAbort(transactionalId: string, why: string): void {
     const atMs = this.#options.ports.clock.wallMs()
     this.#aborts.add(transactionalId, { atMs, what: 'the transaction was aborted', why })
   }
@@ -327,7 +330,7 @@ export class TransactionCoordinator {
    * Starts completing a prepared transaction. `atMs` is the time of the decision, if it was made in this coordinator
    * epoch.
    */
-  #end(shard: TransactionShard, ending: EndingTransaction, atMs?: number): void {
+  #startCompletion(shard: TransactionShard, ending: EndingTransaction, atMs?: number): void {
     const key = `${ending.transactionalId}/${ending.producerId}/${ending.producerEpoch}`
     if (this.#completing.has(key)) return
     this.#completing.add(key)
@@ -350,31 +353,31 @@ export class TransactionCoordinator {
     atMs?: number,
   ): Promise<void> {
     const { ports, markers } = this.#options
-    const by = { coordinatorEpoch: shard.epoch, signal: shard.signal }
-    if ((await markers.write(ending, by)) === 'stopped') return
+    const sender = { coordinatorEpoch: shard.epoch, signal: shard.signal }
+    if ((await markers.write(ending, sender)) === 'stopped') return
     if (atMs !== undefined) {
       await this.#deferCompletion(shard, ending, atMs)
       return
     }
     const nowMs = ports.clock.wallMs()
-    const noted = await shard.execute(
+    const completed = await shard.execute(
       (machine) => machine.decideComplete(ending, nowMs, 'unknown'),
-      this.#soon(),
+      this.#backgroundOptions(),
     )
-    this.#ends.get(ending.transactionalId)?.notify()
+    this.#markersWritten.get(ending.transactionalId)?.notify()
     // A producer that keeps its epoch never begins a transaction without a log write, and a resent marker would end its
     // next one.
     if (ending.hasNewEpoch !== true) return
     await sleep(ports.clock, leaseMs, shard.signal)
-    if (noted.ok && (await markers.write(ending, by)) === 'written')
-      await shard.execute((machine) => machine.decideNotBegun(ending), this.#soon())
+    if (completed.ok && (await markers.write(ending, sender)) === 'written')
+      await shard.execute((machine) => machine.decideNotBegun(ending), this.#backgroundOptions())
   }
 
   /**
    * Options for background decisions. They need no leadership check, because partitions reject the markers of a
    * replaced coordinator.
    */
-  #soon(): { readonly deadlineAtMs: number; readonly allowsStale: true } {
+  #backgroundOptions(): { readonly deadlineAtMs: number; readonly allowsStale: true } {
     return {
       deadlineAtMs: this.#options.ports.clock.nowMs() + decisionTimeoutMs,
       allowsStale: true,
@@ -391,22 +394,22 @@ export class TransactionCoordinator {
     const { transactionalId } = ending
     await new Promise<void>((resolve) => {
       let begun: Exclude<NextTransaction, 'unknown'> | undefined
-      const isUnnoted = (): boolean => this.#unnoted.get(transactionalId) === unnoted
-      const note = (): void => {
+      const isPending = (): boolean => this.#pendingCompletions.get(transactionalId) === pending
+      const flush = (): void => {
         timer.cancel()
-        if (isUnnoted()) this.#unnoted.delete(transactionalId)
+        if (isPending()) this.#pendingCompletions.delete(transactionalId)
         const nowMs = ports.clock.wallMs()
-        const noted = shard.execute(
+        const completed = shard.execute(
           (machine) => machine.decideComplete(ending, nowMs, begun),
-          this.#soon(),
+          this.#backgroundOptions(),
         )
-        resolve(noted.then(() => undefined))
+        resolve(completed.then(() => undefined))
       }
-      const begin: Unnoted['begin'] = async (request, { deadlineAtMs }) => {
-        if (!mayFollow(ending, request)) return false
+      const begin: PendingCompletion['begin'] = async (request, { deadlineAtMs }) => {
+        if (!canBeginWithoutWrite(ending, request)) return false
         const outcome = await shard.execute(
           () => {
-            if (!isUnnoted()) return decided([], false)
+            if (!isPending()) return decided([], false)
             const { topics, startedAtMs } = begun ?? {
               topics: [],
               startedAtMs: ports.clock.wallMs(),
@@ -418,10 +421,10 @@ export class TransactionCoordinator {
         )
         return outcome.ok && outcome.value
       }
-      const unnoted = { note, begin }
-      const timer = ports.clock.after(noteAfterMs, note)
-      this.#unnoted.set(transactionalId, unnoted)
-      this.#ends.get(transactionalId)?.notify()
+      const pending = { flush, begin }
+      const timer = ports.clock.after(completionDelayMs, flush)
+      this.#pendingCompletions.set(transactionalId, pending)
+      this.#markersWritten.get(transactionalId)?.notify()
     })
   }
 
@@ -429,15 +432,15 @@ export class TransactionCoordinator {
   async #execute<T>(
     transactionalId: string,
     { deadlineAtMs }: RequestContext,
-    decide: (machine: Transactions, nowMs: number) => Decision<TransactionRecord, T>,
+    decide: (machine: TransactionStateMachine, nowMs: number) => Decision<TransactionRecord, T>,
   ): Promise<Outcome<T>> {
     if (transactionalId === '')
       return reject('INVALID_REQUEST', 'The transactional ID must not be empty.')
     const shard = this.#seatOf(transactionalId)
     if (!shard.ok) return shard
-    this.#unnoted.get(transactionalId)?.note()
+    this.#pendingCompletions.get(transactionalId)?.flush()
     const nowMs = this.#options.ports.clock.wallMs()
-    const decideAndEnd = (machine: Transactions): Decision<TransactionRecord, T> => {
+    const decideAndEnd = (machine: TransactionStateMachine): Decision<TransactionRecord, T> => {
       const decision = decide(machine, nowMs)
       // The state machine may be ahead of the committed log, so only the decision that ends the transaction may send
       // its markers.
@@ -447,7 +450,7 @@ export class TransactionCoordinator {
       const atMs = this.#options.ports.clock.nowMs()
       const reply: typeof decision.reply = (at) => {
         const ending = machine.endingOf(transactionalId)
-        if (ending !== undefined) this.#end(shard.value, ending, atMs)
+        if (ending !== undefined) this.#startCompletion(shard.value, ending, atMs)
         return decision.reply(at)
       }
       return { ...decision, reply }
@@ -479,7 +482,7 @@ export class TransactionCoordinator {
     if (rejection !== undefined) return rejection
     const nowMs = this.#options.ports.clock.wallMs()
     const transactions: ListTransactionsResponse['transactions'][number][] = []
-    for (const { note } of [...this.#unnoted.values()]) note()
+    for (const { flush } of [...this.#pendingCompletions.values()]) flush()
     for (const shard of this.#options.coordinator.seats()) {
       const all = await shard.execute((machine) => decided([], machine.all()), {
         deadlineAtMs,
@@ -488,9 +491,9 @@ export class TransactionCoordinator {
       if (!all.ok) return all
       for (const { transactionalId, state, producerId, producerEpoch, startedAtMs } of all.value) {
         const isLong = runsLongerThanMs === undefined || nowMs - (startedAtMs ?? nowMs) > runsLongerThanMs // prettier-ignore
-        const isWanted =
+        const matchesFilters =
           states?.includes(state) !== false && producerIds?.includes(producerId) !== false
-        if (isWanted && isLong && pattern.matches(transactionalId))
+        if (matchesFilters && isLong && pattern.matches(transactionalId))
           transactions.push({ transactionalId, state, producerId, producerEpoch })
       }
     }
@@ -503,20 +506,20 @@ export class TransactionCoordinator {
  * clock it could look far older than it is.
  */
 function newAges(): ShardAges {
-  return { open: new Ages({ startMsMax: lookMs }), idle: new Ages() }
+  return { open: new Ages({ startMsMax: checkIntervalMs }), idle: new Ages() }
 }
 
 /**
  * Whether a request belongs to the transaction after this one and names only this one's partitions. The next
  * transaction must have its own epoch, or a resent marker could end it.
  */
-function mayFollow(
+function canBeginWithoutWrite(
   { producerId, producerEpoch, hasNewEpoch, topics }: EndingTransaction,
   request: AddPartitionsToTransactionRequest,
 ): boolean {
   const isNext = request.producerId === producerId && request.producerEpoch === producerEpoch
-  const isIn = mergeTopics(topics, request.topics) === undefined
-  return hasNewEpoch === true && isNext && isIn && request.verifyOnly !== true
+  const isSubset = mergeTopics(topics, request.topics) === undefined
+  return hasNewEpoch === true && isNext && isSubset && request.verifyOnly !== true
 }
 
 function rejectUnknown(transactionalId: string): Rejection {

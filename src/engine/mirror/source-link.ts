@@ -17,9 +17,9 @@ import { type Api, type Read, type Written } from '../../core/wire/schema.ts'
 import { apiVersionsApi } from '../../core/wire/schemas/cluster.ts'
 import { saslAuthenticateApi, saslHandshakeApi } from '../../core/wire/schemas/security.ts'
 import { TransportFault } from '../ports/fault.ts'
-import { type KafkaLine } from '../ports/kafka-lines.ts'
+import { type KafkaConnection } from '../ports/kafka-lines.ts'
 import { type Ports } from '../ports/ports.ts'
-import { Gate } from '../runtime/gate.ts'
+import { Semaphore } from '../runtime/gate.ts'
 import { resolveCredentials, resolveTls } from './source-credentials.ts'
 
 export type SourcePorts = Pick<Ports, 'clock' | 'kafka' | 'passwords' | 'secrets'>
@@ -43,8 +43,8 @@ export class SourceLink {
   readonly #ports: SourcePorts
   readonly #access: SourceAccess
   /** The queue needs no limit, because each loop that uses a connection sends one request at a time. */
-  readonly #turns = new Gate({ widthMax: 1, queueCountMax: Infinity })
-  #line: KafkaLine | undefined
+  readonly #turns = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
+  #line: KafkaConnection | undefined
   #served: readonly ServedVersions[] = []
   #renewAtMs = Infinity
   #requestCount = 0
@@ -90,7 +90,7 @@ export class SourceLink {
     this.#line?.close()
   }
 
-  async #ready(): Promise<KafkaLine> {
+  async #ready(): Promise<KafkaConnection> {
     const { kafka, clock, secrets } = this.#ports
     this.#throwIfClosed()
     if (kafka === undefined) throw this.#fault('refused', 'is outside of this cluster’s network')
@@ -116,14 +116,14 @@ export class SourceLink {
     if (this.#isClosed) throw this.#fault('closed', 'was closed')
   }
 
-  async #greet(line: KafkaLine): Promise<void> {
+  async #greet(line: KafkaConnection): Promise<void> {
     this.#connectCount += 1
     this.#served = [{ apiKey: apiVersionsApi.key, minVersion: 0, maxVersion: 0 }]
     const request = { clientSoftwareName: '', clientSoftwareVersion: '' }
     this.#served = (await this.#exchange(line, apiVersionsApi, request, { min: 0, max: 0 })).apiKeys
   }
 
-  async #authenticate(line: KafkaLine, credentials: SourceCredentials): Promise<void> {
+  async #authenticate(line: KafkaConnection, credentials: SourceCredentials): Promise<void> {
     const { mechanism, username, password } = credentials
     const startedAtMs = this.#ports.clock.nowMs()
     const isOffered = this.newestVersion(saslHandshakeApi) >= 1
@@ -171,7 +171,7 @@ export class SourceLink {
   }
 
   async #exchange<A extends Api>(
-    line: KafkaLine,
+    line: KafkaConnection,
     api: A,
     request: Written<A['request']>,
     options: RequestOptions,

@@ -23,15 +23,15 @@ import {
 import { type Clock } from '../ports/clock.ts'
 import { type SaslExchange, type Authenticator, type SaslStep } from '../ports/logins.ts'
 import { type Passwords } from '../ports/passwords.ts'
-import { type Tokens } from '../ports/tokens.ts'
-import { Gate } from '../runtime/gate.ts'
+import { type TokenValidator } from '../ports/tokens.ts'
+import { Semaphore } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 
 export interface AuthenticatorOptions {
   readonly clock: Clock
   readonly passwords: Passwords
   /** Absent if token authentication is not available. */
-  readonly tokens?: Tokens
+  readonly tokens?: TokenValidator
   /** The setting `sasl.enabled.mechanisms`. */
   readonly mechanisms: readonly string[]
   /** The inter-node credentials. Absent without `sasl.jaas.config`. */
@@ -74,7 +74,7 @@ export class NodeAuthenticator implements Authenticator {
   readonly #options: AuthenticatorOptions
   /** False if the settings allow only access tokens. The inter-node password is then the only one accepted. */
   readonly #takesPasswords: boolean
-  readonly #hashing = new Gate({ widthMax: 1, queueCountMax: hashingCountMax })
+  readonly #hashing = new Semaphore({ concurrencyMax: 1, queueCountMax: hashingCountMax })
   /** Used for the inter-node user while the metadata has no user with that name. */
   readonly #ownSalting: Salting
   /**
@@ -126,7 +126,7 @@ export class NodeAuthenticator implements Authenticator {
     return isPlain ? { evaluate: async (bytes) => this.#checkPlain(bytes) } : undefined
   }
 
-  async #checkToken(tokens: Tokens, bytes: Uint8Array): Promise<Outcome<SaslStep>> {
+  async #checkToken(tokens: TokenValidator, bytes: Uint8Array): Promise<Outcome<SaslStep>> {
     const login = readBearer(bytes)
     if (login === undefined) return this.#nonsense('OAUTHBEARER')
     const outcome = await tokens.check(login.token)

@@ -10,7 +10,7 @@ import { type MetadataRequest } from '../../core/api/metadata.ts'
 import { anonymous, ownNode, type RequestContext } from '../../core/api/request-context.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
 import { auditEvents, deniedEvent, topicMade } from '../../core/access/audit.ts'
-import { type Audit, type AuditLine } from '../ports/audit.ts'
+import { type Audit, type AuditRecord } from '../ports/audit.ts'
 import { type SaslExchange, type Authenticator } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
@@ -199,7 +199,7 @@ export class NodeAudit {
       this.#write({ principal, host: peer, client: clientId, request: completed.api, ...event })
   }
 
-  #write(entry: Omit<AuditLine, 'time' | 'node'>): void {
+  #write(entry: Omit<AuditRecord, 'time' | 'node'>): void {
     const { clock, telemetry } = this.#ports
     const line = { time: new Date(clock.wallMs()).toISOString(), node: this.#nodeId, ...entry }
     if (this.#audit === undefined) telemetry.log('info', 'audit', { line })

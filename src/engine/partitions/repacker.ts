@@ -35,7 +35,7 @@ import {
 import { type Clock } from '../ports/clock.ts'
 import { type Compressor } from '../ports/compressor.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { Gate } from '../runtime/gate.ts'
+import { Semaphore } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type BatchToValidate, type SchemaRejection } from '../schemas/schema-validation.ts'
@@ -76,7 +76,7 @@ export class Recompressor {
   readonly #compressor: Compressor
   readonly #clock: Clock
   readonly #time: SteadyTime
-  readonly #semaphore = new Gate({ widthMax, queueCountMax: waitingCountMax })
+  readonly #semaphore = new Semaphore({ concurrencyMax: widthMax, queueCountMax: waitingCountMax })
   readonly #queues = new Map<string, Promise<unknown>>()
 
   constructor(parts: {

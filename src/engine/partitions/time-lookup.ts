@@ -14,7 +14,7 @@ import { baseOffset, maxTimestampMs, nextOffset } from '../../core/record/batch-
 import { type Clock } from '../ports/clock.ts'
 import { type Compressor, openBatch } from '../ports/compressor.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { Gate } from '../runtime/gate.ts'
+import { Semaphore } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
@@ -41,7 +41,7 @@ const recordsPerTurn = 10_000
 export class TimestampLookup {
   readonly #compressor: Compressor
   readonly #clock: Clock
-  readonly #semaphore = new Gate({ widthMax, queueCountMax: waitingCountMax })
+  readonly #semaphore = new Semaphore({ concurrencyMax: widthMax, queueCountMax: waitingCountMax })
 
   constructor(ports: { readonly compressor: Compressor; readonly clock: Clock }) {
     this.#compressor = ports.compressor

@@ -3,7 +3,7 @@ import { type ApiName } from '../../core/api/apis.ts'
 import { type ListenOptions } from './transport.ts'
 
 /** One audit record. Every type of request uses the same field names. */
-export interface AuditLine {
+export interface AuditRecord {
   /** ISO 8601. */
   readonly time: string
   readonly node: number
@@ -21,7 +21,7 @@ export interface AuditLine {
 
 export interface Audit {
   /** Returns immediately, because the response to a request must not depend on the audit log. */
-  readonly record: (line: AuditLine) => void
+  readonly record: (record: AuditRecord) => void
   readonly close: () => Promise<void>
 }
 

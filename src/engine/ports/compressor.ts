@@ -16,14 +16,14 @@ export interface Compressor {
    */
   readonly decompress: (
     codec: CompressionName,
-    packed: Uint8Array,
+    compressed: Uint8Array,
     plainBytesMax: number,
   ) => Promise<Uint8Array>
   /**
    * Returns an upper limit on the decompressed size without decompressing, or Infinity if the data does not declare
    * one.
    */
-  readonly boundOf: (codec: CompressionName, packed: Uint8Array) => number
+  readonly boundOf: (codec: CompressionName, compressed: Uint8Array) => number
 }
 
 /** Decompresses the records section of the compressed batch at `at`. Rejects as `Compressor.decompress` does. */
@@ -33,8 +33,8 @@ export async function inflateBatch(
   at: number,
   plainBytesMax = inflatedBytesMax,
 ): Promise<Uint8Array> {
-  const packed = bytes.subarray(at + batchHeaderBytes, at + batchBytes(bytes, at))
-  return compressor.decompress(compression(bytes, at), packed, plainBytesMax)
+  const compressed = bytes.subarray(at + batchHeaderBytes, at + batchBytes(bytes, at))
+  return compressor.decompress(compression(bytes, at), compressed, plainBytesMax)
 }
 
 /** Returns a cursor before the first record of the batch at `at`, which is decompressed if necessary. */

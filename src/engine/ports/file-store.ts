@@ -7,7 +7,7 @@
  * because the kernel may mark lost pages as clean.
  */
 
-export interface OpenFile {
+export interface OpenFileOptions {
   /** `read` and `write` require an existing file. `create` fails with `exists` if there is one. */
   readonly mode: 'read' | 'write' | 'create'
   /** Opens with O_DSYNC, so that each write resolves only when it is durable. Defaults to false. */
@@ -39,7 +39,7 @@ export interface DirectoryLock {
 }
 
 export interface FileStore {
-  readonly open: (path: string, how: OpenFile) => Promise<File>
+  readonly open: (path: string, options: OpenFileOptions) => Promise<File>
   /** Returns the sorted names in a directory. Rejects with `not-found` if it does not exist. */
   readonly list: (directory: string) => Promise<readonly string[]>
   /**

@@ -4,7 +4,7 @@
  */
 import { type SourceCredentials, type SourceTls } from '../../core/api/mirrors.ts'
 
-export interface LineTarget {
+export interface KafkaEndpoint {
   readonly host: string
   readonly port: number
   /** Undefined for plaintext. */
@@ -12,7 +12,7 @@ export interface LineTarget {
 }
 
 /** A connection with at most one request in flight. Any fault closes it permanently. */
-export interface KafkaLine {
+export interface KafkaConnection {
   /**
    * Sends a frame once connected, and resolves with the next frame received, which the caller owns. Neither includes
    * the length prefix. Rejects with `TransportFault`, with code `timeout` if no byte arrives for `silenceMsMax`.
@@ -22,9 +22,9 @@ export interface KafkaLine {
   readonly close: () => void
 }
 
-export interface KafkaLines {
+export interface KafkaConnector {
   /** Returns immediately. A failure to connect surfaces in the first `exchange`. */
-  readonly open: (target: LineTarget) => KafkaLine
+  readonly open: (target: KafkaEndpoint) => KafkaConnection
   /** Fetches an access token with the OAuth client credentials grant (RFC 6749 §4.4). Rejects with `TransportFault`. */
   readonly token: (credentials: SourceCredentials) => Promise<string>
 }

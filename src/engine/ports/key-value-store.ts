@@ -52,7 +52,7 @@ export interface KeyValueStore {
   readonly close: () => Promise<void>
 }
 
-export interface OpenHow {
+export interface OpenStoreOptions {
   /** Creates a new store, and fails if one exists. When false, the store must exist. */
   readonly create: boolean
   /** With `create`, first deletes anything at the path, such as the remains of a corrupt store. */
@@ -60,5 +60,5 @@ export interface OpenHow {
 }
 
 export interface KeyValueStores {
-  readonly open: (path: string, how: OpenHow) => Promise<KeyValueStore>
+  readonly open: (path: string, options: OpenStoreOptions) => Promise<KeyValueStore>
 }

@@ -23,7 +23,7 @@ export class ObjectStoreFault extends Error {
 }
 
 /** A small object and its version, for use in a conditional write. */
-export interface Versioned {
+export interface VersionedObject {
   readonly bytes: Uint8Array
   readonly version: string
 }
@@ -38,7 +38,7 @@ export interface ObjectStore {
   /** The store's location, for display. */
   readonly url: string
   /** Reads a complete object. Returns undefined if it does not exist. */
-  readonly get: (key: string, signal: AbortSignal) => Promise<Versioned | undefined>
+  readonly get: (key: string, signal: AbortSignal) => Promise<VersionedObject | undefined>
   /**
    * Reads exactly this range. Rejects with `damaged` if the object is too short, and returns undefined if it does not
    * exist.

@@ -5,14 +5,14 @@ import { type Clock } from './clock.ts'
 import { type Compressor } from './compressor.ts'
 import { type Entropy } from './entropy.ts'
 import { type FileStore } from './file-store.ts'
-import { type KafkaLines } from './kafka-lines.ts'
+import { type KafkaConnector } from './kafka-lines.ts'
 import { type KeyValueStores } from './key-value-store.ts'
 import { type ObjectStore } from './object-store.ts'
 import { type Passwords } from './passwords.ts'
 import { type Secrets } from './secrets.ts'
 import { type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
-import { type Tokens } from './tokens.ts'
+import { type TokenValidator } from './tokens.ts'
 import { type Listeners, type Transport } from './transport.ts'
 import { type SchemaChecker } from './schema-judge.ts'
 
@@ -26,7 +26,7 @@ export interface Ports {
   readonly compressor: Compressor
   readonly telemetry: Telemetry
   /** If absent, mirrors cannot connect to their source. */
-  readonly kafka?: KafkaLines
+  readonly kafka?: KafkaConnector
   /** If absent, a mirror's credentials cannot reference secrets. */
   readonly secrets?: Secrets
   /** If absent, everything runs in one thread. */
@@ -38,7 +38,7 @@ export interface Ports {
   /** If absent, there is no audit log. */
   readonly openAudit?: OpenAudit
   /** If absent, clients cannot authenticate with access tokens. */
-  readonly tokens?: Tokens
+  readonly tokens?: TokenValidator
   /** Opens the object store that the node's settings name. If absent, tiered storage is unavailable. */
   readonly openObjectStore?: (settings: Settings) => Promise<ObjectStore>
 }

@@ -3,12 +3,12 @@
  * sent to a thread, so each thread loads the topology module itself.
  */
 
-export interface ThreadWork {
+export interface ThreadSpec {
   /** URL of the module whose default export is the topology. */
   readonly module: string
   /** The application's options, without functions. */
   readonly options: Readonly<Record<string, unknown>>
-  readonly heard: (news: ThreadNews) => void
+  readonly heard: (message: ThreadNews) => void
 }
 
 /** Unsolicited messages from a thread. `ended` is sent exactly once, as the last message. */
@@ -35,5 +35,5 @@ export interface Thread {
 }
 
 export interface Threads {
-  readonly start: (work: ThreadWork) => Thread
+  readonly start: (spec: ThreadSpec) => Thread
 }

@@ -97,7 +97,7 @@ export interface ListenOptions {
    * Counts a new connection from an address, and returns how long it must be throttled. If absent, there is no
    * connection rate limit.
    */
-  readonly earlyMs?: (address: string) => number
+  readonly connectionThrottleMs?: (address: string) => number
   /** Resolves topic names for Kafka clients. If absent, the listener does not serve the Kafka protocol. */
   readonly topics?: TopicNames
   /** Like `topics`, but limited to the topics that the caller may know of. If absent, all are visible. */

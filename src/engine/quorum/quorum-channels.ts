@@ -233,7 +233,7 @@ export class QuorumChannels {
     this.#rejections.set(api, watch)
     // All fetches are tracked together, because a rejected follower soon tries another node.
     const subject = api === 'quorum-fetch' ? '' : nameOf(address)
-    if (rejection === undefined) watch.passed(subject)
+    if (rejection === undefined) watch.recordSuccess(subject)
     else if (!electionErrors.includes(rejection.code))
       watch.recordRejection(
         {

@@ -24,7 +24,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { type File, type FileStore } from '../ports/file-store.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Notifier } from '../runtime/bell.ts'
-import { Turns } from '../runtime/turns.ts'
+import { TimeSlicer } from '../runtime/turns.ts'
 
 /** The size of one read, and of one FetchSnapshot response. */
 const chunkBytesMax = 256 * 1024
@@ -142,11 +142,11 @@ export class SnapshotFiles {
   /** Reads a whole snapshot. If it is corrupt, rejects with a `StorageFault('corrupt')` that names the file. */
   async read(id: SnapshotId): Promise<SnapshotContents> {
     const reader = new SnapshotReader(id)
-    const turns = new Turns(this.#deps.clock)
+    const turns = new TimeSlicer(this.#deps.clock)
     for (let position = 0; ;) {
       const { bytes, sizeBytes } = await this.readChunk(id, { position, bytesMax: chunkBytesMax })
       try {
-        await turns.walk(reader.add(bytes))
+        await turns.run(reader.add(bytes))
         position += bytes.length
         if (position >= sizeBytes) return reader.finish()
       } catch (cause) {

@@ -16,8 +16,8 @@ import { isSameSnapshot } from '../../core/raft/snapshots.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Gate } from '../runtime/gate.ts'
-import { Turns } from '../runtime/turns.ts'
+import { Semaphore } from '../runtime/gate.ts'
+import { TimeSlicer } from '../runtime/turns.ts'
 import { type SnapshotFiles, type SnapshotWriter } from './snapshot-files.ts'
 
 interface Download {
@@ -35,7 +35,7 @@ export interface ReceiverDeps {
 export class SnapshotReceiver {
   readonly #deps: ReceiverDeps
   /** Serializes chunks, because the state machine may time out on one response and request a chunk again. */
-  readonly #mutex = new Gate({ widthMax: 1, queueCountMax: 100 })
+  readonly #mutex = new Semaphore({ concurrencyMax: 1, queueCountMax: 100 })
   #download: Download | undefined
   #last: { readonly id: SnapshotId; readonly image: MetadataImage } | undefined
 
@@ -60,7 +60,7 @@ export class SnapshotReceiver {
       const download = await this.#downloadAt(snapshot, position)
       if (download === undefined) return { leader, position: 0 }
       const { writer, reader } = download
-      await new Turns(this.#deps.clock).walk(reader.add(bytes))
+      await new TimeSlicer(this.#deps.clock).run(reader.add(bytes))
       await writer.append(bytes)
       if (writer.length() < sizeBytes) return { leader, position: writer.length() }
       const { image, voters } = reader.finish()

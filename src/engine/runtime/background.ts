@@ -6,7 +6,7 @@
 import { type Clock, type Timer } from '../ports/clock.ts'
 
 /** The maximum delay of `setTimeout`, about 24 days. */
-const longestMs = 0x7fffffff
+const delayMsMax = 0x7fffffff
 
 /** Returns the clock whose timers do not keep the process alive. */
 export function backgroundOf(clock: Clock): Clock {
@@ -16,8 +16,8 @@ export function backgroundOf(clock: Clock): Clock {
 /** Keeps the process alive for `ms` or until cancelled. Used by calls that wait without a timer. */
 export function keepAlive(
   clock: Clock,
-  ms = longestMs,
-  over: () => void = () => undefined,
+  ms = delayMsMax,
+  onExpired: () => void = () => undefined,
 ): Timer | undefined {
-  return clock.background === undefined ? undefined : clock.after(ms, over)
+  return clock.background === undefined ? undefined : clock.after(ms, onExpired)
 }

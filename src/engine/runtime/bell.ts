@@ -53,23 +53,26 @@ export class Notifier {
 
   /** Waits until `condition` is true. Returns false if `signal` aborts or the timeout expires first. */
   async until(
-    holds: () => boolean,
+    condition: () => boolean,
     options: {
       readonly signal?: AbortSignal
       readonly timeout?: { readonly clock: Clock; readonly ms: number }
     } = {},
   ): Promise<boolean> {
     const { signal, timeout } = options
-    const limitAtMs = timeout === undefined ? Infinity : timeout.clock.nowMs() + timeout.ms
-    while (!holds()) {
+    const deadlineAtMs = timeout === undefined ? Infinity : timeout.clock.nowMs() + timeout.ms
+    while (!condition()) {
       if (signal?.aborted === true) return false
       if (timeout === undefined) {
         await this.wait(signal === undefined ? {} : { signal })
         continue
       }
-      const leftMs = limitAtMs - timeout.clock.nowMs()
-      if (leftMs <= 0) return false
-      await this.wait({ ...(signal && { signal }), timeout: { clock: timeout.clock, ms: leftMs } })
+      const remainingMs = deadlineAtMs - timeout.clock.nowMs()
+      if (remainingMs <= 0) return false
+      await this.wait({
+        ...(signal && { signal }),
+        timeout: { clock: timeout.clock, ms: remainingMs },
+      })
     }
     return true
   }

@@ -1,6 +1,6 @@
 /** Limits the memory that concurrent tasks hold when each learns its size only after it has started. */
 import { Notifier } from './bell.ts'
-import { Gate } from './gate.ts'
+import { Semaphore } from './gate.ts'
 
 /** The result of a task. It counts against the budget until it is released. */
 export interface HeldBytes {
@@ -15,7 +15,7 @@ export interface HeldBytes {
 export class ByteBudget {
   readonly #bytesMax: number
   /** The queue needs no limit: each caller waits for one task at a time, and the number of callers is limited. */
-  readonly #gate = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #semaphore = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   readonly #released = new Notifier()
   #bytes = 0
 
@@ -25,7 +25,7 @@ export class ByteBudget {
 
   /** Returns undefined if the signal aborted before the task could start. */
   async hold(task: () => Promise<Uint8Array>, signal: AbortSignal): Promise<HeldBytes | undefined> {
-    return this.#gate.run(async () => {
+    return this.#semaphore.run(async () => {
       await this.#released.until(() => this.#bytes < this.#bytesMax, { signal })
       if (signal.aborted) return undefined
       const bytes = await task()

@@ -4,18 +4,18 @@
  */
 
 /** Thrown by `Semaphore.run` when the queue is full. The task was not started. */
-export class GateFullError extends Error {
+export class SemaphoreFullError extends Error {
   override readonly name = 'GateFullError'
 }
 
-export class Gate {
-  readonly #widthMax: number
+export class Semaphore {
+  readonly #concurrencyMax: number
   readonly #queueCountMax: number
   readonly #queue: (() => void)[] = []
   #active = 0
 
-  constructor(options: { readonly widthMax: number; readonly queueCountMax: number }) {
-    this.#widthMax = options.widthMax
+  constructor(options: { readonly concurrencyMax: number; readonly queueCountMax: number }) {
+    this.#concurrencyMax = options.concurrencyMax
     this.#queueCountMax = options.queueCountMax
   }
 
@@ -24,19 +24,20 @@ export class Gate {
    * passes its permit directly to the next in the queue, so that a new arrival cannot overtake it.
    */
   async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#active < this.#widthMax) {
+    if (this.#active < this.#concurrencyMax) {
       this.#active += 1
-      return this.#work(work)
+      return this.#runAndRelease(work)
     }
-    if (this.#queue.length >= this.#queueCountMax) throw new GateFullError('the wait queue is full')
+    if (this.#queue.length >= this.#queueCountMax)
+      throw new SemaphoreFullError('the wait queue is full')
     return new Promise<T>((resolve, reject) => {
       this.#queue.push(() => {
-        this.#work(work).then(resolve, reject)
+        this.#runAndRelease(work).then(resolve, reject)
       })
     })
   }
 
-  async #work<T>(work: () => Promise<T>): Promise<T> {
+  async #runAndRelease<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work()
     } finally {
@@ -49,18 +50,18 @@ export class Gate {
 
 /** Maps items with limited concurrency. The results are in the order of the items. */
 export async function mapBounded<T, R>(
-  widthMax: number,
+  concurrencyMax: number,
   items: readonly T[],
   work: (item: T, index: number) => Promise<R>,
 ): Promise<readonly R[]> {
   const results = new Array<R>(items.length)
   let next = 0
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for (let index = next++; index < items.length; index = next++) {
       const item = items[index] as T
       results[index] = await work(item, index)
     }
   }
-  await Promise.all(Array.from({ length: Math.min(widthMax, items.length) }, lane))
+  await Promise.all(Array.from({ length: Math.min(concurrencyMax, items.length) }, worker))
   return results
 }

@@ -5,7 +5,7 @@
 
 interface SharedListener {
   readonly listener: () => void
-  readonly works: Set<() => void>
+  readonly callbacks: Set<() => void>
 }
 
 const shared = new WeakMap<AbortSignal, SharedListener>()
@@ -14,27 +14,27 @@ const shared = new WeakMap<AbortSignal, SharedListener>()
  * Calls `callback` when `signal` aborts, unless `offAbort` is called first. As with a listener, nothing happens if it
  * has already aborted.
  */
-export function onAbort(signal: AbortSignal | undefined, work: () => void): void {
+export function onAbort(signal: AbortSignal | undefined, callback: () => void): void {
   if (signal === undefined || signal.aborted) return
-  const { listener, works } = shared.get(signal) ?? share(signal)
-  if (works.size === 0) signal.addEventListener('abort', listener, { once: true })
-  works.add(work)
+  const { listener, callbacks } = shared.get(signal) ?? share(signal)
+  if (callbacks.size === 0) signal.addEventListener('abort', listener, { once: true })
+  callbacks.add(callback)
 }
 
 /** Undoes `onAbort`. Removing the last callback also removes the listener, so nothing is left on a caller's signal. */
-export function offAbort(signal: AbortSignal | undefined, work: () => void): void {
+export function offAbort(signal: AbortSignal | undefined, callback: () => void): void {
   const found = signal && shared.get(signal)
-  if (found?.works.delete(work) === true && found.works.size === 0)
+  if (found?.callbacks.delete(callback) === true && found.callbacks.size === 0)
     signal?.removeEventListener('abort', found.listener)
 }
 
 function share(signal: AbortSignal): SharedListener {
-  const works = new Set<() => void>()
+  const callbacks = new Set<() => void>()
   const listener = (): void => {
-    for (const work of works) work()
-    works.clear()
+    for (const callback of callbacks) callback()
+    callbacks.clear()
   }
-  const made = { listener, works }
-  shared.set(signal, made)
-  return made
+  const created = { listener, callbacks }
+  shared.set(signal, created)
+  return created
 }

@@ -18,7 +18,7 @@ const forgetMs = 10_000
 export class RejectionMonitor {
   readonly #ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly #request: string
-  readonly #rows = new Map<string | number, RejectionStreak>()
+  readonly #streaks = new Map<string | number, RejectionStreak>()
   readonly #warnedAtMs = new Map<string, number>()
   #sweptAtMs = 0
 
@@ -35,9 +35,9 @@ export class RejectionMonitor {
   ): void {
     const nowMs = this.#ports.clock.nowMs()
     this.#sweep(nowMs)
-    const before = this.#rows.get(subject)
+    const before = this.#streaks.get(subject)
     const sinceMs = before && nowMs - before.lastAtMs < forgetMs ? before.sinceMs : nowMs
-    this.#rows.set(subject, { sinceMs, lastAtMs: nowMs })
+    this.#streaks.set(subject, { sinceMs, lastAtMs: nowMs })
     const warnedAtMs = this.#warnedAtMs.get(code) ?? -Infinity
     if (nowMs - sinceMs < warnAfterMs || nowMs - warnedAtMs < warnIntervalMs) return
     this.#warnedAtMs.set(code, nowMs)
@@ -49,14 +49,14 @@ export class RejectionMonitor {
     )
   }
 
-  passed(subject: string | number = ''): void {
-    this.#rows.delete(subject)
+  recordSuccess(subject: string | number = ''): void {
+    this.#streaks.delete(subject)
   }
 
   #sweep(nowMs: number): void {
     if (nowMs - this.#sweptAtMs < forgetMs) return
     this.#sweptAtMs = nowMs
-    for (const [subject, { lastAtMs }] of this.#rows)
-      if (nowMs - lastAtMs >= forgetMs) this.#rows.delete(subject)
+    for (const [subject, { lastAtMs }] of this.#streaks)
+      if (nowMs - lastAtMs >= forgetMs) this.#streaks.delete(subject)
   }
 }

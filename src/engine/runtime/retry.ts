@@ -4,19 +4,19 @@
  */
 import { type Entropy } from '../ports/entropy.ts'
 
-export interface BackoffShape {
+export interface BackoffOptions {
   readonly initialMs: number
   readonly maxMs: number
 }
 
 /** Counts consecutive failures and computes the next delay. */
 export class Backoff {
-  readonly #shape: BackoffShape
+  readonly #options: BackoffOptions
   readonly #entropy: Entropy
   #failureCount = 0
 
-  constructor(shape: BackoffShape, entropy: Entropy) {
-    this.#shape = shape
+  constructor(options: BackoffOptions, entropy: Entropy) {
+    this.#options = options
     this.#entropy = entropy
   }
 
@@ -33,8 +33,8 @@ export class Backoff {
   /** Returns the delay after `earlierCount` previous failures, for callers that keep their own count. */
   afterMs(earlierCount: number): number {
     const stepMs = Math.min(
-      this.#shape.maxMs,
-      this.#shape.initialMs * 2 ** Math.min(earlierCount, 20),
+      this.#options.maxMs,
+      this.#options.initialMs * 2 ** Math.min(earlierCount, 20),
     )
     return stepMs / 2 + (this.#entropy.random() * stepMs) / 2
   }

@@ -11,20 +11,20 @@ import { type Clock } from '../ports/clock.ts'
 /**
  * The minimum and maximum offset of the wall clock from the monotonic clock during the minute that starts at `fromMs`.
  */
-interface ClockLead {
+interface OffsetBucket {
   readonly fromMs: number
-  leastMs: number
-  mostMs: number
+  minOffsetMs: number
+  maxOffsetMs: number
 }
 
-const memoryMs = 3_600_000
+const windowMs = 3_600_000
 const bucketMs = 60_000
 
 export class SteadyTime {
   readonly #clock: Clock
-  readonly #buckets: ClockLead[] = []
-  #leastMs = Infinity
-  #mostMs = -Infinity
+  readonly #buckets: OffsetBucket[] = []
+  #minOffsetMs = Infinity
+  #maxOffsetMs = -Infinity
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -33,34 +33,34 @@ export class SteadyTime {
 
   /** Returns the earliest plausible current time. Must be called every few minutes to detect jumps. */
   now(): Moment {
-    const nowMs = this.#look()
-    return { nowMs, wallMs: Math.round(nowMs + this.#leastMs) }
+    const nowMs = this.#sample()
+    return { nowMs, wallMs: Math.round(nowMs + this.#minOffsetMs) }
   }
 
   /** Returns the earliest and latest plausible current time, in ms since the Unix epoch. */
   bounds(): { readonly earliestMs: number; readonly latestMs: number } {
-    const nowMs = this.#look()
+    const nowMs = this.#sample()
     return {
-      earliestMs: Math.round(nowMs + this.#leastMs),
-      latestMs: Math.round(nowMs + this.#mostMs),
+      earliestMs: Math.round(nowMs + this.#minOffsetMs),
+      latestMs: Math.round(nowMs + this.#maxOffsetMs),
     }
   }
 
-  #look(): number {
+  #sample(): number {
     const nowMs = this.#clock.nowMs()
-    const aheadMs = this.#clock.wallMs() - nowMs
+    const offsetMs = this.#clock.wallMs() - nowMs
     const last = this.#buckets.at(-1)
     if (last === undefined || nowMs >= last.fromMs + bucketMs) {
-      this.#buckets.push({ fromMs: nowMs, leastMs: aheadMs, mostMs: aheadMs })
-      while ((this.#buckets[0]?.fromMs ?? nowMs) < nowMs - memoryMs) this.#buckets.shift()
-      this.#leastMs = Math.min(...this.#buckets.map(({ leastMs }) => leastMs))
-      this.#mostMs = Math.max(...this.#buckets.map(({ mostMs }) => mostMs))
+      this.#buckets.push({ fromMs: nowMs, minOffsetMs: offsetMs, maxOffsetMs: offsetMs })
+      while ((this.#buckets[0]?.fromMs ?? nowMs) < nowMs - windowMs) this.#buckets.shift()
+      this.#minOffsetMs = Math.min(...this.#buckets.map(({ minOffsetMs }) => minOffsetMs))
+      this.#maxOffsetMs = Math.max(...this.#buckets.map(({ maxOffsetMs }) => maxOffsetMs))
       return nowMs
     }
-    last.leastMs = Math.min(last.leastMs, aheadMs)
-    last.mostMs = Math.max(last.mostMs, aheadMs)
-    this.#leastMs = Math.min(this.#leastMs, aheadMs)
-    this.#mostMs = Math.max(this.#mostMs, aheadMs)
+    last.minOffsetMs = Math.min(last.minOffsetMs, offsetMs)
+    last.maxOffsetMs = Math.max(last.maxOffsetMs, offsetMs)
+    this.#minOffsetMs = Math.min(this.#minOffsetMs, offsetMs)
+    this.#maxOffsetMs = Math.max(this.#maxOffsetMs, offsetMs)
     return nowMs
   }
 }

@@ -11,12 +11,12 @@ const pauseMs = 100
 /** Calls `visit` for each item, and pauses after every thousand. The collection may change meanwhile. */
 export async function sweep<T>(
   items: Iterable<T>,
-  look: (item: T) => void,
+  visit: (item: T) => void,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<void> {
   let count = 0
   for (const item of items) {
-    look(item)
+    visit(item)
     if (++count % stepCount !== 0) continue
     await sleep(clock, pauseMs, signal)
     if (signal.aborted) return

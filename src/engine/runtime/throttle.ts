@@ -3,7 +3,7 @@ import { type Clock } from '../ports/clock.ts'
 import { sleep } from './sleep.ts'
 
 /** How often a long wait checks whether the limit has been raised. */
-const lookMs = 5000
+const recheckMs = 5000
 
 /** One byte rate, shared by all callers. */
 export class Throttle {
@@ -24,9 +24,13 @@ export class Throttle {
     const nowMs = this.#clock.nowMs()
     const startMs = Math.max(nowMs, this.#freeAtMs)
     this.#freeAtMs = startMs + (bytes * 1000) / rate
-    for (let leftMs = startMs - nowMs; leftMs > 0 && signal?.aborted !== true; leftMs -= lookMs) {
-      await sleep(this.#clock, Math.min(leftMs, lookMs), signal)
-      if (leftMs > lookMs && this.#rate() > rate) return this.take(bytes, signal)
+    for (
+      let remainingMs = startMs - nowMs;
+      remainingMs > 0 && signal?.aborted !== true;
+      remainingMs -= recheckMs
+    ) {
+      await sleep(this.#clock, Math.min(remainingMs, recheckMs), signal)
+      if (remainingMs > recheckMs && this.#rate() > rate) return this.take(bytes, signal)
     }
   }
 

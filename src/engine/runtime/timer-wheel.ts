@@ -26,15 +26,15 @@ export class TimerWheel {
   /** Runs `work` once, at or just after the monotonic time `deadlineAtMs`, and never synchronously. */
   at(deadlineAtMs: number, work: () => void): WheelEntry {
     const slot = Math.ceil(deadlineAtMs / this.#slotMs)
-    let works = this.#slots.get(slot)
-    if (works === undefined) {
-      works = new InFlight()
-      this.#slots.set(slot, works)
+    let callbacks = this.#slots.get(slot)
+    if (callbacks === undefined) {
+      callbacks = new InFlight()
+      this.#slots.set(slot, callbacks)
       this.#order.push(slot)
     }
-    const id = works.add(work)
+    const id = callbacks.add(work)
     this.#arm()
-    return { cancel: () => works.take(id) }
+    return { cancel: () => callbacks.take(id) }
   }
 
   /** Cancels all deadlines. */
@@ -70,9 +70,9 @@ export class TimerWheel {
     for (let slot = this.#order.peek(); slot !== undefined; slot = this.#order.peek()) {
       if (slot * this.#slotMs > nowMs) break
       this.#order.pop()
-      const works = this.#slots.get(slot)
+      const callbacks = this.#slots.get(slot)
       this.#slots.delete(slot)
-      for (const work of works ?? []) work()
+      for (const work of callbacks ?? []) work()
     }
     this.#arm()
   }

@@ -6,29 +6,29 @@ import { sleep } from './sleep.ts'
  * The default slice length, for Sluice's own work. Including the last step and garbage collection, a slice takes at
  * most 5 ms.
  */
-const ownSliceMsMax = 1.5
+const defaultSliceMsMax = 1.5
 
 /** Steps shorter than this are not worth a clock read each. */
 const shortMs = 0.05
 const strideMax = 8
 
-export class Turns {
+export class TimeSlicer {
   readonly #clock: Clock
   readonly #sliceMsMax: number
   #sinceMs: number
-  #lookedAtMs = 0
+  #checkedAtMs = 0
   /** The number of steps between clock reads. `#stepsLeft` counts down to the next read. */
   #stride = 1
-  #leftCount = 0
+  #stepsLeft = 0
 
-  constructor(clock: Clock, sliceMsMax = ownSliceMsMax) {
+  constructor(clock: Clock, sliceMsMax = defaultSliceMsMax) {
     this.#clock = clock
     this.#sliceMsMax = sliceMsMax
     this.#sinceMs = clock.nowMs()
   }
 
   /** Runs a frequently yielding generator to completion, and returns its result. */
-  async walk<T>(steps: Generator<undefined, T>): Promise<T> {
+  async run<T>(steps: Generator<undefined, T>): Promise<T> {
     for (;;) {
       const step = steps.next()
       if (step.done === true) return step.value
@@ -46,12 +46,12 @@ export class Turns {
    * reads the clock as rarely as every eighth step.
    */
   isPauseDueAfterStep(): boolean {
-    if (--this.#leftCount > 0) return false
+    if (--this.#stepsLeft > 0) return false
     const nowMs = this.#clock.nowMs()
-    const isShort = nowMs - this.#lookedAtMs < shortMs * this.#stride
+    const isShort = nowMs - this.#checkedAtMs < shortMs * this.#stride
     this.#stride = isShort ? Math.min(strideMax, this.#stride * 2) : 1
-    this.#leftCount = this.#stride
-    this.#lookedAtMs = nowMs
+    this.#stepsLeft = this.#stride
+    this.#checkedAtMs = nowMs
     return nowMs - this.#sinceMs >= this.#sliceMsMax
   }
 

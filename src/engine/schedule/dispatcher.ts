@@ -19,8 +19,8 @@ import {
   type ScheduledChange,
 } from '../../core/api/scheduled.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
-import { scheduleCodec, type DeliveryBatch, type Stamp } from '../../core/schedule/records.ts'
-import { Round, deliveryEntryCountMax, type Kept } from '../../core/schedule/round.ts'
+import { scheduleCodec, type DeliveryBatch, type ClockStamp } from '../../core/schedule/records.ts'
+import { Round, deliveryEntryCountMax, type StoredEntry } from '../../core/schedule/round.ts'
 import { stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type LeaderLog } from '../term/led-log.ts'
@@ -34,23 +34,23 @@ export interface DispatcherOptions {
   /** Must have replayed the entire log. */
   readonly index: ScheduleIndex
   readonly epoch: Epoch
-  readonly now: () => Stamp
-  readonly stamp: () => Stamp
+  readonly now: () => ClockStamp
+  readonly stamp: () => ClockStamp
   /** Requests another call to `step`. */
   readonly wake: () => void
 }
 
 /** A request to cancel or retry entries. */
-interface Change extends ChangeScheduledRequest {
+interface ChangeRequest extends ChangeScheduledRequest {
   readonly caller: Sender
   readonly deadlineAtMs: number
   readonly respond: (outcome: Outcome<ChangeScheduledResponse>) => void
 }
 
 /** A delivery batch that this dispatcher is sending or has sent. */
-interface Sending {
+interface InFlightDelivery {
   readonly shipment: DeliveryBatch
-  readonly entries: readonly Kept[]
+  readonly entries: readonly StoredEntry[]
   end?: DeliveryResult | undefined
 }
 
@@ -61,7 +61,7 @@ interface Sending {
 const stampMsMin = 500
 const stampMsMax = 60_000
 /** The retry delay while the log rejects appends or no producer ID is available. */
-const pauseMs = 100
+const retryDelayMs = 100
 const changeCountMax = 10_000
 const producerEpochMax = 32_000
 
@@ -71,18 +71,18 @@ export class Dispatcher {
   readonly #options: DispatcherOptions
   readonly #abort = new AbortController()
   readonly #inherited: ReadonlySet<DeliveryBatch>
-  readonly #sendings = new Map<string, Sending>()
+  readonly #inFlight = new Map<string, InFlightDelivery>()
   /**
    * The entry limit of the next batch to a target that rejected one. It halves until the bad record is isolated, then
    * doubles again.
    */
-  readonly #countsMax = new Map<string, number>()
-  #changes: Change[] = []
+  readonly #entryLimits = new Map<string, number>()
+  #changes: ChangeRequest[] = []
   /** The change requests in the current round, with their results. */
-  #decided = new Map<Change, ScheduledChange[]>()
+  #decided = new Map<ChangeRequest, ScheduledChange[]>()
   /** The end offset of the last round in the log. */
   #roundEnd = offset(0)
-  #stamp: Stamp | undefined
+  #stamp: ClockStamp | undefined
   /** The partition epoch, and the elapsed time at which it was first seen. */
   #replicas = { epoch: -1, sinceMs: 0 }
   #producer: { readonly producerId: number; producerEpoch: number } | 'asked' | undefined
@@ -105,12 +105,12 @@ export class Dispatcher {
 
   end(): void {
     this.#abort.abort()
-    this.#refuseChanges(this.#notLed())
+    this.#refuseChanges(this.#notLeader())
   }
 
   /** Resolves once the changes are committed. */
-  async change(request: Omit<Change, 'respond'>): Promise<Outcome<ChangeScheduledResponse>> {
-    if (this.isEnded()) return this.#notLed()
+  async change(request: Omit<ChangeRequest, 'respond'>): Promise<Outcome<ChangeScheduledResponse>> {
+    if (this.isEnded()) return this.#notLeader()
     if (this.#changes.length >= changeCountMax)
       return reject('THROTTLED', 'too many changes are pending on this broker: try again shortly')
     return new Promise((respond) => {
@@ -132,25 +132,26 @@ export class Dispatcher {
     const rejection = this.#refusal(this.#log())
     if (rejection !== undefined) {
       this.#refuseChanges(rejection)
-      return pauseMs
+      return retryDelayMs
     }
     const now = this.#options.now()
     const round = new Round(this.index.schedule, newEntryValidator(this.#options.deps), now)
-    for (const { shipment: delivery, entries, end } of this.#sendings.values()) {
+    for (const { shipment: delivery, entries, end } of this.#inFlight.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
-      round.end(delivery, end.isDivisible === true ? [] : entries, end.reason)
+      round.finishDelivery(delivery, end.canSplit === true ? [] : entries, end.reason)
     }
     await this.#decideChanges(round)
-    const mayShip = await this.#ship(round, now)
+    const hasProducer = await this.#startDeliveries(round, now)
     // A round with change requests always writes a record, because only a commit proves that this broker was still the
     // leader and had current state.
     const stamp = this.#options.stamp()
     const isStamped = this.#isStampDue(stamp) || this.#decided.size > 0
     if (isStamped) round.records.push({ type: 'stamp', stamp })
-    if (round.records.length === 0) return Math.max(mayShip ? 0 : pauseMs, round.nextDueInMs())
+    if (round.records.length === 0)
+      return Math.max(hasProducer ? 0 : retryDelayMs, round.nextDueInMs())
     assert(this.index.position().end === replayedEnd, 'the index changed during a round')
-    if (!this.#append(round)) return pauseMs
+    if (!this.#append(round)) return retryDelayMs
     if (isStamped) this.#stamp = stamp
     return Infinity
   }
@@ -159,30 +160,30 @@ export class Dispatcher {
   async #send(): Promise<void> {
     const { deps, now, wake } = this.#options
     const { deliveries } = this.index.schedule
-    for (const [key, { shipment: delivery }] of this.#sendings)
-      if (deliveries.get(key) !== delivery) this.#sendings.delete(key)
+    for (const [key, { shipment: delivery }] of this.#inFlight)
+      if (deliveries.get(key) !== delivery) this.#inFlight.delete(key)
     for (const [key, delivery] of deliveries) {
-      if (this.#sendings.has(key)) continue
-      const sending: Sending = {
+      if (this.#inFlight.has(key)) continue
+      const inFlight: InFlightDelivery = {
         shipment: delivery,
         entries: await this.index.entries(delivery.ids),
       }
-      this.#sendings.set(key, sending)
+      this.#inFlight.set(key, inFlight)
       const isInherited = this.#inherited.has(delivery)
-      const cargo = { ...sending, isInherited, timeOfDayMs: () => now().timeOfDayMs }
+      const job = { ...inFlight, isInherited, timeOfDayMs: () => now().timeOfDayMs }
       deps.background.spawn('shipment', async () => {
-        sending.end = await deliver(deps, cargo, this.#abort.signal)
-        if (sending.end !== undefined) this.#resize(key, delivery.ids.length, sending.end)
+        inFlight.end = await deliver(deps, job, this.#abort.signal)
+        if (inFlight.end !== undefined) this.#resize(key, delivery.ids.length, inFlight.end)
         wake()
       })
     }
   }
 
-  #resize(key: string, count: number, { reason, isDivisible }: DeliveryResult): void {
-    const doubled = 2 * (this.#countsMax.get(key) ?? deliveryEntryCountMax)
-    if (isDivisible === true) this.#countsMax.set(key, Math.ceil(count / 2))
-    else if (doubled >= deliveryEntryCountMax) this.#countsMax.delete(key)
-    else if (reason === undefined) this.#countsMax.set(key, doubled)
+  #resize(key: string, count: number, { reason, canSplit }: DeliveryResult): void {
+    const doubled = 2 * (this.#entryLimits.get(key) ?? deliveryEntryCountMax)
+    if (canSplit === true) this.#entryLimits.set(key, Math.ceil(count / 2))
+    else if (doubled >= deliveryEntryCountMax) this.#entryLimits.delete(key)
+    else if (reason === undefined) this.#entryLimits.set(key, doubled)
   }
 
   async #decideChanges(round: Round): Promise<void> {
@@ -207,19 +208,19 @@ export class Dispatcher {
   }
 
   /** Adds delivery batches for the due entries. Returns false while no producer ID is available. */
-  async #ship(round: Round, now: Stamp): Promise<boolean> {
+  async #startDeliveries(round: Round, now: ClockStamp): Promise<boolean> {
     if (this.index.schedule.lanes.size === 0) return true
     const producer = this.#nextProducer()
     if (producer === undefined) return false
     for (const lane of round.dueLanes()) {
       if (round.isFull()) break
-      const countMax = this.#countsMax.get(lane.targetKey) ?? deliveryEntryCountMax
+      const countMax = this.#entryLimits.get(lane.targetKey) ?? deliveryEntryCountMax
       const rows = await this.index.dueRows(lane, timeFor(lane.kind, now), countMax)
       const ids = round.pick(lane, rows)
       const entries = await this.index.entries(ids)
       if (entries.length < ids.length)
         throw new StorageFault('corrupt', `${this.index.path} lacks entries`)
-      round.ship(lane, entries, producer)
+      round.startDelivery(lane, entries, producer)
     }
     return true
   }
@@ -232,14 +233,14 @@ export class Dispatcher {
     const { deps, wake } = this.#options
     this.#producer = 'asked'
     deps.background.spawn('schedule-producer', async () => {
-      const taken = await deps.newProducerId(this.#abort.signal)
-      this.#producer = taken.ok ? { producerId: taken.value, producerEpoch: 0 } : undefined
+      const allocated = await deps.newProducerId(this.#abort.signal)
+      this.#producer = allocated.ok ? { producerId: allocated.value, producerEpoch: 0 } : undefined
       wake()
     })
     return undefined
   }
 
-  #isStampDue(now: Stamp): boolean {
+  #isStampDue(now: ClockStamp): boolean {
     const epoch = this.#options.log.partitionEpoch()
     if (epoch !== this.#replicas.epoch) this.#replicas = { epoch, sinceMs: now.elapsedMs }
     const last = this.#stamp
@@ -255,7 +256,7 @@ export class Dispatcher {
   #append(round: Round): boolean {
     const { deps, log: replica } = this.#options
     const records = round.records.map(scheduleCodec.encode)
-    const proposed = this.#log()?.propose({ records }) ?? this.#notLed()
+    const proposed = this.#log()?.propose({ records }) ?? this.#notLeader()
     if (!proposed.ok) {
       this.#refuseChanges(proposed)
       return false
@@ -274,8 +275,8 @@ export class Dispatcher {
         this.#options.wake()
         return
       }
-      for (const [reason, deaths] of round.deaths)
-        deps.ports.telemetry.log('warn', 'scheduled-records-dead', { ...deaths, reason })
+      for (const [reason, tally] of round.deadLettered)
+        deps.ports.telemetry.log('warn', 'scheduled-records-dead', { ...tally, reason })
     })
     return true
   }
@@ -287,7 +288,7 @@ export class Dispatcher {
   }
 
   #refusal(log: LeaderLog | undefined): Rejection | undefined {
-    return log === undefined ? this.#notLed() : log.rejection()
+    return log === undefined ? this.#notLeader() : log.rejection()
   }
 
   #refuseChanges(rejection: Rejection): void {
@@ -296,13 +297,13 @@ export class Dispatcher {
     this.#changes = []
   }
 
-  #notLed(): Rejection {
-    return notLed(this.#options.log.partition)
+  #notLeader(): Rejection {
+    return notLeader(this.#options.log.partition)
   }
 }
 
 /** The error from a broker that does not lead this `__scheduled` partition. */
-export function notLed(partition: number): Rejection {
+export function notLeader(partition: number): Rejection {
   return reject('NOT_LEADER_OR_FOLLOWER', `__scheduled-${partition} is not led by this broker`)
 }
 

@@ -7,7 +7,7 @@ import {
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
 import { decodeEntry } from '../../core/schedule/entry.ts'
-import { type Stamp } from '../../core/schedule/records.ts'
+import { type ClockStamp } from '../../core/schedule/records.ts'
 import { timeFor } from '../../core/schedule/schedule-clock.ts'
 import { comparePositions, type Lane, type LanePosition } from '../../core/schedule/schedule.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
@@ -34,7 +34,7 @@ export function countsOf(lanes: Iterable<Lane>): readonly ScheduledTopicCounts[]
 export async function listEntries(
   index: ScheduleIndex,
   { topic, isDead, after, countMax: requestedCount }: ListScheduledRequest,
-  now: Stamp,
+  now: ClockStamp,
 ): Promise<readonly ScheduledEntry[]> {
   const countMax = Math.min(requestedCount, scheduledCountMax)
   const lanes = [...index.schedule.lanes.values()].filter(

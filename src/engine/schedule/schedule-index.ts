@@ -19,15 +19,20 @@ import {
 } from '../../core/record/batch-header.ts'
 import { readRecords } from '../../core/record/batch-reader.ts'
 import { markerKind } from '../../core/record/transaction-marker.ts'
-import { decodeEntry, isSound, placingOf, type Placing } from '../../core/schedule/entry.ts'
+import {
+  decodeEntry,
+  hasValidCrc,
+  entryHeaderOf,
+  type EntryHeader,
+} from '../../core/schedule/entry.ts'
 import {
   entryKey,
   keyTypes,
   scheduleCodec,
   type ScheduleRecord,
-  type Stamp,
+  type ClockStamp,
 } from '../../core/schedule/records.ts'
-import { type Kept } from '../../core/schedule/round.ts'
+import { type StoredEntry } from '../../core/schedule/round.ts'
 import {
   laneEnd,
   laneRowKey,
@@ -43,14 +48,14 @@ import { type KeyRange, type KeyValueStore } from '../ports/key-value-store.ts'
 import { type Ports } from '../ports/ports.ts'
 import { sleep } from '../runtime/sleep.ts'
 
-export interface OpenIndex {
+export interface ScheduleIndexOptions {
   readonly ports: Pick<Ports, 'clock' | 'files' | 'stores' | 'telemetry'>
   readonly path: string
   /**
    * Called for each replayed stamp. It is also called on open, without `position`, for the stamp stored in the index.
    */
   readonly onStamp: (
-    stamp: Stamp,
+    stamp: ClockStamp,
     position?: { readonly at: Offset; readonly epoch: Epoch },
   ) => void
 }
@@ -58,8 +63,8 @@ export interface OpenIndex {
 /** The interval between syncs. Compaction retains the log's tombstones after the last synced offset. */
 const syncMs = 10_000
 /** Rows are read synchronously, so the index yields to the event loop after this many rows or bytes. */
-const turnRowCount = 256
-const turnBytes = 1024 * 1024
+const yieldRowCount = 256
+const yieldBytes = 1024 * 1024
 /** A draft is written once it has this many changes. */
 const writeCountMin = 1024
 
@@ -72,23 +77,23 @@ interface Position {
 export class ScheduleIndex {
   readonly schedule = new Schedule()
   readonly path: string
-  readonly #options: OpenIndex
+  readonly #options: ScheduleIndexOptions
   readonly #store: KeyValueStore
   /** Caches the entries being delivered, so that one read serves the round, the delivery and the deletion. */
-  readonly #shipping = new Map<Offset, Kept & { readonly placing: Placing }>()
+  readonly #delivering = new Map<Offset, StoredEntry & { readonly header: EntryHeader }>()
   #position: Position = { end: offset(0), epoch: undefined }
   #writeCount = 0
   #synced = { end: offset(0), atMs: -Infinity }
-  #unturned = { rowCount: 0, bytes: 0 }
+  #sinceYield = { rowCount: 0, bytes: 0 }
 
-  private constructor(options: OpenIndex, store: KeyValueStore) {
+  private constructor(options: ScheduleIndexOptions, store: KeyValueStore) {
     this.path = options.path
     this.#options = options
     this.#store = store
   }
 
   /** Opens the index, or creates an empty one. Rejects with `StorageFault`. */
-  static async open(options: OpenIndex): Promise<ScheduleIndex> {
+  static async open(options: ScheduleIndexOptions): Promise<ScheduleIndex> {
     const { ports, path } = options
     const create = !(await ports.files.exists(path))
     if (create) await ports.files.makeDirectory(path.slice(0, path.lastIndexOf('/')))
@@ -139,7 +144,7 @@ export class ScheduleIndex {
 
   /** Returns an encoded entry, or undefined if it does not exist. */
   async entryBytes(id: Offset): Promise<Uint8Array | undefined> {
-    if (this.#isTurnOver()) await sleep(this.#options.ports.clock, 0)
+    if (this.#shouldYield()) await sleep(this.#options.ports.clock, 0)
     return this.#read(id)
   }
 
@@ -155,12 +160,12 @@ export class ScheduleIndex {
   }
 
   /** Returns those of the entries that exist. They are about to be delivered, so they stay cached until they change. */
-  async entries(ids: readonly Offset[]): Promise<readonly Kept[]> {
-    const unread = ids.filter((id) => !this.#shipping.has(id))
+  async entries(ids: readonly Offset[]): Promise<readonly StoredEntry[]> {
+    const unread = ids.filter((id) => !this.#delivering.has(id))
     await this.#visit(unread, (id, bytes) =>
-      this.#shipping.set(id, { id, entry: decodeEntry(bytes), placing: placingOf(bytes) }),
+      this.#delivering.set(id, { id, entry: decodeEntry(bytes), header: entryHeaderOf(bytes) }),
     )
-    return ids.flatMap((id) => this.#shipping.get(id) ?? [])
+    return ids.flatMap((id) => this.#delivering.get(id) ?? [])
   }
 
   async #visit(
@@ -168,7 +173,7 @@ export class ScheduleIndex {
     visit: (id: Offset, bytes: Uint8Array) => unknown,
   ): Promise<void> {
     for (const id of ids) {
-      if (this.#isTurnOver()) await sleep(this.#options.ports.clock, 0)
+      if (this.#shouldYield()) await sleep(this.#options.ports.clock, 0)
       const bytes = this.#read(id)
       if (bytes !== undefined) visit(id, bytes)
     }
@@ -176,28 +181,29 @@ export class ScheduleIndex {
 
   #read(id: Offset): Uint8Array | undefined {
     const bytes = this.#store.getNow(entryKey(id))
-    if (bytes !== undefined && !isSound(bytes))
+    if (bytes !== undefined && !hasValidCrc(bytes))
       throw new StorageFault('corrupt', `${this.path} has a corrupt entry, ${id}`)
-    this.#unturned.rowCount += 1
-    this.#unturned.bytes += bytes?.length ?? 0
+    this.#sinceYield.rowCount += 1
+    this.#sinceYield.bytes += bytes?.length ?? 0
     return bytes
   }
 
-  #isTurnOver(): boolean {
-    if (this.#unturned.rowCount < turnRowCount && this.#unturned.bytes < turnBytes) return false
-    this.#unturned = { rowCount: 0, bytes: 0 }
+  #shouldYield(): boolean {
+    if (this.#sinceYield.rowCount < yieldRowCount && this.#sinceYield.bytes < yieldBytes)
+      return false
+    this.#sinceYield = { rowCount: 0, bytes: 0 }
     return true
   }
 
-  async #lookUp(ids: readonly Offset[], { placings }: RowDraft): Promise<void> {
+  async #lookUp(ids: readonly Offset[], { headers }: RowDraft): Promise<void> {
     for (const id of ids) {
-      const shipped = this.#shipping.get(id)
-      if (shipped === undefined) continue
-      this.#shipping.delete(id)
-      placings.set(id, shipped.placing)
+      const cached = this.#delivering.get(id)
+      if (cached === undefined) continue
+      this.#delivering.delete(id)
+      headers.set(id, cached.header)
     }
-    const unknown = ids.filter((id) => !placings.has(id))
-    await this.#visit(unknown, (id, bytes) => placings.set(id, placingOf(bytes)))
+    const unknown = ids.filter((id) => !headers.has(id))
+    await this.#visit(unknown, (id, bytes) => headers.set(id, entryHeaderOf(bytes)))
   }
 
   async #replayBatch(batch: Uint8Array, draft: RowDraft): Promise<void> {
@@ -251,7 +257,7 @@ export class ScheduleIndex {
   async #write(draft: RowDraft, position: Position): Promise<RowDraft> {
     const nowMs = this.#options.ports.clock.nowMs()
     const sync = nowMs - this.#synced.atMs >= syncMs
-    this.schedule.seal(draft)
+    this.schedule.finish(draft)
     draft.put(positionKey(this.#writeCount), undefined)
     this.#writeCount += 1
     const value = new ByteWriter(12).int64(position.end).int32(position.epoch ?? -1)

@@ -8,13 +8,13 @@ import { type Moment } from '../../base/ages.ts'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
-import { type Stamp } from '../../core/schedule/records.ts'
+import { type ClockStamp } from '../../core/schedule/records.ts'
 import { ScheduleClock } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { Dispatcher, notLed } from './dispatcher.ts'
+import { Dispatcher, notLeader } from './dispatcher.ts'
 import { ScheduleIndex } from './schedule-index.ts'
 import { type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
 
@@ -22,10 +22,10 @@ import { type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
 export const indexDirectoryName = 'scheduled'
 
 /** The longest idle time between clock reads. On the leader, it also limits how late a clock step is detected. */
-const leaderRestMs = 1000
-const followerRestMs = 10_000
-const readAgainMs = 200
-const faultPauses = { initialMs: 100, maxMs: 10_000 }
+const leaderIdleMs = 1000
+const followerIdleMs = 10_000
+const readRetryMs = 200
+const faultBackoff = { initialMs: 100, maxMs: 10_000 }
 
 export class ScheduleReplica {
   readonly log: ScheduleLog
@@ -44,7 +44,7 @@ export class ScheduleReplica {
   /** Records from this offset on were written while this replica was in sync, so they were fresh when they arrived. */
   #freshFrom: Offset
   /** The path of an index that must be deleted before another is opened. */
-  #condemned: string | undefined
+  #pathToDelete: string | undefined
 
   constructor(deps: ScheduleDeps, log: ScheduleLog) {
     this.log = log
@@ -58,30 +58,30 @@ export class ScheduleReplica {
     })
   }
 
-  now(): Stamp {
+  now(): ClockStamp {
     return this.#clock.read(this.#moment())
   }
 
   /** Returns the dispatcher if this broker leads the partition and has loaded it, and otherwise the error. */
   dispatcher(): Outcome<Dispatcher> {
     const { partition } = this.log
-    const led = this.log.leadership()
-    if (led === undefined) return notLed(partition)
+    const leadership = this.log.leadership()
+    if (leadership === undefined) return notLeader(partition)
     const dispatcher = this.#dispatcher
-    if (dispatcher?.isOpen() === true && dispatcher.epoch === led.epoch)
+    if (dispatcher?.isOpen() === true && dispatcher.epoch === leadership.epoch)
       return { ok: true, value: dispatcher }
-    return led.rejection() ?? reject('NOT_READY', `__scheduled-${partition} is being loaded`)
+    return leadership.rejection() ?? reject('NOT_READY', `__scheduled-${partition} is being loaded`)
   }
 
   /** Like `dispatcher`, but first waits until the index has replayed the log up to `end` or the deadline passes. */
   async caughtUp(end: number, deadlineAtMs: number): Promise<Outcome<Dispatcher>> {
     const { clock } = this.#deps.ports
-    const isOver = (): boolean => {
+    const isDone = (): boolean => {
       const found = this.dispatcher()
       return found.ok ? found.value.index.position().end >= end : found.code !== 'NOT_READY'
     }
     const timeout = { clock, ms: deadlineAtMs - clock.nowMs() }
-    if (await this.#progressed.until(isOver, { timeout, signal: this.#deps.background.signal }))
+    if (await this.#progressed.until(isDone, { timeout, signal: this.#deps.background.signal }))
       return this.dispatcher()
     return reject('NOT_READY', `__scheduled-${this.log.partition} is being loaded`)
   }
@@ -89,48 +89,48 @@ export class ScheduleReplica {
   /** Follows the log until `signal` aborts or the replica is removed from this broker. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, entropy, telemetry } = this.#deps.ports
-    const backoff = new Backoff(faultPauses, entropy)
+    const backoff = new Backoff(faultBackoff, entropy)
     while (!signal.aborted && !this.log.isDropped()) {
       this.#isWoken = false
       try {
-        const ms = await this.#turn()
+        const ms = await this.#runOnce()
         this.#progressed.notify()
-        if (ms === followerRestMs || this.#dispatcher !== undefined) backoff.reset()
+        if (ms === followerIdleMs || this.#dispatcher !== undefined) backoff.reset()
         if (ms <= 0) await sleep(clock, 0)
         else await this.#woken.until(() => this.#isWoken, { signal, timeout: { clock, ms } })
       } catch (cause) {
         if (!(cause instanceof StorageFault || cause instanceof MalformedBytesError)) throw cause
         telemetry.log('warn', 'schedule-index-failed', { path: this.#path(), cause })
-        await this.#close({ condemns: true })
+        await this.#close({ deleteIndex: true })
         await sleep(clock, backoff.nextMs(), signal)
       }
     }
-    await this.#close({ condemns: this.log.isDropped() })
+    await this.#close({ deleteIndex: this.log.isDropped() })
     this.#progressed.notify()
-    await this.#deleteCondemned().catch(ignoreFault)
+    await this.#deleteStaleIndex().catch(ignoreFault)
   }
 
   /** Runs one iteration, and resolves with the delay in ms until there may be more work. */
-  async #turn(): Promise<number> {
+  async #runOnce(): Promise<number> {
     const { log } = this
     const index = this.#index ?? (await this.#open())
     this.now()
     if (!log.isInSync()) this.#freshFrom = log.endOffset()
     const { end, epoch } = index.position()
-    const isOfLog = end <= this.#firstEnd && (log.canResumeFrom(end, epoch) || end === 0)
+    const matchesLog = end <= this.#firstEnd && (log.canResumeFrom(end, epoch) || end === 0)
     this.#firstEnd = offset(Number.MAX_SAFE_INTEGER)
-    if (!isOfLog || index.path !== this.#path()) {
-      await this.#close({ condemns: true })
+    if (!matchesLog || index.path !== this.#path()) {
+      await this.#close({ deleteIndex: true })
       return 0
     }
     this.#syncLeadership(index)
     const dueInMs = (await this.#dispatcher?.step()) ?? Infinity
     const from = offset(Math.max(end, log.startOffset()))
     const upTo = log.highWatermark()
-    if (from >= upTo) return this.#dispatcher ? Math.min(dueInMs, leaderRestMs) : followerRestMs
+    if (from >= upTo) return this.#dispatcher ? Math.min(dueInMs, leaderIdleMs) : followerIdleMs
     const slices = await log.read(from, upTo)
     await index.replay(slices)
-    if (index.position().end === end) return readAgainMs
+    if (index.position().end === end) return readRetryMs
     this.#wake()
     return Infinity
   }
@@ -139,10 +139,11 @@ export class ScheduleReplica {
   #syncLeadership(index: ScheduleIndex): void {
     const { log } = this
     const epoch = log.leadership()?.epoch
-    if (this.#dispatcher?.isEnded() === true || this.#dispatcher?.epoch !== epoch) this.#leave()
+    if (this.#dispatcher?.isEnded() === true || this.#dispatcher?.epoch !== epoch)
+      this.#stopDispatcher()
     if (epoch === undefined || this.#dispatcher !== undefined) return
     if (Math.max(index.position().end, log.startOffset()) < log.endOffset()) return
-    this.#clock.lead(epoch)
+    this.#clock.becomeLeader(epoch)
     this.#dispatcher = new Dispatcher({
       deps: this.#deps,
       log,
@@ -154,46 +155,46 @@ export class ScheduleReplica {
         this.#wake()
       },
     })
-    const where = { partition: log.partition, epoch, offset: log.endOffset() }
-    this.#deps.ports.telemetry.log('info', 'schedule-active', where)
+    const fields = { partition: log.partition, epoch, offset: log.endOffset() }
+    this.#deps.ports.telemetry.log('info', 'schedule-active', fields)
   }
 
-  #leave(): void {
+  #stopDispatcher(): void {
     this.#dispatcher?.end()
     this.#dispatcher = undefined
   }
 
   async #open(): Promise<ScheduleIndex> {
-    await this.#deleteCondemned()
+    await this.#deleteStaleIndex()
     await this.log.tombstonesRetained()
     this.#index = await ScheduleIndex.open({
       ports: this.#deps.ports,
       path: this.#path(),
       onStamp: (stamp, position) => {
         const isFresh = position !== undefined && position.at >= this.#freshFrom
-        this.#clock.learn(stamp, { epoch: position?.epoch, isFresh }, this.#moment())
+        this.#clock.syncTo(stamp, { epoch: position?.epoch, isFresh }, this.#moment())
       },
     })
     return this.#index
   }
 
-  async #close({ condemns }: { readonly condemns: boolean }): Promise<void> {
+  async #close({ deleteIndex }: { readonly deleteIndex: boolean }): Promise<void> {
     const index = this.#index
-    this.#leave()
+    this.#stopDispatcher()
     this.#index = undefined
     this.#freshFrom = this.log.endOffset()
-    if (condemns) this.#condemned ??= index?.path ?? this.#path()
+    if (deleteIndex) this.#pathToDelete ??= index?.path ?? this.#path()
     await index?.close().catch(ignoreFault)
   }
 
-  async #deleteCondemned(): Promise<void> {
-    const path = this.#condemned
+  async #deleteStaleIndex(): Promise<void> {
+    const path = this.#pathToDelete
     if (path === undefined) return
     const removed = this.#deps.ports.files.remove(path)
     // Ignore faults in a log directory that the replica has left: the stale index is harmless there, and that disk may
     // have failed.
     await (path === this.#path() ? removed : removed.catch(ignoreFault))
-    this.#condemned = undefined
+    this.#pathToDelete = undefined
   }
 
   #path(): string {

@@ -17,7 +17,7 @@ import { type Sender } from '../../core/schedule/entry.ts'
 import { timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
-import { notLed, type Dispatcher } from './dispatcher.ts'
+import { notLeader, type Dispatcher } from './dispatcher.ts'
 import { countsOf, listEntries } from './listing.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
 import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-replica.ts'
@@ -28,7 +28,7 @@ import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-rep
  */
 const backlogCountMax = 2000
 
-export class Schedules {
+export class ScheduleManager {
   readonly #deps: ScheduleDeps
   readonly #replicas = new Map<PartitionIndex, ScheduleReplica>()
   /** Resolves when a partition's latest replica has closed its index. */
@@ -67,7 +67,7 @@ export class Schedules {
    */
   admit(partition: PartitionIndex, batches: Uint8Array, sender: Sender): Outcome<Uint8Array> {
     const replica = this.#replicas.get(partition)
-    if (replica === undefined) return notLed(partition)
+    if (replica === undefined) return notLeader(partition)
     const dispatcher = replica.dispatcher()
     if (!dispatcher.ok) return dispatcher
     const logState = { now: replica.now(), endOffset: replica.log.endOffset() }
@@ -145,7 +145,7 @@ export class Schedules {
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<{ readonly replica: ScheduleReplica; readonly dispatcher: Dispatcher }>> {
     const replica = this.#replicas.get(partition)
-    if (replica === undefined) return notLed(partition)
+    if (replica === undefined) return notLeader(partition)
     const found = await replica.caughtUp(replica.log.highWatermark(), deadlineAtMs)
     return found.ok ? { ok: true, value: { replica, dispatcher: found.value } } : found
   }

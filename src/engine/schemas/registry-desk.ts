@@ -36,7 +36,7 @@ import { type Registry } from '../../core/schema/registry/registry.ts'
 import { decided } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type SchemaChecker } from '../ports/schema-judge.ts'
-import { Gate, GateFullError } from '../runtime/gate.ts'
+import { Semaphore, SemaphoreFullError } from '../runtime/gate.ts'
 import { type CoordinatorShard } from '../term/seat.ts'
 
 export type RegistryShard = CoordinatorShard<Registry, RegistryRecord>
@@ -64,7 +64,7 @@ const waitingCountMax = 1024
 
 export class RegistryShardService {
   readonly #deps: RegistryServiceDeps
-  readonly #changes = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
+  readonly #changes = new Semaphore({ concurrencyMax: 1, queueCountMax: waitingCountMax })
   readonly #forms = new WeakMap<SchemaText, SchemaForms>()
 
   readonly handlers: {
@@ -298,7 +298,7 @@ export class RegistryShardService {
         clock.nowMs() < caller.deadlineAtMs ? (whyReadOnly() ?? work()) : busy,
       )
     } catch (cause) {
-      if (cause instanceof GateFullError) return busy
+      if (cause instanceof SemaphoreFullError) return busy
       throw cause
     }
   }

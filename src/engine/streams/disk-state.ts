@@ -26,8 +26,8 @@ import {
   type KeyValueStores,
 } from '../ports/key-value-store.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Gate } from '../runtime/gate.ts'
-import { Turns } from '../runtime/turns.ts'
+import { Semaphore } from '../runtime/gate.ts'
+import { TimeSlicer } from '../runtime/turns.ts'
 import { DiskRows, type UnwrittenRows } from './disk-rows.ts'
 import { type RowVisitor, type TaskState } from './task-state.ts'
 
@@ -116,7 +116,7 @@ class DiskState implements TaskState {
    * Serializes the writes of commits and queries. The queue is limited in practice: at most one commit waits here, and
    * each query has a waiting caller.
    */
-  readonly #writing = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #writing = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   /** In commit order. */
   readonly #pending: PendingBatch[] = []
   #pendingCheckpointCount = 0
@@ -161,10 +161,10 @@ class DiskState implements TaskState {
   async save(ends?: ReadonlyMap<StoreSpec, number>, completeAtMs?: number): Promise<void> {
     const savedAtMs = completeAtMs ?? this.#context.clock.wallMs() // read now, because the process may stall before the write
     await this.#exclusively(async () => {
-      const turns = new Turns(this.#context.clock)
+      const turns = new TimeSlicer(this.#context.clock)
       for (const rows of this.#rowsByStore.values()) {
         await rows.deleteOldRows()
-        for (const part of await turns.walk(rows.commit()))
+        for (const part of await turns.run(rows.commit()))
           this.#pending.push({ type: 'rows', rows, ...part })
       }
       if (ends !== undefined) this.#addCheckpoint(ends, savedAtMs)

@@ -5,7 +5,7 @@
 import { CatchUp } from '../../core/client/catch-up.ts'
 import { Task } from '../../core/topology/task.ts'
 import { type Subtopology } from '../../core/topology/topology.ts'
-import { Turns } from '../runtime/turns.ts'
+import { TimeSlicer } from '../runtime/turns.ts'
 import { bytesRecordOf, type PartitionInput } from './partition-input.ts'
 import { DroppedRecordLog } from './left-out.ts'
 import { readToEnd } from './read-whole.ts'
@@ -97,7 +97,7 @@ export class GlobalTables {
 
   /** Applies the records that have been fetched. */
   async work(): Promise<void> {
-    const turns = new Turns(this.#context.clock)
+    const turns = new TimeSlicer(this.#context.clock)
     const hasRead = this.isReady()
     for (const [topic, input] of this.#inputs) {
       if (input.needsRefill()) await input.refill()

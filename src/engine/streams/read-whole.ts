@@ -4,7 +4,7 @@ import { PartitionReader } from '../../core/client/partition-reader.ts'
 import { type FetchCollector } from '../client/reading.ts'
 import { cancelled } from '../client/waiting.ts'
 import { type Clock } from '../ports/clock.ts'
-import { Turns } from '../runtime/turns.ts'
+import { TimeSlicer } from '../runtime/turns.ts'
 import { PartitionInput } from './partition-input.ts'
 import { type FailedRecord } from './streams-options.ts'
 import { type KeyValueSerdes } from '../client/schemas/reading.ts'
@@ -31,7 +31,7 @@ export async function readToEnd(
     reading.fetcher.add(reader, earliest)
     return { whole: read, input: new PartitionInput(reading, reader, read.schemas) }
   })
-  const turns = new Turns(clock)
+  const turns = new TimeSlicer(clock)
   let unfinished = inputs
   while (unfinished.length > 0) {
     if (signal.aborted) throw cancelled('loading a global table', 'refused')
@@ -52,7 +52,7 @@ export async function readToEnd(
 async function consumeBatch(
   input: PartitionInput,
   read: PartitionRead,
-  turns: Turns,
+  turns: TimeSlicer,
 ): Promise<void> {
   await input.refill()
   for (let record = input.peek(); record !== undefined; record = input.peek()) {

@@ -14,7 +14,7 @@ import { changelogTopic } from '../../core/topology/topology.ts'
 import { SluiceError } from '../client/errors.ts'
 import { GroupPartition } from '../client/group/group-partition.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { type Turns } from '../runtime/turns.ts'
+import { type TimeSlicer } from '../runtime/turns.ts'
 import { type CheckedChangelog } from './changelog-checks.ts'
 import { ChangelogProgress } from './changelog-progress.ts'
 import { DroppedRecordLog } from './left-out.ts'
@@ -216,7 +216,7 @@ export class StreamTask {
   /**
    * Processes one step of records, or fewer if the event loop needs a turn, then runs the due wall-clock punctuations.
    */
-  async process(turns: Turns): Promise<void> {
+  async process(turns: TimeSlicer): Promise<void> {
     for (const { input } of this.#sources) if (input.needsRefill()) await input.refill()
     const nowMs = this.#context.wallMs()
     this.#latestMs = Math.max(this.#latestMs, nowMs)

@@ -9,7 +9,7 @@ import { CatchUp } from '../../core/client/catch-up.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { expiredBucketDropper } from '../../core/topology/stores/time-rows.ts'
 import { cancelled } from '../client/waiting.ts'
-import { Turns } from '../runtime/turns.ts'
+import { TimeSlicer } from '../runtime/turns.ts'
 import { openDiskState } from './disk-state.ts'
 import { checkStoreFormat, storeFormatOf } from './logged-rows.ts'
 import { PartitionInput } from './partition-input.ts'
@@ -34,7 +34,7 @@ export class StoreRestorer {
   readonly planned: PlannedTask
   readonly #context: TaskContext
   readonly #state: TaskState
-  readonly #turns: Turns
+  readonly #turns: TimeSlicer
   readonly #checked = new Set<StoreSpec>()
   readonly #inputs: ReadonlyMap<StoreSpec, PartitionInput>
   readonly #droppers: readonly (() => void)[]
@@ -44,7 +44,7 @@ export class StoreRestorer {
     this.planned = planned
     this.#context = context
     this.#state = state
-    this.#turns = new Turns(context.clock)
+    this.#turns = new TimeSlicer(context.clock)
     this.#droppers = [...planned.changelogs.keys()].flatMap((store) =>
       store.bucketLifeMs === undefined
         ? []

@@ -19,7 +19,7 @@ import { FetchCollector } from '../client/reading.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { Turns } from '../runtime/turns.ts'
+import { TimeSlicer } from '../runtime/turns.ts'
 import { checkChangelogs } from './changelog-checks.ts'
 import { GlobalTables } from './global-tables.ts'
 import { RecordCollector } from './outputs.ts'
@@ -82,7 +82,7 @@ export class StreamThread {
   readonly #collector: RecordCollector
   /** Set only with exactly-once. */
   readonly #transactions: TransactionalWriter | undefined
-  readonly #turns: Turns
+  readonly #turns: TimeSlicer
   readonly #reading: FetchCollector
   readonly #restoring: FetchCollector
   readonly #group: TaskGroup
@@ -110,7 +110,7 @@ export class StreamThread {
     const { client, options, plan } = deps
     const cluster = client.connection()
     this.#cluster = cluster
-    this.#turns = new Turns(cluster.ports.clock, sliceMsMax)
+    this.#turns = new TimeSlicer(cluster.ports.clock, sliceMsMax)
     this.#lifecycle = new Lifecycle(cluster.ports.telemetry, (_name, cause) => {
       this.#fail(cause)
     })

@@ -10,7 +10,7 @@ import { partitionIndex } from '../../base/id.ts'
 import { type DescribedMember } from '../../core/api/consumer-groups.ts'
 import { type FetchedOffset } from '../../core/api/group-offsets.ts'
 import { type StreamsStatus, type TaskList } from '../../core/api/streams-groups.ts'
-import { heirsOf } from '../../core/coordinator/assignor/heirs.ts'
+import { predictSuccessors } from '../../core/coordinator/assignor/heirs.ts'
 import { type InputOffset } from '../../core/topology/offset-metadata.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { CoordinatorClient } from '../client/coordinator-calls.ts'
@@ -214,7 +214,10 @@ export class TaskGroup implements AssignmentListener {
       owned: new Map(target.map(({ topicId, partitions }) => [topicId, partitions])),
     }))
     const topics = new Map([[topic, partitionCount]])
-    return heirsOf({ topics, members: input }, { topic, depth }).get(this.memberId) ?? new Set()
+    return (
+      predictSuccessors({ topics, members: input }, { topic, depth }).get(this.memberId) ??
+      new Set()
+    )
   }
 
   /** Releases all tasks and leaves the group, so that the other members take over. */

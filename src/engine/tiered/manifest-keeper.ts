@@ -26,7 +26,7 @@ import {
 import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
-import { Gate } from '../runtime/gate.ts'
+import { Semaphore } from '../runtime/gate.ts'
 import { type StoredManifest, type StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-parts.ts'
 
@@ -39,7 +39,7 @@ export class ManifestStore {
   readonly #deps: TierDeps
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
-  readonly #changes = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #changes = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   /** `leader` is the leader that read or wrote the manifest. It is absent if the replica read it as a follower. */
   #cached: { readonly manifest: Manifest; readonly leader?: Leader } | undefined
   /** The last successful write, provided that no other write was attempted since. */

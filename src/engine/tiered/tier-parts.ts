@@ -6,7 +6,7 @@ import { type ObjectIndex } from '../../core/tiered/object-index.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type StorageFailureHandler } from '../partitions/storage-failures.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type Gate } from '../runtime/gate.ts'
+import { type Semaphore } from '../runtime/gate.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type Bucket } from './bucket.ts'
@@ -36,7 +36,7 @@ export interface TierDeps extends TierSurroundings {
   /** Resolves once the store is known to enforce conditional writes. */
   readonly checked: () => Promise<void>
   /** A separate concurrency limit for small requests, so that they never wait behind uploads. */
-  readonly errands: Gate
+  readonly errands: Semaphore
   readonly upload: Transfer
   readonly download: Transfer
   readonly indexes: ReadCache<ObjectIndex>

@@ -10,7 +10,7 @@ import { bytesOf } from '../../core/tiered/manifest.ts'
 import { storeGeneration, tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
-import { Gate } from '../runtime/gate.ts'
+import { Semaphore } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Throttle } from '../runtime/throttle.ts'
 import { Bucket } from './bucket.ts'
@@ -79,7 +79,7 @@ export class Tiers {
       ...around,
       bucket,
       checked: async () => check.passed(bucket),
-      errands: new Gate({ widthMax: errandsTogetherMax, queueCountMax: Infinity }),
+      errands: new Semaphore({ concurrencyMax: errandsTogetherMax, queueCountMax: Infinity }),
       upload: transfers(around, 'copy', uploadsTogetherMax),
       download: transfers(around, 'fetch', downloadsTogetherMax),
       indexes: new ReadCache(around, cacheBytes * indexShare),
@@ -265,9 +265,9 @@ export class Tiers {
 function transfers(
   { ports, image, viewer, background }: TierSurroundings,
   way: 'copy' | 'fetch',
-  widthMax: number,
+  concurrencyMax: number,
 ): Transfer {
-  const gate = new Gate({ widthMax, queueCountMax: Infinity })
+  const gate = new Semaphore({ concurrencyMax, queueCountMax: Infinity })
   const throttle = new Throttle(ports.clock, () => {
     const rate = dynamicSetting(image(), viewer, `remote.log.manager.${way}.max.bytes.per.second`)
     return rate < 0 ? Infinity : rate

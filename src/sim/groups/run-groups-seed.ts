@@ -5,7 +5,7 @@
 import { type Random } from '../../base/random.ts'
 import { shapeWithoutDeletion, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
-import { comeBackMs } from '../../engine/coordinator/heartbeats.ts'
+import { reconnectGraceMs } from '../../engine/coordinator/heartbeats.ts'
 import { type GroupPlan, GroupWorkload } from './group-work.ts'
 
 interface GroupsShape extends ClusterShape {
@@ -44,7 +44,12 @@ function groupsShape(random: Random): GroupsShape {
       hasStaticMembers: stream.chance(0.3),
       lifetimeMsMax: 500 + stream.below(4000),
       // Members are told to revoke within one second, and may take up to twelve more.
-      timeouts: { sessionTimeoutMs, comeBackMs, offsetsExpire, rebalanceTimeoutMs: 13_000 },
+      timeouts: {
+        sessionTimeoutMs,
+        comeBackMs: reconnectGraceMs,
+        offsetsExpire,
+        rebalanceTimeoutMs: 13_000,
+      },
       transportFaultChance: [0, 0.2, 0.5][stream.below(3)] ?? 0,
     },
   }

@@ -7,7 +7,7 @@ import { type Random } from '../../base/random.ts'
 import { type Address } from '../../core/client/address.ts'
 import { type Acl } from '../../core/security/acl.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
-import { type KafkaLine, type KafkaLines } from '../../engine/ports/kafka-lines.ts'
+import { type KafkaConnection, type KafkaConnector } from '../../engine/ports/kafka-lines.ts'
 import { simEntropy } from '../sim-entropy.ts'
 import { type SimProcess } from '../sim-process.ts'
 import { type Timeline } from '../timeline.ts'
@@ -78,7 +78,7 @@ export class SimKafka implements KafkaState {
   }
 
   /** Returns the Kafka connection port of one process. */
-  connectionsOf(process: SimProcess): KafkaLines {
+  connectionsOf(process: SimProcess): KafkaConnector {
     return {
       open: ({ host }) => this.#open(process, Number(host.replace('kafka-', ''))),
       token: async () =>
@@ -86,14 +86,14 @@ export class SimKafka implements KafkaState {
     }
   }
 
-  #open(process: SimProcess, brokerId: number): KafkaLine {
+  #open(process: SimProcess, brokerId: number): KafkaConnection {
     let fault: TransportFault | undefined
     let waiting: ((fault: TransportFault) => void) | undefined
     const fail = (code: TransportFault['code'], what: string): void => {
       fault ??= new TransportFault(code, `kafka-${brokerId}:9092 ${what}`)
       waiting?.(fault)
     }
-    const exchange: KafkaLine['exchange'] = async (request, silenceMsMax) => {
+    const exchange: KafkaConnection['exchange'] = async (request, silenceMsMax) => {
       if (fault !== undefined) throw fault
       const timer = process.after(silenceMsMax, () => {
         fail('timeout', 'does not respond')

@@ -18,7 +18,7 @@ import {
 import { coordinatorPartition } from '../../../src/core/coordinator/coordinator-partition.ts'
 import { murmur2, partitionOfKey } from '../../../src/core/client/murmur2.ts'
 
-type Share = Readonly<Record<string, readonly number[]>>
+type MemberAssignment = Readonly<Record<string, readonly number[]>>
 
 interface AssignorCase {
   readonly name: string
@@ -28,10 +28,10 @@ interface AssignorCase {
     readonly id: string
     readonly instanceId?: string
     readonly topics: readonly string[]
-    readonly owned?: Share
+    readonly owned?: MemberAssignment
     readonly generation?: number
   }[]
-  readonly expected: Readonly<Record<string, Share>>
+  readonly expected: Readonly<Record<string, MemberAssignment>>
   readonly sizes?: readonly number[]
   readonly kept?: number
 }
@@ -48,48 +48,52 @@ const assignors: Readonly<Record<string, (input: AssignorInput) => Assignment>> 
   'cooperative-sticky': assignCooperativeSticky,
 }
 
-function inputOf(given: AssignorCase): AssignorInput {
+function inputOf(testCase: AssignorCase): AssignorInput {
   return {
-    topics: new Map(Object.entries(given.topics)),
-    members: given.members.map(({ owned, ...member }) => ({
+    topics: new Map(Object.entries(testCase.topics)),
+    members: testCase.members.map(({ owned, ...member }) => ({
       ...member,
       ...(owned !== undefined && { owned: new Map(Object.entries(owned)) }),
     })),
   }
 }
 
-function plain(assignment: Assignment): Record<string, Share> {
+function plain(assignment: Assignment): Record<string, MemberAssignment> {
   return Object.fromEntries(
-    [...assignment].map(([member, share]) => [member, Object.fromEntries(share)]),
+    [...assignment].map(([member, assigned]) => [member, Object.fromEntries(assigned)]),
   )
 }
 
-function listed(share: Share | undefined): string[] {
-  return Object.entries(share ?? {}).flatMap(([topic, partitions]) =>
+function listed(assigned: MemberAssignment | undefined): string[] {
+  return Object.entries(assigned ?? {}).flatMap(([topic, partitions]) =>
     partitions.map((partition) => `${topic}-${partition}`),
   )
 }
 
 /** Returns each member's partition count, the number of partitions that kept their owner, and any rule violations. */
-function summarize(given: AssignorCase, shares: Readonly<Record<string, Share>>): unknown {
-  const faults: string[] = []
+function summarize(
+  testCase: AssignorCase,
+  assignment: Readonly<Record<string, MemberAssignment>>,
+): unknown {
+  const violations: string[] = []
   const seen = new Set<string>()
   let kept = 0
-  for (const member of given.members) {
+  for (const member of testCase.members) {
     const owned = new Set(listed(member.owned))
-    for (const [topic, partitions] of Object.entries(shares[member.id] ?? {})) {
-      if (!member.topics.includes(topic)) faults.push(`${member.id} does not subscribe to ${topic}`)
-      const missing = partitions.filter((partition) => partition >= (given.topics[topic] ?? 0))
-      faults.push(...missing.map((partition) => `no ${topic}-${partition}`))
+    for (const [topic, partitions] of Object.entries(assignment[member.id] ?? {})) {
+      if (!member.topics.includes(topic))
+        violations.push(`${member.id} does not subscribe to ${topic}`)
+      const missing = partitions.filter((partition) => partition >= (testCase.topics[topic] ?? 0))
+      violations.push(...missing.map((partition) => `no ${topic}-${partition}`))
     }
-    for (const partition of listed(shares[member.id])) {
-      if (seen.has(partition)) faults.push(`${partition} is assigned twice`)
+    for (const partition of listed(assignment[member.id])) {
+      if (seen.has(partition)) violations.push(`${partition} is assigned twice`)
       seen.add(partition)
       if (owned.has(partition)) kept += 1
     }
   }
-  const sizes = given.members.map(({ id }) => listed(shares[id]).length)
-  return { faults, sizes: sizes.sort((left, right) => left - right), kept }
+  const sizes = testCase.members.map(({ id }) => listed(assignment[id]).length)
+  return { faults: violations, sizes: sizes.sort((left, right) => left - right), kept }
 }
 
 const files = readdirSync(join(directory, 'assignors')).filter((name) => name.endsWith('.json'))
@@ -98,15 +102,15 @@ for (const file of files) {
   const cases = JSON.parse(
     readFileSync(join(directory, 'assignors', file), 'utf8'),
   ) as readonly AssignorCase[]
-  for (const given of cases) {
-    test(`${basename(file)}: ${given.name}`, () => {
-      const assign = assignors[given.assignor]
-      if (assign === undefined) expect.fail(`${file}: there is no assignor ${given.assignor}`)
-      const shares = plain(assign(inputOf(given)))
-      if (given.sizes === undefined) expect(shares, file).toEqual(given.expected)
+  for (const testCase of cases) {
+    test(`${basename(file)}: ${testCase.name}`, () => {
+      const assign = assignors[testCase.assignor]
+      if (assign === undefined) expect.fail(`${file}: there is no assignor ${testCase.assignor}`)
+      const assignment = plain(assign(inputOf(testCase)))
+      if (testCase.sizes === undefined) expect(assignment, file).toEqual(testCase.expected)
       else {
-        const verdict = { faults: [], sizes: given.sizes, kept: given.kept }
-        expect(summarize(given, shares), file).toEqual(verdict)
+        const expected = { faults: [], sizes: testCase.sizes, kept: testCase.kept }
+        expect(summarize(testCase, assignment), file).toEqual(expected)
       }
     })
   }

@@ -34,7 +34,7 @@ export type Assignment = ReadonlyMap<string, TopicPartitions>
 /**
  * Sorts static members first, by instance ID, then dynamic members by member ID. Strings compare by UTF-16 code units.
  */
-export function inAssignorOrder(members: readonly AssignorMember[]): AssignorMember[] {
+export function sortMembers(members: readonly AssignorMember[]): AssignorMember[] {
   return [...members].sort((left, right) => {
     if (left.instanceId !== undefined && right.instanceId !== undefined) {
       return left.instanceId < right.instanceId ? -1 : 1
@@ -46,24 +46,24 @@ export function inAssignorOrder(members: readonly AssignorMember[]): AssignorMem
 }
 
 /** Accumulates an assignment, one partition at a time. */
-export class Shares {
+export class AssignmentBuilder {
   readonly #byMember = new Map<string, Map<string, number[]>>()
 
   constructor(members: readonly Pick<AssignorMember, 'id'>[]) {
     for (const { id } of members) this.#byMember.set(id, new Map())
   }
 
-  give(memberId: string, topic: string, partition: number): void {
-    const share = this.#byMember.get(memberId)
-    const partitions = share?.get(topic)
-    if (partitions === undefined) share?.set(topic, [partition])
+  assign(memberId: string, topic: string, partition: number): void {
+    const assigned = this.#byMember.get(memberId)
+    const partitions = assigned?.get(topic)
+    if (partitions === undefined) assigned?.set(topic, [partition])
     else partitions.push(partition)
   }
 
   /** Returns the assignment, with partitions in ascending order. */
-  assignment(): Assignment {
-    for (const share of this.#byMember.values()) {
-      for (const partitions of share.values()) partitions.sort((left, right) => left - right)
+  build(): Assignment {
+    for (const assigned of this.#byMember.values()) {
+      for (const partitions of assigned.values()) partitions.sort((left, right) => left - right)
     }
     return this.#byMember
   }

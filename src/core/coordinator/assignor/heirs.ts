@@ -11,20 +11,20 @@ import { assignSticky } from './sticky.ts'
  * owner; a `depth` of 2 also considers the loss of the owner's successor. Each member's `owned` must be its latest
  * assignment.
  */
-export function heirsOf(
+export function predictSuccessors(
   input: AssignorInput,
   { topic, depth }: { readonly topic: string; readonly depth: number },
 ): ReadonlyMap<string, ReadonlySet<number>> {
-  const heirs = new Map(input.members.map(({ id }) => [id, new Set<number>()]))
-  const share = (partitions: readonly number[], gone: readonly string[]): void => {
-    const members = input.members.filter(({ id }) => !gone.includes(id))
-    if (partitions.length === 0 || members.length === 0 || gone.length > depth) return
+  const successors = new Map(input.members.map(({ id }) => [id, new Set<number>()]))
+  const reassign = (partitions: readonly number[], departed: readonly string[]): void => {
+    const members = input.members.filter(({ id }) => !departed.includes(id))
+    if (partitions.length === 0 || members.length === 0 || departed.length > depth) return
     for (const [id, assigned] of assignSticky({ ...input, members })) {
       const taken = (assigned.get(topic) ?? []).filter((index) => partitions.includes(index))
-      for (const index of taken) heirs.get(id)?.add(index)
-      share(taken, [...gone, id])
+      for (const index of taken) successors.get(id)?.add(index)
+      reassign(taken, [...departed, id])
     }
   }
-  for (const { id, owned } of input.members) share(owned?.get(topic) ?? [], [id])
-  return heirs
+  for (const { id, owned } of input.members) reassign(owned?.get(topic) ?? [], [id])
+  return successors
 }

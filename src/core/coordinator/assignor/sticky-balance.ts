@@ -66,7 +66,7 @@ export class StickyBalance {
   keep(member: AssignorMember, partition: Partition): boolean {
     const holder = this.#holderOf.get(member)
     if (holder === undefined || !member.topics.includes(partition.topic)) return false
-    give(holder, partition)
+    assignTo(holder, partition)
     holder.owned.add(partition)
     holder.keptCount += 1
     return true
@@ -76,25 +76,25 @@ export class StickyBalance {
    * Assigns each partition to its least loaded subscriber, starting with the partitions that have the fewest
    * subscribers.
    */
-  shareOut(partitions: readonly Partition[]): void {
-    const byChoice = [...partitions].sort(
+  assignUnowned(partitions: readonly Partition[]): void {
+    const bySubscriberCount = [...partitions].sort(
       (left, right) => left.class.subscribers.length - right.class.subscribers.length,
     )
-    for (const partition of byChoice) {
+    for (const partition of bySubscriberCount) {
       const smallest = smallestOf(partition.class.subscribers)
       assert(smallest !== undefined, 'a partition has no subscribers')
-      give(smallest, partition)
+      assignTo(smallest, partition)
     }
   }
 
   /** Moves partitions until the assignment is as balanced as the subscriptions allow. */
-  evenOut(): void {
+  rebalance(): void {
     // If the most loaded member cannot transfer a partition, it and all members reachable from it are final. Those
     // members have the same load or one partition fewer, and no other open member has more.
     const open = new Set(this.#holders)
     while (open.size > 0) {
       const largest = largestOf(open)
-      const search = findSmaller(largest)
+      const search = findTransferPath(largest)
       if (search.path === undefined) for (const holder of search.reached) open.delete(holder)
       else for (const step of search.path) move(step)
     }
@@ -137,14 +137,14 @@ export class StickyBalance {
   }
 }
 
-function give(holder: BalancedMember, partition: Partition): void {
+function assignTo(holder: BalancedMember, partition: Partition): void {
   const held = holder.held.get(partition.class)
-  const isBack = holder.owned.has(partition)
+  const wasOwned = holder.owned.has(partition)
   if (held === undefined) holder.held.set(partition.class, [partition])
-  else if (isBack) held.unshift(partition)
+  else if (wasOwned) held.unshift(partition)
   else held.push(partition)
   holder.size += 1
-  if (isBack) holder.keptCount += 1
+  if (wasOwned) holder.keptCount += 1
 }
 
 function move({ from, class: topicClass, to }: PartitionTransfer): void {
@@ -152,7 +152,7 @@ function move({ from, class: topicClass, to }: PartitionTransfer): void {
   assert(partition !== undefined, 'a member transfers a partition that it does not hold')
   from.size -= 1
   if (from.owned.has(partition)) from.keptCount -= 1
-  give(to, partition)
+  assignTo(to, partition)
 }
 
 function smallestOf(holders: readonly BalancedMember[]): BalancedMember | undefined {
@@ -179,7 +179,7 @@ function largestOf(holders: Iterable<BalancedMember>): BalancedMember {
  * Returns the transfer from `from` to the least loaded member that can take one of its partitions, provided that member
  * has at least two fewer.
  */
-function stepToSmaller(from: BalancedMember): PartitionTransfer | undefined {
+function findDirectTransfer(from: BalancedMember): PartitionTransfer | undefined {
   let best: PartitionTransfer | undefined
   for (const [topicClass, held] of from.held) {
     if (held.length === 0) continue
@@ -194,11 +194,11 @@ function stepToSmaller(from: BalancedMember): PartitionTransfer | undefined {
  * Finds the shortest chain of transfers from `start` to a member with at least two fewer partitions, by breadth-first
  * search. The path lists the last transfer first.
  */
-function findSmaller(start: BalancedMember): {
+function findTransferPath(start: BalancedMember): {
   readonly reached: ReadonlySet<BalancedMember>
   readonly path?: readonly PartitionTransfer[]
 } {
-  const direct = stepToSmaller(start) // A direct transfer nearly always exists, which avoids the search.
+  const direct = findDirectTransfer(start) // A direct transfer nearly always exists, which avoids the search.
   if (direct !== undefined) return { reached: new Set(), path: [direct] }
   const reached = new Set([start])
   const arrivals = new Map<BalancedMember, PartitionTransfer>()
@@ -207,21 +207,21 @@ function findSmaller(start: BalancedMember): {
   while (layer.length > 0) {
     const next: BalancedMember[] = []
     for (const from of layer) {
-      const fresh = [...from.held].flatMap(([topicClass, held]) =>
+      const unseenClasses = [...from.held].flatMap(([topicClass, held]) =>
         held.length === 0 || seenClasses.has(topicClass) ? [] : [topicClass],
       )
-      const steps = fresh.flatMap((topicClass) =>
+      const steps = unseenClasses.flatMap((topicClass) =>
         Array.from(topicClass.subscribers, (to): PartitionTransfer => ({
           from,
           class: topicClass,
           to,
         })),
       )
-      for (const topicClass of fresh) seenClasses.add(topicClass)
+      for (const topicClass of unseenClasses) seenClasses.add(topicClass)
       const isNew = ({ to }: PartitionTransfer): boolean => reached.size < reached.add(to).size
-      const news = steps.filter(isNew)
-      for (const step of news) arrivals.set(step.to, step)
-      next.push(...news.map(({ to }) => to))
+      const newSteps = steps.filter(isNew)
+      for (const step of newSteps) arrivals.set(step.to, step)
+      next.push(...newSteps.map(({ to }) => to))
     }
     const smallest = smallestOf(next)
     if (smallest !== undefined && smallest.size <= start.size - 2) {

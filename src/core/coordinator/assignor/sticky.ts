@@ -3,28 +3,33 @@
  * improves the balance. The coordinator's `uniform` assignor is the same as the client's `sticky`. `cooperative-sticky`
  * also withholds a partition that changes owner until the previous owner has revoked it (KIP-429).
  */
-import { type Assignment, type AssignorInput, type AssignorMember, Shares } from './assignor.ts'
+import {
+  type Assignment,
+  type AssignorInput,
+  type AssignorMember,
+  AssignmentBuilder,
+} from './assignor.ts'
 import { type Partition, StickyBalance } from './sticky-balance.ts'
 
 /** Assigns every partition of a subscribed topic to one of its subscribers. */
 export function assignSticky(input: AssignorInput): Assignment {
-  const shares = new Shares(input.members)
+  const builder = new AssignmentBuilder(input.members)
   for (const [member, partition] of balance(input).owners()) {
-    shares.give(member.id, partition.topic, partition.index)
+    builder.assign(member.id, partition.topic, partition.index)
   }
-  return shares.assignment()
+  return builder.build()
 }
 
 /** Like `assignSticky`, but omits partitions that another member still owns. The follow-up rebalance assigns them. */
 export function assignCooperativeSticky(input: AssignorInput): Assignment {
-  const shares = new Shares(input.members)
+  const builder = new AssignmentBuilder(input.members)
   const newestClaims = newestClaimants(input)
   for (const [member, partition] of balance(input).owners()) {
     const claimants = newestClaims.get(`${partition.index}:${partition.topic}`) ?? []
     const isHeldByAnother = claimants.some((claimant) => claimant !== member)
-    if (!isHeldByAnother) shares.give(member.id, partition.topic, partition.index)
+    if (!isHeldByAnother) builder.assign(member.id, partition.topic, partition.index)
   }
-  return shares.assignment()
+  return builder.build()
 }
 
 function balance(input: AssignorInput): StickyBalance {
@@ -38,8 +43,8 @@ function balance(input: AssignorInput): StickyBalance {
     if (owner !== undefined && claimants.length === 1 && balance.keep(owner, partition)) continue
     unowned.push(partition)
   }
-  balance.shareOut(unowned)
-  balance.evenOut()
+  balance.assignUnowned(unowned)
+  balance.rebalance()
   return balance
 }
 

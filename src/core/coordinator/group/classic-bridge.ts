@@ -17,10 +17,10 @@ import {
 } from '../../api/classic-groups.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { decided } from '../../term/machine.ts'
-import { chooseProtocol, memberIdRequired, metadataUnder } from './classic-members.ts'
+import { chooseProtocol, memberIdRequired, metadataFor } from './classic-members.ts'
 import { ConsumerDraft } from './consumer-draft.ts'
 import {
-  consumerGoal,
+  consumerTarget,
   type ConsumerGroup,
   type ConsumerMember,
   newConsumerGroup,
@@ -53,8 +53,8 @@ export function decideJoinConsumerGroup(
       rejection ?? inconsistent(group.id, 'the member’s subscription metadata cannot be decoded')
     )
   }
-  const lack = view.topics.authorizeNames(caller, subscription.topicNames)
-  if (lack !== undefined) return lack
+  const denial = view.topics.authorizeNames(caller, subscription.topicNames)
+  if (denial !== undefined) return denial
   if (request.memberId === '' && instanceId === undefined && request.isMemberIdRequired) {
     return decided([], memberIdRequired(caller.newMemberId))
   }
@@ -94,7 +94,7 @@ export function decideSyncConsumerGroup(
   const [protocol] = member.classic.protocols
   if (protocol === undefined) return unknownMember(group.id, request.memberId)
   // A member that still has to revoke partitions gets its assignment first, and rejoins after revoking them.
-  if (group.epoch > member.epoch && member.state !== 'unrevoked') return joinAgain(group)
+  if (group.epoch > member.epoch && member.state !== 'unrevoked') return rebalanceInProgress(group)
   const assignment = writeAssignment(member.assigned, protocol, view.topics)
   const { name } = protocol
   return decided([], { protocolType: consumerProtocolType, protocol: name, assignment })
@@ -107,16 +107,16 @@ export function decideHeartbeatConsumerGroup(
 ): GroupDecision<HeartbeatResponse> {
   const member = classicMember(group, request)
   if ('code' in member) return member
-  return mustJoinAgain(group, member) ? joinAgain(group) : decided([], {})
+  return mustRejoin(group, member) ? rebalanceInProgress(group) : decided([], {})
 }
 
 /**
  * Whether a classic-protocol member must rejoin: the group has a new epoch, or the member has partitions to revoke or
  * to acquire.
  */
-export function mustJoinAgain(group: ConsumerGroup, member: ConsumerMember): boolean {
+export function mustRejoin(group: ConsumerGroup, member: ConsumerMember): boolean {
   const isReleased =
-    member.state === 'unreleased' && !waitsForOthers(consumerGoal(group, member), member)
+    member.state === 'unreleased' && !waitsForOthers(consumerTarget(group, member), member)
   return member.epoch < group.epoch || member.state === 'unrevoked' || isReleased
 }
 
@@ -128,18 +128,18 @@ export function decideLeaveConsumerGroup(
 ): GroupDecision<LeaveGroupResponse> {
   const draft = new ConsumerDraft(group, view)
   const members = request.members.map(({ memberId, instanceId }) => {
-    const named = { memberId, ...(instanceId !== undefined && { instanceId }) }
+    const identity = { memberId, ...(instanceId !== undefined && { instanceId }) }
     const holder = instanceId === undefined ? undefined : staticMember(draft.group, instanceId)
     const id = memberId === '' ? (holder?.id ?? '') : memberId
     const rejection = validateMember(draft.group, { memberId: id, instanceId })
     if (rejection !== undefined) {
-      return { ...named, error: { code: rejection.code, message: rejection.message } }
+      return { ...identity, error: { code: rejection.code, message: rejection.message } }
     }
     draft.removeMember(id)
-    return named
+    return identity
   })
-  draft.advanceEpoch()
-  return decided([...draft.records, ...recordsOfDowngrade(draft.group, view.timeMs)], { members })
+  draft.maybeBumpEpoch()
+  return decided([...draft.records, ...downgradeRecords(draft.group, view.timeMs)], { members })
 }
 
 function validateProtocols(group: ConsumerGroup, request: JoinGroupRequest): Rejection | undefined {
@@ -153,11 +153,11 @@ function validateProtocols(group: ConsumerGroup, request: JoinGroupRequest): Rej
   return inconsistent(group.id, 'the members have no assignor in common')
 }
 
-function inconsistent(groupId: string, why: string): Rejection {
-  return reject('INCONSISTENT_GROUP_PROTOCOL', `Group ${groupId} is a consumer group: ${why}.`)
+function inconsistent(groupId: string, reason: string): Rejection {
+  return reject('INCONSISTENT_GROUP_PROTOCOL', `Group ${groupId} is a consumer group: ${reason}.`)
 }
 
-function joinAgain(group: ConsumerGroup): Rejection {
+function rebalanceInProgress(group: ConsumerGroup): Rejection {
   return reject(
     'REBALANCE_IN_PROGRESS',
     `Group ${group.id} has a new assignment for the member. Rejoin the group.`,
@@ -182,7 +182,7 @@ function classicMember(
  * Converts a classic group to a consumer group in which all members keep their partitions. Returns undefined if the
  * members are not consumers.
  */
-export function upgraded(
+export function upgradeToConsumerGroup(
   view: GroupsView,
   groupId: string,
   classic: Omit<StoredClassicGroup, 'changedAtMs'>,
@@ -217,7 +217,7 @@ export function upgraded(
  * Returns the records that convert a consumer group to a classic group if all remaining members use the classic
  * protocol. Returns no records otherwise.
  */
-export function recordsOfDowngrade(group: ConsumerGroup, timeMs: number): readonly GroupRecord[] {
+export function downgradeRecords(group: ConsumerGroup, timeMs: number): readonly GroupRecord[] {
   const members = [...group.members.values()].flatMap(({ classic, ...member }) => {
     return classic === undefined ? [] : [{ ...member, ...classic }]
   })
@@ -238,7 +238,7 @@ export function recordsOfDowngrade(group: ConsumerGroup, timeMs: number): readon
       host: member.host,
       rebalanceTimeoutMs: member.rebalanceTimeoutMs,
       sessionTimeoutMs: member.sessionTimeoutMs,
-      metadata: metadataUnder(member, protocol),
+      metadata: metadataFor(member, protocol),
       assignment: new Uint8Array(),
     })),
   }

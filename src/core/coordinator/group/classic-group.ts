@@ -27,10 +27,10 @@ import {
   chooseProtocol,
   type ClassicMember,
   ClassicMembers,
-  fenced,
-  type Joining,
+  fencedInstanceId,
+  type JoinContext,
   memberIdRequired,
-  metadataUnder,
+  metadataFor,
   newMember,
   type Ticket,
 } from './classic-members.ts'
@@ -38,7 +38,7 @@ import { type StoredClassicGroup } from './records.ts'
 import { type GroupSettings } from './settings.ts'
 
 /** Group metadata to write to the log. The caller must report the result through `onWritten`. */
-export interface ClassicStore {
+export interface ClassicGroupWrite {
   readonly id: number
   readonly group: Omit<StoredClassicGroup, 'changedAtMs'>
 }
@@ -47,7 +47,7 @@ export interface ClassicStore {
 export interface ClassicOutput {
   readonly joins: readonly (readonly [Ticket, Outcome<JoinGroupResponse>])[]
   readonly syncs: readonly (readonly [Ticket, Outcome<SyncGroupResponse>])[]
-  readonly stores: readonly ClassicStore[]
+  readonly writes: readonly ClassicGroupWrite[]
 }
 
 type Phase = 'empty' | 'joining' | 'syncing' | 'stable'
@@ -69,18 +69,18 @@ export class ClassicGroup {
   #protocolType = ''
   #protocol: string | undefined
   /** Deadline of the current phase: for JoinGroup requests in `joining`, and for SyncGroup requests afterwards. */
-  #phaseEndsAtMs = Infinity
+  #phaseDeadlineMs = Infinity
   /** The latest end of the initial rebalance delay. Set only during the first rebalance of an empty group. */
-  #gathersUntilMs: number | undefined
-  #hasNewcomer = false
-  #storeCount = 0
-  readonly #whenStored = new Map<
+  #initialDelayDeadlineMs: number | undefined
+  #hasNewMember = false
+  #writeCount = 0
+  readonly #writeCallbacks = new Map<
     number,
     (rejection: Rejection | undefined, nowMs: number) => void
   >()
   #joins: [Ticket, Outcome<JoinGroupResponse>][] = []
   #syncs: [Ticket, Outcome<SyncGroupResponse>][] = []
-  #stores: ClassicStore[] = []
+  #writes: ClassicGroupWrite[] = []
 
   constructor(id: string, settings: GroupSettings) {
     this.id = id
@@ -107,7 +107,7 @@ export class ClassicGroup {
   }
 
   /** Returns the current metadata in the form in which it is persisted. */
-  snapshot(): ClassicStore['group'] {
+  snapshot(): ClassicGroupWrite['group'] {
     return {
       protocolType: this.#protocolType,
       generation: this.#generation,
@@ -120,49 +120,49 @@ export class ClassicGroup {
         host: member.host,
         rebalanceTimeoutMs: member.rebalanceTimeoutMs,
         sessionTimeoutMs: member.sessionTimeoutMs,
-        metadata: metadataUnder(member, this.#protocol),
+        metadata: metadataFor(member, this.#protocol),
         assignment: member.assignment,
       })),
     }
   }
 
   /** Returns and clears the responses and writes that are ready. */
-  take(): ClassicOutput {
-    const output = { joins: this.#joins, syncs: this.#syncs, stores: this.#stores }
+  drain(): ClassicOutput {
+    const output = { joins: this.#joins, syncs: this.#syncs, writes: this.#writes }
     this.#joins = []
     this.#syncs = []
-    this.#stores = []
+    this.#writes = []
     return output
   }
 
   /** The time at which `tick` must be called, unless a request arrives first. */
   wakeAtMs(): number {
-    return Math.min(this.#phaseEndsAtMs, this.#members.wakeAtMs())
+    return Math.min(this.#phaseDeadlineMs, this.#members.wakeAtMs())
   }
 
   /** Handles JoinGroup. `newMemberId` is used if the request has no member ID. */
-  join(joining: Joining, newMemberId: string, nowMs: number): void {
+  join(joining: JoinContext, newMemberId: string, nowMs: number): void {
     const { request, ticket } = joining
     const { memberId, instanceId } = request
     const rejection = this.#validateJoin(joining)
-    const holder = this.#members.holderOf(instanceId)
+    const holder = this.#members.staticMember(instanceId)
     const member = this.#members.get(memberId)
-    const lack = this.#members.rejectUnauthorized(joining)
+    const denial = this.#members.rejectUnauthorized(joining)
     if (rejection !== undefined) this.#joins.push([ticket, rejection])
-    else if (lack !== undefined) {
-      this.#joins.push([ticket, lack])
+    else if (denial !== undefined) {
+      this.#joins.push([ticket, denial])
       // Remove the denied member, so that the rebalance does not wait for it.
       if (member !== undefined) this.leave({ groupId: this.id, members: [{ memberId }] }, nowMs)
-      else if (this.#members.unpromise(memberId)) this.tick(nowMs)
-    } else if (member !== undefined) this.#joinAgain(member, joining, nowMs)
+      else if (this.#members.removePendingMember(memberId)) this.tick(nowMs)
+    } else if (member !== undefined) this.#handleRejoin(member, joining, nowMs)
     else if (holder !== undefined) this.#replace(holder, newMember(newMemberId, joining), nowMs)
     else if (memberId === '' && instanceId === undefined && request.isMemberIdRequired) {
-      this.#members.promise(newMemberId, nowMs + request.sessionTimeoutMs)
+      this.#members.addPendingMember(newMemberId, nowMs + request.sessionTimeoutMs)
       this.#joins.push([ticket, { ok: true, value: memberIdRequired(newMemberId) }])
     } else {
       if (this.#members.size === 0) this.#protocolType = request.protocolType
       this.#members.add(newMember(memberId === '' ? newMemberId : memberId, joining))
-      this.#hasNewcomer = true
+      this.#hasNewMember = true
       this.#membersChanged(nowMs)
     }
   }
@@ -172,14 +172,14 @@ export class ClassicGroup {
     const member = this.#members.get(request.memberId)
     const rejection = this.#validateSync(request)
     if (member === undefined || rejection !== undefined) {
-      this.#syncs.push([ticket, rejection ?? this.#rejoin()])
+      this.#syncs.push([ticket, rejection ?? this.#rebalanceInProgress()])
       return
     }
-    this.#completeSync(member, this.#rejoin(), nowMs)
+    this.#completeSync(member, this.#rebalanceInProgress(), nowMs)
     member.hasSynced = true
     member.sync = ticket
     if (this.#phase === 'stable') this.#completeSync(member, undefined, nowMs)
-    else if (member.id === this.#members.leaderId) this.#storeAssignments(request)
+    else if (member.id === this.#members.leaderId) this.#persistAssignments(request)
   }
 
   /** Handles Heartbeat, which extends the member's session. */
@@ -187,9 +187,9 @@ export class ClassicGroup {
     const memberError = this.#members.validateMember(claim)
     const member = this.#members.get(claim.memberId)
     if (memberError !== undefined || member === undefined) return memberError
-    member.aliveUntilMs = nowMs + member.sessionTimeoutMs
+    member.sessionExpiresAtMs = nowMs + member.sessionTimeoutMs
     // During a rebalance, tell the member to rejoin regardless of its generation.
-    return this.#phase === 'joining' ? this.#rejoin() : this.#validateGeneration(claim)
+    return this.#phase === 'joining' ? this.#rebalanceInProgress() : this.#validateGeneration(claim)
   }
 
   /**
@@ -213,21 +213,21 @@ export class ClassicGroup {
     const rejection = this.#validateGeneration(claim)
     // Never return REBALANCE_IN_PROGRESS to a transactional producer, which would treat it as fatal.
     if (rejection !== undefined || isTransactional) return rejection
-    return this.#phase === 'syncing' ? this.#rejoin() : undefined
+    return this.#phase === 'syncing' ? this.#rebalanceInProgress() : undefined
   }
 
   leave(request: LeaveGroupRequest, nowMs: number): LeaveGroupResponse {
     const members = request.members.map(({ memberId, instanceId }) => {
-      const named = { memberId, ...(instanceId !== undefined && { instanceId }) }
-      if (this.#members.unpromise(memberId)) return named
+      const identity = { memberId, ...(instanceId !== undefined && { instanceId }) }
+      if (this.#members.removePendingMember(memberId)) return identity
       // An administrator identifies a static member by its instance ID alone.
-      const id = memberId === '' ? (this.#members.holderOf(instanceId)?.id ?? '') : memberId
+      const id = memberId === '' ? (this.#members.staticMember(instanceId)?.id ?? '') : memberId
       const rejection = this.#members.validateMember({ memberId: id, instanceId })
       if (rejection !== undefined) {
-        return { ...named, error: { code: rejection.code, message: rejection.message } }
+        return { ...identity, error: { code: rejection.code, message: rejection.message } }
       }
       this.#remove(id)
-      return named
+      return identity
     })
     this.#membersChanged(nowMs)
     return { members }
@@ -237,29 +237,29 @@ export class ClassicGroup {
    * Tells all members with a delayed request to rejoin. Called when the group is upgraded to a consumer group, after
    * which this object is discarded.
    */
-  disband(): void {
+  abortPendingRequests(): void {
     for (const member of this.#members.all()) {
-      if (member.join !== undefined) this.#joins.push([member.join, this.#rejoin()])
-      if (member.sync !== undefined) this.#syncs.push([member.sync, this.#rejoin()])
+      if (member.join !== undefined) this.#joins.push([member.join, this.#rebalanceInProgress()])
+      if (member.sync !== undefined) this.#syncs.push([member.sync, this.#rebalanceInProgress()])
     }
   }
 
   /** Reports the result of a write that `drain` returned. */
-  stored(id: number, rejection: Rejection | undefined, nowMs: number): void {
-    const whenStored = this.#whenStored.get(id)
-    this.#whenStored.delete(id)
-    whenStored?.(rejection, nowMs)
+  onWritten(id: number, rejection: Rejection | undefined, nowMs: number): void {
+    const onWritten = this.#writeCallbacks.get(id)
+    this.#writeCallbacks.delete(id)
+    onWritten?.(rejection, nowMs)
   }
 
   /** Removes members whose sessions have expired, and ends the current phase if its deadline has passed. */
   tick(nowMs: number): void {
-    const silent = this.#members.silent(nowMs)
-    for (const { id } of silent) this.#remove(id)
-    if (silent.length > 0 || this.#phase === 'joining') this.#membersChanged(nowMs)
-    if (this.#phaseEndsAtMs > nowMs) return
-    if (this.#phase === 'joining') this.#gatherOrComplete(nowMs)
+    const expired = this.#members.collectExpired(nowMs)
+    for (const { id } of expired) this.#remove(id)
+    if (expired.length > 0 || this.#phase === 'joining') this.#membersChanged(nowMs)
+    if (this.#phaseDeadlineMs > nowMs) return
+    if (this.#phase === 'joining') this.#delayOrCompleteJoin(nowMs)
     else {
-      this.#phaseEndsAtMs = Infinity
+      this.#phaseDeadlineMs = Infinity
       const late = this.#members.all().filter((member) => !member.hasSynced)
       for (const { id } of late) this.#remove(id)
       if (late.length > 0) this.#membersChanged(nowMs)
@@ -268,17 +268,18 @@ export class ClassicGroup {
 
   /** Starts a rebalance, in which all members must rejoin. */
   rebalance(nowMs: number): void {
-    for (const member of this.#members.all()) this.#completeSync(member, this.#rejoin(), nowMs)
+    for (const member of this.#members.all())
+      this.#completeSync(member, this.#rebalanceInProgress(), nowMs)
     const isFirst = this.#phase === 'empty'
     this.#phase = 'joining'
-    this.#phaseEndsAtMs = nowMs + this.#members.rebalanceTimeoutMs()
+    this.#phaseDeadlineMs = nowMs + this.#members.rebalanceTimeoutMs()
     if (isFirst) {
-      this.#gathersUntilMs = this.#phaseEndsAtMs
-      this.#gatherOrComplete(nowMs)
+      this.#initialDelayDeadlineMs = this.#phaseDeadlineMs
+      this.#delayOrCompleteJoin(nowMs)
     } else this.#completeWhenAllJoined(nowMs)
   }
 
-  #validateJoin({ request }: Joining): Rejection | undefined {
+  #validateJoin({ request }: JoinContext): Rejection | undefined {
     const { sessionTimeoutMs, memberId } = request
     const { classicSessionTimeoutMinMs: minMs, classicSessionTimeoutMaxMs: maxMs } = this.#settings
     if (sessionTimeoutMs < minMs || sessionTimeoutMs > maxMs) {
@@ -307,26 +308,26 @@ export class ClassicGroup {
       const message = `Group ${this.id} uses the protocol ${chosen}, not ${protocolType} ${protocol ?? ''}.`
       return reject('INCONSISTENT_GROUP_PROTOCOL', message)
     }
-    return this.#phase === 'joining' ? this.#rejoin() : undefined
+    return this.#phase === 'joining' ? this.#rebalanceInProgress() : undefined
   }
 
-  #rejoin(): Rejection {
+  #rebalanceInProgress(): Rejection {
     return reject('REBALANCE_IN_PROGRESS', `Group ${this.id} is rebalancing. Rejoin the group.`)
   }
 
-  #joinAgain(member: ClassicMember, joining: Joining, nowMs: number): void {
+  #handleRejoin(member: ClassicMember, joining: JoinContext, nowMs: number): void {
     const { request, ticket } = joining
     member.principal = joining.principal
     // No rebalance is needed if the member only missed a response, or if a follower rejoins with unchanged protocols.
     const canSkipRebalance =
       this.#phase === 'syncing' ||
       (this.#phase === 'stable' && member.id !== this.#members.leaderId)
-    if (canSkipRebalance && areSame(member.protocols, request.protocols)) {
-      member.aliveUntilMs = nowMs + member.sessionTimeoutMs
-      this.#joins.push([ticket, { ok: true, value: this.#generationFor(member.id) }])
+    if (canSkipRebalance && areSameProtocols(member.protocols, request.protocols)) {
+      member.sessionExpiresAtMs = nowMs + member.sessionTimeoutMs
+      this.#joins.push([ticket, { ok: true, value: this.#joinResponseFor(member.id) }])
       return
     }
-    if (member.join !== undefined) this.#joins.push([member.join, this.#rejoin()])
+    if (member.join !== undefined) this.#joins.push([member.join, this.#rebalanceInProgress()])
     member.join = ticket
     member.protocols = request.protocols
     member.sessionTimeoutMs = request.sessionTimeoutMs
@@ -339,7 +340,7 @@ export class ClassicGroup {
    * changes (KIP-345).
    */
   #replace(holder: ClassicMember, member: ClassicMember, nowMs: number): void {
-    const rejection = fenced(holder.id, member)
+    const rejection = fencedInstanceId(holder.id, member)
     if (holder.join !== undefined) this.#joins.push([holder.join, rejection])
     this.#completeSync(holder, rejection, nowMs)
     this.#members.replace(holder, member)
@@ -347,23 +348,23 @@ export class ClassicGroup {
       this.#membersChanged(nowMs)
       return
     }
-    this.#storeThen(this.snapshot(), (failure, storedAtMs) => {
+    this.#persistThen(this.snapshot(), (failure, storedAtMs) => {
       if (member.join === undefined || this.#phase !== 'stable') return
       const isAssignmentSkipped = member.id === this.#members.leaderId
-      const value = { ...this.#generationFor(member.id), isAssignmentSkipped }
+      const value = { ...this.#joinResponseFor(member.id), isAssignmentSkipped }
       this.#joins.push([member.join, failure ?? { ok: true, value }])
       member.join = undefined
-      member.aliveUntilMs = storedAtMs + member.sessionTimeoutMs
+      member.sessionExpiresAtMs = storedAtMs + member.sessionTimeoutMs
     })
   }
 
   #remove(memberId: string): void {
     const member = this.#members.get(memberId)
     this.#members.remove(memberId)
-    const gone = this.#members.validateMember({ memberId })
-    if (member === undefined || gone === undefined) return
-    if (member.join !== undefined) this.#joins.push([member.join, gone])
-    if (member.sync !== undefined) this.#syncs.push([member.sync, gone])
+    const unknownMemberError = this.#members.validateMember({ memberId })
+    if (member === undefined || unknownMemberError === undefined) return
+    if (member.join !== undefined) this.#joins.push([member.join, unknownMemberError])
+    if (member.sync !== undefined) this.#syncs.push([member.sync, unknownMemberError])
   }
 
   #membersChanged(nowMs: number): void {
@@ -372,51 +373,51 @@ export class ClassicGroup {
   }
 
   #completeWhenAllJoined(nowMs: number): void {
-    const isGathering = this.#gathersUntilMs !== undefined && this.#members.size > 0
-    if (!isGathering && this.#members.haveAllJoined()) this.#complete(nowMs)
+    const isInInitialDelay = this.#initialDelayDeadlineMs !== undefined && this.#members.size > 0
+    if (!isInInitialDelay && this.#members.haveAllJoined()) this.#completeJoin(nowMs)
   }
 
   /** Applies the initial rebalance delay (KIP-134), and extends it for as long as new members keep joining. */
-  #gatherOrComplete(nowMs: number): void {
-    const untilMs = this.#gathersUntilMs ?? nowMs
+  #delayOrCompleteJoin(nowMs: number): void {
+    const untilMs = this.#initialDelayDeadlineMs ?? nowMs
     const delayMs = this.#settings.initialRebalanceDelayMs
-    if (!this.#hasNewcomer || untilMs <= nowMs || delayMs === 0) {
-      this.#complete(nowMs)
+    if (!this.#hasNewMember || untilMs <= nowMs || delayMs === 0) {
+      this.#completeJoin(nowMs)
       return
     }
-    this.#hasNewcomer = false
-    this.#phaseEndsAtMs = Math.min(nowMs + delayMs, untilMs)
+    this.#hasNewMember = false
+    this.#phaseDeadlineMs = Math.min(nowMs + delayMs, untilMs)
   }
 
   /** Starts a new generation with the members that joined and the static members whose sessions have not expired. */
-  #complete(nowMs: number): void {
-    this.#gathersUntilMs = undefined
+  #completeJoin(nowMs: number): void {
+    this.#initialDelayDeadlineMs = undefined
     for (const { id, join, instanceId } of this.#members.all()) {
       if (join === undefined && instanceId === undefined) this.#remove(id)
     }
     const members = this.#members.all()
-    this.#phaseEndsAtMs = nowMs + this.#members.rebalanceTimeoutMs()
+    this.#phaseDeadlineMs = nowMs + this.#members.rebalanceTimeoutMs()
     if (members.length > 0 && members.every(({ join }) => join === undefined)) return
     this.#generation += 1
     this.#protocol = chooseProtocol(members)
     if (members.length === 0) {
       this.#phase = 'empty'
-      this.#phaseEndsAtMs = Infinity
-      this.#storeThen(this.snapshot(), () => undefined)
+      this.#phaseDeadlineMs = Infinity
+      this.#persistThen(this.snapshot(), () => undefined)
       return
     }
     this.#phase = 'syncing'
     this.#members.electLeader()
     for (const member of members) {
       if (member.join === undefined) continue
-      this.#joins.push([member.join, { ok: true, value: this.#generationFor(member.id) }])
+      this.#joins.push([member.join, { ok: true, value: this.#joinResponseFor(member.id) }])
       member.join = undefined
       member.hasSynced = false
-      member.aliveUntilMs = nowMs + member.sessionTimeoutMs
+      member.sessionExpiresAtMs = nowMs + member.sessionTimeoutMs
     }
   }
 
-  #generationFor(memberId: string): JoinGroupResponse {
+  #joinResponseFor(memberId: string): JoinGroupResponse {
     const leaderId = this.#members.leaderId ?? ''
     return {
       memberId,
@@ -428,12 +429,12 @@ export class ClassicGroup {
       members: (memberId === leaderId ? this.#members.all() : []).map((member) => ({
         memberId: member.id,
         ...(member.instanceId !== undefined && { instanceId: member.instanceId }),
-        metadata: metadataUnder(member, this.#protocol),
+        metadata: metadataFor(member, this.#protocol),
       })),
     }
   }
 
-  #storeAssignments({ assignments }: SyncGroupRequest): void {
+  #persistAssignments({ assignments }: SyncGroupRequest): void {
     const byMember = new Map(assignments.map((item) => [item.memberId, item.assignment]))
     const assignmentOf = (memberId: string): Uint8Array =>
       byMember.get(memberId) ?? new Uint8Array()
@@ -442,7 +443,7 @@ export class ClassicGroup {
     const members = group.members.map((member) => {
       return { ...member, assignment: assignmentOf(member.memberId) }
     })
-    this.#storeThen({ ...group, members }, (rejection, nowMs) => {
+    this.#persistThen({ ...group, members }, (rejection, nowMs) => {
       if (this.#phase !== 'syncing' || this.#generation !== generation) return
       if (rejection !== undefined) {
         this.rebalance(nowMs)
@@ -462,20 +463,23 @@ export class ClassicGroup {
     const value = { protocolType: this.#protocolType, protocol: this.#protocol ?? '', assignment }
     this.#syncs.push([member.sync, rejection ?? { ok: true, value }])
     member.sync = undefined
-    member.aliveUntilMs = nowMs + member.sessionTimeoutMs
+    member.sessionExpiresAtMs = nowMs + member.sessionTimeoutMs
   }
 
-  #storeThen(
-    group: ClassicStore['group'],
-    whenStored: (rejection: Rejection | undefined, nowMs: number) => void,
+  #persistThen(
+    group: ClassicGroupWrite['group'],
+    onWritten: (rejection: Rejection | undefined, nowMs: number) => void,
   ): void {
-    const id = this.#storeCount++
-    this.#whenStored.set(id, whenStored)
-    this.#stores.push({ id, group })
+    const id = this.#writeCount++
+    this.#writeCallbacks.set(id, onWritten)
+    this.#writes.push({ id, group })
   }
 }
 
-function areSame(left: readonly ClassicProtocol[], right: readonly ClassicProtocol[]): boolean {
+function areSameProtocols(
+  left: readonly ClassicProtocol[],
+  right: readonly ClassicProtocol[],
+): boolean {
   return (
     left.length === right.length &&
     left.every(({ name, metadata }, index) => {

@@ -25,7 +25,7 @@ export interface ClassicMember {
   rebalanceTimeoutMs: number
   assignment: Uint8Array
   /** The session does not expire while the member has a delayed request. */
-  aliveUntilMs: number
+  sessionExpiresAtMs: number
   /** The member's delayed JoinGroup request. */
   join: Ticket | undefined
   /** The member's delayed SyncGroup request. */
@@ -35,23 +35,28 @@ export interface ClassicMember {
 }
 
 /** A JoinGroup request, the client that sent it, and the ticket for its response. */
-export interface Joining {
+export interface JoinContext {
   readonly request: JoinGroupRequest
   readonly clientId: string
   readonly host: string
   readonly principal?: string
   /** Set if the client is not authorized to read some of the topics in its subscription. */
-  readonly lack?: Rejection | undefined
+  readonly denial?: Rejection | undefined
   readonly ticket: Ticket
 }
 
 /** Creates a member from its JoinGroup request. */
-export function newMember(id: string, joining: Joining): ClassicMember {
+export function newMember(id: string, joining: JoinContext): ClassicMember {
   const { request, clientId, host, principal, ticket } = joining
   const { instanceId, protocols, sessionTimeoutMs, rebalanceTimeoutMs } = request
-  const waits = { join: ticket, sync: undefined, hasSynced: false, aliveUntilMs: 0 }
-  const said = { protocols, sessionTimeoutMs, rebalanceTimeoutMs, assignment: new Uint8Array() }
-  return { id, instanceId, clientId, host, principal, ...said, ...waits }
+  const initialState = { join: ticket, sync: undefined, hasSynced: false, sessionExpiresAtMs: 0 }
+  const fromRequest = {
+    protocols,
+    sessionTimeoutMs,
+    rebalanceTimeoutMs,
+    assignment: new Uint8Array(),
+  }
+  return { id, instanceId, clientId, host, principal, ...fromRequest, ...initialState }
 }
 
 export class ClassicMembers {
@@ -61,7 +66,7 @@ export class ClassicMembers {
    * Member IDs that were issued but not yet used to join (KIP-394), with the time until which a rebalance waits for
    * each.
    */
-  readonly #promisedIds = new Map<string, number>()
+  readonly #pendingMemberIds = new Map<string, number>()
   #leaderId: string | undefined
 
   constructor(groupId: string) {
@@ -87,7 +92,7 @@ export class ClassicMembers {
   }
 
   /** Returns the static member with this instance ID. */
-  holderOf(instanceId: string | undefined): ClassicMember | undefined {
+  staticMember(instanceId: string | undefined): ClassicMember | undefined {
     if (instanceId === undefined) return undefined
     return this.all().find((member) => member.instanceId === instanceId)
   }
@@ -104,7 +109,7 @@ export class ClassicMembers {
         ...member,
         instanceId: member.instanceId,
         protocols: [{ name: chosen.protocol, metadata }],
-        aliveUntilMs: nowMs + member.sessionTimeoutMs,
+        sessionExpiresAtMs: nowMs + member.sessionTimeoutMs,
         join: undefined,
         sync: undefined,
         hasSynced: true,
@@ -114,18 +119,18 @@ export class ClassicMembers {
   }
 
   /** Records an issued member ID. A rebalance waits for the client to join with it, until `untilMs` at the latest. */
-  promise(memberId: string, untilMs: number): void {
-    this.#promisedIds.set(memberId, untilMs)
+  addPendingMember(memberId: string, untilMs: number): void {
+    this.#pendingMemberIds.set(memberId, untilMs)
   }
 
   /** Removes a pending member ID. Returns false if the ID was not pending. */
-  unpromise(memberId: string): boolean {
-    return this.#promisedIds.delete(memberId)
+  removePendingMember(memberId: string): boolean {
+    return this.#pendingMemberIds.delete(memberId)
   }
 
   /** Adds a member. The first member becomes the leader. */
   add(member: ClassicMember): void {
-    this.#promisedIds.delete(member.id)
+    this.#pendingMemberIds.delete(member.id)
     this.#byId.set(member.id, member)
     this.#leaderId ??= member.id
   }
@@ -156,7 +161,7 @@ export class ClassicMembers {
 
   /** Whether every member has rejoined and no member ID is pending. */
   haveAllJoined(): boolean {
-    return this.#promisedIds.size === 0 && this.all().every(({ join }) => join !== undefined)
+    return this.#pendingMemberIds.size === 0 && this.all().every(({ join }) => join !== undefined)
   }
 
   /** The largest rebalance timeout among the members. */
@@ -167,22 +172,22 @@ export class ClassicMembers {
   /** The earliest time at which a session or a pending member ID expires. */
   wakeAtMs(): number {
     const sessions = this.all().map((member) =>
-      isWaiting(member) ? Infinity : member.aliveUntilMs,
+      isWaiting(member) ? Infinity : member.sessionExpiresAtMs,
     )
     // Avoid `Math.min(...)`: a client that keeps rejoining can leave more pending member IDs than fit in an argument
     // list.
-    return [...this.#promisedIds.values(), ...sessions].reduce(
+    return [...this.#pendingMemberIds.values(), ...sessions].reduce(
       (min, ms) => Math.min(min, ms),
       Infinity,
     )
   }
 
   /** Drops expired pending member IDs, and returns the members whose sessions have expired. */
-  silent(nowMs: number): readonly ClassicMember[] {
-    for (const [id, untilMs] of this.#promisedIds) {
-      if (untilMs <= nowMs) this.#promisedIds.delete(id)
+  collectExpired(nowMs: number): readonly ClassicMember[] {
+    for (const [id, untilMs] of this.#pendingMemberIds) {
+      if (untilMs <= nowMs) this.#pendingMemberIds.delete(id)
     }
-    return this.all().filter((member) => !isWaiting(member) && member.aliveUntilMs <= nowMs)
+    return this.all().filter((member) => !isWaiting(member) && member.sessionExpiresAtMs <= nowMs)
   }
 
   /** Rejects a caller that is not a member, or whose instance ID now belongs to another member. */
@@ -191,8 +196,8 @@ export class ClassicMembers {
     readonly instanceId?: string | undefined
   }): Rejection | undefined {
     const { memberId, instanceId } = claim
-    const holder = this.holderOf(instanceId)
-    if (holder !== undefined && holder.id !== memberId) return fenced(memberId, holder)
+    const holder = this.staticMember(instanceId)
+    if (holder !== undefined && holder.id !== memberId) return fencedInstanceId(memberId, holder)
     const isKnown = this.#byId.has(memberId) && (instanceId === undefined || holder !== undefined)
     if (isKnown) return undefined
     const message = `Group ${this.#groupId} has no member ${memberId}. Rejoin the group.`
@@ -202,20 +207,20 @@ export class ClassicMembers {
   /** Rejects a JoinGroup request with an unknown member ID, or without a protocol that all other members support. */
   validateJoin(request: JoinGroupRequest, protocolType: string): Rejection | undefined {
     const { memberId, protocols } = request
-    const isNew = memberId === '' || this.#promisedIds.has(memberId)
+    const isNew = memberId === '' || this.#pendingMemberIds.has(memberId)
     const memberError = isNew ? undefined : this.validateMember(request)
     if (memberError !== undefined) return memberError
     const others = this.#othersThan(request)
     const common = commonProtocols(others)
-    const isUnderstood =
+    const isCompatible =
       others.length === 0 ||
       (request.protocolType === protocolType && protocols.some(({ name }) => common.has(name)))
-    if (isUnderstood && request.protocolType !== '' && protocols.length > 0) return undefined
-    const ours = `${protocolType} (${[...common].join(', ')})`
-    const theirs = `${request.protocolType} (${protocols.map(({ name }) => name).join(', ')})`
+    if (isCompatible && request.protocolType !== '' && protocols.length > 0) return undefined
+    const groupProtocols = `${protocolType} (${[...common].join(', ')})`
+    const memberProtocols = `${request.protocolType} (${protocols.map(({ name }) => name).join(', ')})`
     return reject(
       'INCONSISTENT_GROUP_PROTOCOL',
-      `Group ${this.#groupId} uses the protocol ${ours}, but the joining member uses ${theirs}.`,
+      `Group ${this.#groupId} uses the protocol ${groupProtocols}, but the joining member uses ${memberProtocols}.`,
     )
   }
 
@@ -224,10 +229,10 @@ export class ClassicMembers {
    * could withhold partitions from them. If all members share its principal, it joins and gets the authorization error
    * on fetch, as in Kafka, so that it can still consume its other topics.
    */
-  rejectUnauthorized({ request, principal, lack }: Joining): Rejection | undefined {
-    if (lack === undefined) return undefined
+  rejectUnauthorized({ request, principal, denial }: JoinContext): Rejection | undefined {
+    if (denial === undefined) return undefined
     return this.#othersThan(request).some((other) => other.principal !== principal)
-      ? lack
+      ? denial
       : undefined
   }
 
@@ -241,7 +246,7 @@ export class ClassicMembers {
 }
 
 /** The error for a static member that another instance has replaced. */
-export function fenced(memberId: string, holder: ClassicMember): Rejection {
+export function fencedInstanceId(memberId: string, holder: ClassicMember): Rejection {
   const message = `Member ${memberId} is fenced: instance ID ${holder.instanceId ?? ''} now belongs to member ${holder.id}.`
   return reject('FENCED_INSTANCE_ID', message)
 }
@@ -252,7 +257,7 @@ function isWaiting({ join, sync }: ClassicMember): boolean {
 }
 
 /** Returns the member's metadata for a protocol, or for its first protocol if it does not support that one. */
-export function metadataUnder(
+export function metadataFor(
   { protocols }: Pick<ClassicMember, 'protocols'>,
   protocol: string | undefined,
 ): Uint8Array {
@@ -290,6 +295,6 @@ export function memberIdRequired(memberId: string): JoinGroupResponse {
     code: 'MEMBER_ID_REQUIRED',
     message: 'Rejoin with the member ID in this response.',
   } as const
-  const nothing = { generation: -1, protocolType: '', protocol: '', leaderId: '', members: [] }
-  return { memberId, error, ...nothing, isAssignmentSkipped: false }
+  const emptyFields = { generation: -1, protocolType: '', protocol: '', leaderId: '', members: [] }
+  return { memberId, error, ...emptyFields, isAssignmentSkipped: false }
 }

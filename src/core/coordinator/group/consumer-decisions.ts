@@ -10,14 +10,14 @@ import {
 } from '../../api/consumer-groups.ts'
 import { reject } from '../../api/error-code.ts'
 import { decided } from '../../term/machine.ts'
-import { recordsOfDowngrade, upgraded } from './classic-bridge.ts'
-import { recordsOfRemoval } from '../streams/streams-decisions.ts'
+import { downgradeRecords, upgradeToConsumerGroup } from './classic-bridge.ts'
+import { streamsMemberRemovalRecords } from '../streams/streams-decisions.ts'
 import { ConsumerDraft } from './consumer-draft.ts'
 import { newConsumerGroup } from './consumer-group.ts'
-import { type Caller, heartbeat, unknownMember } from './consumer-heartbeat.ts'
+import { type Caller, applyHeartbeat, unknownMember } from './consumer-heartbeat.ts'
 import { groupTombstones } from './group-admin.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from './view.ts'
-import { recordsOfShareRemoval, rejectShareGroupId } from '../share/share-decisions.ts'
+import { shareMemberRemovalRecords, rejectShareGroupId } from '../share/share-decisions.ts'
 
 /** Handles ConsumerGroupHeartbeat. The first heartbeat creates the group, or upgrades a classic group. */
 export function decideConsumerGroupHeartbeat(
@@ -26,8 +26,8 @@ export function decideConsumerGroupHeartbeat(
   caller: Caller,
 ): GroupDecision<ConsumerGroupHeartbeatResponse> {
   const { groupId, memberId, memberEpoch } = request
-  const taken = rejectShareGroupId(view, groupId)
-  if (taken !== undefined) return taken
+  const nameConflict = rejectShareGroupId(view, groupId)
+  if (nameConflict !== undefined) return nameConflict
   const group = view.groups.group(groupId)
   if (group?.type !== 'consumer' && memberEpoch !== joiningEpoch) {
     return unknownMember(groupId, memberId)
@@ -37,11 +37,11 @@ export function decideConsumerGroupHeartbeat(
     const message = `Group ${groupId} is not a consumer group.`
     return reject('INCONSISTENT_GROUP_PROTOCOL', message)
   }
-  const response = heartbeat(draft, request, caller)
+  const response = applyHeartbeat(draft, request, caller)
   if ('code' in response) return response
-  const ended = group === undefined || group.type === 'consumer' ? [] : groupTombstones(group)
-  const next = memberEpoch === leavingEpoch ? recordsOfDowngrade(draft.group, view.timeMs) : []
-  return decided([...ended, ...draft.records, ...next], response)
+  const tombstones = group === undefined || group.type === 'consumer' ? [] : groupTombstones(group)
+  const downgrade = memberEpoch === leavingEpoch ? downgradeRecords(draft.group, view.timeMs) : []
+  return decided([...tombstones, ...draft.records, ...downgrade], response)
 }
 
 /**
@@ -55,7 +55,7 @@ function draftOf(view: GroupsView, groupId: string): ConsumerDraft | undefined {
   if (classic === undefined || !hasMembers(view, groupId)) {
     return new ConsumerDraft(newConsumerGroup(groupId), view)
   }
-  return 'epoch' in classic ? undefined : upgraded(view, groupId, classic)
+  return 'epoch' in classic ? undefined : upgradeToConsumerGroup(view, groupId, classic)
 }
 
 /** Removes a member whose session or rebalance timeout has expired. */
@@ -69,14 +69,14 @@ export function decideRemoveMember(
     return decided([], { isRemoved: false })
   }
   if (group.type === 'streams') {
-    return decided(recordsOfRemoval(view, group, memberId), { isRemoved: true })
+    return decided(streamsMemberRemovalRecords(view, group, memberId), { isRemoved: true })
   }
   if (group.type === 'share') {
-    return decided(recordsOfShareRemoval(view, group, memberId), { isRemoved: true })
+    return decided(shareMemberRemovalRecords(view, group, memberId), { isRemoved: true })
   }
   const draft = new ConsumerDraft(group, view)
   draft.removeMember(memberId)
-  draft.advanceEpoch()
-  const next = recordsOfDowngrade(draft.group, view.timeMs)
-  return decided([...draft.records, ...next], { isRemoved: true })
+  draft.maybeBumpEpoch()
+  const downgrade = downgradeRecords(draft.group, view.timeMs)
+  return decided([...draft.records, ...downgrade], { isRemoved: true })
 }

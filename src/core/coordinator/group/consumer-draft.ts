@@ -7,7 +7,7 @@ import { type Assignment, type AssignorInput, type TopicPartitions } from '../as
 import { assignRange } from '../assignor/range.ts'
 import { assignSticky } from '../assignor/sticky.ts'
 import {
-  consumerGoal,
+  consumerTarget,
   type ConsumerGroup,
   type ConsumerMember,
   newConsumerGroup,
@@ -16,9 +16,9 @@ import {
 import { isSameProgress, reconcile } from './reconcile.ts'
 import { type MemberProgress } from './member-progress.ts'
 import { type ConsumerRecord, type MemberMetadata } from './records.ts'
-import { areSame, noPartitions } from './topic-partitions.ts'
+import { areSamePartitions, noPartitions } from './topic-partitions.ts'
 import { type GroupSettings } from './settings.ts'
-import { type Topics } from './topics.ts'
+import { type SubscriptionResolver } from './topics.ts'
 import { type GroupsView } from './view.ts'
 
 /** The server-side assignors. The first is the default when no member names one. */
@@ -30,11 +30,11 @@ export const serverAssignors: ReadonlyMap<string, (input: AssignorInput) => Assi
 /** A consumer group together with the records that the decision has produced so far. */
 export class ConsumerDraft {
   readonly settings: GroupSettings
-  readonly #topics: Topics
+  readonly #topics: SubscriptionResolver
   readonly #timeMs: number
   readonly #records: ConsumerRecord[] = []
   #group: ConsumerGroup
-  #isEpochDue = false
+  #needsEpochBump = false
 
   constructor(group: ConsumerGroup, view: Pick<GroupsView, 'topics' | 'timeMs' | 'settings'>) {
     this.#group = group
@@ -56,7 +56,7 @@ export class ConsumerDraft {
   setMember(memberId: string, metadata: MemberMetadata): void {
     const before = this.#group.members.get(memberId)
     if (before !== undefined && isSameMetadata(before, metadata)) return
-    if (before === undefined || !isSameSubscription(before, metadata)) this.#isEpochDue = true
+    if (before === undefined || !isSameSubscription(before, metadata)) this.#needsEpochBump = true
     this.#add({ type: 'member', groupId: this.#group.id, memberId, value: metadata })
   }
 
@@ -74,14 +74,14 @@ export class ConsumerDraft {
   setEpoch(epoch: number): void {
     const value = { epoch, topicsHash: this.#topics.hashOf(this.#group) }
     this.#add({ type: 'consumer-group', groupId: this.#group.id, value })
-    this.#isEpochDue = false
-    this.#endAssigning()
+    this.#needsEpochBump = false
+    this.#recordAssignmentEpoch()
   }
 
   /** Removes a member, which releases its partitions immediately. */
   removeMember(memberId: string): void {
     const groupId = this.#group.id
-    this.#isEpochDue = true
+    this.#needsEpochBump = true
     this.#add({ type: 'member-progress', groupId, memberId })
     this.#add({ type: 'member-target', groupId, memberId })
     this.#add({ type: 'member', groupId, memberId })
@@ -90,10 +90,10 @@ export class ConsumerDraft {
   /** Transfers a static member's subscription, target assignment and partitions to its replacement. */
   replaceMember(before: ConsumerMember, memberId: string): void {
     const target = this.#group.targets.get(before.id)
-    const isEpochDue = this.#isEpochDue
+    const needsEpochBump = this.#needsEpochBump
     this.removeMember(before.id)
     this.setMember(memberId, metadataOf(before))
-    this.#isEpochDue = isEpochDue
+    this.#needsEpochBump = needsEpochBump
     if (target !== undefined) this.setTarget(memberId, target)
     const { assigned } = before
     const progress = { epoch: 0, previousEpoch: 0, revoking: noPartitions, assigned }
@@ -104,23 +104,23 @@ export class ConsumerDraft {
    * Bumps the group epoch if the members, subscriptions or topics changed. The next heartbeat computes the new target
    * assignment.
    */
-  advanceEpoch(): void {
+  maybeBumpEpoch(): void {
     const topicsHash = this.#topics.hashOf(this.#group)
-    if (!this.#isEpochDue && topicsHash === this.#group.topicsHash) return
+    if (!this.#needsEpochBump && topicsHash === this.#group.topicsHash) return
     const value = { epoch: this.#group.epoch + 1, topicsHash }
     this.#add({ type: 'consumer-group', groupId: this.#group.id, value })
-    this.#isEpochDue = false
+    this.#needsEpochBump = false
     // An empty group needs no assignment. Its offset retention period starts now.
-    if (this.#group.members.size === 0) this.#endAssigning()
+    if (this.#group.members.size === 0) this.#recordAssignmentEpoch()
   }
 
   /** Bumps the group epoch and computes the target assignment if needed, then reconciles the member by one step. */
   advance(memberId: string, owned: TopicPartitions | undefined): void {
-    this.advanceEpoch()
+    this.maybeBumpEpoch()
     if (this.#group.assignmentEpoch < this.#group.epoch) this.#assign()
     const member = this.#group.members.get(memberId)
     if (member === undefined) return
-    const progress = reconcile(consumerGoal(this.#group, member), member, owned)
+    const progress = reconcile(consumerTarget(this.#group, member), member, owned)
     if (progress !== member && !isSameProgress(progress, member)) {
       this.setProgress(memberId, progress)
     }
@@ -140,13 +140,13 @@ export class ConsumerDraft {
     })
     for (const [memberId, value] of assignment) {
       const before = targets.get(memberId)
-      if (before !== undefined && areSame(before, value)) continue
+      if (before !== undefined && areSamePartitions(before, value)) continue
       this.setTarget(memberId, value)
     }
-    this.#endAssigning()
+    this.#recordAssignmentEpoch()
   }
 
-  #endAssigning(): void {
+  #recordAssignmentEpoch(): void {
     const value = { epoch: this.#group.epoch, assignedAtMs: this.#timeMs }
     this.#add({ type: 'target', groupId: this.#group.id, value })
   }

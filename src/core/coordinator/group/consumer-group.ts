@@ -8,7 +8,7 @@
 import { PersistentMap } from '../../../base/persistent-map.ts'
 import { type GroupState } from '../../api/consumer-groups.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
-import { type Goal } from './reconcile.ts'
+import { type ReconcileTarget } from './reconcile.ts'
 import { type MemberProgress } from './member-progress.ts'
 import { type ConsumerRecord, type MemberMetadata } from './records.ts'
 import { keysOf, noPartitions, partitionKey } from './topic-partitions.ts'
@@ -139,7 +139,7 @@ export function ownerOf(
 }
 
 /** Returns the target towards which `reconcile` moves the member. */
-export function consumerGoal(group: ConsumerGroup, { id }: ConsumerMember): Goal {
+export function consumerTarget(group: ConsumerGroup, { id }: ConsumerMember): ReconcileTarget {
   return {
     target: group.targets.get(id) ?? noPartitions,
     assignmentEpoch: group.assignmentEpoch,

@@ -17,7 +17,7 @@ import { type ConsumerMember, joiningProgress, staticMember } from './consumer-g
 import { type MemberProgress } from './member-progress.ts'
 import { type MemberMetadata } from './records.ts'
 import { parseTopicPattern } from '../../../base/topic-pattern.ts'
-import { areSame, fromList, noPartitions, toList, without } from './topic-partitions.ts'
+import { areSamePartitions, fromList, noPartitions, toList, without } from './topic-partitions.ts'
 
 /** The client that sent the request, and a generated ID for a member that has none. */
 export interface Caller {
@@ -29,7 +29,7 @@ export interface Caller {
 }
 
 /** Applies the request to the draft and returns the response. After a rejection, the draft must be discarded. */
-export function heartbeat(
+export function applyHeartbeat(
   draft: ConsumerDraft,
   request: ConsumerGroupHeartbeatRequest,
   caller: Caller,
@@ -39,8 +39,8 @@ export function heartbeat(
   const { memberEpoch } = request
   const { heartbeatIntervalMs } = draft.settings
   if (memberEpoch < 0) {
-    const left = leave(draft, request)
-    return left ?? { memberId: request.memberId, memberEpoch, heartbeatIntervalMs }
+    const leaveError = leave(draft, request)
+    return leaveError ?? { memberId: request.memberId, memberEpoch, heartbeatIntervalMs }
   }
   const memberId = request.memberId === '' ? caller.newMemberId : request.memberId
   const owned = request.owned === undefined ? undefined : fromList(request.owned)
@@ -49,17 +49,17 @@ export function heartbeat(
       ? join(draft, { ...request, memberId })
       : findMember(draft, request, owned)
   if (found !== undefined && 'code' in found) return found
-  draft.setMember(memberId, changedMetadata(found, request, caller))
+  draft.setMember(memberId, updatedMetadata(found, request, caller))
   draft.advance(memberId, owned)
   const member = draft.group.members.get(memberId)
   const isFull = memberEpoch === joiningEpoch || isFullRequest(request)
-  const isNew =
-    isFull || !areSame(member?.assigned ?? noPartitions, found?.assigned ?? noPartitions)
+  const sendsAssignment =
+    isFull || !areSamePartitions(member?.assigned ?? noPartitions, found?.assigned ?? noPartitions)
   return {
     memberId,
     memberEpoch: member?.epoch ?? 0,
     heartbeatIntervalMs,
-    ...(isNew && { assignment: toList(member?.assigned ?? noPartitions) }),
+    ...(sendsAssignment && { assignment: toList(member?.assigned ?? noPartitions) }),
   }
 }
 
@@ -206,7 +206,7 @@ export function unknownMember(groupId: string, memberId: string): Rejection {
  * Returns the member's metadata after the request. Absent fields keep their values, and an empty string clears the
  * pattern or the assignor.
  */
-function changedMetadata(
+function updatedMetadata(
   before: ConsumerMember | undefined,
   request: ConsumerGroupHeartbeatRequest,
   { clientId, host, principal }: Caller,
@@ -244,6 +244,6 @@ function leave(
     const progress = { epoch: pausingEpoch, previousEpoch, assigned, revoking: noPartitions }
     draft.setProgress(memberId, { ...progress, state: 'stable' })
   }
-  draft.advanceEpoch()
+  draft.maybeBumpEpoch()
   return undefined
 }

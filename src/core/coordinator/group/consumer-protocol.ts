@@ -7,7 +7,7 @@ import { type ClassicProtocol, type JoinGroupRequest } from '../../api/classic-g
 import { consumerAssignment, consumerSubscription } from '../../wire/schemas/consumer-protocol.ts'
 import { decodeVersioned, encodeVersioned } from '../../wire/versioned.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
-import { type Topics } from './topics.ts'
+import { type SubscriptionResolver } from './topics.ts'
 
 /** The protocol type of classic groups of consumers. */
 export const consumerProtocolType = 'consumer'
@@ -23,7 +23,7 @@ export interface ClassicSubscription {
 /** Decodes a member's subscription. Returns undefined if the bytes are not a consumer subscription. */
 export function readSubscription(
   protocol: ClassicProtocol | undefined,
-  topics: Topics,
+  topics: SubscriptionResolver,
 ): ClassicSubscription | undefined {
   const read =
     protocol && unlessMalformed(() => decodeVersioned(consumerSubscription, protocol.metadata))
@@ -37,18 +37,24 @@ export function readSubscription(
  * but omit its fields, so the bytes are decoded as version 0, as Kafka does.
  */
 export function readSubscribedTopics(metadata: Uint8Array): readonly string[] | undefined {
-  const asFirst = concatBytes([new Uint8Array(2), metadata.subarray(2)])
-  return unlessMalformed(() => decodeVersioned(consumerSubscription, asFirst))?.topics
+  const asVersion0 = concatBytes([new Uint8Array(2), metadata.subarray(2)])
+  return unlessMalformed(() => decodeVersioned(consumerSubscription, asVersion0))?.topics
 }
 
 /** Returns the topics to which a JoinGroup request subscribes, or none if the member is not a consumer. */
-export function topicsNamedIn({ protocolType, protocols }: JoinGroupRequest): readonly string[] {
+export function subscribedTopicsOf({
+  protocolType,
+  protocols,
+}: JoinGroupRequest): readonly string[] {
   if (protocolType !== consumerProtocolType) return []
   return protocols.flatMap(({ metadata }) => readSubscribedTopics(metadata) ?? [])
 }
 
 /** Decodes an assignment that a group leader computed. Malformed bytes count as an empty assignment. */
-export function readAssignment(assignment: Uint8Array, topics: Topics): TopicPartitions {
+export function readAssignment(
+  assignment: Uint8Array,
+  topics: SubscriptionResolver,
+): TopicPartitions {
   if (assignment.length === 0) return new Map()
   const read = unlessMalformed(() => decodeVersioned(consumerAssignment, assignment))
   return byId(read?.assignedPartitions ?? [], topics)
@@ -58,7 +64,7 @@ export function readAssignment(assignment: Uint8Array, topics: Topics): TopicPar
 export function writeAssignment(
   partitions: TopicPartitions,
   { metadata }: ClassicProtocol,
-  topics: Topics,
+  topics: SubscriptionResolver,
 ): Uint8Array {
   const version = Math.min(3, ((metadata[0] ?? 0) << 8) | (metadata[1] ?? 0))
   const assignedPartitions = [...partitions].flatMap(([id, indexes]) => {
@@ -70,7 +76,7 @@ export function writeAssignment(
 
 function byId(
   list: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
-  topics: Topics,
+  topics: SubscriptionResolver,
 ): TopicPartitions {
   const partitions = new Map<string, readonly number[]>()
   for (const { topic, partitions: indexes } of list) {

@@ -17,7 +17,7 @@ import { preferredAssignor } from './consumer-draft.ts'
 import { type ConsumerGroup, consumerGroupState } from './consumer-group.ts'
 import { describeStreams } from '../streams/describe.ts'
 import { streamsGroupState } from '../streams/streams-group.ts'
-import { type ClassicRest, type Group } from './groups.ts'
+import { type PersistedClassicGroup, type Group } from './groups.ts'
 import { type GroupRecord, type StoredClassicGroup } from './records.ts'
 import { noPartitions, toList } from './topic-partitions.ts'
 import { type GroupDecision, type GroupsView, hasGroup, hasMembers } from './view.ts'
@@ -49,13 +49,13 @@ function listedGroup({ groups, classic }: GroupsView, groupId: string): ListedGr
     return { groupId, type: 'streams', state: streamsGroupState(group), protocolType: 'streams' }
   }
   if (group?.type === 'share') return listedShareGroup(group)
-  const served = classic.get(groupId)
-  const protocolType = served?.snapshot().protocolType ?? group?.protocolType ?? ''
-  return { groupId, type: 'classic', state: served?.state() ?? restingState(group), protocolType }
+  const active = classic.get(groupId)
+  const protocolType = active?.snapshot().protocolType ?? group?.protocolType ?? ''
+  return { groupId, type: 'classic', state: active?.state() ?? persistedState(group), protocolType }
 }
 
 /** The state of a classic group that has received no request since this coordinator loaded it. */
-function restingState(group: ClassicRest | undefined): GroupState {
+function persistedState(group: PersistedClassicGroup | undefined): GroupState {
   return (group?.members.length ?? 0) > 0 ? 'Stable' : 'Empty'
 }
 
@@ -73,12 +73,12 @@ function describe(view: GroupsView, groupId: string): DescribedGroup {
   if (group?.type === 'consumer') return { ...listed, ...describeConsumer(group) }
   if (group?.type === 'streams') return { ...listed, ...describeStreams(view, group) }
   if (group?.type === 'share') return describeShareGroup(view.topics, group)
-  const nothing = { epoch: 0, assignmentEpoch: 0, assignor: '', members: [] }
+  const emptyDetails = { epoch: 0, assignmentEpoch: 0, assignor: '', members: [] }
   if (!hasGroup(view, groupId)) {
-    return { ...listed, state: 'Dead', ...nothing, error: notFound(groupId) }
+    return { ...listed, state: 'Dead', ...emptyDetails, error: notFound(groupId) }
   }
-  const served = view.classic.get(groupId)?.snapshot() ?? group
-  return { ...listed, ...(served === undefined ? nothing : describeClassic(served)) }
+  const active = view.classic.get(groupId)?.snapshot() ?? group
+  return { ...listed, ...(active === undefined ? emptyDetails : describeClassic(active)) }
 }
 
 type Details = Omit<DescribedGroup, keyof ListedGroup | 'error'>
@@ -163,8 +163,8 @@ export function groupTombstones(group: Group): readonly GroupRecord[] {
       { type: 'streams-member-target', groupId, memberId },
       { type: 'streams-member', groupId, memberId },
     ])
-    const facts = ['streams-topology', 'streams-target', 'streams-group'] as const
-    return [...members, ...facts.map((type) => ({ type, groupId }))]
+    const groupTypes = ['streams-topology', 'streams-target', 'streams-group'] as const
+    return [...members, ...groupTypes.map((type) => ({ type, groupId }))]
   }
   const members = memberIds.flatMap((memberId): readonly GroupRecord[] => [
     { type: 'member-progress', groupId, memberId },

@@ -17,13 +17,13 @@ import {
 import { isShareRecord, newShareGroup, replayShare, type ShareGroup } from '../share/share-group.ts'
 
 /** A classic group as of its latest record. */
-export interface ClassicRest extends StoredClassicGroup {
+export interface PersistedClassicGroup extends StoredClassicGroup {
   readonly type: 'classic'
   readonly id: string
 }
 
 /** A group of any type. The type is the protocol that the group currently uses. */
-export type Group = ConsumerGroup | StreamsGroup | ShareGroup | ClassicRest
+export type Group = ConsumerGroup | StreamsGroup | ShareGroup | PersistedClassicGroup
 
 /** A committed offset with its topic-partition. */
 export interface PartitionOffset extends StoredOffset {
@@ -31,11 +31,11 @@ export interface PartitionOffset extends StoredOffset {
   readonly partition: PartitionIndex
 }
 
-type OffsetsOfGroup = Map<string, Map<PartitionIndex, StoredOffset>>
+type GroupOffsets = Map<string, Map<PartitionIndex, StoredOffset>>
 
-export class Groups implements StateMachine<GroupRecord> {
+export class GroupStateMachine implements StateMachine<GroupRecord> {
   readonly #groups = new Map<string, Group>()
-  readonly #offsets = new Map<string, OffsetsOfGroup>()
+  readonly #offsets = new Map<string, GroupOffsets>()
   /** Offsets that open transactions will commit, by producer ID. */
   readonly #pending = new Map<number, Map<string, PendingOffsetRecord>>()
 
@@ -71,12 +71,12 @@ export class Groups implements StateMachine<GroupRecord> {
   }
 
   /** Returns the offsets that the producer's open transaction will commit. */
-  pendingOf(producerId: number): readonly PendingOffsetRecord[] {
+  pendingOfProducer(producerId: number): readonly PendingOffsetRecord[] {
     return [...(this.#pending.get(producerId)?.values() ?? [])]
   }
 
   /** Returns a group's pending transactional offsets, one record per partition. */
-  pendingIn(groupId: string): readonly PendingOffsetRecord[] {
+  pendingOfGroup(groupId: string): readonly PendingOffsetRecord[] {
     const byKey = new Map<string, PendingOffsetRecord>()
     for (const records of this.#pending.values())
       for (const [key, record] of records) if (record.groupId === groupId) byKey.set(key, record)
@@ -99,16 +99,16 @@ export class Groups implements StateMachine<GroupRecord> {
     else this.#pending.set(producerId, records)
   }
 
-  #replayGroup(record: GroupsOwnRecord): void {
+  #replayGroup(record: GroupMetadataRecord): void {
     const { groupId } = record
-    const after = groupAfter(this.#groups.get(groupId), record)
+    const after = applyGroupRecord(this.#groups.get(groupId), record)
     if (after === undefined) this.#groups.delete(groupId)
     else this.#groups.set(groupId, after)
   }
 
   #replayOffset(record: GroupRecord & { readonly type: 'offset' }): void {
     const { groupId, topic, partition, value } = record
-    const topics: OffsetsOfGroup =
+    const topics: GroupOffsets =
       this.#offsets.get(groupId) ?? new Map<string, Map<PartitionIndex, StoredOffset>>()
     const partitions = topics.get(topic) ?? new Map<PartitionIndex, StoredOffset>()
     if (value !== undefined) {
@@ -123,13 +123,16 @@ export class Groups implements StateMachine<GroupRecord> {
   }
 }
 
-type GroupsOwnRecord = Exclude<GroupRecord, { readonly type: 'offset' | 'pending-offset' }>
+type GroupMetadataRecord = Exclude<GroupRecord, { readonly type: 'offset' | 'pending-offset' }>
 
 /**
  * Applies a record to a group. One batch may delete a group and create one of another type with the same ID. A
  * tombstone therefore never affects a group of another type, and a record with a value replaces such a group.
  */
-function groupAfter(before: Group | undefined, record: GroupsOwnRecord): Group | undefined {
+function applyGroupRecord(
+  before: Group | undefined,
+  record: GroupMetadataRecord,
+): Group | undefined {
   const { groupId, value } = record
   if (record.type === 'classic-group') {
     if (record.value !== undefined) return { type: 'classic', id: groupId, ...record.value }

@@ -10,9 +10,9 @@ import { type ConsumerMember } from './consumer-group.ts'
 import { type Group } from './groups.ts'
 import { type StoredClassicMember } from './records.ts'
 import { type StreamsMember } from '../streams/streams-group.ts'
-import { taskName, tasksIn, topicOf } from '../streams/tasks.ts'
+import { taskName, tasksIn, roleKey } from '../streams/tasks.ts'
 import { noPartitions } from './topic-partitions.ts'
-import { type Topics } from './topics.ts'
+import { type SubscriptionResolver } from './topics.ts'
 
 /** One event in a group's history, without its timestamp. */
 export interface GroupChange {
@@ -32,19 +32,20 @@ export interface RedactedEvent {
 }
 
 /** What `changesBetween` needs besides the two states of the group. */
-export interface GroupChangeFacts {
-  readonly topics: Topics
+export interface GroupChangeContext {
+  readonly topics: SubscriptionResolver
   /** Returns the reason that a member was removed, if it is known. */
-  readonly whyGone: (memberId: string) => string | undefined
+  readonly removalReason: (memberId: string) => string | undefined
 }
 
 /**
  * The default reason for a classic member. A voluntary leave has a reason from `removalReason`, so any other removal is
  * a timeout.
  */
-const lateOrSilent = 'its session timed out, or it did not rejoin within the rebalance timeout'
+const classicTimeoutReason =
+  'its session timed out, or it did not rejoin within the rebalance timeout'
 
-interface SeenMember {
+interface MemberSummary {
   readonly name: string
   readonly host: string
   readonly partitions: Assignment
@@ -56,21 +57,21 @@ interface SeenMember {
  */
 type Assignment = ReadonlyMap<string, string | undefined>
 
-type SeenMembers = ReadonlyMap<string, SeenMember>
+type MemberSummaries = ReadonlyMap<string, MemberSummary>
 
 /** Lists the changes between two states of a group. Returns immediately if they are the same object. */
 export function changesBetween(
   before: Group | undefined,
   after: Group | undefined,
-  { topics, whyGone }: GroupChangeFacts,
+  { topics, removalReason }: GroupChangeContext,
 ): readonly GroupChange[] {
   if (before === after) return []
-  const was = membersOf(before, topics)
-  const is = membersOf(after, topics)
+  const previous = membersOf(before, topics)
+  const current = membersOf(after, topics)
   const changes: GroupChange[] = []
-  for (const [id, { name, partitions }] of was) {
-    if (is.has(id)) continue
-    const why = whyGone(id) ?? (before?.type === 'classic' ? lateOrSilent : undefined)
+  for (const [id, { name, partitions }] of previous) {
+    if (current.has(id)) continue
+    const why = removalReason(id) ?? (before?.type === 'classic' ? classicTimeoutReason : undefined)
     const held = partitions.size === 0 ? '' : ` (${listed(partitions.keys())})`
     const what = `${name}${held} is no longer a member`
     const reason = why === undefined ? {} : { why }
@@ -81,12 +82,12 @@ export function changesBetween(
     }
     changes.push({ type: 'cause', what, ...reason, redacted })
   }
-  for (const [id, { name, host }] of is)
-    if (!was.has(id)) changes.push({ type: 'cause', what: `${name} joined from ${host}` })
-  if (hasOtherTopics(before, after))
+  for (const [id, { name, host }] of current)
+    if (!previous.has(id)) changes.push({ type: 'cause', what: `${name} joined from ${host}` })
+  if (haveTopicsChanged(before, after))
     changes.push({ type: 'cause', what: 'the partitions of its subscribed topics changed' })
   changes.push(...caughtUp(before, after))
-  return [...changes, ...moves(was, is, after?.type === 'streams' ? 'has' : 'reads')]
+  return [...changes, ...moves(previous, current, after?.type === 'streams' ? 'has' : 'reads')]
 }
 
 /** Reports the members of a streams group whose warm-up tasks have become active in the target assignment. */
@@ -98,7 +99,7 @@ function caughtUp(before: Group | undefined, after: Group | undefined): readonly
     const tasks = [...tasksIn(before.targets.get(id) ?? noPartitions)].filter(
       ({ role, subtopologyId, partition }) =>
         role === 'warmup' &&
-        target.get(topicOf('active', subtopologyId))?.includes(partition) === true,
+        target.get(roleKey('active', subtopologyId))?.includes(partition) === true,
     )
     if (tasks.length === 0) return []
     const what = `${nameOf(id, clientId)} has caught up with the state stores of ${listed(tasks.map(taskName))}`
@@ -106,10 +107,14 @@ function caughtUp(before: Group | undefined, after: Group | undefined): readonly
   })
 }
 
-function moves(was: SeenMembers, is: SeenMembers, verb: 'has' | 'reads'): readonly GroupChange[] {
+function moves(
+  previous: MemberSummaries,
+  current: MemberSummaries,
+  verb: 'has' | 'reads',
+): readonly GroupChange[] {
   const changes: GroupChange[] = []
-  for (const [id, { name, partitions }] of is) {
-    const had: Assignment = was.get(id)?.partitions ?? new Map()
+  for (const [id, { name, partitions }] of current) {
+    const had: Assignment = previous.get(id)?.partitions ?? new Map()
     const gained = new Map([...partitions].filter(([label]) => !had.has(label)))
     const lost = new Map([...had].filter(([label]) => !partitions.has(label)))
     if (lost.size > 0) changes.push(move(`${name} released`, lost))
@@ -126,30 +131,35 @@ function move(prefix: string, moved: Assignment): GroupChange {
 }
 
 /** Whether the subscribed topics changed. Always false for a classic group, whose members detect this themselves. */
-function hasOtherTopics(before: Group | undefined, after: Group | undefined): boolean {
+function haveTopicsChanged(before: Group | undefined, after: Group | undefined): boolean {
   if (before === undefined || before.type === 'classic' || before.type !== after?.type) return false
   return before.topicsHash !== after.topicsHash && before.members.size === after.members.size
 }
 
-function membersOf(group: Group | undefined, topics: Topics): SeenMembers {
+function membersOf(group: Group | undefined, topics: SubscriptionResolver): MemberSummaries {
   if (group === undefined) return new Map()
   if (group.type === 'classic')
-    return new Map(group.members.map((member) => [member.memberId, seenClassic(member)]))
+    return new Map(group.members.map((member) => [member.memberId, summarizeClassicMember(member)]))
   if (group.type === 'share') {
-    const seen = Array.from(group.members.values(), ({ id, clientId, host, topicNames }) => {
+    const summaries = Array.from(group.members.values(), ({ id, clientId, host, topicNames }) => {
       const partitions = new Map(Array.from(topicNames, (topic) => [topic, topic]))
       return [id, { name: nameOf(id, clientId), host, partitions }] as const
     })
-    return new Map(seen)
+    return new Map(summaries)
   }
   if (group.type === 'streams')
-    return new Map(Array.from(group.members.values(), (member) => [member.id, seenStreams(member)]))
+    return new Map(
+      Array.from(group.members.values(), (member) => [member.id, summarizeStreamsMember(member)]),
+    )
   return new Map(
-    Array.from(group.members.values(), (member) => [member.id, seenConsumer(member, topics)]),
+    Array.from(group.members.values(), (member) => [
+      member.id,
+      summarizeConsumerMember(member, topics),
+    ]),
   )
 }
 
-function seenStreams({ id, clientId, host, assigned }: StreamsMember): SeenMember {
+function summarizeStreamsMember({ id, clientId, host, assigned }: StreamsMember): MemberSummary {
   const tasks = Array.from(tasksIn(assigned), (task) =>
     task.role === 'active' ? taskName(task) : `a standby of ${taskName(task)}`,
   )
@@ -160,10 +170,10 @@ function seenStreams({ id, clientId, host, assigned }: StreamsMember): SeenMembe
   }
 }
 
-function seenConsumer(
+function summarizeConsumerMember(
   { id, clientId, host, assigned }: ConsumerMember,
-  topics: Topics,
-): SeenMember {
+  topics: SubscriptionResolver,
+): MemberSummary {
   const partitions = new Map<string, string | undefined>()
   for (const [topicId, indexes] of assigned) {
     const topic = topics.byId(topicId)?.name
@@ -173,7 +183,12 @@ function seenConsumer(
 }
 
 /** Assignments in a classic group are opaque bytes. Only those in the consumer protocol can be decoded. */
-function seenClassic({ memberId, clientId, host, assignment }: StoredClassicMember): SeenMember {
+function summarizeClassicMember({
+  memberId,
+  clientId,
+  host,
+  assignment,
+}: StoredClassicMember): MemberSummary {
   const name = nameOf(memberId, clientId)
   try {
     const { assignedPartitions } = decodeVersioned(consumerAssignment, assignment)
@@ -189,8 +204,10 @@ function seenClassic({ memberId, clientId, host, assignment }: StoredClassicMemb
 
 /** The client ID and a prefix of the member ID, which distinguishes members with the same client ID. */
 function nameOf(memberId: string, clientId: string): string {
-  const own = memberId.startsWith(`${clientId}-`) ? memberId.slice(clientId.length + 1) : memberId
-  return `${clientId === '' ? 'member' : clientId} ${own.slice(0, 8)}`
+  const suffix = memberId.startsWith(`${clientId}-`)
+    ? memberId.slice(clientId.length + 1)
+    : memberId
+  return `${clientId === '' ? 'member' : clientId} ${suffix.slice(0, 8)}`
 }
 
 const listedCountMax = 12

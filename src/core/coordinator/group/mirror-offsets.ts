@@ -15,11 +15,15 @@ import { type GroupsView } from './view.ts'
  */
 export function acceptsMirroredOffset(
   local: { readonly offset: number; readonly mirroredOffset?: number } | undefined,
-  wanted: number | undefined,
+  sourceOffset: number | undefined,
 ): boolean {
-  if (local === undefined) return wanted !== undefined
-  if (local.offset === local.mirroredOffset || local.offset === wanted) return true
-  return wanted !== undefined && local.offset < wanted && local.mirroredOffset !== wanted
+  if (local === undefined) return sourceOffset !== undefined
+  if (local.offset === local.mirroredOffset || local.offset === sourceOffset) return true
+  return (
+    sourceOffset !== undefined &&
+    local.offset < sourceOffset &&
+    local.mirroredOffset !== sourceOffset
+  )
 }
 
 /** The response to a mirror's commit that arrives after a newer synchronization round has read the offsets. */

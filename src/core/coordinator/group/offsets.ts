@@ -43,10 +43,10 @@ export function decideCommitOffsets(
 ): GroupDecision<CommitOffsetsResponse> {
   const { groupId, transaction, retentionMs, member, commitNumber } = request
   if (groupId === '') return reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
-  const taken = rejectShareGroupId(view, groupId)
-  if (taken !== undefined) return taken
-  const overtaken = rejectOvertaken(view, request)
-  if (overtaken !== undefined) return overtaken
+  const nameConflict = rejectShareGroupId(view, groupId)
+  if (nameConflict !== undefined) return nameConflict
+  const staleCommit = rejectOvertaken(view, request)
+  if (staleCommit !== undefined) return staleCommit
   const rejection = validateCommitter(view, request)
   if (rejection !== undefined) return rejection
   const records: GroupRecord[] = []
@@ -58,14 +58,14 @@ export function decideCommitOffsets(
     if (topic === undefined || error !== undefined) {
       return { topicId, partition, error: error ?? unknownTopic(topicId) }
     }
-    const mirrored = mirrorVerdict(view, request, item)
+    const mirrored = applyMirrorRules(view, request, item)
     if (mirrored === 'ignore') return { topicId, partition }
     if (offset === undefined) {
       if (transaction !== undefined) {
         const message = 'Offsets cannot be deleted in a transaction.'
         return { topicId, partition, error: { code: 'INVALID_REQUEST', message } as const }
       }
-      records.push(...forgetOffset(view, groupId, topic.name, partition))
+      records.push(...offsetTombstones(view, groupId, topic.name, partition))
       return { topicId, partition }
     }
     if (request.onlyForward === true && isBehind(view, request, item)) return { topicId, partition }
@@ -110,7 +110,7 @@ export function rejectStaleEnd(
   { groups, settings, timeMs }: GroupsView,
   end: TransactionEnd & { readonly coordinatorEpoch: number },
 ): Rejection | undefined {
-  for (const { coordinatorEpoch = 0, value } of groups.pendingOf(end.producerId)) {
+  for (const { coordinatorEpoch = 0, value } of groups.pendingOfProducer(end.producerId)) {
     const seen = { coordinatorEpoch, ageMs: timeMs - (value?.committedAtMs ?? timeMs) }
     const rejection = rejectStaleMarker(end, seen, settings.transactionTimeoutMsMax)
     if (rejection !== undefined) return rejection
@@ -123,20 +123,20 @@ export function rejectStaleEnd(
  * failover, so it must not affect the offsets of the producer's next transaction. Pending offsets of an earlier
  * transaction arrived after that transaction's marker, and are discarded.
  */
-export function decideEndOffsets(
+export function decideCompleteTransaction(
   { groups }: Pick<GroupsView, 'groups'>,
   { producerId, producerEpoch, isCommit, hasNewEpoch }: TransactionEnd,
 ): GroupDecision<{ readonly count: number; readonly hasNext: boolean }> {
   const endedEpoch = hasNewEpoch === true ? producerEpoch - 1 : producerEpoch
-  const all = groups.pendingOf(producerId)
+  const all = groups.pendingOfProducer(producerId)
   const pending = all.filter((record) => (record.producerEpoch ?? endedEpoch) <= endedEpoch)
   const records = pending.flatMap((record): readonly GroupRecord[] => {
     const { groupId, topic, partition, value } = record
     const key = { groupId, topic, partition }
-    const forgotten = { type: 'pending-offset', producerId, ...key } as const
-    if ((record.producerEpoch ?? endedEpoch) < endedEpoch) return [forgotten]
-    if (!isCommit || value === undefined) return [forgotten]
-    return [{ type: 'offset', ...key, value }, forgotten]
+    const tombstone = { type: 'pending-offset', producerId, ...key } as const
+    if ((record.producerEpoch ?? endedEpoch) < endedEpoch) return [tombstone]
+    if (!isCommit || value === undefined) return [tombstone]
+    return [{ type: 'offset', ...key, value }, tombstone]
   })
   return decided(records, { count: pending.length, hasNext: pending.length < all.length })
 }
@@ -180,7 +180,7 @@ function validateOwner(
  * Returns the `mirroredOffset` field to store for a mirror topic, or `ignore` for a mirror's commit that must not take
  * effect.
  */
-function mirrorVerdict(
+function applyMirrorRules(
   { groups, topics }: GroupsView,
   { groupId, mirror }: CommitOffsetsRequest,
   { topicId, partition, offset }: CommitItem,
@@ -237,8 +237,8 @@ function validateCommitter(
 ): Rejection | undefined {
   const isTransactional = transaction !== undefined
   if (claim === undefined && isTransactional) return undefined
-  const served = classic.get(groupId)
-  if (served !== undefined) return served.validateCommit(claim, isTransactional, nowMs)
+  const active = classic.get(groupId)
+  if (active !== undefined) return active.validateCommit(claim, isTransactional, nowMs)
   const group = groups.group(groupId)
   if (group?.type === 'consumer' || group?.type === 'streams')
     return validateMemberClaim(group, claim)
@@ -324,14 +324,14 @@ function allOffsets(
     if (isStableRequired && groups.isPending(groupId, topic, partition)) return []
     return [{ topic, found: { topicId, partition, committed: committedOf(stored) } }]
   })
-  const pending = isStableRequired ? groups.pendingIn(groupId) : []
-  const awaited = pending.flatMap(({ topic, partition }) => {
+  const pending = isStableRequired ? groups.pendingOfGroup(groupId) : []
+  const unstableOffsets = pending.flatMap(({ topic, partition }) => {
     const topicId = topics.byName(topic)?.id
     return topicId === undefined ? [] : [{ topic, found: { topicId, partition, error: unstable } }]
   })
   const all: { readonly topic: string; readonly found: FetchedOffset }[] = [
     ...committed,
-    ...awaited,
+    ...unstableOffsets,
   ]
   all.sort((left, right) => {
     if (left.topic === right.topic) return left.found.partition - right.found.partition
@@ -395,7 +395,7 @@ export function decideDeleteOffsets(
   if (!view.groups.has(groupId)) {
     return reject('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
   }
-  const read = topicsRead(view, groupId)
+  const read = subscribedTopicIds(view, groupId)
   if (read === undefined) {
     return reject(
       'NON_EMPTY_GROUP',
@@ -410,14 +410,14 @@ export function decideDeleteOffsets(
       const message = `Members of group ${groupId} subscribe to ${topic.name}: stop them first.`
       return { topicId, partition, error: { code: 'GROUP_SUBSCRIBED_TO_TOPIC', message } as const }
     }
-    records.push(...forgetOffset(view, groupId, topic.name, partition))
+    records.push(...offsetTombstones(view, groupId, topic.name, partition))
     return { topicId, partition }
   })
   return decided(records, { partitions })
 }
 
 /** Returns the IDs of the topics to which members subscribe, or undefined if the subscriptions cannot be decoded. */
-function topicsRead(view: GroupsView, groupId: string): ReadonlySet<string> | undefined {
+function subscribedTopicIds(view: GroupsView, groupId: string): ReadonlySet<string> | undefined {
   const group = view.groups.group(groupId)
   if (group?.type === 'consumer') return new Set(view.topics.partitionCounts(group).keys())
   if (!hasMembers(view, groupId)) return new Set()
@@ -433,7 +433,7 @@ function topicsRead(view: GroupsView, groupId: string): ReadonlySet<string> | un
   return read
 }
 
-function forgetOffset(
+function offsetTombstones(
   { groups }: GroupsView,
   groupId: string,
   topic: string,
@@ -466,18 +466,18 @@ export function decideExpireOffsets(
     const { topic, partition, committedAtMs, expiresAtMs } = stored
     const ageMs = ageOf(JSON.stringify([groupId, topic, partition]), committedAtMs)
     const unusedMs = Math.min(ageMs, emptyMs)
-    const isOld =
+    const isExpired =
       expiresAtMs === undefined
         ? unusedMs >= settings.offsetsRetentionMs
         : ageMs >= expiresAtMs - committedAtMs
     const isOrphan = topics.byName(topic)?.id !== stored.topicId && unusedMs >= unknownTopicGraceMs
     count += 1
-    if (isOld || (isOrphan && stored.topicId !== undefined)) {
+    if (isExpired || (isOrphan && stored.topicId !== undefined)) {
       records.push({ type: 'offset', groupId, topic, partition })
     }
   }
   const expiredCount = records.length
-  const isForgotten = expiredCount === count && emptyMs >= settings.offsetsRetentionMs
-  if (group !== undefined && isForgotten) records.push(...groupTombstones(group))
+  const isGroupExpired = expiredCount === count && emptyMs >= settings.offsetsRetentionMs
+  if (group !== undefined && isGroupExpired) records.push(...groupTombstones(group))
   return decided(records, { expiredCount })
 }

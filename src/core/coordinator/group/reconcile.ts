@@ -6,10 +6,16 @@
  */
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { type MemberProgress } from './member-progress.ts'
-import { areSame, joined, noPartitions, where, without } from './topic-partitions.ts'
+import {
+  areSamePartitions,
+  union,
+  noPartitions,
+  filterPartitions,
+  without,
+} from './topic-partitions.ts'
 
 /** A member's target partitions or tasks, and which of them it can acquire now. */
-export interface Goal {
+export interface ReconcileTarget {
   readonly target: TopicPartitions
   /** Epoch of the latest target assignment. */
   readonly assignmentEpoch: number
@@ -29,7 +35,7 @@ export interface Goal {
  * omits it.
  */
 export function reconcile(
-  goal: Goal,
+  goal: ReconcileTarget,
   member: MemberProgress,
   owned: TopicPartitions | undefined,
 ): MemberProgress {
@@ -39,7 +45,7 @@ export function reconcile(
     case 'unreleased':
       return towardsTarget(goal, member, owned)
     case 'unrevoked': {
-      if (holdsAny(owned, member.revoking)) return member
+      if (ownsAny(owned, member.revoking)) return member
       // The member has revoked `revoking`, which completes its current epoch.
       const epoch = Math.min(member.epoch + 1, goal.assignmentEpoch)
       return { ...towardsTarget(goal, { ...member, epoch }, owned), previousEpoch: member.epoch }
@@ -48,14 +54,17 @@ export function reconcile(
 }
 
 /** Whether other members still own part of the member's target assignment. */
-export function waitsForOthers({ target, isFree }: Goal, member: MemberProgress): boolean {
+export function waitsForOthers(
+  { target, isFree }: ReconcileTarget,
+  member: MemberProgress,
+): boolean {
   if (member.state !== 'unreleased') return false
   const missing = without(target, member.assigned)
-  return where(missing, (topic, partition) => !isFree(topic, partition)).size > 0
+  return filterPartitions(missing, (topic, partition) => !isFree(topic, partition)).size > 0
 }
 
 /** Whether a heartbeat would change the member's epoch or assignment. */
-export function hasNews(goal: Goal, member: MemberProgress): boolean {
+export function hasAssignmentUpdate(goal: ReconcileTarget, member: MemberProgress): boolean {
   if (goal.assignmentEpoch < goal.groupEpoch) return true
   switch (member.state) {
     case 'stable':
@@ -63,7 +72,7 @@ export function hasNews(goal: Goal, member: MemberProgress): boolean {
     case 'unreleased':
       return (
         member.epoch !== goal.assignmentEpoch ||
-        where(without(goal.target, member.assigned), goal.isFree).size > 0
+        filterPartitions(without(goal.target, member.assigned), goal.isFree).size > 0
       )
     case 'unrevoked':
       return false // The member already knows what to revoke.
@@ -74,44 +83,47 @@ export function isSameProgress(left: MemberProgress, right: MemberProgress): boo
   return (
     left.epoch === right.epoch &&
     left.state === right.state &&
-    areSame(left.assigned, right.assigned) &&
-    areSame(left.revoking, right.revoking)
+    areSamePartitions(left.assigned, right.assigned) &&
+    areSamePartitions(left.revoking, right.revoking)
   )
 }
 
 function towardsTarget(
-  goal: Goal,
+  goal: ReconcileTarget,
   member: MemberProgress,
   owned: TopicPartitions | undefined,
 ): MemberProgress {
   const { target, isFree } = goal
-  const isSucceeded = (by: TopicPartitions, topic: string, partition: number): boolean => {
+  const hasSuccessor = (by: TopicPartitions, topic: string, partition: number): boolean => {
     const successors = goal.successorsOf?.(topic) ?? []
     return successors.some((successor) => by.get(successor)?.includes(partition) === true)
   }
-  const revoking = where(
+  const revoking = filterPartitions(
     without(member.assigned, target),
-    (topic, partition) => !isSucceeded(target, topic, partition),
+    (topic, partition) => !hasSuccessor(target, topic, partition),
   )
   const kept = without(member.assigned, revoking)
   const previousEpoch = member.epoch
-  if (revoking.size > 0 && holdsAny(owned, revoking)) {
+  if (revoking.size > 0 && ownsAny(owned, revoking)) {
     return { epoch: member.epoch, previousEpoch, state: 'unrevoked', assigned: kept, revoking }
   }
   const missing = without(target, kept)
-  const free = where(missing, isFree)
-  const rest = where(kept, (topic, partition) => !isSucceeded(free, topic, partition))
+  const free = filterPartitions(missing, isFree)
+  const rest = filterPartitions(kept, (topic, partition) => !hasSuccessor(free, topic, partition))
   return {
     epoch: goal.assignmentEpoch,
     previousEpoch,
     state: without(missing, free).size > 0 ? 'unreleased' : 'stable',
-    assigned: joined(rest, free),
+    assigned: union(rest, free),
     revoking: noPartitions,
   }
 }
 
 /** A member that does not report its owned partitions is assumed to still own all of them. */
-function holdsAny(owned: TopicPartitions | undefined, partitions: TopicPartitions): boolean {
+function ownsAny(owned: TopicPartitions | undefined, partitions: TopicPartitions): boolean {
   if (owned === undefined) return true
-  return where(partitions, (topic, index) => owned.get(topic)?.includes(index) === true).size > 0
+  return (
+    filterPartitions(partitions, (topic, index) => owned.get(topic)?.includes(index) === true)
+      .size > 0
+  )
 }

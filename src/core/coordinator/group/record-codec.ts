@@ -22,7 +22,7 @@ import { isShareRecord, type ShareRecord, shareRecordCodec } from '../share/shar
 const offsetValue = groupRecords['offset-commit'].value
 
 /** Sluice's additional fields. They must come last, because tagged fields are written in tag order. */
-const ownOffsetFields = {
+const sluiceOffsetFields = {
   mirroredOffset: ['int64', '4+', { tag: 1000, default: -1 }],
   memberId: ['string', '4+', { tag: 1001 }],
   commitNumber: ['int64', '4+', { tag: 1002, default: -1 }],
@@ -37,7 +37,7 @@ const schemas = {
   ...groupRecords,
   'offset-commit': {
     ...groupRecords['offset-commit'],
-    value: { ...offsetValue, fields: { ...offsetValue.fields, ...ownOffsetFields } },
+    value: { ...offsetValue, fields: { ...offsetValue.fields, ...sluiceOffsetFields } },
   },
   'consumer-group-member-metadata': {
     ...groupRecords['consumer-group-member-metadata'],
@@ -63,7 +63,7 @@ const schemas = {
         ...offsetValue.fields,
         producerEpoch: ['int16', '4+', { tag: 1, default: -1 }],
         coordinatorEpoch: ['int32', '4+', { tag: 2, default: -1 }],
-        ...ownOffsetFields,
+        ...sluiceOffsetFields,
       },
     },
   },
@@ -103,7 +103,11 @@ function toKafka(record: Exclude<GroupRecord, StreamsRecord | ShareRecord>): New
     case 'offset': {
       const { topic, partition, value } = record
       const key = { group: groupId, topic, partition }
-      return { type: 'offset-commit', key, ...(value !== undefined && { value: offsetOut(value) }) }
+      return {
+        type: 'offset-commit',
+        key,
+        ...(value !== undefined && { value: offsetToKafka(value) }),
+      }
     }
     case 'pending-offset': {
       const {
@@ -117,13 +121,13 @@ function toKafka(record: Exclude<GroupRecord, StreamsRecord | ShareRecord>): New
       const key = { producerId, group: groupId, topic, partition }
       const type = 'pending-offset'
       if (value === undefined) return { type, key }
-      return { type, key, value: { ...offsetOut(value), producerEpoch, coordinatorEpoch } }
+      return { type, key, value: { ...offsetToKafka(value), producerEpoch, coordinatorEpoch } }
     }
     case 'classic-group': {
       const { value } = record
       const type = 'group-metadata'
       if (value === undefined) return { type, key: { group: groupId } }
-      return { type, key: { group: groupId }, value: classicOut(value) }
+      return { type, key: { group: groupId }, value: classicToKafka(value) }
     }
     case 'consumer-group': {
       const type = 'consumer-group-metadata'
@@ -139,11 +143,11 @@ function toKafka(record: Exclude<GroupRecord, StreamsRecord | ShareRecord>): New
       return { type, key: { groupId }, value }
     }
     default:
-      return memberOut(record)
+      return memberToKafka(record)
   }
 }
 
-function memberOut(
+function memberToKafka(
   record: GroupRecord & { readonly type: 'member' | 'member-target' | 'member-progress' },
 ): NewKafkaRecord {
   const key = { groupId: record.groupId, memberId: record.memberId }
@@ -178,7 +182,7 @@ function memberOut(
     case 'member-target': {
       const type = 'consumer-group-target-assignment-member'
       if (record.value === undefined) return { type, key }
-      return { type, key, value: { topicPartitions: partitionsOut(record.value) } }
+      return { type, key, value: { topicPartitions: partitionsToKafka(record.value) } }
     }
     case 'member-progress': {
       const type = 'consumer-group-current-member-assignment'
@@ -188,8 +192,8 @@ function memberOut(
         memberEpoch,
         previousMemberEpoch: previousEpoch,
         state: memberStateNumbers[state],
-        assignedPartitions: partitionsOut(assigned),
-        partitionsPendingRevocation: partitionsOut(revoking),
+        assignedPartitions: partitionsToKafka(assigned),
+        partitionsPendingRevocation: partitionsToKafka(revoking),
       }
       return { type, key, value }
     }
@@ -200,12 +204,12 @@ function memberOut(
  * Stored in the leader epoch field to encode `isFromStart`. Kafka writes offset -2 instead, which would crash brokers
  * of older builds.
  */
-const fromStart = -2
+const fromStartEpoch = -2
 
-function offsetOut(stored: StoredOffset) {
+function offsetToKafka(stored: StoredOffset) {
   return {
     offset: stored.offset,
-    leaderEpoch: stored.isFromStart === true ? fromStart : (stored.leaderEpoch ?? -1),
+    leaderEpoch: stored.isFromStart === true ? fromStartEpoch : (stored.leaderEpoch ?? -1),
     metadata: stored.metadata,
     commitTimestamp: stored.committedAtMs,
     ...(stored.expiresAtMs !== undefined && { expireTimestamp: stored.expiresAtMs }),
@@ -215,7 +219,7 @@ function offsetOut(stored: StoredOffset) {
   }
 }
 
-function classicOut(group: StoredClassicGroup) {
+function classicToKafka(group: StoredClassicGroup) {
   return {
     protocolType: group.protocolType,
     generation: group.generation,
@@ -235,7 +239,7 @@ function classicOut(group: StoredClassicGroup) {
   }
 }
 
-function partitionsOut(partitions: TopicPartitions) {
+function partitionsToKafka(partitions: TopicPartitions) {
   return [...partitions].map(([id, indexes]) => ({ topicId: id, partitions: indexes }))
 }
 
@@ -243,7 +247,7 @@ function fromKafka(record: KafkaRecord): GroupRecord | undefined {
   switch (record.type) {
     case 'legacy-offset-commit':
     case 'offset-commit':
-      return offsetIn(record)
+      return offsetFromKafka(record)
     case 'pending-offset': {
       const { producerId, ...key } = record.key
       const offsetCommit = {
@@ -252,17 +256,17 @@ function fromKafka(record: KafkaRecord): GroupRecord | undefined {
         ...(record.value && { value: record.value }),
       } as const
       const { producerEpoch = -1, coordinatorEpoch = -1 } = record.value ?? {}
-      const of = {
+      const producer = {
         producerId,
         ...(producerEpoch >= 0 && { producerEpoch }),
         ...(coordinatorEpoch >= 0 && { coordinatorEpoch }),
       }
-      return { ...offsetIn(offsetCommit), type: 'pending-offset', ...of }
+      return { ...offsetFromKafka(offsetCommit), type: 'pending-offset', ...producer }
     }
     case 'group-metadata': {
       const { value } = record
       const groupId = record.key.group
-      return { type: 'classic-group', groupId, ...(value && { value: classicIn(value) }) }
+      return { type: 'classic-group', groupId, ...(value && { value: classicFromKafka(value) }) }
     }
     case 'consumer-group-metadata': {
       const { groupId } = record.key
@@ -282,13 +286,13 @@ function fromKafka(record: KafkaRecord): GroupRecord | undefined {
     case 'consumer-group-regular-expression':
       return undefined
     default:
-      return memberIn(record)
+      return memberFromKafka(record)
   }
 }
 
 type Kafka<T extends KafkaRecord['type']> = Extract<KafkaRecord, { readonly type: T }>
 
-function offsetIn(
+function offsetFromKafka(
   record: Kafka<'offset-commit' | 'legacy-offset-commit'>,
 ): GroupRecord & { readonly type: 'offset' } {
   const { group: groupId, topic, partition } = record.key
@@ -313,7 +317,7 @@ function offsetIn(
   const value = {
     ...stored,
     leaderEpoch: leaderEpoch < 0 ? undefined : epoch(leaderEpoch),
-    ...(leaderEpoch === fromStart && { isFromStart: true as const }),
+    ...(leaderEpoch === fromStartEpoch && { isFromStart: true as const }),
     ...(expireTimestamp >= 0 && { expiresAtMs: expireTimestamp }),
     ...(id !== zeroId && { topicId: topicId(id) }),
     ...(mirroredOffset >= 0 && { mirroredOffset: offset(mirroredOffset) }),
@@ -322,7 +326,9 @@ function offsetIn(
   return { ...tombstone, value }
 }
 
-function classicIn(value: NonNullable<Kafka<'group-metadata'>['value']>): StoredClassicGroup {
+function classicFromKafka(
+  value: NonNullable<Kafka<'group-metadata'>['value']>,
+): StoredClassicGroup {
   return {
     protocolType: value.protocolType,
     generation: value.generation,
@@ -342,7 +348,7 @@ function classicIn(value: NonNullable<Kafka<'group-metadata'>['value']>): Stored
   }
 }
 
-function memberIn(
+function memberFromKafka(
   record: Kafka<
     | 'consumer-group-member-metadata'
     | 'consumer-group-target-assignment-member'
@@ -379,7 +385,7 @@ function memberIn(
     case 'consumer-group-target-assignment-member': {
       const { value } = record
       if (value === undefined) return { type: 'member-target', groupId, memberId }
-      const target = partitionsIn(value.topicPartitions)
+      const target = partitionsFromKafka(value.topicPartitions)
       return { type: 'member-target', groupId, memberId, value: target }
     }
     case 'consumer-group-current-member-assignment': {
@@ -389,15 +395,15 @@ function memberIn(
         epoch: value.memberEpoch,
         previousEpoch: value.previousMemberEpoch,
         state: memberStates[value.state] ?? 'unreleased',
-        assigned: partitionsIn(value.assignedPartitions),
-        revoking: partitionsIn(value.partitionsPendingRevocation),
+        assigned: partitionsFromKafka(value.assignedPartitions),
+        revoking: partitionsFromKafka(value.partitionsPendingRevocation),
       }
       return { type: 'member-progress', groupId, memberId, value: progress }
     }
   }
 }
 
-function partitionsIn(
+function partitionsFromKafka(
   list: readonly { readonly topicId: string; readonly partitions: readonly number[] }[],
 ): TopicPartitions {
   const sorted = list.map(({ topicId: id, partitions }) => {

@@ -10,24 +10,27 @@ export const noPartitions: TopicPartitions = new Map()
 
 /** Returns the partitions of `left` that are not in `right`. */
 export function without(left: TopicPartitions, right: TopicPartitions): TopicPartitions {
-  return where(left, (topic, partition) => right.get(topic)?.includes(partition) !== true)
+  return filterPartitions(
+    left,
+    (topic, partition) => right.get(topic)?.includes(partition) !== true,
+  )
 }
 
 /** Returns the partitions that satisfy the predicate. */
-export function where(
+export function filterPartitions(
   partitions: TopicPartitions,
-  isWanted: (topic: string, partition: number) => boolean,
+  predicate: (topic: string, partition: number) => boolean,
 ): TopicPartitions {
-  const wanted = new Map<string, readonly number[]>()
+  const result = new Map<string, readonly number[]>()
   for (const [topic, indexes] of partitions) {
-    const some = indexes.filter((partition) => isWanted(topic, partition))
-    if (some.length > 0) wanted.set(topic, some)
+    const matching = indexes.filter((partition) => predicate(topic, partition))
+    if (matching.length > 0) result.set(topic, matching)
   }
-  return wanted
+  return result
 }
 
 /** Returns the union of two sets, which must be disjoint. */
-export function joined(left: TopicPartitions, right: TopicPartitions): TopicPartitions {
+export function union(left: TopicPartitions, right: TopicPartitions): TopicPartitions {
   const all = new Map(left)
   for (const [topic, partitions] of right) {
     const both = [...(all.get(topic) ?? []), ...partitions]
@@ -39,7 +42,7 @@ export function joined(left: TopicPartitions, right: TopicPartitions): TopicPart
   return all
 }
 
-export function areSame(left: TopicPartitions, right: TopicPartitions): boolean {
+export function areSamePartitions(left: TopicPartitions, right: TopicPartitions): boolean {
   if (left.size !== right.size) return false
   for (const [topic, partitions] of left) {
     const others = right.get(topic)

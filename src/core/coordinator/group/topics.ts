@@ -19,7 +19,7 @@ type Subscription = Pick<MemberMetadata, 'topicNames' | 'topicPattern' | 'princi
 type Requester = Pick<Subscription, 'principal' | 'host'>
 
 /** The permissions of one principal at one address. The object keeps its identity until those permissions change. */
-interface Reader {
+interface ReadAccess {
   readonly denialByTopicId: (operation: 'read', id: TopicId) => object | undefined
   readonly denial: (
     operation: 'read',
@@ -30,22 +30,22 @@ interface Reader {
 /** The part of `core/access/authorizer.ts` that groups need. */
 export interface MemberAuthorizer {
   /** Returns undefined for a principal whose access is unrestricted. */
-  readonly accessOf: (principal: string, peer: string) => Reader | undefined
+  readonly accessOf: (principal: string, peer: string) => ReadAccess | undefined
 }
 
-const none: readonly TopicId[] = []
+const noTopics: readonly TopicId[] = []
 
 interface Subscribers {
   readonly members: { readonly values: () => Iterable<Subscription> }
 }
 
 /** Looks up topics and caches pattern matches. The coordinator creates one instance per metadata image. */
-export class Topics {
+export class SubscriptionResolver {
   readonly #image: TopicsImage
   readonly #matches = new Map<string, readonly TopicId[]>()
   readonly #authorizer: MemberAuthorizer | undefined
   /** For each reader and pattern, the matching topics that the reader may read. */
-  readonly #readable = new WeakMap<Reader, Map<string, readonly TopicId[]>>()
+  readonly #readable = new WeakMap<ReadAccess, Map<string, readonly TopicId[]>>()
   readonly #hashes = new WeakMap<Subscribers['members'], number>()
 
   constructor(image: TopicsImage, authorizer?: MemberAuthorizer) {
@@ -136,7 +136,7 @@ export class Topics {
    */
   #matchingFor(member: Omit<Subscription, 'topicNames'>): readonly TopicId[] {
     const { topicPattern } = member
-    if (topicPattern === undefined) return none
+    if (topicPattern === undefined) return noTopics
     const all = this.#matching(topicPattern)
     const reader = this.#readerOf(member)
     if (reader === undefined) return all
@@ -149,7 +149,7 @@ export class Topics {
     return ids
   }
 
-  #readerOf({ principal, host }: Requester): Reader | undefined {
+  #readerOf({ principal, host }: Requester): ReadAccess | undefined {
     return principal === undefined ? undefined : this.#authorizer?.accessOf(principal, host)
   }
 

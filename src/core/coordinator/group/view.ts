@@ -3,14 +3,14 @@ import { type GroupRecord } from './records.ts'
 import { type Decision } from '../../term/machine.ts'
 import { type StoreReports } from '../streams/store-reports.ts'
 import { type ClassicGroup } from './classic-group.ts'
-import { type Groups } from './groups.ts'
+import { type GroupStateMachine } from './groups.ts'
 import { type GroupSettings } from './settings.ts'
-import { type Topics } from './topics.ts'
+import { type SubscriptionResolver } from './topics.ts'
 
 /** A shard's replicated and in-memory state at one instant. */
 export interface GroupsView {
-  readonly groups: Groups
-  readonly topics: Topics
+  readonly groups: GroupStateMachine
+  readonly topics: SubscriptionResolver
   /** Classic groups that are active in memory. For all others, the persisted state is current. */
   readonly classic: ReadonlyMap<string, ClassicGroup>
   /** The changelog offsets that members of streams groups have reported. */
@@ -35,8 +35,8 @@ export function hasGroup(view: GroupsView, groupId: string): boolean {
 
 /** Whether the group has members, including members that are still joining. */
 export function hasMembers({ groups, classic }: GroupsView, groupId: string): boolean {
-  const served = classic.get(groupId)
-  if (served !== undefined) return served.state() !== 'Empty'
+  const active = classic.get(groupId)
+  if (active !== undefined) return active.state() !== 'Empty'
   const group = groups.group(groupId)
   if (group === undefined) return false
   return group.type === 'classic' ? group.members.length > 0 : group.members.size > 0

@@ -17,7 +17,7 @@ import {
 } from '../../api/share-groups.ts'
 import { decided } from '../../term/machine.ts'
 import { type Caller, unknownMember } from '../group/consumer-heartbeat.ts'
-import { type Topics } from '../group/topics.ts'
+import { type SubscriptionResolver } from '../group/topics.ts'
 import { type GroupDecision, type GroupsView, hasGroup } from '../group/view.ts'
 import {
   newShareGroup,
@@ -42,14 +42,17 @@ export function decideShareGroupHeartbeat(
   const rejection = validateHeartbeat(view, request, { group, before })
   if (rejection !== undefined) return rejection
   if (memberEpoch === leavingEpoch) {
-    const records = recordsOfShareRemoval(view, group, memberId)
+    const records = shareMemberRemovalRecords(view, group, memberId)
     return decided(records, { memberId, memberEpoch, heartbeatIntervalMs })
   }
   const { topicNames = before?.topicNames ?? [], rackId = before?.rackId } = request
-  const isSame = before?.topicNames.join('\n') === topicNames.join('\n') && before.rackId === rackId
+  const isUnchanged =
+    before?.topicNames.join('\n') === topicNames.join('\n') && before.rackId === rackId
   const value = { rackId, clientId, host, topicNames }
-  const change = isSame ? undefined : ({ type: 'share-member', groupId, memberId, value } as const)
-  const records = withEpoch(view, group, change)
+  const change = isUnchanged
+    ? undefined
+    : ({ type: 'share-member', groupId, memberId, value } as const)
+  const records = withEpochBump(view, group, change)
   const epoch = group.epoch + (records.length > 0 ? 1 : 0)
   // A member that resends its subscription has missed a response.
   const sendsAssignment = memberEpoch !== epoch || request.topicNames !== undefined
@@ -75,19 +78,19 @@ function validateHeartbeat(
   return reject('GROUP_MAX_SIZE_REACHED', `Group ${groupId} has reached its maximum size.`)
 }
 
-export function recordsOfShareRemoval(
+export function shareMemberRemovalRecords(
   view: GroupsView,
   group: ShareGroup,
   memberId: string,
 ): readonly ShareRecord[] {
-  return withEpoch(view, group, { type: 'share-member', groupId: group.id, memberId })
+  return withEpochBump(view, group, { type: 'share-member', groupId: group.id, memberId })
 }
 
 /**
  * Returns the member change followed by a group epoch bump. Without a change, returns only the bump if the topics
  * changed, and otherwise nothing.
  */
-function withEpoch(
+function withEpochBump(
   { topics }: GroupsView,
   group: ShareGroup,
   change: ShareRecord | undefined,
@@ -105,14 +108,14 @@ function withEpoch(
 export function decideShareGroupIsEmpty(
   view: GroupsView,
   groupId: string,
-  { makesIt }: { readonly makesIt: boolean },
+  { createIfMissing }: { readonly createIfMissing: boolean },
 ): GroupDecision<undefined> {
   const group = shareGroupOf(view, groupId)
   if ('code' in group) return group
   if (group.members.size > 0)
     return reject('NON_EMPTY_GROUP', `Group ${groupId} has members: stop them first.`)
   if (hasGroup(view, groupId)) return decided([], undefined)
-  if (!makesIt) return reject('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
+  if (!createIfMissing) return reject('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
   return decided([{ type: 'share-group', groupId, value: { epoch: 1, topicsHash: 0 } }], undefined)
 }
 
@@ -138,7 +141,10 @@ export function rejectShareGroupId(
   return reject('INCONSISTENT_GROUP_PROTOCOL', message)
 }
 
-function assignmentOf(topics: Topics, names: readonly string[]): readonly TopicPartitionList[] {
+function assignmentOf(
+  topics: SubscriptionResolver,
+  names: readonly string[],
+): readonly TopicPartitionList[] {
   return [...new Set(names)].flatMap((name) => {
     const topic = topics.byName(name)
     if (topic === undefined) return []
@@ -151,7 +157,10 @@ export function listedShareGroup({ id, members }: ShareGroup): ListedGroup {
   return { groupId: id, type: 'share', state, protocolType: 'share' }
 }
 
-export function describeShareGroup(topics: Topics, group: ShareGroup): DescribedGroup {
+export function describeShareGroup(
+  topics: SubscriptionResolver,
+  group: ShareGroup,
+): DescribedGroup {
   const { epoch } = group
   const members = Array.from(group.members.values(), ({ id, rackId, ...member }) => {
     const assignment = assignmentOf(topics, member.topicNames)

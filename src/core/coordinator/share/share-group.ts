@@ -7,14 +7,14 @@ import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
 import { decodeRecord, encodeRecord } from '../../wire/records.ts'
 import { shareGroupRecords as schemas } from '../../wire/schemas/share-group-records.ts'
 
-interface ShareMetadata {
+interface ShareMemberMetadata {
   readonly rackId?: string | undefined
   readonly clientId: string
   readonly host: string
   readonly topicNames: readonly string[]
 }
 
-export interface ShareMember extends ShareMetadata {
+export interface ShareMember extends ShareMemberMetadata {
   readonly id: string
 }
 
@@ -38,7 +38,7 @@ export type ShareRecord =
       readonly type: 'share-member'
       readonly groupId: string
       readonly memberId: string
-      readonly value?: ShareMetadata
+      readonly value?: ShareMemberMetadata
     }
 
 export function isShareRecord(record: { readonly type: string }): record is ShareRecord {
@@ -81,10 +81,10 @@ export const shareRecordCodec: RecordCodec<ShareRecord> = {
   decode: ({ key, value }: KeyedRecord) => {
     const record = key && decodeRecord(schemas, { key, ...(value !== undefined && { value }) })
     if (record?.type === 'share-group-metadata') {
-      const facts = record.value && {
+      const groupMetadata = record.value && {
         value: { epoch: record.value.epoch, topicsHash: record.value.metadataHash },
       }
-      return { type: 'share-group', ...record.key, ...facts }
+      return { type: 'share-group', ...record.key, ...groupMetadata }
     }
     if (record?.type !== 'share-group-member-metadata') return undefined
     if (record.value === undefined) return { type: 'share-member', ...record.key }

@@ -50,7 +50,7 @@ export interface ShareStateRecord {
   readonly value?: StoredState
 }
 
-type Stored = Required<ShareStateRecord>
+type StoredRecord = Required<ShareStateRecord>
 type StateDecision<T> = Decision<ShareStateRecord, T>
 
 const fenced: ItemError = {
@@ -58,8 +58,8 @@ const fenced: ItemError = {
   message: 'The partition leader has changed, or the offsets of the group were reset.',
 }
 
-export class ShareStates implements StateMachine<ShareStateRecord> {
-  readonly #groups = new Map<string, Map<string, Stored>>()
+export class ShareStateMachine implements StateMachine<ShareStateRecord> {
+  readonly #groups = new Map<string, Map<string, StoredRecord>>()
   readonly #revisions = new Map<string, number>()
   #replayedCount = 0
   /** The revision shared by all groups that have no state. */
@@ -71,7 +71,7 @@ export class ShareStates implements StateMachine<ShareStateRecord> {
   }
 
   replay({ value, ...key }: ShareStateRecord): void {
-    const states = this.#groups.get(key.groupId) ?? new Map<string, Stored>()
+    const states = this.#groups.get(key.groupId) ?? new Map<string, StoredRecord>()
     if (value === undefined) states.delete(partitionKey(key))
     else states.set(partitionKey(key), { ...key, value })
     if (states.size === 0) this.#groups.delete(key.groupId)
@@ -108,7 +108,7 @@ export class ShareStates implements StateMachine<ShareStateRecord> {
 
   decideSave(request: SaveShareStateRequest): StateDecision<SaveShareStateResponse> {
     const { groupId } = request
-    if (!request.partitions.every(({ state }) => isState(state)))
+    if (!request.partitions.every(({ state }) => isValidState(state)))
       return reject('INVALID_REQUEST', 'The share group state cannot be decoded.')
     const records: ShareStateRecord[] = []
     const partitions = request.partitions.map(({ claimId, sequence, state, ...topicPartition }) => {
@@ -144,9 +144,9 @@ export class ShareStates implements StateMachine<ShareStateRecord> {
   }
 
   /** Deletes the states of deleted topics. */
-  decideSweep(isGone: (id: TopicId) => boolean): StateDecision<undefined> {
+  decideSweep(isDeleted: (id: TopicId) => boolean): StateDecision<undefined> {
     const all = [...this.#groups.values()].flatMap((states) => [...states.values()])
-    return decided(all.filter((stored) => isGone(stored.topicId)).map(tombstoneOf), undefined)
+    return decided(all.filter((stored) => isDeleted(stored.topicId)).map(tombstoneOf), undefined)
   }
 
   #find(
@@ -214,11 +214,11 @@ function initialState(
   }
 }
 
-function tombstoneOf({ groupId, topicId: id, partition }: Stored): ShareStateRecord {
+function tombstoneOf({ groupId, topicId: id, partition }: StoredRecord): ShareStateRecord {
   return { groupId, topicId: id, partition }
 }
 
-function isState(bytes: Uint8Array): boolean {
+function isValidState(bytes: Uint8Array): boolean {
   try {
     decodeShare(bytes)
     return true
@@ -241,12 +241,12 @@ export const shareStateCodec: RecordCodec<ShareStateRecord> = {
   },
   decode: ({ key, value }) => {
     if (key === undefined) return undefined
-    const ofKey = new ByteReader(key)
-    if (ofKey.int16() !== recordType) return undefined
+    const keyReader = new ByteReader(key)
+    if (keyReader.int16() !== recordType) return undefined
     const topicPartition = {
-      groupId: ofKey.text(),
-      topicId: topicId(ofKey.text()),
-      partition: partitionIndex(ofKey.varint()),
+      groupId: keyReader.text(),
+      topicId: topicId(keyReader.text()),
+      partition: partitionIndex(keyReader.varint()),
     }
     if (value === undefined) return topicPartition
     const from = new ByteReader(value)

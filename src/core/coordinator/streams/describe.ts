@@ -10,12 +10,12 @@ import {
 } from '../../api/consumer-groups.ts'
 import { partitionIndex } from '../../../base/id.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
-import { type Topics } from '../group/topics.ts'
+import { type SubscriptionResolver } from '../group/topics.ts'
 import { noPartitions } from '../group/topic-partitions.ts'
 import { type GroupsView } from '../group/view.ts'
 import { sourceTopicsOf } from './plan-topology.ts'
 import { type StreamsGroup } from './streams-group.ts'
-import { readTopic, toTaskSets } from './tasks.ts'
+import { parseRoleKey, toTaskSets } from './tasks.ts'
 
 /** Returns the fields of a described group that ListGroups does not include. */
 export function describeStreams(
@@ -37,8 +37,8 @@ export function describeStreams(
       memberEpoch: member.epoch,
       isClassic: false,
       topicNames: [],
-      assignment: partitionsRead(group, assigned, topics),
-      target: partitionsRead(group, target, topics),
+      assignment: inputPartitionsOf(group, assigned, topics),
+      target: inputPartitionsOf(group, target, topics),
       streams: {
         processId,
         topologyEpoch,
@@ -56,20 +56,22 @@ export function describeStreams(
 }
 
 /** Returns the input partitions of the active tasks. */
-function partitionsRead(
+function inputPartitionsOf(
   { topology }: StreamsGroup,
   tasks: TopicPartitions,
-  topics: Topics,
+  topics: SubscriptionResolver,
 ): readonly TopicPartitionList[] {
   return [...tasks].flatMap(([topic, partitions]) => {
-    const { role, subtopologyId } = readTopic(topic)
-    const part = topology?.subtopologies.find(({ id }) => id === subtopologyId)
-    if (role !== 'active' || part === undefined) return []
-    return sourceTopicsOf(part, topics).flatMap((name) => {
+    const { role, subtopologyId } = parseRoleKey(topic)
+    const subtopology = topology?.subtopologies.find(({ id }) => id === subtopologyId)
+    if (role !== 'active' || subtopology === undefined) return []
+    return sourceTopicsOf(subtopology, topics).flatMap((name) => {
       const source = topics.byName(name)
-      const own = partitions.filter((partition) => partition < (source?.partitions.length ?? 0))
-      if (source === undefined || own.length === 0) return []
-      return [{ topicId: source.id, partitions: own.map(partitionIndex) }]
+      const existing = partitions.filter(
+        (partition) => partition < (source?.partitions.length ?? 0),
+      )
+      if (source === undefined || existing.length === 0) return []
+      return [{ topicId: source.id, partitions: existing.map(partitionIndex) }]
     })
   })
 }

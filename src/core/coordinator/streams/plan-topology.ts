@@ -12,7 +12,7 @@ import {
 } from '../../api/streams-groups.ts'
 import { planPartitions } from '../../topology/partitions.ts'
 import { TopologyError } from '../../topology/topology-error.ts'
-import { type Topics } from '../group/topics.ts'
+import { type SubscriptionResolver } from '../group/topics.ts'
 import { type TaskSource } from './task-assignor.ts'
 
 /** An internal topic that does not exist yet. */
@@ -30,49 +30,58 @@ export interface TopologyPlan {
   readonly topicsHash: number
 }
 
-interface Sources extends SubtopologySpec {
+interface ResolvedSubtopology extends SubtopologySpec {
   /** All input topics, with patterns resolved. */
   readonly topics: readonly string[]
   readonly isStateful: boolean
 }
 
-export function planTopology(topology: TopologySpec, topics: Topics): TopologyPlan {
-  const subtopologies = topology.subtopologies.map((part): Sources => {
-    const read = sourceTopicsOf(part, topics)
+export function planTopology(topology: TopologySpec, topics: SubscriptionResolver): TopologyPlan {
+  const subtopologies = topology.subtopologies.map((subtopology): ResolvedSubtopology => {
+    const read = sourceTopicsOf(subtopology, topics)
     // A table's source topic may double as its changelog.
-    const changelogTopics = part.changelogTopics.filter(({ name }) => !read.includes(name))
-    return { ...part, changelogTopics, topics: read, isStateful: part.changelogTopics.length > 0 }
+    const changelogTopics = subtopology.changelogTopics.filter(({ name }) => !read.includes(name))
+    return {
+      ...subtopology,
+      changelogTopics,
+      topics: read,
+      isStateful: subtopology.changelogTopics.length > 0,
+    }
   })
-  const own = subtopologies.flatMap((part) => part.repartitionSourceTopics)
-  const changelogs = subtopologies.flatMap((part) => part.changelogTopics)
+  const internal = subtopologies.flatMap((subtopology) => subtopology.repartitionSourceTopics)
+  const changelogs = subtopologies.flatMap((subtopology) => subtopology.changelogTopics)
   const named = new Set([
-    ...subtopologies.flatMap((part) => part.topics),
+    ...subtopologies.flatMap((subtopology) => subtopology.topics),
     ...changelogs.map(({ name }) => name),
   ])
-  const facts = [...named].sort().map((name) => {
+  const hashLines = [...named].sort().map((name) => {
     const topic = topics.byName(name)
     return `${name} ${topic?.id ?? ''} ${topic?.partitions.length ?? 0}`
   })
-  const stopped = { sources: [], missingTopics: [], topicsHash: crc32c(utf8(facts.join('\n'))) }
-  const ownNames = new Set(own.map(({ name }) => name))
+  const emptyPlan = {
+    sources: [],
+    missingTopics: [],
+    topicsHash: crc32c(utf8(hashLines.join('\n'))),
+  }
+  const repartitionNames = new Set(internal.map(({ name }) => name))
   const absent = subtopologies
-    .flatMap((part) => part.topics)
-    .filter((name) => !ownNames.has(name) && topics.byName(name) === undefined)
-  const silent = subtopologies.find((part) => part.topics.length === 0)
-  if (absent.length > 0 || silent !== undefined) {
+    .flatMap((subtopology) => subtopology.topics)
+    .filter((name) => !repartitionNames.has(name) && topics.byName(name) === undefined)
+  const withoutSources = subtopologies.find((subtopology) => subtopology.topics.length === 0)
+  if (absent.length > 0 || withoutSources !== undefined) {
     const missing =
       absent.length > 0
         ? [...new Set(absent)].join(', ')
-        : `any topic for subtopology ${silent?.id ?? ''}`
+        : `any topic for subtopology ${withoutSources?.id ?? ''}`
     const detail = `The application reads ${missing}, which does not exist: create it first.`
-    return { ...stopped, problem: { type: 'missing-source-topics', detail } }
+    return { ...emptyPlan, problem: { type: 'missing-source-topics', detail } }
   }
   try {
-    return { ...stopped, ...planTasks(subtopologies, ownNames, topics) }
+    return { ...emptyPlan, ...planTasks(subtopologies, repartitionNames, topics) }
   } catch (cause) {
     if (!(cause instanceof TopologyError)) throw cause
     const problem = { type: 'incorrectly-partitioned-topics', detail: cause.message } as const
-    return { ...stopped, sources: sourcesAsMade(subtopologies, topics), problem }
+    return { ...emptyPlan, sources: existingTaskSources(subtopologies, topics), problem }
   }
 }
 
@@ -80,12 +89,15 @@ export function planTopology(topology: TopologySpec, topics: Topics): TopologyPl
  * Derives the task counts from the existing internal topics, so that an application keeps running its previous tasks
  * after its source topics have grown. Returns none if the application has never run.
  */
-function sourcesAsMade(subtopologies: readonly Sources[], topics: Topics): readonly TaskSource[] {
+function existingTaskSources(
+  subtopologies: readonly ResolvedSubtopology[],
+  topics: SubscriptionResolver,
+): readonly TaskSource[] {
   const countOf = (name: string): number => topics.byName(name)?.partitions.length ?? 0
-  const sources = subtopologies.map(({ id, topics: names, isStateful, ...part }) => {
-    const own = [...part.changelogTopics, ...part.repartitionSourceTopics]
-    const counts = own.map(({ name }) => countOf(name))
-    const taskCount = own.length > 0 ? Math.min(...counts) : Math.max(...names.map(countOf))
+  const sources = subtopologies.map(({ id, topics: names, isStateful, ...subtopology }) => {
+    const internal = [...subtopology.changelogTopics, ...subtopology.repartitionSourceTopics]
+    const counts = internal.map(({ name }) => countOf(name))
+    const taskCount = internal.length > 0 ? Math.min(...counts) : Math.max(...names.map(countOf))
     return { id, taskCount, isStateful }
   })
   return sources.some(({ taskCount }) => taskCount === 0) ? [] : sources
@@ -93,17 +105,17 @@ function sourcesAsMade(subtopologies: readonly Sources[], topics: Topics): reado
 
 /** Throws `TopologyError` if a topic does not have the required partition count. */
 function planTasks(
-  subtopologies: readonly Sources[],
-  ownNames: ReadonlySet<string>,
-  topics: Topics,
+  subtopologies: readonly ResolvedSubtopology[],
+  repartitionNames: ReadonlySet<string>,
+  topics: SubscriptionResolver,
 ): Omit<TopologyPlan, 'topicsHash'> {
-  const counts = countPartitions(subtopologies, ownNames, topics)
+  const counts = countPartitions(subtopologies, repartitionNames, topics)
   const sources = subtopologies.map(({ id, topics: names, isStateful }) => ({
     id,
     taskCount: Math.max(...names.map((name) => counts.get(name) ?? 0)),
     isStateful,
   }))
-  const wanted = subtopologies.flatMap(({ repartitionSourceTopics, changelogTopics }, index) => [
+  const required = subtopologies.flatMap(({ repartitionSourceTopics, changelogTopics }, index) => [
     ...repartitionSourceTopics.map((topic) => ({
       ...topic,
       partitionCount: counts.get(topic.name) ?? 1,
@@ -113,14 +125,14 @@ function planTasks(
       partitionCount: sources[index]?.taskCount ?? 1,
     })),
   ])
-  for (const { name, partitionCount } of wanted) {
+  for (const { name, partitionCount } of required) {
     const count = topics.byName(name)?.partitions.length ?? partitionCount
     if (count === partitionCount) continue
     throw new TopologyError(
       `${name} has ${count} partitions, but this topology needs ${partitionCount}: use another application ID, or reset the application`,
     )
   }
-  const missingTopics = wanted.filter(({ name }) => topics.byName(name) === undefined)
+  const missingTopics = required.filter(({ name }) => topics.byName(name) === undefined)
   if (missingTopics.length === 0) return { sources, missingTopics }
   const names = missingTopics.map(({ name }) => name).join(', ')
   const detail = `Internal topics of the application are being created: ${names}.`
@@ -129,14 +141,14 @@ function planTasks(
 
 /** Returns the actual partition count of each source topic and the required count of each repartition topic. */
 function countPartitions(
-  subtopologies: readonly Sources[],
-  ownNames: ReadonlySet<string>,
-  topics: Topics,
+  subtopologies: readonly ResolvedSubtopology[],
+  repartitionNames: ReadonlySet<string>,
+  topics: SubscriptionResolver,
 ): ReadonlyMap<string, number> {
   const existing = new Map(
     subtopologies
-      .flatMap((part) => part.topics)
-      .filter((name) => !ownNames.has(name))
+      .flatMap((subtopology) => subtopology.topics)
+      .filter((name) => !repartitionNames.has(name))
       .map((name) => [name, topics.byName(name)?.partitions.length ?? 0]),
   )
   const planned = planPartitions(
@@ -153,9 +165,9 @@ function countPartitions(
           ],
         })),
       ),
-      subtopologies: subtopologies.map((part) => ({
-        sourceTopics: part.topics,
-        sinkTopics: part.repartitionSinkTopics,
+      subtopologies: subtopologies.map((subtopology) => ({
+        sourceTopics: subtopology.topics,
+        sinkTopics: subtopology.repartitionSinkTopics,
       })),
     },
     existing,
@@ -164,8 +176,11 @@ function countPartitions(
 }
 
 /** Returns all input topics of a subtopology, with patterns resolved. */
-export function sourceTopicsOf(part: SubtopologySpec, topics: Topics): readonly string[] {
-  const matching = part.sourcePatterns.flatMap((pattern) => topics.namesMatching(pattern))
-  const own = part.repartitionSourceTopics.map(({ name }) => name)
-  return [...new Set([...part.sourceTopics, ...matching, ...own])]
+export function sourceTopicsOf(
+  subtopology: SubtopologySpec,
+  topics: SubscriptionResolver,
+): readonly string[] {
+  const matching = subtopology.sourcePatterns.flatMap((pattern) => topics.namesMatching(pattern))
+  const internal = subtopology.repartitionSourceTopics.map(({ name }) => name)
+  return [...new Set([...subtopology.sourceTopics, ...matching, ...internal])]
 }

@@ -10,9 +10,13 @@ import {
 import { streamsGroupRecords as schemas } from '../../wire/schemas/streams-group-records.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { memberStateNumbers, memberStates, type MemberProgress } from '../group/member-progress.ts'
-import { joined } from '../group/topic-partitions.ts'
-import { type StreamsFacts, type StreamsMetadata, type StreamsRecord } from './records.ts'
-import { tasksIn, type TaskRole, topicOf } from './tasks.ts'
+import { union } from '../group/topic-partitions.ts'
+import {
+  type StreamsGroupMetadata,
+  type StreamsMemberMetadata,
+  type StreamsRecord,
+} from './records.ts'
+import { tasksIn, type TaskRole, roleKey } from './tasks.ts'
 
 type KafkaRecord = CoordinatorRecord<typeof schemas>
 type NewKafkaRecord = NewCoordinatorRecord<typeof schemas>
@@ -62,22 +66,22 @@ function toKafka(record: StreamsRecord): NewKafkaRecord {
     case 'streams-member': {
       const type = 'streams-group-member-metadata'
       const key = { groupId, memberId: record.memberId }
-      return { type, key, ...(record.value && { value: metadataOut(record.value) }) }
+      return { type, key, ...(record.value && { value: metadataToKafka(record.value) }) }
     }
     case 'streams-member-target': {
       const type = 'streams-group-target-assignment-member'
       const key = { groupId, memberId: record.memberId }
-      return { type, key, ...(record.value && { value: tasksOut(record.value) }) }
+      return { type, key, ...(record.value && { value: tasksToKafka(record.value) }) }
     }
     case 'streams-member-progress': {
       const type = 'streams-group-current-member-assignment'
       const key = { groupId, memberId: record.memberId }
-      return { type, key, ...(record.value && { value: progressOut(record.value) }) }
+      return { type, key, ...(record.value && { value: progressToKafka(record.value) }) }
     }
   }
 }
 
-function metadataOut({ clientTags, host, ...metadata }: StreamsMetadata) {
+function metadataToKafka({ clientTags, host, ...metadata }: StreamsMemberMetadata) {
   return {
     ...metadata,
     instanceId: metadata.instanceId ?? null,
@@ -88,11 +92,11 @@ function metadataOut({ clientTags, host, ...metadata }: StreamsMetadata) {
   }
 }
 
-function tasksOut(tasks: TopicPartitions) {
-  const listOf = (wanted: TaskRole) => {
+function tasksToKafka(tasks: TopicPartitions) {
+  const listOf = (listedRole: TaskRole) => {
     const bySubtopology = new Map<string, number[]>()
     for (const { role, subtopologyId, partition } of tasksIn(tasks)) {
-      if (role !== wanted) continue
+      if (role !== listedRole) continue
       bySubtopology.set(subtopologyId, [...(bySubtopology.get(subtopologyId) ?? []), partition])
     }
     return [...bySubtopology].map(([subtopologyId, partitions]) => ({ subtopologyId, partitions }))
@@ -104,16 +108,16 @@ function tasksOut(tasks: TopicPartitions) {
   }
 }
 
-function progressOut({ epoch, previousEpoch, state, assigned, revoking }: MemberProgress) {
-  const leaving = tasksOut(revoking)
+function progressToKafka({ epoch, previousEpoch, state, assigned, revoking }: MemberProgress) {
+  const pendingRevocation = tasksToKafka(revoking)
   return {
     memberEpoch: epoch,
     previousMemberEpoch: previousEpoch,
     state: memberStateNumbers[state],
-    ...tasksOut(assigned),
-    activeTasksPendingRevocation: leaving.activeTasks,
-    standbyTasksPendingRevocation: leaving.standbyTasks,
-    warmupTasksPendingRevocation: leaving.warmupTasks,
+    ...tasksToKafka(assigned),
+    activeTasksPendingRevocation: pendingRevocation.activeTasks,
+    standbyTasksPendingRevocation: pendingRevocation.standbyTasks,
+    warmupTasksPendingRevocation: pendingRevocation.warmupTasks,
   }
 }
 
@@ -124,7 +128,7 @@ function fromKafka(record: KafkaRecord): StreamsRecord {
       return {
         type: 'streams-group',
         groupId,
-        ...(record.value && { value: factsIn(record.value) }),
+        ...(record.value && { value: groupMetadataFromKafka(record.value) }),
       }
     case 'streams-group-topology': {
       const { value } = record
@@ -138,12 +142,16 @@ function fromKafka(record: KafkaRecord): StreamsRecord {
     case 'streams-group-member-metadata': {
       const { value } = record
       const key = { groupId, memberId: record.key.memberId }
-      return { type: 'streams-member', ...key, ...(value && { value: metadataIn(value) }) }
+      return { type: 'streams-member', ...key, ...(value && { value: metadataFromKafka(value) }) }
     }
     case 'streams-group-target-assignment-member': {
       const { value } = record
       const key = { groupId, memberId: record.key.memberId }
-      return { type: 'streams-member-target', ...key, ...(value && { value: tasksOf(value) }) }
+      return {
+        type: 'streams-member-target',
+        ...key,
+        ...(value && { value: tasksFromKafka(value) }),
+      }
     }
     case 'streams-group-current-member-assignment': {
       const { value } = record
@@ -151,20 +159,20 @@ function fromKafka(record: KafkaRecord): StreamsRecord {
       return {
         type: 'streams-member-progress',
         ...key,
-        ...(value && { value: progressIn(value) }),
+        ...(value && { value: progressFromKafka(value) }),
       }
     }
   }
 }
 
-function factsIn(value: Kafka<'streams-group-metadata'>): StreamsFacts {
+function groupMetadataFromKafka(value: Kafka<'streams-group-metadata'>): StreamsGroupMetadata {
   const { epoch, metadataHash: topicsHash, validatedTopologyEpoch, lastAssignmentConfigs } = value
   const standbys = lastAssignmentConfigs?.find(({ key }) => key === standbyCountKey)
   const standbyCount = Number(standbys?.value ?? 0)
   return { epoch, topicsHash, validatedTopologyEpoch, standbyCount }
 }
 
-function metadataIn(value: Kafka<'streams-group-member-metadata'>): StreamsMetadata {
+function metadataFromKafka(value: Kafka<'streams-group-member-metadata'>): StreamsMemberMetadata {
   const { clientId, clientHost: host, rebalanceTimeoutMs, topologyEpoch, processId } = value
   return {
     instanceId: value.instanceId ?? undefined,
@@ -181,24 +189,26 @@ function metadataIn(value: Kafka<'streams-group-member-metadata'>): StreamsMetad
 
 type TaskIds = readonly { readonly subtopologyId: string; readonly partitions: readonly number[] }[]
 
-function tasksOf(value: Readonly<Record<`${TaskRole}Tasks`, TaskIds>>): TopicPartitions {
+function tasksFromKafka(value: Readonly<Record<`${TaskRole}Tasks`, TaskIds>>): TopicPartitions {
   const inRole = (role: TaskRole): TopicPartitions =>
     new Map(
       value[`${role}Tasks`].map(({ subtopologyId, partitions }) => [
-        topicOf(role, subtopologyId),
+        roleKey(role, subtopologyId),
         [...partitions].sort((one, other) => one - other),
       ]),
     )
-  return joined(joined(inRole('active'), inRole('standby')), inRole('warmup'))
+  return union(union(inRole('active'), inRole('standby')), inRole('warmup'))
 }
 
-function progressIn(value: Kafka<'streams-group-current-member-assignment'>): MemberProgress {
+function progressFromKafka(
+  value: Kafka<'streams-group-current-member-assignment'>,
+): MemberProgress {
   return {
     epoch: value.memberEpoch,
     previousEpoch: value.previousMemberEpoch,
     state: memberStates[value.state] ?? 'unreleased',
-    assigned: tasksOf(value),
-    revoking: tasksOf({
+    assigned: tasksFromKafka(value),
+    revoking: tasksFromKafka({
       activeTasks: value.activeTasksPendingRevocation,
       standbyTasks: value.standbyTasksPendingRevocation,
       warmupTasks: value.warmupTasksPendingRevocation,

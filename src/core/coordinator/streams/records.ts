@@ -4,7 +4,7 @@ import { type TopicPartitions } from '../assignor/assignor.ts'
 import { type MemberProgress } from '../group/member-progress.ts'
 
 /** The metadata that a member of a streams group reports about itself. */
-export interface StreamsMetadata {
+export interface StreamsMemberMetadata {
   readonly instanceId?: string | undefined
   readonly rackId?: string | undefined
   readonly clientId: string
@@ -18,7 +18,7 @@ export interface StreamsMetadata {
 }
 
 /** The group epoch and the inputs from which the latest assignment was computed. */
-export interface StreamsFacts {
+export interface StreamsGroupMetadata {
   readonly epoch: number
   /** Changes when one of the application's topics is created, is deleted or gains partitions. */
   readonly topicsHash: number
@@ -29,7 +29,11 @@ export interface StreamsFacts {
 
 /** The records of a streams group. A record without a value is a tombstone. */
 export type StreamsRecord =
-  | { readonly type: 'streams-group'; readonly groupId: string; readonly value?: StreamsFacts }
+  | {
+      readonly type: 'streams-group'
+      readonly groupId: string
+      readonly value?: StreamsGroupMetadata
+    }
   | { readonly type: 'streams-topology'; readonly groupId: string; readonly value?: TopologySpec }
   | {
       readonly type: 'streams-target'
@@ -40,7 +44,7 @@ export type StreamsRecord =
       readonly type: 'streams-member'
       readonly groupId: string
       readonly memberId: string
-      readonly value?: StreamsMetadata
+      readonly value?: StreamsMemberMetadata
     }
   | {
       readonly type: 'streams-member-target'

@@ -16,18 +16,18 @@ interface StoreReport {
   readonly ends: Offsets
 }
 
-const nothing: StoreReport = { offsets: new Map(), ends: new Map() }
+const emptyReport: StoreReport = { offsets: new Map(), ends: new Map() }
 
 export class StoreReports {
   readonly #groups = new Map<string, Map<string, StoreReport>>()
-  readonly #stoppers = new Map<string, string>()
+  readonly #shutdownRequesters = new Map<string, string>()
 
   /** Records the offsets and the shutdown request in a heartbeat. */
-  note({ groupId, memberId, ...fields }: StreamsGroupHeartbeatRequest): void {
-    if (fields.isShutdown === true) this.#stoppers.set(groupId, memberId)
+  record({ groupId, memberId, ...fields }: StreamsGroupHeartbeatRequest): void {
+    if (fields.isShutdown === true) this.#shutdownRequesters.set(groupId, memberId)
     const { taskOffsets, taskEndOffsets } = fields
     const members = this.#groups.get(groupId) ?? new Map<string, StoreReport>()
-    const before = members.get(memberId) ?? nothing
+    const before = members.get(memberId) ?? emptyReport
     members.set(memberId, {
       offsets: taskOffsets === undefined ? before.offsets : byTask(taskOffsets),
       ends: taskEndOffsets === undefined ? before.ends : byTask(taskEndOffsets),
@@ -41,16 +41,16 @@ export class StoreReports {
     members?.delete(memberId)
     if (members?.size !== 0) return
     this.#groups.delete(groupId)
-    this.#stoppers.delete(groupId)
+    this.#shutdownRequesters.delete(groupId)
   }
 
   of(groupId: string, memberId: string): StoreReport {
-    return this.#groups.get(groupId)?.get(memberId) ?? nothing
+    return this.#groups.get(groupId)?.get(memberId) ?? emptyReport
   }
 
   /** Returns the member that requested a shutdown of the whole application. */
-  stopperOf(groupId: string): string | undefined {
-    return this.#stoppers.get(groupId)
+  shutdownRequesterOf(groupId: string): string | undefined {
+    return this.#shutdownRequesters.get(groupId)
   }
 
   /**

@@ -14,10 +14,10 @@ import { decided } from '../../term/machine.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { type Caller, validateMemberEpoch, unknownMember } from '../group/consumer-heartbeat.ts'
 import { groupTombstones } from '../group/group-admin.ts'
-import { areSame, noPartitions } from '../group/topic-partitions.ts'
+import { areSamePartitions, noPartitions } from '../group/topic-partitions.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from '../group/view.ts'
 import { type TopologyPlan } from './plan-topology.ts'
-import { type StreamsMetadata, type StreamsRecord } from './records.ts'
+import { type StreamsMemberMetadata, type StreamsRecord } from './records.ts'
 import { recoveryLagMax, StreamsDraft } from './streams-draft.ts'
 import { newStreamsGroup, type StreamsGroup, type StreamsMember } from './streams-group.ts'
 import { fromTaskSets, toTaskSets } from './tasks.ts'
@@ -43,37 +43,37 @@ export function decideStreamsGroupHeartbeat(
   if (memberEpoch < 0) {
     const { heartbeatIntervalMs } = view.settings
     const response = { memberId, memberEpoch, heartbeatIntervalMs, recoveryLagMax, statuses: [] }
-    return decided(recordsOfRemoval(view, draft.group, memberId), response)
+    return decided(streamsMemberRemovalRecords(view, draft.group, memberId), response)
   }
   // All members share one topology, so a pattern cannot be narrowed to the topics that one member may read.
-  const lack = (request.topology ?? draft.group.topology)?.subtopologies
+  const denial = (request.topology ?? draft.group.topology)?.subtopologies
     .flatMap(({ sourcePatterns, copartitionGroups }) => [
       ...sourcePatterns,
       ...copartitionGroups.flatMap(({ patterns }) => patterns),
     ])
     .map((pattern) => view.topics.authorizePattern(caller, pattern))
     .find((each) => each !== undefined)
-  if (lack !== undefined) return lack
-  const heard = hear(draft, before, { view, request, caller })
-  if ('code' in heard) return heard
-  const ended = group === undefined || group.type === 'streams' ? [] : groupTombstones(group)
-  return decided([...ended, ...draft.records], heard)
+  if (denial !== undefined) return denial
+  const response = applyHeartbeat(draft, before, { view, request, caller })
+  if ('code' in response) return response
+  const tombstones = group === undefined || group.type === 'streams' ? [] : groupTombstones(group)
+  return decided([...tombstones, ...draft.records], response)
 }
 
 /** Returns the records that remove a member, which releases its tasks immediately. */
-export function recordsOfRemoval(
+export function streamsMemberRemovalRecords(
   view: GroupsView,
   group: StreamsGroup,
   memberId: string,
 ): readonly StreamsRecord[] {
   const draft = new StreamsDraft(group, view)
   draft.removeMember(memberId)
-  draft.advanceEpoch(draft.plan())
+  draft.maybeBumpEpoch(draft.plan())
   return draft.records
 }
 
 /** Applies the request to the draft. After a rejection, the draft must be discarded. */
-function hear(
+function applyHeartbeat(
   draft: StreamsDraft,
   before: StreamsMember | undefined,
   input: {
@@ -91,22 +91,24 @@ function hear(
   const isNewest = (topology?.epoch ?? 0) >= (draft.group.topology?.epoch ?? 0)
   if (topology !== undefined && (isAlone || isNewest)) draft.setTopology(topology)
   if (request.standbyCount !== undefined) draft.setStandbyCount(request.standbyCount)
-  draft.setMember(memberId, changedMetadata(before, request, caller))
-  if (before !== undefined && memberEpoch === joiningEpoch) draft.startAnew(memberId)
+  draft.setMember(memberId, updatedMetadata(before, request, caller))
+  if (before !== undefined && memberEpoch === joiningEpoch) draft.resetMember(memberId)
   const plan = draft.plan()
   draft.advance(memberId, owned, plan)
   const member = draft.group.members.get(memberId)
   const assigned = member?.assigned ?? noPartitions
   const isFull = request.rebalanceTimeoutMs !== undefined && owned !== undefined
-  const isNew =
-    memberEpoch === joiningEpoch || isFull || !areSame(assigned, before?.assigned ?? noPartitions)
+  const sendsAssignment =
+    memberEpoch === joiningEpoch ||
+    isFull ||
+    !areSamePartitions(assigned, before?.assigned ?? noPartitions)
   return {
     memberId,
     memberEpoch: member?.epoch ?? 0,
     heartbeatIntervalMs: view.settings.heartbeatIntervalMs,
     recoveryLagMax,
     statuses: statusesOf(draft, { view, plan, member }),
-    ...(isNew && { assignment: toTaskSets(assigned) }),
+    ...(sendsAssignment && { assignment: toTaskSets(assigned) }),
   }
 }
 
@@ -145,7 +147,7 @@ function validateMembership(
   }
   const otherCount = group.members.size - (before === undefined ? 0 : 1)
   if (topology === undefined || group.topology === undefined || otherCount === 0) return undefined
-  if (tasksText(topology) === tasksText(group.topology)) return undefined
+  if (taskSignature(topology) === taskSignature(group.topology)) return undefined
   const message = `The members of group ${group.id} run a different topology that reads other topics. Stop them first, or use another application ID.`
   return reject('INVALID_REQUEST', message)
 }
@@ -154,22 +156,22 @@ function validateMembership(
  * Returns a key that is equal for topologies with the same tasks. Such topologies may differ in their stores and still
  * run side by side.
  */
-function tasksText({ subtopologies }: TopologySpec): string {
+function taskSignature({ subtopologies }: TopologySpec): string {
   const signatures = subtopologies.map(
     ({ id, sourceTopics, sourcePatterns, repartitionSourceTopics }) => {
-      const own = repartitionSourceTopics.map(({ name }) => name)
-      return [id, [...sourceTopics, ...own].sort(), [...sourcePatterns].sort()]
+      const repartitionTopics = repartitionSourceTopics.map(({ name }) => name)
+      return [id, [...sourceTopics, ...repartitionTopics].sort(), [...sourcePatterns].sort()]
     },
   )
   return JSON.stringify(signatures)
 }
 
 /** Returns the member's metadata after the request. Absent fields keep their values. */
-function changedMetadata(
+function updatedMetadata(
   before: StreamsMember | undefined,
   request: StreamsGroupHeartbeatRequest,
   { clientId, host }: Pick<Caller, 'clientId' | 'host'>,
-): StreamsMetadata {
+): StreamsMemberMetadata {
   return {
     instanceId: request.instanceId ?? before?.instanceId,
     rackId: request.rackId ?? before?.rackId,
@@ -186,22 +188,22 @@ function changedMetadata(
 
 function statusesOf(
   { group }: StreamsDraft,
-  facts: {
+  context: {
     readonly view: GroupsView
     readonly plan: TopologyPlan
     readonly member: StreamsMember | undefined
   },
 ): readonly StreamsStatus[] {
-  const { view, plan, member } = facts
+  const { view, plan, member } = context
   const statuses: StreamsStatus[] = plan.problem === undefined ? [] : [plan.problem]
   const newest = group.topology?.epoch ?? 0
   if ((member?.topologyEpoch ?? newest) < newest) {
     const detail = `The member runs topology epoch ${member?.topologyEpoch ?? 0}, but the group is at topology epoch ${newest}.`
     statuses.push({ type: 'stale-topology', detail })
   }
-  const stopper = view.storeReports.stopperOf(group.id)
-  if (stopper !== undefined) {
-    const detail = `Member ${stopper} failed and requested a shutdown of the whole application.`
+  const requester = view.storeReports.shutdownRequesterOf(group.id)
+  if (requester !== undefined) {
+    const detail = `Member ${requester} failed and requested a shutdown of the whole application.`
     statuses.push({ type: 'shutdown-application', detail })
   }
   return statuses

@@ -8,11 +8,16 @@ import { type TopicPartitions } from '../assignor/assignor.ts'
 import { joiningProgress } from '../group/consumer-group.ts'
 import { isSameProgress, reconcile } from '../group/reconcile.ts'
 import { type MemberProgress } from '../group/member-progress.ts'
-import { areSame, noPartitions } from '../group/topic-partitions.ts'
+import { areSamePartitions, noPartitions } from '../group/topic-partitions.ts'
 import { type GroupsView } from '../group/view.ts'
 import { planTopology, type TopologyPlan } from './plan-topology.ts'
-import { type StreamsMetadata, type StreamsRecord } from './records.ts'
-import { newStreamsGroup, replayStreams, streamsGoal, type StreamsGroup } from './streams-group.ts'
+import { type StreamsMemberMetadata, type StreamsRecord } from './records.ts'
+import {
+  newStreamsGroup,
+  replayStreams,
+  streamsTarget,
+  type StreamsGroup,
+} from './streams-group.ts'
 import { assignTasks } from './task-assignor.ts'
 import { taskName, tasksIn } from './tasks.ts'
 
@@ -24,7 +29,7 @@ export class StreamsDraft {
   readonly #view: GroupsView
   readonly #records: StreamsRecord[] = []
   #group: StreamsGroup
-  #isEpochDue = false
+  #needsEpochBump = false
   #standbyCount: number
 
   constructor(group: StreamsGroup, view: GroupsView) {
@@ -51,67 +56,67 @@ export class StreamsDraft {
   /** Sets the topology that all members run. */
   setTopology(value: TopologySpec): void {
     if (JSON.stringify(value) === JSON.stringify(this.#group.topology)) return
-    this.#isEpochDue = true
+    this.#needsEpochBump = true
     this.#add({ type: 'streams-topology', groupId: this.#group.id, value })
   }
 
   /** Sets the number of standby replicas per stateful task. */
   setStandbyCount(count: number): void {
-    this.#isEpochDue ||= count !== this.#standbyCount
+    this.#needsEpochBump ||= count !== this.#standbyCount
     this.#standbyCount = count
   }
 
   /** Adds a member or updates its metadata. */
-  setMember(memberId: string, value: StreamsMetadata): void {
+  setMember(memberId: string, value: StreamsMemberMetadata): void {
     const before = this.#group.members.get(memberId)
     if (before !== undefined && isSameMetadata(before, value)) return
-    this.#isEpochDue ||= before?.processId !== value.processId
+    this.#needsEpochBump ||= before?.processId !== value.processId
     this.#add({ type: 'streams-member', groupId: this.#group.id, memberId, value })
   }
 
   /** Releases the tasks of a member that rejoins at epoch 0, since it no longer owns them. */
-  startAnew(memberId: string): void {
-    this.#isEpochDue = true
+  resetMember(memberId: string): void {
+    this.#needsEpochBump = true
     this.#setProgress(memberId, joiningProgress)
   }
 
   /** Removes a member, which releases its tasks immediately. */
   removeMember(memberId: string): void {
     const groupId = this.#group.id
-    this.#isEpochDue = true
+    this.#needsEpochBump = true
     this.#add({ type: 'streams-member-progress', groupId, memberId })
     this.#add({ type: 'streams-member-target', groupId, memberId })
     this.#add({ type: 'streams-member', groupId, memberId })
   }
 
   /** Bumps the group epoch if tasks may have to move. The next heartbeat computes the new target assignment. */
-  advanceEpoch(plan: TopologyPlan): void {
+  maybeBumpEpoch(plan: TopologyPlan): void {
     const { id: groupId, epoch, topology, members } = this.#group
     const { topicsHash, sources } = plan
     const validatedTopologyEpoch = sources.length > 0 ? (topology?.epoch ?? -1) : -1
-    const isSame =
+    const isUnchanged =
       topicsHash === this.#group.topicsHash &&
       validatedTopologyEpoch === this.#group.validatedTopologyEpoch
-    if (isSame && !this.#isEpochDue && !this.#isWarm()) return
-    const facts = { topicsHash, validatedTopologyEpoch, standbyCount: this.#standbyCount }
-    this.#add({ type: 'streams-group', groupId, value: { epoch: epoch + 1, ...facts } })
-    this.#isEpochDue = false
+    if (isUnchanged && !this.#needsEpochBump && !this.#hasCaughtUpWarmup()) return
+    const inputs = { topicsHash, validatedTopologyEpoch, standbyCount: this.#standbyCount }
+    this.#add({ type: 'streams-group', groupId, value: { epoch: epoch + 1, ...inputs } })
+    this.#needsEpochBump = false
     // An empty group needs no assignment. Its offset retention period starts now.
-    if (members.size === 0) this.#endAssigning()
+    if (members.size === 0) this.#recordAssignmentEpoch()
   }
 
   /** Bumps the group epoch and computes the target assignment if needed, then reconciles the member by one step. */
   advance(memberId: string, owned: TopicPartitions | undefined, plan: TopologyPlan): void {
-    this.advanceEpoch(plan)
+    this.maybeBumpEpoch(plan)
     if (this.#group.assignmentEpoch < this.#group.epoch) this.#assign(plan)
     const member = this.#group.members.get(memberId)
     if (member === undefined) return
-    const progress = reconcile(streamsGoal(this.#group, member), member, owned)
+    const progress = reconcile(streamsTarget(this.#group, member), member, owned)
     if (!isSameProgress(progress, member)) this.#setProgress(memberId, progress)
   }
 
   /** Whether a member has reported that one of its warm-up tasks has caught up. */
-  #isWarm(): boolean {
+  #hasCaughtUpWarmup(): boolean {
     const { storeReports } = this.#view
     const { id, targets } = this.#group
     const warming = [...targets.entries()].flatMap(([memberId, target]) =>
@@ -142,13 +147,13 @@ export class StreamsDraft {
     })
     for (const [memberId, value] of assignment) {
       const before = targets.get(memberId)
-      if (before !== undefined && areSame(before, value)) continue
+      if (before !== undefined && areSamePartitions(before, value)) continue
       this.#add({ type: 'streams-member-target', groupId: id, memberId, value })
     }
-    this.#endAssigning()
+    this.#recordAssignmentEpoch()
   }
 
-  #endAssigning(): void {
+  #recordAssignmentEpoch(): void {
     const value = { epoch: this.#group.epoch, assignedAtMs: this.#view.timeMs }
     this.#add({ type: 'streams-target', groupId: this.#group.id, value })
   }
@@ -170,7 +175,7 @@ export class StreamsDraft {
   }
 }
 
-function isSameMetadata(left: StreamsMetadata, right: StreamsMetadata): boolean {
+function isSameMetadata(left: StreamsMemberMetadata, right: StreamsMemberMetadata): boolean {
   return (
     left.instanceId === right.instanceId &&
     left.rackId === right.rackId &&

@@ -10,19 +10,23 @@ import { type GroupState } from '../../api/consumer-groups.ts'
 import { type TopologySpec } from '../../api/streams-groups.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { joiningProgress } from '../group/consumer-group.ts'
-import { type Goal } from '../group/reconcile.ts'
+import { type ReconcileTarget } from '../group/reconcile.ts'
 import { type MemberProgress } from '../group/member-progress.ts'
 import { noPartitions, partitionKey } from '../group/topic-partitions.ts'
-import { type StreamsFacts, type StreamsMetadata, type StreamsRecord } from './records.ts'
-import { readTopic, taskRoles, tasksIn, topicOf } from './tasks.ts'
+import {
+  type StreamsGroupMetadata,
+  type StreamsMemberMetadata,
+  type StreamsRecord,
+} from './records.ts'
+import { parseRoleKey, taskRoles, tasksIn, roleKey } from './tasks.ts'
 
 /** A member's metadata and reconciliation state. */
-export interface StreamsMember extends StreamsMetadata, MemberProgress {
+export interface StreamsMember extends StreamsMemberMetadata, MemberProgress {
   readonly id: string
 }
 
 /** A new target assignment must be computed while `assignmentEpoch` is below `epoch`. */
-export interface StreamsGroup extends StreamsFacts {
+export interface StreamsGroup extends StreamsGroupMetadata {
   readonly type: 'streams'
   readonly id: string
   /** Undefined until the first member has joined. */
@@ -52,7 +56,7 @@ export function newStreamsGroup(id: string): StreamsGroup {
   }
 }
 
-const unknownMetadata: StreamsMetadata = {
+const unknownMetadata: StreamsMemberMetadata = {
   clientId: '',
   host: '',
   rebalanceTimeoutMs: 0,
@@ -139,22 +143,25 @@ function processKey(processId: string, subtopologyId: string, partition: number)
  * Returns the target towards which `reconcile` moves the member. The member can acquire a task if no other member of
  * its process holds it and, for the active role, if the task is not active elsewhere.
  */
-export function streamsGoal(group: StreamsGroup, { id, processId }: StreamsMember): Goal {
+export function streamsTarget(
+  group: StreamsGroup,
+  { id, processId }: StreamsMember,
+): ReconcileTarget {
   const { holders, assignmentEpoch, epoch: groupEpoch } = group
   return {
     target: group.targets.get(id) ?? noPartitions,
     assignmentEpoch,
     groupEpoch,
     isFree: (topic, partition) => {
-      const { role, subtopologyId } = readTopic(topic)
+      const { role, subtopologyId } = parseRoleKey(topic)
       const inProcess = holders.get(processKey(processId, subtopologyId, partition)) ?? id
       if (inProcess !== id) return false
       return role !== 'active' || holders.get(partitionKey(topic, partition)) === undefined
     },
     successorsOf: (topic) => {
-      const { role, subtopologyId } = readTopic(topic)
+      const { role, subtopologyId } = parseRoleKey(topic)
       if (role === 'active') return []
-      return taskRoles.filter((one) => one !== role).map((one) => topicOf(one, subtopologyId))
+      return taskRoles.filter((one) => one !== role).map((one) => roleKey(one, subtopologyId))
     },
   }
 }

@@ -7,8 +7,8 @@
  * warm-up task. The active task moves once the warm-up has caught up (KIP-441).
  */
 import { assert } from '../../../base/assert.ts'
-import { type Assignment, Shares, type TopicPartitions } from '../assignor/assignor.ts'
-import { type Task, taskName, type TaskRole, tasksIn, topicOf } from './tasks.ts'
+import { type Assignment, AssignmentBuilder, type TopicPartitions } from '../assignor/assignor.ts'
+import { type Task, taskName, type TaskRole, tasksIn, roleKey } from './tasks.ts'
 
 /** A subtopology and its task count. */
 export interface TaskSource {
@@ -53,8 +53,8 @@ interface AssignedMember {
 /** Assigns every task to exactly one active member, provided that the group has members. */
 export function assignTasks(input: TaskAssignorInput): Assignment {
   const { members } = input
-  const shares = new Shares(members)
-  if (members.length === 0) return shares.assignment()
+  const builder = new AssignmentBuilder(members)
+  if (members.length === 0) return builder.build()
   const tasks = input.sources.flatMap((source) =>
     Array.from({ length: source.taskCount }, (_, partition): SourcedTask => {
       return { subtopologyId: source.id, partition, source }
@@ -62,27 +62,30 @@ export function assignTasks(input: TaskAssignorInput): Assignment {
   )
   const holders = holdersOf(members, tasks)
   const isStateful = ({ source }: SourcedTask): boolean => source.isStateful
-  shareOut(tasks.filter(isStateful), holders, { ...input, isOfKind: isStateful })
+  distribute(tasks.filter(isStateful), holders, { ...input, isOfKind: isStateful })
   swapColdTasks(holders, input)
   const isStateless = ({ source }: SourcedTask): boolean => !source.isStateful
-  shareOut(tasks.filter(isStateless), holders, { ...input, isOfKind: isStateless })
-  const give = (role: TaskRole, { id }: TaskMember, task: Task): void => {
-    shares.give(id, topicOf(role, task.subtopologyId), task.partition)
+  distribute(tasks.filter(isStateless), holders, { ...input, isOfKind: isStateless })
+  const assign = (role: TaskRole, { id }: TaskMember, task: Task): void => {
+    builder.assign(id, roleKey(role, task.subtopologyId), task.partition)
   }
   const processes = new Map<SourcedTask, Set<string>>()
-  const runners = membersBy(['active'], members)
+  const previousOwners = membersBy(['active'], members)
   for (const { member, tasks: own } of holders) {
     for (const task of own) {
-      const runner = runnerOf(task, member, { ...input, before: runners.get(taskName(task)) })
-      give('active', runner, task)
-      if (runner !== member) give('warmup', member, task)
-      if (isStateful(task)) processes.set(task, new Set([runner.processId, member.processId]))
+      const activeOwner = activeOwnerOf(task, member, {
+        ...input,
+        before: previousOwners.get(taskName(task)),
+      })
+      assign('active', activeOwner, task)
+      if (activeOwner !== member) assign('warmup', member, task)
+      if (isStateful(task)) processes.set(task, new Set([activeOwner.processId, member.processId]))
     }
   }
   for (const [task, standbys] of assignStandbys(processes, holders, input)) {
-    for (const { member } of standbys) give('standby', member, task)
+    for (const { member } of standbys) assign('standby', member, task)
   }
-  return shares.assignment()
+  return builder.build()
 }
 
 /** Maps each task to the member that has it in one of the roles. A later role in the list takes precedence. */
@@ -121,14 +124,14 @@ function holdersOf(
 }
 
 /** Balances the tasks of one kind on top of those already distributed, and places the unassigned ones. */
-function shareOut(
+function distribute(
   tasks: readonly SourcedTask[],
   holders: readonly AssignedMember[],
   { lagOf, isOfKind }: TaskAssignorInput & { readonly isOfKind: (task: SourcedTask) => boolean },
 ): void {
   const held = new Set(holders.flatMap((holder) => holder.tasks))
-  const open = tasks.filter((task) => !held.has(task))
-  setQuotas(holders, { lagOf, isOfKind, taskCount: tasks.length, open })
+  const unassigned = tasks.filter((task) => !held.has(task))
+  setQuotas(holders, { lagOf, isOfKind, taskCount: tasks.length, open: unassigned })
   for (const holder of holders) holder.count += holder.tasks.filter(isOfKind).length
   const isUnderQuota = ({ count, quota }: AssignedMember): boolean => count < quota
   const receivers = holders.filter(isUnderQuota)
@@ -139,13 +142,13 @@ function shareOut(
   const leastLag = (task: SourcedTask): number => Math.min(...(lags.get(task) ?? []))
   for (const holder of holders) {
     for (; holder.count > holder.quota; holder.count--) {
-      open.push(giveUp(holder, holder.tasks.filter(isOfKind), leastLag))
+      unassigned.push(releaseTask(holder, holder.tasks.filter(isOfKind), leastLag))
     }
   }
   // Place first the tasks whose lag differs most between the candidates.
   const gain = (task: SourcedTask): number => Math.max(...(lags.get(task) ?? [])) - leastLag(task)
-  for (const task of open.sort((one, other) => gain(other) - gain(one))) {
-    const receiver = least(receivers.filter(isUnderQuota), ({ member, count, quota }) => [
+  for (const task of unassigned.sort((one, other) => gain(other) - gain(one))) {
+    const receiver = minBy(receivers.filter(isUnderQuota), ({ member, count, quota }) => [
       lagOf(member.id, task),
       count - quota,
     ])
@@ -166,7 +169,7 @@ function setQuotas(
     lagOf,
     isOfKind,
     taskCount,
-    open,
+    open: unassigned,
   }: Pick<TaskAssignorInput, 'lagOf'> & {
     readonly isOfKind: (task: SourcedTask) => boolean
     readonly taskCount: number
@@ -185,7 +188,7 @@ function setQuotas(
   const order = (holder: AssignedMember): readonly number[] => [
     holder.count > base ? 0 : 1,
     isAbove(holder) ? 0 : 1,
-    isAbove(holder) ? -leastLag(receivers, ownOf(holder)) : leastLag([holder], open),
+    isAbove(holder) ? -leastLag(receivers, ownOf(holder)) : leastLag([holder], unassigned),
     holder.tasks.length,
   ]
   const ordered = holders.map((holder) => ({ holder, at: order(holder) }))
@@ -199,14 +202,14 @@ function setQuotas(
  * Removes the task that another member can take over with the least lag. Ties go to the subtopology of which the member
  * has the most tasks.
  */
-function giveUp(
+function releaseTask(
   holder: AssignedMember,
   candidates: readonly SourcedTask[],
   leastLag: (task: SourcedTask) => number,
 ): SourcedTask {
   const counts = new Map<TaskSource, number>()
   for (const { source } of candidates) counts.set(source, (counts.get(source) ?? 0) + 1)
-  const given = least(candidates, (task) => [
+  const given = minBy(candidates, (task) => [
     leastLag(task),
     -(counts.get(task.source) ?? 0),
     -task.partition,
@@ -247,7 +250,7 @@ function swapColdTasks(
  * Returns the member that runs the task for now: its intended owner, or a member with less lag while that owner is not
  * caught up.
  */
-function runnerOf(
+function activeOwnerOf(
   task: SourcedTask,
   holder: TaskMember,
   {
@@ -259,9 +262,9 @@ function runnerOf(
 ): TaskMember {
   const lag = (member: TaskMember): number => Math.max(0, lagOf(member.id, task) - recoveryLagMax)
   if (!task.source.isStateful || lag(holder) === 0) return holder
-  const nearest = least(members, (member) => [lag(member), member === before ? 0 : 1])
-  if (nearest === undefined || lag(nearest) === lag(holder)) return holder
-  return nearest.processId === holder.processId ? holder : nearest
+  const leastLagging = minBy(members, (member) => [lag(member), member === before ? 0 : 1])
+  if (leastLagging === undefined || lag(leastLagging) === lag(holder)) return holder
+  return leastLagging.processId === holder.processId ? holder : leastLagging
 }
 
 /**
@@ -280,11 +283,11 @@ function assignStandbys(
     processes.get(task)?.add(holder.member.processId)
     standbys.get(task)?.add(holder)
   }
-  const isAway = (task: SourcedTask, { member }: AssignedMember): boolean =>
+  const isInOtherProcess = (task: SourcedTask, { member }: AssignedMember): boolean =>
     processes.get(task)?.has(member.processId) === false
-  const nearest = (task: SourcedTask, countMax: number): AssignedMember | undefined =>
-    least(
-      holders.filter((holder) => holder.standbyLoad <= countMax && isAway(task, holder)),
+  const leastLagging = (task: SourcedTask, countMax: number): AssignedMember | undefined =>
+    minBy(
+      holders.filter((holder) => holder.standbyLoad <= countMax && isInOtherProcess(task, holder)),
       ({ member, standbyLoad }) => [
         standbyLoad < quota ? 0 : 1,
         lagOf(member.id, task),
@@ -292,22 +295,22 @@ function assignStandbys(
       ],
     )
   for (const [task, own] of standbys) {
-    const topic = topicOf('standby', task.subtopologyId)
+    const topic = roleKey('standby', task.subtopologyId)
     for (const holder of holders) {
       const hasStandby = holder.member.target.get(topic)?.includes(task.partition) === true
-      if (hasStandby && own.size < standbyCount && isAway(task, holder)) add(task, holder)
+      if (hasStandby && own.size < standbyCount && isInOtherProcess(task, holder)) add(task, holder)
     }
   }
   for (const [task, own] of standbys) {
     while (own.size < standbyCount) {
-      const holder = nearest(task, Infinity)
+      const holder = leastLagging(task, Infinity)
       if (holder === undefined) break
       add(task, holder)
     }
   }
   for (const [task, own] of standbys) {
     for (const holder of [...own].filter(({ standbyLoad }) => standbyLoad > quota)) {
-      const other = nearest(task, quota - 1)
+      const other = leastLagging(task, quota - 1)
       if (other === undefined) continue
       own.delete(holder)
       holder.standbyLoad -= 1
@@ -319,7 +322,7 @@ function assignStandbys(
 }
 
 /** Returns the item with the lexicographically smallest key. Ties go to the earlier item. */
-function least<T>(items: readonly T[], order: (item: T) => readonly number[]): T | undefined {
+function minBy<T>(items: readonly T[], order: (item: T) => readonly number[]): T | undefined {
   let found: { readonly item: T; readonly at: readonly number[] } | undefined
   for (const item of items) {
     const at = order(item)

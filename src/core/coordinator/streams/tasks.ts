@@ -18,12 +18,12 @@ export interface Task {
 export const taskRoles = ['active', 'standby', 'warmup'] as const satisfies readonly TaskRole[]
 
 /** Returns the `TopicPartitions` key for a subtopology's tasks in one role. */
-export function topicOf(role: TaskRole, subtopologyId: string): string {
+export function roleKey(role: TaskRole, subtopologyId: string): string {
   return `${role} ${subtopologyId}`
 }
 
 /** The inverse of `roleKey`. */
-export function readTopic(topic: string): {
+export function parseRoleKey(topic: string): {
   readonly role: TaskRole
   readonly subtopologyId: string
 } {
@@ -41,18 +41,18 @@ export function* tasksIn(
   tasks: TopicPartitions,
 ): Generator<Task & { readonly role: TaskRole; readonly topic: string }> {
   for (const [topic, partitions] of tasks) {
-    for (const partition of partitions) yield { ...readTopic(topic), topic, partition }
+    for (const partition of partitions) yield { ...parseRoleKey(topic), topic, partition }
   }
 }
 
 /** Converts to the form used in requests and responses. */
 export function toTaskSets(tasks: TopicPartitions): TaskSets {
-  const listOf = (wanted: TaskRole): readonly TaskList[] =>
+  const listOf = (listedRole: TaskRole): readonly TaskList[] =>
     [...tasks]
       .sort(([one], [other]) => (one < other ? -1 : 1))
       .flatMap(([topic, partitions]) => {
-        const { role, subtopologyId } = readTopic(topic)
-        return role === wanted
+        const { role, subtopologyId } = parseRoleKey(topic)
+        return role === listedRole
           ? [{ subtopologyId, partitions: partitions.map(partitionIndex) }]
           : []
       })
@@ -64,7 +64,7 @@ export function fromTaskSets(sets: TaskSets): TopicPartitions {
   const tasks = new Map<string, readonly number[]>()
   for (const role of taskRoles) {
     for (const { subtopologyId, partitions } of sets[role]) {
-      const topic = topicOf(role, subtopologyId)
+      const topic = roleKey(role, subtopologyId)
       const all = new Set<number>([...(tasks.get(topic) ?? []), ...partitions])
       if (all.size === 0) continue
       tasks.set(

@@ -11,14 +11,14 @@ import { type ProducerIdentity } from '../../api/producer-ids.ts'
 import { type TransactionOf } from '../../api/transactions.ts'
 import { type Transaction } from './transaction.ts'
 
-export function isSame(one: ProducerIdentity, other: ProducerIdentity): boolean {
+export function isSameProducer(one: ProducerIdentity, other: ProducerIdentity): boolean {
   return one.producerId === other.producerId && one.producerEpoch === other.producerEpoch
 }
 
 /** Whether the current instance may hold this producer ID and epoch. */
 export function isCurrentInstance(from: ProducerIdentity, known: Transaction): boolean {
   const { resumableFrom: oldest } = known
-  if (isSame(from, known) || isSame(from, oldest)) return true
+  if (isSameProducer(from, known) || isSameProducer(from, oldest)) return true
   if (from.producerId === known.nextProducerId) return true
   if (from.producerId !== known.producerId || oldest.producerId !== known.producerId) return false
   return oldest.producerEpoch < from.producerEpoch && from.producerEpoch < known.producerEpoch

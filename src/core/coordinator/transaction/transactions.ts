@@ -28,7 +28,12 @@ import {
   type TransactionOf,
 } from '../../api/transactions.ts'
 import { decided, type Decision, type StateMachine } from '../../term/machine.ts'
-import { isAbortedByCoordinator, isCurrentInstance, isSame, rejectFenced } from './fencing.ts'
+import {
+  isAbortedByCoordinator,
+  isCurrentInstance,
+  isSameProducer,
+  rejectFenced,
+} from './fencing.ts'
 import {
   isEnding,
   isOpen,
@@ -38,7 +43,7 @@ import {
 } from './transaction.ts'
 
 /** An InitProducerId request for a transactional ID. */
-export interface InitTransactions {
+export interface InitTransactionsRequest {
   readonly transactionalId: string
   readonly timeoutMs: number
   /**
@@ -72,7 +77,7 @@ export type NextTransaction =
 type TransactionDecision<T> = Decision<TransactionRecord, T>
 
 /** The state of all transactional IDs that map to one partition. */
-export class Transactions implements StateMachine<TransactionRecord> {
+export class TransactionStateMachine implements StateMachine<TransactionRecord> {
   readonly #transactions = new Map<string, Transaction>()
 
   replay({ transactionalId, value }: TransactionRecord): void {
@@ -85,7 +90,7 @@ export class Transactions implements StateMachine<TransactionRecord> {
    * all earlier ones. An open transaction is aborted first, and the caller must then retry.
    */
   decideInit(
-    request: InitTransactions,
+    request: InitTransactionsRequest,
     nowMs: number,
   ): TransactionDecision<ProducerIdentity | 'aborting'> {
     const { transactionalId, current, incarnationId, newProducerId } = request
@@ -100,11 +105,11 @@ export class Transactions implements StateMachine<TransactionRecord> {
     const isRetry =
       current === undefined
         ? incarnationId !== undefined && incarnationId === known.incarnationId
-        : known.state === 'empty' && !isSame(current, known)
+        : known.state === 'empty' && !isSameProducer(current, known)
     if (isRetry) return decided([], identityOf(known))
-    if (isEnding(known)) return stillEnding(transactionalId)
+    if (isEnding(known)) return concurrentTransactions(transactionalId)
     if (isOpen(known)) {
-      const aborted = ending(known, { isCommit: false, epoch: 'fence', nowMs })
+      const aborted = prepareEnd(known, { isCommit: false, epoch: 'fence', nowMs })
       // The old instance must not recover while the new one waits for the markers.
       const replaced = { resumableFrom: identityOf(aborted), incarnationId: undefined }
       const value = current === undefined ? { ...aborted, ...replaced } : aborted
@@ -124,7 +129,7 @@ export class Transactions implements StateMachine<TransactionRecord> {
     const found = this.#find(request)
     if (!found.ok) return found
     const { value: known } = found
-    if (isEnding(known)) return stillEnding(transactionalId)
+    if (isEnding(known)) return concurrentTransactions(transactionalId)
     const isOngoing = known.state === 'ongoing'
     const merged = mergeTopics(known.topics, topics)
     if (merged === undefined && isOngoing) return decided([], {})
@@ -149,25 +154,26 @@ export class Transactions implements StateMachine<TransactionRecord> {
     nowMs: number,
   ): TransactionDecision<EndTransactionResponse> {
     const { transactionalId, isCommit, raisesEpoch, newProducerId } = request
-    const repeated = this.#repeated(request) ?? this.#abortedEarlier(request)
-    if (repeated !== undefined) return repeated
+    const earlierResult = this.#retriedEnd(request) ?? this.#abortedEarlier(request)
+    if (earlierResult !== undefined) return earlierResult
     const found = this.#find(request)
     if (!found.ok) return found
     const { value: known } = found
     // A producer may abort before its first record has arrived. The epoch bump fences that record.
     const mayHaveSent = !isCommit && raisesEpoch
     // The next transaction may have begun under another coordinator. It cannot end until the previous one completes.
-    if (isEnding(known) && (mayHaveSent || known.raisesEpoch)) return stillEnding(transactionalId)
+    if (isEnding(known) && (mayHaveSent || known.raisesEpoch))
+      return concurrentTransactions(transactionalId)
     if (isOpen(known) || mayHaveSent) {
       const epoch = raisesEpoch ? 'next' : 'same'
-      const value = ending(known, { isCommit, epoch, newProducerId, nowMs })
+      const value = prepareEnd(known, { isCommit, epoch, newProducerId, nowMs })
       return decided([{ transactionalId, value }], nextIdentityOf(value))
     }
     if (known.state === 'empty' && !isCommit) return decided([], identityOf(known))
     const isDone = known.state === (isCommit ? 'complete-commit' : 'complete-abort')
-    const isUnderWay = known.state === (isCommit ? 'prepare-commit' : 'prepare-abort')
+    const isPrepared = known.state === (isCommit ? 'prepare-commit' : 'prepare-abort')
     if (!known.raisesEpoch && isDone) return decided([], identityOf(known))
-    if (!known.raisesEpoch && isUnderWay) return stillEnding(transactionalId)
+    if (!known.raisesEpoch && isPrepared) return concurrentTransactions(transactionalId)
     const message = `“${transactionalId}” has no open transaction to ${isCommit ? 'commit' : 'abort'}: it is ${known.state}.`
     return reject('INVALID_TXN_STATE', message)
   }
@@ -182,7 +188,8 @@ export class Transactions implements StateMachine<TransactionRecord> {
     next?: NextTransaction,
   ): TransactionDecision<boolean> {
     const known = this.#transactions.get(transactionalId)
-    if (known === undefined || !isEnding(known) || !isSame(ended, known)) return decided([], false)
+    if (known === undefined || !isEnding(known) || !isSameProducer(ended, known))
+      return decided([], false)
     const hasNext = known.nextProducerId >= 0
     const value: Transaction = {
       ...known,
@@ -208,23 +215,23 @@ export class Transactions implements StateMachine<TransactionRecord> {
    */
   decideNotBegun({ transactionalId, ...last }: TransactionOf): TransactionDecision<boolean> {
     const known = this.#transactions.get(transactionalId)
-    const isUnsure = known !== undefined && known.state !== 'ongoing' && isOpen(known)
-    if (!isUnsure || !isSame(last, known)) return decided([], false)
+    const mayHaveBegun = known !== undefined && known.state !== 'ongoing' && isOpen(known)
+    if (!mayHaveBegun || !isSameProducer(last, known)) return decided([], false)
     return decided([{ transactionalId, value: { ...known, topics: [] } }], true)
   }
 
   /** Aborts the transactions that have exceeded their timeout, and bumps their producer epochs. */
   decideTimeouts(ageOf: AgeOf, nowMs: number): TransactionDecision<readonly string[]> {
-    const late = [...this.#transactions].filter(
+    const timedOut = [...this.#transactions].filter(
       ([id, known]) => isOpen(known) && ageOf(id, known.startedAtMs) >= known.timeoutMs,
     )
-    const records = late.map(([transactionalId, known]) => ({
+    const records = timedOut.map(([transactionalId, known]) => ({
       transactionalId,
-      value: ending(known, { isCommit: false, epoch: 'fence', nowMs }),
+      value: prepareEnd(known, { isCommit: false, epoch: 'fence', nowMs }),
     }))
     return decided(
       records,
-      late.map(([transactionalId]) => transactionalId),
+      timedOut.map(([transactionalId]) => transactionalId),
     )
   }
 
@@ -234,7 +241,7 @@ export class Transactions implements StateMachine<TransactionRecord> {
   decideAbort(transactionalId: string, nowMs: number): TransactionDecision<boolean> {
     const known = this.#transactions.get(transactionalId)
     if (known === undefined || !isOpen(known)) return decided([], false)
-    const value = ending(known, { isCommit: false, epoch: 'fence', nowMs })
+    const value = prepareEnd(known, { isCommit: false, epoch: 'fence', nowMs })
     return decided([{ transactionalId, value }], true)
   }
 
@@ -291,24 +298,25 @@ export class Transactions implements StateMachine<TransactionRecord> {
   #find(from: TransactionOf): { readonly ok: true; readonly value: Transaction } | Rejection {
     const { transactionalId } = from
     const known = this.#transactions.get(transactionalId)
-    if (known?.nextProducerId === from.producerId) return stillEnding(transactionalId)
+    if (known?.nextProducerId === from.producerId) return concurrentTransactions(transactionalId)
     if (
       known === undefined ||
-      (known.producerId !== from.producerId && !isOfPrevious(from, known))
+      (known.producerId !== from.producerId && !isPreviousProducer(from, known))
     ) {
       const message = `Producer ID ${from.producerId} does not belong to “${transactionalId}”, which may have expired (transactional.id.expiration.ms). The producer needs a new ID from InitProducerId.`
       return reject('INVALID_PRODUCER_ID_MAPPING', message)
     }
-    return isSame(from, known) ? { ok: true, value: known } : rejectFenced(from, known)
+    return isSameProducer(from, known) ? { ok: true, value: known } : rejectFenced(from, known)
   }
 
   /** Returns the original response if the request is a retry of an EndTxn that bumped the epoch. */
-  #repeated(
+  #retriedEnd(
     request: EndTransactionRequest,
   ): TransactionDecision<EndTransactionResponse> | undefined {
     const known = this.#transactions.get(request.transactionalId)
     if (known?.raisesEpoch !== true) return undefined
-    if (!isSame(request, known.resumableFrom) || isSame(request, known)) return undefined
+    if (!isSameProducer(request, known.resumableFrom) || isSameProducer(request, known))
+      return undefined
     const states = request.isCommit
       ? ['prepare-commit', 'complete-commit']
       : ['prepare-abort', 'complete-abort']
@@ -322,9 +330,11 @@ export class Transactions implements StateMachine<TransactionRecord> {
     const known = this.#transactions.get(request.transactionalId)
     if (request.acceptsEarlierAbort !== true || request.isCommit) return undefined
     if (known === undefined || !isAbortedByCoordinator(known)) return undefined
-    if (isSame(request, known) || !isCurrentInstance(request, known)) return undefined
+    if (isSameProducer(request, known) || !isCurrentInstance(request, known)) return undefined
     if (known.producerEpoch >= producerEpochMax) return undefined // Only InitProducerId replaces the producer ID.
-    return isEnding(known) ? stillEnding(request.transactionalId) : decided([], identityOf(known))
+    return isEnding(known)
+      ? concurrentTransactions(request.transactionalId)
+      : decided([], identityOf(known))
   }
 }
 
@@ -344,12 +354,12 @@ interface RequestedEnd {
  * Returns the state in `prepare-commit` or `prepare-abort`. Markers carry the new epoch, so that partitions reject late
  * records.
  */
-function ending(
+function prepareEnd(
   known: Transaction,
   { isCommit, nowMs, epoch, newProducerId }: RequestedEnd,
 ): Transaction {
   const producerEpoch = Math.min(producerEpochMax, known.producerEpoch + (epoch === 'same' ? 0 : 1))
-  const isUsedUp = epoch === 'next' && producerEpoch >= producerEpochMax
+  const isExhausted = epoch === 'next' && producerEpoch >= producerEpochMax
   return {
     ...known,
     producerEpoch,
@@ -357,13 +367,13 @@ function ending(
     hasNewEpoch: epoch !== 'same',
     updatedAtMs: nowMs,
     ...(epoch === 'next' && { resumableFrom: identityOf(known) }),
-    ...(isUsedUp && { nextProducerId: newProducerId ?? -1 }),
+    ...(isExhausted && { nextProducerId: newProducerId ?? -1 }),
     state: isCommit ? 'prepare-commit' : 'prepare-abort',
   }
 }
 
 function emptyTransaction(
-  { timeoutMs, current, incarnationId }: InitTransactions,
+  { timeoutMs, current, incarnationId }: InitTransactionsRequest,
   identity: ProducerIdentity,
   nowMs: number,
 ): Transaction {
@@ -395,11 +405,11 @@ function nextIdentityOf(known: Transaction): ProducerIdentity {
 }
 
 /** Whether the request carries the final epoch of the previous producer ID, which the last transaction exhausted. */
-function isOfPrevious(from: ProducerIdentity, known: Transaction): boolean {
+function isPreviousProducer(from: ProducerIdentity, known: Transaction): boolean {
   return known.previousProducerId === from.producerId && from.producerEpoch === producerEpochMax - 1
 }
 
-function stillEnding(transactionalId: string): Rejection {
+function concurrentTransactions(transactionalId: string): Rejection {
   const message = `The last transaction of “${transactionalId}” is still being ended: try again shortly.`
   return reject('CONCURRENT_TRANSACTIONS', message)
 }

@@ -21,7 +21,7 @@ import type { Clock } from '../../../engine/ports/clock.ts'
 import { type Compressor, inflateBatch } from '../../../engine/ports/compressor.ts'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import type { ByteBudget, HeldBytes } from '../../../engine/runtime/byte-budget.ts'
-import { Gate } from '../../../engine/runtime/gate.ts'
+import { Semaphore } from '../../../engine/runtime/gate.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 import type { PartitionLeaders, KnownPartition } from '../../../engine/ports/partition-leaders.ts'
@@ -72,7 +72,7 @@ export async function subscribe(
   const end = new AbortController()
   const signal = AbortSignal.any([sink.signal, end.signal])
   const count = { left: request.recordCountMax === 0 ? Infinity : request.recordCountMax }
-  const decompression = new Gate({ widthMax: 1, queueCountMax: requested.length })
+  const decompression = new Semaphore({ concurrencyMax: 1, queueCountMax: requested.length })
   const readers = requested.map(async (index) => {
     const topicPartition = { topic, partition: partitionIndex(index) }
     const reader = new SubscribedPartition({
@@ -107,7 +107,7 @@ interface ReaderOptions extends SubscribeDeps {
   readonly signal: AbortSignal
   readonly count: { left: number }
   /** Shared by the partitions of one call, so that only one decompressed batch is held at a time. */
-  readonly decompression: Gate
+  readonly decompression: Semaphore
 }
 
 class SubscribedPartition {

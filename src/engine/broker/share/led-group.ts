@@ -14,7 +14,7 @@ import { partitionKey } from '../../../core/replica/fetch-plan.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
-import { Gate } from '../../runtime/gate.ts'
+import { Semaphore } from '../../runtime/gate.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { checkLeadership } from '../handlers/leader-refusal.ts'
@@ -38,7 +38,7 @@ export class LeaderShareGroup {
   readonly #groupId: string
   readonly #onShareEnded: () => void
   readonly #shares = new Map<string, LeaderSharePartition>()
-  readonly #claims = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #claims = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   readonly #saves = new Coalescer(async () => this.#saveAll())
   readonly #deadLettering = new Set<LeaderSharePartition>()
   #isSaveSpawned = false

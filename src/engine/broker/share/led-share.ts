@@ -23,7 +23,7 @@ import {
 } from '../../../core/replica/share/share-partition.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { Notifier } from '../../runtime/bell.ts'
-import { Gate } from '../../runtime/gate.ts'
+import { Semaphore } from '../../runtime/gate.ts'
 import { type WheelEntry } from '../../runtime/timer-wheel.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { fetch } from '../handlers/fetch.ts'
@@ -68,7 +68,7 @@ export class LeaderSharePartition {
   readonly #deps: BrokerDeps
   readonly #claimed: Omit<ClaimedShare, 'state'>
   /** Serializes reads, because concurrent members would read the same records. */
-  readonly #readLock = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #readLock = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   readonly #unwatch: () => void
   /** Members that have fetched under this claim. */
   readonly #members = new Set<string>()

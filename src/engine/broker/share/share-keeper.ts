@@ -16,7 +16,7 @@ import { coordinatorPartition } from '../../../core/coordinator/coordinator-part
 import {
   shareStateCodec,
   type ShareStateRecord,
-  ShareStates,
+  ShareStateMachine,
 } from '../../../core/coordinator/share/share-states.ts'
 import { type Decision } from '../../../core/term/machine.ts'
 import { sleep } from '../../runtime/sleep.ts'
@@ -26,9 +26,9 @@ import { type BrokerDeps } from '../broker-parts.ts'
 import { coordinatorTopic } from '../handlers/find-coordinator.ts'
 
 /** The state machine that runs on each partition of `__share_group_state`. */
-export const shareStatePlan: StateMachineSpec<ShareStates, ShareStateRecord> = {
+export const shareStatePlan: StateMachineSpec<ShareStateMachine, ShareStateRecord> = {
   topic: shareStateTopic,
-  createStateMachine: () => new ShareStates(),
+  createStateMachine: () => new ShareStateMachine(),
   codec: shareStateCodec,
 }
 
@@ -39,13 +39,16 @@ const tokenTtlMs = 5000
 
 export class ShareCoordinator {
   readonly #deps: BrokerDeps
-  readonly #coordinator: CoordinatorRuntime<ShareStates, ShareStateRecord>
+  readonly #coordinator: CoordinatorRuntime<ShareStateMachine, ShareStateRecord>
   /** The IDs of the most recently committed resets. */
   readonly #recentResetIds = new RecentMap<string, true>(resetIdCountMax)
   /** Revisions of different state machine instances are not comparable, so a token identifies its instance. */
-  readonly #machineIds = new WeakMap<ShareStates, string>()
+  readonly #machineIds = new WeakMap<ShareStateMachine, string>()
 
-  constructor(deps: BrokerDeps, coordinator: CoordinatorRuntime<ShareStates, ShareStateRecord>) {
+  constructor(
+    deps: BrokerDeps,
+    coordinator: CoordinatorRuntime<ShareStateMachine, ShareStateRecord>,
+  ) {
     this.#deps = deps
     this.#coordinator = coordinator
   }
@@ -54,7 +57,7 @@ export class ShareCoordinator {
   async execute<T>(
     { groupId }: { readonly groupId: string },
     context: RequestContext,
-    decide: (states: ShareStates) => Decision<ShareStateRecord, T>,
+    decide: (states: ShareStateMachine) => Decision<ShareStateRecord, T>,
   ): Promise<Outcome<T>> {
     const topic = coordinatorTopic(this.#deps, 'share group')
     if (topic === undefined)

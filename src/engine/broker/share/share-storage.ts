@@ -59,6 +59,6 @@ export function shareStorage(deps: BrokerDeps): ShareStorage {
       const call = { api: 'reset-share-state', request: withId } as const
       return callShareCoordinator(deps, request.groupId, () => call, deadlineAtMs)
     },
-    endsOf: async (partitions, type) => fetchOffsetBounds(deps, partitions, type),
+    listOffsets: async (partitions, type) => fetchOffsetBounds(deps, partitions, type),
   }
 }

@@ -10,7 +10,7 @@
 import { offset } from '../../../base/id.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type Clock } from '../../ports/clock.ts'
-import { Gate } from '../../runtime/gate.ts'
+import { Semaphore } from '../../runtime/gate.ts'
 import { BatchIterator, type ConsumedRecord, restorerOf } from '../consumed-record.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type Handles } from '../topic-handle.ts'
@@ -45,7 +45,7 @@ export class HandlerRun<K, V> {
   readonly #deps: RunDeps<K, V>
   readonly #byKey: boolean
   readonly #handlerCountMax: number
-  readonly #semaphore: Gate
+  readonly #semaphore: Semaphore
   readonly #loops = new Map<GroupPartition, Promise<void>>()
   /** Aborts when no more handlers may start. */
   readonly #ending = new AbortController()
@@ -58,7 +58,10 @@ export class HandlerRun<K, V> {
     this.#deps = deps
     this.#byKey = concurrency?.by === 'key'
     this.#handlerCountMax = concurrency?.max ?? handlerCountMax
-    this.#semaphore = new Gate({ widthMax: this.#handlerCountMax, queueCountMax: Infinity })
+    this.#semaphore = new Semaphore({
+      concurrencyMax: this.#handlerCountMax,
+      queueCountMax: Infinity,
+    })
   }
 
   /**

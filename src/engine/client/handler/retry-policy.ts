@@ -3,18 +3,18 @@
  * functions, and differ only in their `RetryPolicy` and in how they wait.
  */
 import { type Entropy } from '../../ports/entropy.ts'
-import { Backoff, type BackoffShape } from '../../runtime/retry.ts'
+import { Backoff, type BackoffOptions } from '../../runtime/retry.ts'
 import { type ErrorClass } from './error-classification.ts'
 import { type FailureAction, type FailureOptions } from './options.ts'
 
-export const defaultBackoff: BackoffShape = { initialMs: 200, maxMs: 30_000 }
+export const defaultBackoff: BackoffOptions = { initialMs: 200, maxMs: 30_000 }
 
 /** The failure options of a run, with defaults applied. */
 export interface RetryPolicy {
   readonly attempts: number
-  readonly backoff: BackoffShape
+  readonly backoff: BackoffOptions
   /** Backoff after a transient error. */
-  readonly transientBackoff: BackoffShape
+  readonly transientBackoff: BackoffOptions
   readonly when: (error: unknown) => boolean
   /** The default action for a record that failed through its own fault. */
   readonly finalAction: FailureAction
@@ -31,7 +31,7 @@ export interface Failure {
 /** `retry` starts the next attempt. `repeat` runs the same attempt again, so it does not count. */
 export interface RetryStep {
   readonly type: 'retry' | 'repeat'
-  readonly backoff: BackoffShape
+  readonly backoff: BackoffOptions
 }
 
 /** After `give-up`, `FailureHandler.giveUp` dead-letters the record, skips it or stops the run. */

@@ -12,7 +12,7 @@ import { type Clock } from '../../ports/clock.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { Turns } from '../../runtime/turns.ts'
+import { TimeSlicer } from '../../runtime/turns.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { positionOf } from '../handler/failure-handler.ts'
@@ -57,7 +57,7 @@ export class QueueRun<K, V> {
   readonly #deps: QueueRunDeps<K, V>
   readonly #clock: Clock
   readonly #fetcher: ShareFetcher<K, V>
-  readonly #turns: Turns
+  readonly #turns: TimeSlicer
   readonly #background: Lifecycle
   readonly #running = new Set<Job<K, V>>()
   /** Notified when a lane runs out of records. */
@@ -81,7 +81,7 @@ export class QueueRun<K, V> {
     }
     this.#deps = deps
     this.#clock = cluster.ports.clock
-    this.#turns = new Turns(this.#clock, handlerSliceMs)
+    this.#turns = new TimeSlicer(this.#clock, handlerSliceMs)
     this.#background = lifecycleOf(fail)
     this.#fetcher = new ShareFetcher({
       cluster,

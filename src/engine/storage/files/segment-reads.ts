@@ -7,7 +7,7 @@
  */
 import { present } from '../../../base/assert.ts'
 import { lend } from '../../../base/lent-memory.ts'
-import { GateFullError } from '../../runtime/gate.ts'
+import { SemaphoreFullError } from '../../runtime/gate.ts'
 import { type SegmentFiles } from './segment-files.ts'
 
 const concurrentReadsMax = 8
@@ -73,7 +73,8 @@ export class ReadScheduler {
   }
 
   async #awaitGrant(fileId: number, span: Pick<PendingRange, 'position' | 'end'>): Promise<Grant> {
-    if (this.#waitingCount >= waitingCountMax) throw new GateFullError('too many reads are pending')
+    if (this.#waitingCount >= waitingCountMax)
+      throw new SemaphoreFullError('too many reads are pending')
     this.#waitingCount += 1
     const grant = new Promise<Grant>((resolve) => {
       const range = { ...span, resolve }

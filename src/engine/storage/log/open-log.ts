@@ -9,7 +9,7 @@
 import { assert } from '../../../base/assert.ts'
 import { offset as offsetOf, type Offset } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { Gate } from '../../runtime/gate.ts'
+import { Semaphore } from '../../runtime/gate.ts'
 import { type GroupCommit } from '../journal/group-commit.ts'
 import { type TruncationEntry } from '../journal/journal-group.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
@@ -42,7 +42,7 @@ export class OpenLog {
   readonly deps: OpenLogDeps
   #commit: GroupCommit
   /** Runs exclusive operations one at a time, in call order. */
-  readonly #exclusiveLock = new Gate({ widthMax: 1, queueCountMax: Infinity })
+  readonly #exclusiveLock = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   /** The appends since the last exclusive operation was requested. */
   #deferred: DeferredAppend[] = []
 

@@ -18,7 +18,7 @@ import {
 } from '../../ports/key-value-store.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
-import { Turns } from '../../runtime/turns.ts'
+import { TimeSlicer } from '../../runtime/turns.ts'
 import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { SharedTally } from '../files/shared-tally.ts'
@@ -327,7 +327,7 @@ export class SegmentTable {
     for (; this.#denseFrom < lastToKeep; this.#denseFrom++)
       operations.push({ type: 'delete', key: batchKey(this.#denseFrom) })
     let rowsCrc = 0
-    const turns = new Turns(this.#deps.clock)
+    const turns = new TimeSlicer(this.#deps.clock)
     for (const [index, operation] of operations.entries()) {
       rowsCrc = crc32c(operation.key, rowsCrc)
       if (operation.type === 'put') rowsCrc = crc32c(operation.value, rowsCrc)

@@ -31,7 +31,7 @@ import { OffsetMap } from '../../../core/replica/compaction-keys.ts'
 import { groupSegments } from '../../../core/replica/compaction-plan.ts'
 import { TransactionCleaning } from '../../../core/replica/transaction-cleaning.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { Turns } from '../../runtime/turns.ts'
+import { TimeSlicer } from '../../runtime/turns.ts'
 import { type CompactionResult, type CompactionTask } from './compaction-task.ts'
 import { type LogReader } from '../log/log-reader.ts'
 import { type LogState, logName } from '../log/log-state.ts'
@@ -76,7 +76,7 @@ class Compaction {
   readonly #deps: CleanerDeps
   readonly #log: LogState
   readonly #task: CompactionTask
-  readonly #turns: Turns
+  readonly #turns: TimeSlicer
   readonly #keys: OffsetMap
   readonly #epochStarts: ReadonlySet<Offset>
   readonly #transactions: TransactionCleaning
@@ -85,7 +85,7 @@ class Compaction {
     this.#deps = deps
     this.#log = log
     this.#task = task
-    this.#turns = new Turns(deps.clock)
+    this.#turns = new TimeSlicer(deps.clock)
     this.#keys = new OffsetMap({ bytesMax: task.keysBytesMax, seed: task.seed })
     this.#transactions = new TransactionCleaning(task.aborted ?? [])
     this.#epochStarts = new Set(log.epochs.entries().map(({ startOffset }) => startOffset))
@@ -247,7 +247,7 @@ class Compaction {
         codec === 'none'
           ? packed
           : await this.#task.compressor.decompress(codec, packed, inflatedBytesMax)
-      return await this.#turns.walk(walk({ batch, records }))
+      return await this.#turns.run(walk({ batch, records }))
     } catch (cause) {
       if (cause instanceof MalformedBytesError) return undefined
       if (cause instanceof StorageFault && /^(corrupt|too-large|no-codec)$/.test(cause.code))

@@ -5,9 +5,9 @@
  */
 import { StorageFault } from '../../ports/fault.ts'
 import { Notifier } from '../../runtime/bell.ts'
-import { GateFullError } from '../../runtime/gate.ts'
+import { SemaphoreFullError } from '../../runtime/gate.ts'
 import { Throttle } from '../../runtime/throttle.ts'
-import { Turns } from '../../runtime/turns.ts'
+import { TimeSlicer } from '../../runtime/turns.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { type LogReader } from '../log/log-reader.ts'
 import { type LogState } from '../log/log-state.ts'
@@ -35,12 +35,12 @@ interface EvacuationTask {
 export class Evacuation {
   readonly #deps: EvacuationDeps
   readonly #throttle: Throttle
-  readonly #turns: Turns
+  readonly #turns: TimeSlicer
 
   constructor(deps: EvacuationDeps) {
     this.#deps = deps
     this.#throttle = new Throttle(deps.clock, () => bytesPerSecond)
-    this.#turns = new Turns(deps.clock)
+    this.#turns = new TimeSlicer(deps.clock)
   }
 
   /**
@@ -101,7 +101,7 @@ export class Evacuation {
     try {
       return await this.#deps.reader.bytesOfExtent(log, extent, true)
     } catch (cause) {
-      if (cause instanceof StorageFault || cause instanceof GateFullError) return undefined
+      if (cause instanceof StorageFault || cause instanceof SemaphoreFullError) return undefined
       throw cause
     }
   }

@@ -8,7 +8,7 @@
  */
 import { type Offset } from '../../../base/id.ts'
 import { type KeyValueOperation } from '../../ports/key-value-store.ts'
-import { Turns } from '../../runtime/turns.ts'
+import { TimeSlicer } from '../../runtime/turns.ts'
 import { type SegmentHandle } from '../files/segment-files.ts'
 import { type SharedWriters } from '../files/shared-writers.ts'
 import { type LogState } from '../log/log-state.ts'
@@ -91,7 +91,7 @@ export class ExtentCopier {
     await this.#write()
     for (const { file } of this.#handles) await guard.run(async () => file.sync())
     const { logId } = this.#log
-    const turns = new Turns(clock)
+    const turns = new TimeSlicer(clock)
     const rows: KeyValueOperation[] = []
     const kept = new Set<Offset>()
     for (const extent of this.#to) {

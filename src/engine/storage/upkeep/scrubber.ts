@@ -8,7 +8,7 @@
  */
 import { offset } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { GateFullError } from '../../runtime/gate.ts'
+import { SemaphoreFullError } from '../../runtime/gate.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { idKey } from '../table/keys.ts'
 import { type CheckedRange, type LogReader } from '../log/log-reader.ts'
@@ -112,7 +112,7 @@ export class Scrubber {
     try {
       return await this.#deps.reader.check(log, from, readBytes)
     } catch (cause) {
-      if (!(cause instanceof StorageFault) && !(cause instanceof GateFullError)) throw cause
+      if (!(cause instanceof StorageFault) && !(cause instanceof SemaphoreFullError)) throw cause
       return 'failed'
     }
   }

@@ -10,11 +10,11 @@ import { groupSettings } from './group-clerk.ts'
  * Drives a classic group and records each member's latest response. Writes commit immediately unless `isWriteHeld` is
  * set.
  */
-class Stage {
+class GroupFixture {
   readonly group: ClassicGroup
   readonly responses = new Map<string, string>()
   readonly #requesters: string[] = []
-  isStoreHeld = false
+  isWriteHeld = false
   nowMs = 0
 
   constructor(initialRebalanceDelayMs = 0) {
@@ -62,7 +62,7 @@ class Stage {
   }
 
   flush(failure?: string): void {
-    const { joins, syncs, stores } = this.group.take()
+    const { joins, syncs, writes } = this.group.drain()
     for (const [ticket, outcome] of joins) {
       const { generation = 0, leaderId = '', members = [] } = outcome.ok ? outcome.value : {}
       const text = `generation ${generation} of ${leaderId}, ${members.length} members`
@@ -72,118 +72,118 @@ class Stage {
       const text = outcome.ok ? new TextDecoder().decode(outcome.value.assignment) : outcome.code
       this.responses.set(this.#requesters[ticket] ?? '', text)
     }
-    if (this.isStoreHeld || stores.length === 0) return
-    for (const { id } of stores) {
+    if (this.isWriteHeld || writes.length === 0) return
+    for (const { id } of writes) {
       const rejection = failure === undefined ? undefined : reject('NOT_ENOUGH_REPLICAS', failure)
-      this.group.stored(id, rejection, this.nowMs)
+      this.group.onWritten(id, rejection, this.nowMs)
     }
     this.flush()
   }
 }
 
-function stablePair(): Stage {
-  const stage = new Stage()
-  stage.join('a')
-  stage.join('b')
-  stage.join('a', { memberId: 'id-a' })
-  stage.sync('b', 2)
-  stage.sync('a', 2, { a: 'left', b: 'right' })
-  return stage
+function stablePair(): GroupFixture {
+  const fixture = new GroupFixture()
+  fixture.join('a')
+  fixture.join('b')
+  fixture.join('a', { memberId: 'id-a' })
+  fixture.sync('b', 2)
+  fixture.sync('a', 2, { a: 'left', b: 'right' })
+  return fixture
 }
 
 test('the leader receives all members, and assignments are withheld until they are persisted', () => {
-  const stage = new Stage()
-  stage.join('a')
-  expect(stage.responses.get('a')).toBe('generation 1 of id-a, 1 members')
-  stage.join('b')
-  expect(stage.responses.get('b')).toBeUndefined()
-  expect(heartbeatOf(stage, 'a', 1)).toBe('REBALANCE_IN_PROGRESS')
-  stage.join('a', { memberId: 'id-a' })
-  expect(stage.responses.get('a')).toBe('generation 2 of id-a, 2 members')
-  expect(stage.responses.get('b')).toBe('generation 2 of id-a, 0 members')
-  stage.isStoreHeld = true
-  stage.sync('b', 2)
-  stage.sync('a', 2, { a: 'left', b: 'right' })
-  expect([...stage.responses.keys()]).toEqual([])
-  expect(stage.group.state()).toBe('CompletingRebalance')
+  const fixture = new GroupFixture()
+  fixture.join('a')
+  expect(fixture.responses.get('a')).toBe('generation 1 of id-a, 1 members')
+  fixture.join('b')
+  expect(fixture.responses.get('b')).toBeUndefined()
+  expect(heartbeatOf(fixture, 'a', 1)).toBe('REBALANCE_IN_PROGRESS')
+  fixture.join('a', { memberId: 'id-a' })
+  expect(fixture.responses.get('a')).toBe('generation 2 of id-a, 2 members')
+  expect(fixture.responses.get('b')).toBe('generation 2 of id-a, 0 members')
+  fixture.isWriteHeld = true
+  fixture.sync('b', 2)
+  fixture.sync('a', 2, { a: 'left', b: 'right' })
+  expect([...fixture.responses.keys()]).toEqual([])
+  expect(fixture.group.state()).toBe('CompletingRebalance')
 })
 
-function heartbeatOf(stage: Stage, name: string, generation: number): string | undefined {
+function heartbeatOf(fixture: GroupFixture, name: string, generation: number): string | undefined {
   const claim = { memberId: `id-${name}`, memberEpoch: generation }
-  return stage.group.heartbeat(claim, stage.nowMs)?.code
+  return fixture.group.heartbeat(claim, fixture.nowMs)?.code
 }
 
 test('a follower that rejoins gets its assignment without a rebalance', () => {
-  const stage = stablePair()
-  expect(Object.fromEntries(stage.responses)).toEqual({ a: 'left', b: 'right' })
-  stage.join('b', { memberId: 'id-b' })
-  expect(stage.responses.get('b')).toBe('generation 2 of id-a, 0 members')
-  stage.sync('b', 2)
-  expect(stage.responses.get('b')).toBe('right')
-  expect(stage.group.state()).toBe('Stable')
+  const fixture = stablePair()
+  expect(Object.fromEntries(fixture.responses)).toEqual({ a: 'left', b: 'right' })
+  fixture.join('b', { memberId: 'id-b' })
+  expect(fixture.responses.get('b')).toBe('generation 2 of id-a, 0 members')
+  fixture.sync('b', 2)
+  expect(fixture.responses.get('b')).toBe('right')
+  expect(fixture.group.state()).toBe('Stable')
 })
 
 test('a member whose session expires is removed, and the group rebalances', () => {
-  const stage = stablePair()
-  stage.nowMs = 9000
-  expect(heartbeatOf(stage, 'a', 2)).toBeUndefined()
-  stage.tick(10_000)
-  expect(heartbeatOf(stage, 'b', 2)).toBe('UNKNOWN_MEMBER_ID')
-  expect(heartbeatOf(stage, 'a', 2)).toBe('REBALANCE_IN_PROGRESS')
-  stage.join('a', { memberId: 'id-a' })
-  expect(stage.responses.get('a')).toBe('generation 3 of id-a, 1 members')
+  const fixture = stablePair()
+  fixture.nowMs = 9000
+  expect(heartbeatOf(fixture, 'a', 2)).toBeUndefined()
+  fixture.tick(10_000)
+  expect(heartbeatOf(fixture, 'b', 2)).toBe('UNKNOWN_MEMBER_ID')
+  expect(heartbeatOf(fixture, 'a', 2)).toBe('REBALANCE_IN_PROGRESS')
+  fixture.join('a', { memberId: 'id-a' })
+  expect(fixture.responses.get('a')).toBe('generation 3 of id-a, 1 members')
 })
 
 test('a member that does not rejoin within the rebalance timeout is removed', () => {
-  const stage = stablePair()
-  stage.join('c')
-  stage.join('b', { memberId: 'id-b', rebalanceTimeoutMs: 5000 })
-  stage.nowMs = 59_999
-  expect(heartbeatOf(stage, 'a', 2)).toBe('REBALANCE_IN_PROGRESS')
-  stage.tick(60_000)
-  expect(stage.responses.get('b')).toBe('generation 3 of id-b, 2 members')
-  expect(heartbeatOf(stage, 'a', 2)).toBe('UNKNOWN_MEMBER_ID')
+  const fixture = stablePair()
+  fixture.join('c')
+  fixture.join('b', { memberId: 'id-b', rebalanceTimeoutMs: 5000 })
+  fixture.nowMs = 59_999
+  expect(heartbeatOf(fixture, 'a', 2)).toBe('REBALANCE_IN_PROGRESS')
+  fixture.tick(60_000)
+  expect(fixture.responses.get('b')).toBe('generation 3 of id-b, 2 members')
+  expect(heartbeatOf(fixture, 'a', 2)).toBe('UNKNOWN_MEMBER_ID')
 })
 
 test('an assignment that failed to persist is never sent to members', () => {
-  const stage = new Stage()
-  stage.join('a')
-  stage.isStoreHeld = true
-  stage.sync('a', 1, { a: 'all' })
-  stage.isStoreHeld = false
-  stage.group.stored(0, reject('NOT_ENOUGH_REPLICAS', ''), 0)
-  stage.flush()
-  expect(stage.responses.get('a')).toBe('REBALANCE_IN_PROGRESS')
+  const fixture = new GroupFixture()
+  fixture.join('a')
+  fixture.isWriteHeld = true
+  fixture.sync('a', 1, { a: 'all' })
+  fixture.isWriteHeld = false
+  fixture.group.onWritten(0, reject('NOT_ENOUGH_REPLICAS', ''), 0)
+  fixture.flush()
+  expect(fixture.responses.get('a')).toBe('REBALANCE_IN_PROGRESS')
 })
 
 test('a static member that rejoins keeps its assignment without a rebalance, and fences its old member ID', () => {
-  const stage = new Stage()
-  stage.join('a', { instanceId: 'one' })
-  stage.sync('a', 1, { a: 'all' })
-  stage.join('z', { instanceId: 'one' })
-  expect(stage.responses.get('z')).toBe('generation 1 of id-z, 1 members')
-  stage.sync('z', 1)
-  expect(stage.responses.get('z')).toBe('all')
+  const fixture = new GroupFixture()
+  fixture.join('a', { instanceId: 'one' })
+  fixture.sync('a', 1, { a: 'all' })
+  fixture.join('z', { instanceId: 'one' })
+  expect(fixture.responses.get('z')).toBe('generation 1 of id-z, 1 members')
+  fixture.sync('z', 1)
+  expect(fixture.responses.get('z')).toBe('all')
   const claim = { memberId: 'id-a', memberEpoch: 1, instanceId: 'one' }
-  expect(stage.group.heartbeat(claim, 0)?.code).toBe('FENCED_INSTANCE_ID')
+  expect(fixture.group.heartbeat(claim, 0)?.code).toBe('FENCED_INSTANCE_ID')
 })
 
 test('a new group delays its first rebalance for more members to join', () => {
-  const stage = new Stage(3000)
-  stage.join('a')
-  stage.nowMs = 2000
-  stage.join('b')
-  stage.tick(3000)
-  expect([...stage.responses.keys()]).toEqual([])
-  stage.tick(6000)
-  expect(stage.responses.get('a')).toBe('generation 1 of id-a, 2 members')
+  const fixture = new GroupFixture(3000)
+  fixture.join('a')
+  fixture.nowMs = 2000
+  fixture.join('b')
+  fixture.tick(3000)
+  expect([...fixture.responses.keys()]).toEqual([])
+  fixture.tick(6000)
+  expect(fixture.responses.get('a')).toBe('generation 1 of id-a, 2 members')
 })
 
 test('a member with no protocol in common with the group is rejected', () => {
-  const stage = stablePair()
-  stage.join('c', { protocols: [{ name: 'sticky', metadata: utf8('') }] })
-  stage.join('d', { protocolType: 'connect' })
-  expect(stage.responses.get('c')).toBe('INCONSISTENT_GROUP_PROTOCOL')
-  expect(stage.responses.get('d')).toBe('INCONSISTENT_GROUP_PROTOCOL')
-  expect(stage.group.state()).toBe('Stable')
+  const fixture = stablePair()
+  fixture.join('c', { protocols: [{ name: 'sticky', metadata: utf8('') }] })
+  fixture.join('d', { protocolType: 'connect' })
+  expect(fixture.responses.get('c')).toBe('INCONSISTENT_GROUP_PROTOCOL')
+  expect(fixture.responses.get('d')).toBe('INCONSISTENT_GROUP_PROTOCOL')
+  expect(fixture.group.state()).toBe('Stable')
 })

@@ -2,10 +2,13 @@
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { epoch, offset, type TopicId, topicId } from '../../../../src/base/id.ts'
 import { type ClassicGroup } from '../../../../src/core/coordinator/group/classic-group.ts'
-import { Groups } from '../../../../src/core/coordinator/group/groups.ts'
+import { GroupStateMachine } from '../../../../src/core/coordinator/group/groups.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
 import { type GroupSettings } from '../../../../src/core/coordinator/group/settings.ts'
-import { type MemberAuthorizer, Topics } from '../../../../src/core/coordinator/group/topics.ts'
+import {
+  type MemberAuthorizer,
+  SubscriptionResolver,
+} from '../../../../src/core/coordinator/group/topics.ts'
 import { type GroupDecision, type GroupsView } from '../../../../src/core/coordinator/group/view.ts'
 import { StoreReports } from '../../../../src/core/coordinator/streams/store-reports.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
@@ -29,15 +32,15 @@ export function topicIdOf(name: string, incarnation = 0): TopicId {
   return topicId(idOf(`${name}${incarnation === 0 ? '' : incarnation}`))
 }
 
-export class GroupClerk {
-  readonly groups = new Groups()
+export class CoordinatorFixture {
+  readonly groups = new GroupStateMachine()
   readonly classic = new Map<string, ClassicGroup>()
   readonly storeReports = new StoreReports()
   readonly records: GroupRecord[] = []
   settings = groupSettings
   nowMs = 0
   timeMs = 1_800_000_000_000
-  #topics = new Topics(emptyImage)
+  #topics = new SubscriptionResolver(emptyImage)
   #images = emptyImage
   #authorizer: MemberAuthorizer | undefined
 
@@ -60,13 +63,13 @@ export class GroupClerk {
             topics: others.set(id, { id, name, partitions }),
             topicIds: topicIds.set(name, id),
           }
-    this.#topics = new Topics(this.#images, this.#authorizer)
+    this.#topics = new SubscriptionResolver(this.#images, this.#authorizer)
   }
 
   /** Sets the authorizer that limits which topics members may read. */
   setAuthorizer(authorizer: MemberAuthorizer): void {
     this.#authorizer = authorizer
-    this.#topics = new Topics(this.#images, authorizer)
+    this.#topics = new SubscriptionResolver(this.#images, authorizer)
   }
 
   /** Returns the current input for decisions. */
@@ -76,7 +79,7 @@ export class GroupClerk {
   }
 
   /** Runs a decision, replays its records and returns its response. */
-  do<T>(decide: (view: GroupsView) => GroupDecision<T>): Outcome<T> {
+  execute<T>(decide: (view: GroupsView) => GroupDecision<T>): Outcome<T> {
     const decision = decide(this.view())
     if (!decision.ok) return decision
     for (const record of decision.records) this.groups.replay(record)
@@ -86,7 +89,7 @@ export class GroupClerk {
 
   /** Runs a decision and returns its error code, or undefined if it succeeded. */
   errorOf(decide: (view: GroupsView) => GroupDecision<unknown>): string | undefined {
-    const outcome = this.do(decide)
+    const outcome = this.execute(decide)
     return outcome.ok ? undefined : outcome.code
   }
 }

@@ -4,9 +4,9 @@ import { type Group } from '../../../../src/core/coordinator/group/groups.ts'
 import { changesBetween } from '../../../../src/core/coordinator/group/history.ts'
 import { consumerAssignment } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../../../src/core/wire/versioned.ts'
-import { GroupClerk } from './group-clerk.ts'
+import { CoordinatorFixture } from './group-clerk.ts'
 
-const { topics } = new GroupClerk().view()
+const { topics } = new CoordinatorFixture().view()
 
 /** A classic group after a rebalance, with each member's partitions of `orders`. */
 function classic(members: Readonly<Record<string, readonly number[]>>): Group {
@@ -33,7 +33,7 @@ function classic(members: Readonly<Record<string, readonly number[]>>): Group {
 test('a join is reported with the partitions that moved', () => {
   const changes = changesBetween(classic({ a: [0, 1] }), classic({ a: [0], b: [1] }), {
     topics,
-    whyGone: () => undefined,
+    removalReason: () => undefined,
   })
   expect(changes.map(({ what }) => what)).toEqual([
     'b 01234567 joined from 10.0.0.1',
@@ -44,8 +44,9 @@ test('a join is reported with the partitions that moved', () => {
 
 test('a voluntary leave is distinguished from a session timeout', () => {
   const [before, after] = [classic({ a: [0], b: [1], c: [] }), classic({ c: [0, 1] })]
-  const whyGone = (id: string): string | undefined => (id.startsWith('a-') ? 'it left' : undefined)
-  const [a, b] = changesBetween(before, after, { topics, whyGone })
+  const removalReason = (id: string): string | undefined =>
+    id.startsWith('a-') ? 'it left' : undefined
+  const [a, b] = changesBetween(before, after, { topics, removalReason })
   expect(a).toEqual({
     type: 'cause',
     what: 'a 01234567 (orders-0) is no longer a member',

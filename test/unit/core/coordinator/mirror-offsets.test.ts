@@ -18,6 +18,6 @@ test.each([
   ['a group that was rewound here', { offset: 2, mirroredOffset: 5 }, 5, false],
   ['an equal offset that an older release mirrored', { offset: 5 }, 5, true],
   ['a lower offset that an older release mirrored', { offset: 5 }, 9, true],
-])('whether %s gets the source’s offset', (_, local, wanted, accepts) => {
-  expect(acceptsMirroredOffset(local, wanted)).toBe(accepts)
+])('whether %s gets the source’s offset', (_, local, sourceOffset, accepts) => {
+  expect(acceptsMirroredOffset(local, sourceOffset)).toBe(accepts)
 })

@@ -8,14 +8,14 @@ import {
 } from '../../../../src/core/coordinator/group/classic-bridge.ts'
 import { decideConsumerGroupHeartbeat } from '../../../../src/core/coordinator/group/consumer-decisions.ts'
 import { type ConsumerGroup } from '../../../../src/core/coordinator/group/consumer-group.ts'
-import { Groups } from '../../../../src/core/coordinator/group/groups.ts'
+import { GroupStateMachine } from '../../../../src/core/coordinator/group/groups.ts'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import {
   consumerAssignment,
   consumerSubscription,
 } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
 import { decodeVersioned, encodeVersioned } from '../../../../src/core/wire/versioned.ts'
-import { GroupClerk, topicIdOf } from './group-clerk.ts'
+import { CoordinatorFixture, topicIdOf } from './group-clerk.ts'
 
 const caller = { clientId: 'c', host: 'h', newMemberId: 'made' }
 
@@ -30,27 +30,27 @@ function assignmentOf(partitions: readonly number[]): Uint8Array {
 }
 
 /** A stable classic group with one consumer that owns all four partitions. */
-function classicGroup(): GroupClerk {
-  const clerk = new GroupClerk()
-  clerk.setTopic('a', 4)
+function classicGroup(): CoordinatorFixture {
+  const fixture = new CoordinatorFixture()
+  fixture.setTopic('a', 4)
   const member = { memberId: 'old', clientId: 'c', host: 'h', instanceId: undefined }
   const timeouts = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 60_000 }
-  const said = { metadata: subscription([]), assignment: assignmentOf([0, 1, 2, 3]) }
-  const members = [{ ...member, ...timeouts, ...said }]
+  const protocolBytes = { metadata: subscription([]), assignment: assignmentOf([0, 1, 2, 3]) }
+  const members = [{ ...member, ...timeouts, ...protocolBytes }]
   const chosen = { protocolType: 'consumer', protocol: 'cooperative-sticky', leaderId: 'old' }
   const value = { ...chosen, generation: 7, changedAtMs: 0, members }
-  clerk.groups.replay({ type: 'classic-group', groupId: 'g', value })
-  return clerk
+  fixture.groups.replay({ type: 'classic-group', groupId: 'g', value })
+  return fixture
 }
 
-function consumers(clerk: GroupClerk): ConsumerGroup {
-  const group = clerk.groups.group('g')
+function consumers(fixture: CoordinatorFixture): ConsumerGroup {
+  const group = fixture.groups.group('g')
   if (group?.type !== 'consumer') expect.fail('not a consumer group')
   return group
 }
 
 /** Rejoins the classic member with the partitions that it still owns, and returns its new assignment. */
-function rejoin(clerk: GroupClerk, owned: readonly number[]): readonly number[] {
+function rejoin(fixture: CoordinatorFixture, owned: readonly number[]): readonly number[] {
   const request: JoinGroupRequest = {
     groupId: 'g',
     memberId: 'old',
@@ -61,21 +61,24 @@ function rejoin(clerk: GroupClerk, owned: readonly number[]): readonly number[] 
     canSkipAssignment: true,
     protocols: [{ name: 'cooperative-sticky', metadata: subscription(owned) }],
   }
-  const joined = clerk.do((view) =>
-    decideJoinConsumerGroup(view, consumers(clerk), { ...caller, request }),
+  const joined = fixture.execute((view) =>
+    decideJoinConsumerGroup(view, consumers(fixture), { ...caller, request }),
   )
   if (!joined.ok) expect.fail(joined.message)
   const { generation } = joined.value
   const sync = { groupId: 'g', memberId: 'old', generation, assignments: [] }
-  const synced = clerk.do((view) => decideSyncConsumerGroup(view, consumers(clerk), sync))
+  const synced = fixture.execute((view) => decideSyncConsumerGroup(view, consumers(fixture), sync))
   if (!synced.ok) expect.fail(synced.message)
   const { assignedPartitions } = decodeVersioned(consumerAssignment, synced.value.assignment)
   return assignedPartitions.flatMap(({ partitions }) => partitions)
 }
 
-function heartbeat(clerk: GroupClerk, memberEpoch: number): readonly number[] | undefined {
+function heartbeat(
+  fixture: CoordinatorFixture,
+  memberEpoch: number,
+): readonly number[] | undefined {
   const isNew = memberEpoch === 0
-  const outcome = clerk.do((view) =>
+  const outcome = fixture.execute((view) =>
     decideConsumerGroupHeartbeat(
       view,
       {
@@ -92,40 +95,40 @@ function heartbeat(clerk: GroupClerk, memberEpoch: number): readonly number[] | 
 }
 
 test('a consumer-protocol member upgrades a classic group, and partitions move only after revocation', () => {
-  const clerk = classicGroup()
-  expect(heartbeat(clerk, 0)).toEqual([])
+  const fixture = classicGroup()
+  expect(heartbeat(fixture, 0)).toEqual([])
   const old = { groupId: 'g', memberId: 'old', generation: 7 }
-  expect(clerk.errorOf(() => decideHeartbeatConsumerGroup(consumers(clerk), old))).toBe(
+  expect(fixture.errorOf(() => decideHeartbeatConsumerGroup(consumers(fixture), old))).toBe(
     'REBALANCE_IN_PROGRESS',
   )
-  const kept = rejoin(clerk, [0, 1, 2, 3])
+  const kept = rejoin(fixture, [0, 1, 2, 3])
   expect(kept).toHaveLength(2)
-  expect(heartbeat(clerk, consumers(clerk).epoch)).toBeUndefined()
-  expect(rejoin(clerk, kept)).toEqual(kept)
-  const taken = heartbeat(clerk, consumers(clerk).epoch) ?? []
+  expect(heartbeat(fixture, consumers(fixture).epoch)).toBeUndefined()
+  expect(rejoin(fixture, kept)).toEqual(kept)
+  const taken = heartbeat(fixture, consumers(fixture).epoch) ?? []
   expect([...kept, ...taken].sort()).toEqual([0, 1, 2, 3])
 })
 
 test('the group is downgraded to classic when its last consumer-protocol member leaves', () => {
-  const clerk = classicGroup()
-  heartbeat(clerk, 0)
-  heartbeat(clerk, -1)
-  const group = clerk.groups.group('g')
+  const fixture = classicGroup()
+  heartbeat(fixture, 0)
+  heartbeat(fixture, -1)
+  const group = fixture.groups.group('g')
   if (group?.type !== 'classic') expect.fail('not a classic group')
   expect(group.members.map(({ memberId }) => memberId)).toEqual(['old'])
   expect(group.generation).toBeGreaterThan(7)
 })
 
 test('a mixed group is unchanged after its records are encoded, decoded and replayed', () => {
-  const clerk = classicGroup()
-  heartbeat(clerk, 0)
-  rejoin(clerk, [0, 1, 2, 3])
-  const copy = new Groups()
-  for (const record of clerk.records) {
+  const fixture = classicGroup()
+  heartbeat(fixture, 0)
+  rejoin(fixture, [0, 1, 2, 3])
+  const copy = new GroupStateMachine()
+  for (const record of fixture.records) {
     const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
     if (read === undefined) expect.fail(`${record.type} cannot be read back`)
     copy.replay(read)
   }
-  expect(copy.group('g')).toEqual(clerk.groups.group('g'))
-  expect(clerk.view().topics.byId(topicIdOf('a'))?.partitions).toHaveLength(4)
+  expect(copy.group('g')).toEqual(fixture.groups.group('g'))
+  expect(fixture.view().topics.byId(topicIdOf('a'))?.partitions).toHaveLength(4)
 })

@@ -1,16 +1,16 @@
 /** Tests how transaction markers commit or discard pending offsets, including late and repeated markers. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
-import { Groups } from '../../../../src/core/coordinator/group/groups.ts'
-import { decideEndOffsets } from '../../../../src/core/coordinator/group/offsets.ts'
+import { GroupStateMachine } from '../../../../src/core/coordinator/group/groups.ts'
+import { decideCompleteTransaction } from '../../../../src/core/coordinator/group/offsets.ts'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
 
 const place = { groupId: 'billing', topic: 'orders', partition: partitionIndex(0) }
 
 /** The state of a coordinator that has just loaded these records and has no other memory. */
-function groupsAfter(records: readonly GroupRecord[]): Groups {
-  const groups = new Groups()
+function groupsAfter(records: readonly GroupRecord[]): GroupStateMachine {
+  const groups = new GroupStateMachine()
   for (const record of records) {
     const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
     if (read !== undefined) groups.replay(read)
@@ -21,18 +21,18 @@ function groupsAfter(records: readonly GroupRecord[]): Groups {
 /** A pending commit of offset 42 by producer 7 in this epoch. */
 function pendingIn(producerEpoch?: number): GroupRecord {
   const value = { offset: offset(42), metadata: '', committedAtMs: 1 }
-  const of = { producerId: 7, ...(producerEpoch !== undefined && { producerEpoch }) }
-  return { type: 'pending-offset', ...of, ...place, value }
+  const producer = { producerId: 7, ...(producerEpoch !== undefined && { producerEpoch }) }
+  return { type: 'pending-offset', ...producer, ...place, value }
 }
 
 /** Ends the transaction of an epoch. Returns the committed offset and whether an offset is still pending. */
 function afterEnd(
-  groups: Groups,
+  groups: GroupStateMachine,
   endedEpoch: number,
   isCommit = true,
 ): readonly [number | undefined, boolean] {
   const end = { producerId: 7, producerEpoch: endedEpoch + 1, isCommit, hasNewEpoch: true } as const
-  const decision = decideEndOffsets({ groups }, end)
+  const decision = decideCompleteTransaction({ groups }, end)
   if (decision.ok) for (const record of decision.records) groups.replay(record)
   const { groupId, topic, partition } = place
   return [

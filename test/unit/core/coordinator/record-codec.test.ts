@@ -13,20 +13,20 @@ const metadata: MemberMetadata = {
   rebalanceTimeoutMs: 30_000,
 }
 
-function readAgain(value: MemberMetadata): GroupRecord | undefined {
+function roundTrip(value: MemberMetadata): GroupRecord | undefined {
   const record: GroupRecord = { type: 'member', groupId: 'billing', memberId: 'm1', value }
   return groupRecordCodec.decode(groupRecordCodec.encode(record))
 }
 
 test('a consumer-protocol member is not decoded as a classic member', () => {
-  expect(readAgain(metadata)).toMatchObject({ value: metadata })
-  expect(readAgain(metadata)).not.toHaveProperty('value.classic')
+  expect(roundTrip(metadata)).toMatchObject({ value: metadata })
+  expect(roundTrip(metadata)).not.toHaveProperty('value.classic')
 })
 
 test('a classic member’s session timeout and protocols survive a round trip', () => {
   const protocols = [{ name: 'range', metadata: Uint8Array.of(1, 2) }]
   const classic = { sessionTimeoutMs: 10_000, protocols }
-  expect(readAgain({ ...metadata, classic })).toMatchObject({ value: { classic } })
+  expect(roundTrip({ ...metadata, classic })).toMatchObject({ value: { classic } })
 })
 
 test.each([metadata, { ...metadata, topicPattern: 'o.*', principal: 'User:ann' }])(
@@ -35,6 +35,6 @@ test.each([metadata, { ...metadata, topicPattern: 'o.*', principal: 'User:ann' }
     const record = { type: 'member', groupId: 'billing', memberId: 'm1', value } as const
     const [tag, length, ...varint] = groupRecordCodec.encode(record).value?.slice(-4) ?? []
     expect({ tag, length, varint }).toEqual({ tag: 0, length: 1, varint: [0x80, 0x00] })
-    expect(readAgain(value)).toMatchObject({ value })
+    expect(roundTrip(value)).toMatchObject({ value })
   },
 )

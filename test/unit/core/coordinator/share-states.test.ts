@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../../../src/base/id.ts'
 import {
   type ShareStateRecord,
-  ShareStates,
+  ShareStateMachine,
 } from '../../../../src/core/coordinator/share/share-states.ts'
 import { encodeShare, initialShare } from '../../../../src/core/replica/share/saved-share.ts'
 import { type Decision } from '../../../../src/core/term/machine.ts'
@@ -13,14 +13,17 @@ const groupId = 'g'
 const id = topicId(`${'B'.repeat(21)}A`)
 const state = encodeShare(initialShare(offset(5)))
 
-function apply<T>(states: ShareStates, decision: Decision<ShareStateRecord, T>): T | undefined {
+function apply<T>(
+  states: ShareStateMachine,
+  decision: Decision<ShareStateRecord, T>,
+): T | undefined {
   if (!decision.ok) return undefined
   for (const record of decision.records) states.replay(record)
   return decision.reply(offset(0))
 }
 
 test('a save with an empty claim ID does not undo a reset', () => {
-  const states = new ShareStates()
+  const states = new ShareStateMachine()
   const key = { topicId: id, partition: partitionIndex(0) }
   apply(states, states.decideReset({ groupId, partitions: [{ ...key, startOffset: offset(0) }] }))
   const partitions = [{ ...key, claimId: '', sequence: 1, state }]
@@ -36,7 +39,7 @@ test('no sequence of requests fails an assertion, even with duplicate partitions
     entries: fc.array(fc.tuple(fc.nat(1), fc.nat(3)), { maxLength: 3 }),
   })
   const property = fc.property(fc.array(step, { minLength: 20, maxLength: 40 }), (steps) => {
-    const states = new ShareStates()
+    const states = new ShareStateMachine()
     for (const { kind, claimId, entries } of steps) {
       const each = <T>(fields: (value: number) => T) =>
         entries.map(([at, value]) => ({

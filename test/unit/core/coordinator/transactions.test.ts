@@ -11,7 +11,7 @@ import { type TransactionRecord } from '../../../../src/core/coordinator/transac
 import { transactionCodec } from '../../../../src/core/coordinator/transaction/transaction-codec.ts'
 import {
   type NextTransaction,
-  Transactions,
+  TransactionStateMachine,
 } from '../../../../src/core/coordinator/transaction/transactions.ts'
 import { type Decision } from '../../../../src/core/term/machine.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -24,12 +24,12 @@ const ageAt = (nowMs: number) => (_key: string, storedAtMs: number) => nowMs - s
 
 /** Runs a `TransactionStateMachine` whose decisions commit immediately. */
 class Coordinator {
-  readonly machine = new Transactions()
+  readonly machine = new TransactionStateMachine()
   readonly log: TransactionRecord[] = []
   nowMs = 0
 
-  do<T>(
-    decide: (machine: Transactions, nowMs: number) => Decision<TransactionRecord, T>,
+  execute<T>(
+    decide: (machine: TransactionStateMachine, nowMs: number) => Decision<TransactionRecord, T>,
   ): T | string {
     const decision = decide(this.machine, this.nowMs)
     if (!decision.ok) return decision.code
@@ -42,18 +42,18 @@ class Coordinator {
 
   init(newProducerId = 7, current?: ProducerIdentity) {
     const request = { transactionalId, timeoutMs: 1000, newProducerId, ...(current && { current }) }
-    return this.do((machine, nowMs) => machine.decideInit(request, nowMs))
+    return this.execute((machine, nowMs) => machine.decideInit(request, nowMs))
   }
 
   add(producerEpoch: number, producerId = 7) {
     const request = { transactionalId, producerId, producerEpoch, topics: orders }
-    return this.do((machine, nowMs) => machine.decideAdd(request, nowMs))
+    return this.execute((machine, nowMs) => machine.decideAdd(request, nowMs))
   }
 
   end(producerEpoch: number, isCommit = true, { producerId = 7, raisesEpoch = true } = {}) {
     const of = { transactionalId, producerId, producerEpoch }
     const request = { ...of, isCommit, raisesEpoch, newProducerId: 8 }
-    return this.do((machine, nowMs) => machine.decideEnd(request, nowMs))
+    return this.execute((machine, nowMs) => machine.decideEnd(request, nowMs))
   }
 
   /** Sets the epoch of a newly initialized producer. */
@@ -66,7 +66,7 @@ class Coordinator {
   /** Completes the prepared transactions, as if all their markers were written. */
   complete(next?: NextTransaction): void {
     for (const ending of this.machine.ending())
-      this.do((machine, nowMs) => machine.decideComplete(ending, nowMs, next))
+      this.execute((machine, nowMs) => machine.decideComplete(ending, nowMs, next))
   }
 }
 
@@ -121,11 +121,11 @@ test('a new coordinator assumes that the next transaction may have begun in the 
   const replaced = begun()
   expect(replaced.init()).toBe('aborting')
   expect(replaced.machine.ending()).toMatchObject([{ isCommit: false, topics: orders }])
-  const silent = begun()
-  silent.nowMs = 1000
-  expect(silent.do((machine, nowMs) => machine.decideTimeouts(ageAt(nowMs), nowMs))).toEqual([
-    transactionalId,
-  ])
+  const timedOut = begun()
+  timedOut.nowMs = 1000
+  expect(timedOut.execute((machine, nowMs) => machine.decideTimeouts(ageAt(nowMs), nowMs))).toEqual(
+    [transactionalId],
+  )
 })
 
 test('a retried EndTxn gets the same response', () => {
@@ -178,13 +178,13 @@ test('an open transaction is aborted after its timeout, and its producer can no 
   coordinator.init()
   coordinator.add(0)
   coordinator.nowMs = 999
-  expect(coordinator.do((machine, nowMs) => machine.decideTimeouts(ageAt(nowMs), nowMs))).toEqual(
-    [],
-  )
+  expect(
+    coordinator.execute((machine, nowMs) => machine.decideTimeouts(ageAt(nowMs), nowMs)),
+  ).toEqual([])
   coordinator.nowMs = 1000
-  expect(coordinator.do((machine, nowMs) => machine.decideTimeouts(ageAt(nowMs), nowMs))).toEqual([
-    transactionalId,
-  ])
+  expect(
+    coordinator.execute((machine, nowMs) => machine.decideTimeouts(ageAt(nowMs), nowMs)),
+  ).toEqual([transactionalId])
   coordinator.complete()
   expect(coordinator.end(0)).toBe('PRODUCER_FENCED')
 })
@@ -244,7 +244,8 @@ test('an idle transactional ID expires, but one with an open transaction does no
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.add(0)
-  const expire = () => coordinator.do((machine, nowMs) => machine.decideExpire(100, ageAt(nowMs)))
+  const expire = () =>
+    coordinator.execute((machine, nowMs) => machine.decideExpire(100, ageAt(nowMs)))
   coordinator.nowMs = 500
   expect(expire()).toBe(0)
   coordinator.end(0)
@@ -276,7 +277,7 @@ test('in any order of requests, epochs never decrease, outcomes are final, and r
         if (each.type === 'complete') coordinator.complete(each.isKnown ? undefined : 'unknown')
         if (each.type === 'time-out') {
           coordinator.nowMs += 1000
-          coordinator.do((machine, nowMs) => machine.decideTimeouts(ageAt(nowMs), nowMs))
+          coordinator.execute((machine, nowMs) => machine.decideTimeouts(ageAt(nowMs), nowMs))
         }
         const after = coordinator.machine.last(transactionalId)
         expect(after?.producerEpoch).toBeGreaterThanOrEqual(epoch)
@@ -284,10 +285,12 @@ test('in any order of requests, epochs never decrease, outcomes are final, and r
         if (before?.state === 'prepare-abort') expect(after?.state).toMatch(/-abort$/)
         epoch = after?.producerEpoch ?? 0
       }
-      const again = new Transactions()
+      const replayed = new TransactionStateMachine()
       const newest = coordinator.log.at(-1)
-      if (newest !== undefined) again.replay(newest) // Compaction leaves one record per transactional ID.
-      expect(again.describe(transactionalId)).toEqual(coordinator.machine.describe(transactionalId))
+      if (newest !== undefined) replayed.replay(newest) // Compaction leaves one record per transactional ID.
+      expect(replayed.describe(transactionalId)).toEqual(
+        coordinator.machine.describe(transactionalId),
+      )
     }),
   )
 })
@@ -352,16 +355,16 @@ test('in any history, the newest instance can get an epoch and no older instance
           held.unshift(typeof response === 'string' ? undefined : (response as ProducerIdentity))
         } else if (type === 'complete') coordinator.complete(flag ? 'unknown' : undefined)
         else if (type === 'timeout')
-          coordinator.do((machine) => machine.decideTimeouts(() => Infinity, 0))
+          coordinator.execute((machine) => machine.decideTimeouts(() => Infinity, 0))
         else if (type === 'abort')
-          coordinator.do((machine) => machine.decideAbort(transactionalId, 0))
+          coordinator.execute((machine) => machine.decideAbort(transactionalId, 0))
         else if (own !== undefined) {
           const end = { ...own, transactionalId, isCommit: flag, raisesEpoch: true }
           const newProducerId = ++lastProducerId
           if (type === 'add') response = coordinator.add(own.producerEpoch, own.producerId)
           if (type === 'resume') response = coordinator.init(newProducerId, own)
           if (type === 'end')
-            response = coordinator.do((machine) =>
+            response = coordinator.execute((machine) =>
               machine.decideEnd({ ...end, newProducerId, acceptsEarlierAbort: true }, 0),
             )
           if (age > 0) expect(response).toMatch(/^(PRODUCER_FENCED|INVALID_PRODUCER_ID_MAPPING)$/)

@@ -6,9 +6,9 @@ import { offset, partitionIndex, topicId } from '../../../../src/base/id.ts'
 import {
   decodeEntry,
   encodeEntry,
-  isSound,
+  hasValidCrc,
   laneBytes,
-  placingOf,
+  entryHeaderOf,
   type Entry,
 } from '../../../../src/core/schedule/entry.ts'
 import { entryKey, keyTypes } from '../../../../src/core/schedule/records.ts'
@@ -60,9 +60,12 @@ test('an entry survives an encoding round trip, and its CRC detects any changed 
   fc.assert(
     fc.property(entries, fc.nat(), (entry, at) => {
       const bytes = encodeEntry({ ...entry, value: utf8('v') })
-      expect([isSound(bytes), decodeEntry(bytes)]).toEqual([true, { ...entry, value: utf8('v') }])
+      expect([hasValidCrc(bytes), decodeEntry(bytes)]).toEqual([
+        true,
+        { ...entry, value: utf8('v') },
+      ])
       expect(
-        isSound(bytes.map((byte, index) => (index === at % bytes.length ? byte ^ 4 : byte))),
+        hasValidCrc(bytes.map((byte, index) => (index === at % bytes.length ? byte ^ 4 : byte))),
       ).toBe(false)
     }),
   )
@@ -81,7 +84,7 @@ test('lanes contain exactly the entries that are not held, in order, even after 
         const draft = new RowDraft()
         for (let id = 0; id < end; id++) {
           const bytes = rows.get(entryKey(id).join())?.value
-          draft.placings.set(id, bytes && placingOf(bytes))
+          draft.headers.set(id, bytes && entryHeaderOf(bytes))
         }
         if (step.type === 'send') {
           const [id, { producerId, entry }] = [offset(end++), step]
@@ -108,7 +111,7 @@ test('lanes contain exactly the entries that are not held, in order, even after 
           const restored = sorted().filter(({ key }) => key.length <= 1 + laneBytes)
           for (const row of restored) schedule.restore(row)
         }
-        schedule.seal(draft)
+        schedule.finish(draft)
         for (const change of draft.changes)
           if (change.type === 'put') rows.set(change.key.join(), change)
           else rows.delete(change.key.join())

@@ -11,7 +11,7 @@ import {
 } from '../../../../src/core/coordinator/group/offsets.ts'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { offsetCommit, offsetFetch } from '../../../../src/core/wire/apis/group-offsets.ts'
-import { GroupClerk, topicIdOf } from '../coordinator/group-clerk.ts'
+import { CoordinatorFixture, topicIdOf } from '../coordinator/group-clerk.ts'
 import { planned } from './planned.ts'
 
 const topics = {
@@ -21,7 +21,7 @@ const topics = {
 const nothing = reject('NOT_READY', '')
 
 /** Returns the coordinator after a commit whose records were encoded, decoded and replayed. */
-function committed(committedOffset: number, retentionTimeMs: number): GroupClerk {
+function committed(committedOffset: number, retentionTimeMs: number): CoordinatorFixture {
   const partitions = [
     { partitionIndex: 0, committedOffset, committedLeaderEpoch: -1, committedMetadata: null },
   ]
@@ -34,7 +34,7 @@ function committed(committedOffset: number, retentionTimeMs: number): GroupClerk
     topics: [{ name: 'a', topicId: 'A'.repeat(22), partitions }],
   }
   const [operation] = planned(offsetCommit, request, nothing, { topics })
-  const clerk = new GroupClerk()
+  const clerk = new CoordinatorFixture()
   clerk.setTopic('a', 1)
   const decision = decideCommitOffsets(clerk.view(), operation as CommitOffsetsRequest)
   for (const record of decision.ok ? decision.records : []) {
@@ -58,7 +58,7 @@ test.each([
     topics: [{ name: 'a', partitionIndexes: [0] }],
   }
   const [operation] = planned(offsetFetch, request, nothing, { topics })
-  const found = clerk.do((view) => decideFetchOffsets(view, operation as FetchOffsetsRequest))
+  const found = clerk.execute((view) => decideFetchOffsets(view, operation as FetchOffsetsRequest))
   expect(planned(offsetFetch, request, found, { topics })[1]).toMatchObject({
     response: { topics: [{ partitions: [{ committedOffset: read, errorCode: 0 }] }] },
   })
@@ -66,7 +66,7 @@ test.each([
 
 test('the retention time in an old OffsetCommit version sets the offset’s expiry', () => {
   const stored = (retentionMs: number) => [...committed(7, retentionMs).groups.offsets('g')][0]
-  const { timeMs } = new GroupClerk()
+  const { timeMs } = new CoordinatorFixture()
   expect(stored(5000)).toMatchObject({ offset: 7, expiresAtMs: timeMs + 5000 })
   expect(stored(-1)).not.toHaveProperty('expiresAtMs')
 })

@@ -8,7 +8,7 @@ import { reject } from '../../../../src/core/api/error-code.ts'
 import { type ProducerIdentity } from '../../../../src/core/api/producer-ids.ts'
 import { transactionCodec } from '../../../../src/core/coordinator/transaction/transaction-codec.ts'
 import { type TransactionRecord } from '../../../../src/core/coordinator/transaction/transaction.ts'
-import { Transactions } from '../../../../src/core/coordinator/transaction/transactions.ts'
+import { TransactionStateMachine } from '../../../../src/core/coordinator/transaction/transactions.ts'
 import { type Decision } from '../../../../src/core/term/machine.ts'
 import { initProducerId } from '../../../../src/core/wire/apis/producer-ids.ts'
 import { type KafkaApi } from '../../../../src/core/wire/apis/step.ts'
@@ -25,7 +25,7 @@ type Response = ProducerIdentity & { readonly errorCode: number }
  * failover.
  */
 function withOpenTransaction(version: number) {
-  const machine = new Transactions()
+  const machine = new TransactionStateMachine()
   let lastProducerId = 0
   const apply = <T>(decision: Decision<TransactionRecord, T>) => {
     if (!decision.ok) return decision

@@ -114,7 +114,7 @@ export async function serve(
     handler: handlerOf(handlers),
     ...(options.topics && { topics: options.topics }),
     ...(options.logins && { authenticator: options.logins }),
-    ...(options.earlyMs && { earlyMs: options.earlyMs }),
+    ...(options.earlyMs && { connectionThrottleMs: options.earlyMs }),
     ...(options.loginMsMax !== undefined && { sessionLifetimeMsMax: options.loginMsMax }),
   })
 }

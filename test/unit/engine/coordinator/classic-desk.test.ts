@@ -5,7 +5,7 @@ import { withBrokers } from '../broker/stage.ts'
 const sessionTimeoutMs = 6000
 
 test('a classic group can be deleted as soon as its last session has expired', async () => {
-  await withBrokers(1, async (stage) => {
+  await withBrokers(1, async (fixture) => {
     for (const groupId of ['a', 'b', 'c', 'd', 'e']) {
       const joining = {
         groupId,
@@ -17,23 +17,23 @@ test('a classic group can be deleted as soon as its last session has expired', a
         isMemberIdRequired: false,
         canSkipAssignment: false,
       }
-      await stage.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
-      let joined = await stage.request(1, 'join-group', joining)
+      await fixture.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+      let joined = await fixture.request(1, 'join-group', joining)
       while (!joined.ok) {
-        await stage.sleep(50)
-        joined = await stage.request(1, 'join-group', joining)
+        await fixture.sleep(50)
+        joined = await fixture.request(1, 'join-group', joining)
       }
       const { memberId, generation } = joined.value
-      await stage.request(1, 'sync-group', { groupId, memberId, generation, assignments: [] })
+      await fixture.request(1, 'sync-group', { groupId, memberId, generation, assignments: [] })
       const deletion = async (): Promise<unknown> => {
-        const outcome = await stage.request(1, 'delete-groups', { groupIds: [groupId] })
+        const outcome = await fixture.request(1, 'delete-groups', { groupIds: [groupId] })
         return outcome.ok ? outcome.value.groups[0]?.error?.code : outcome.code
       }
-      const endsAtMs = stage.nowMs() + sessionTimeoutMs
+      const endsAtMs = fixture.nowMs() + sessionTimeoutMs
       expect(await deletion()).toBe('NON_EMPTY_GROUP')
-      await stage.sleep(endsAtMs - stage.nowMs())
+      await fixture.sleep(endsAtMs - fixture.nowMs())
       expect(await deletion()).toBeUndefined()
-      await stage.sleep(100)
+      await fixture.sleep(100)
       expect(await deletion()).toBe('GROUP_ID_NOT_FOUND')
     }
   })

@@ -17,21 +17,25 @@ function endOf(producerEpoch: number): TransactionEnd {
 
 test('a late offset of an ended transaction is distinguished from an offset of the next one', () => {
   const ended = new EndedTransactions(clock)
-  expect(ended.isOver(7, 3)).toBe(false)
-  ended.decided(endOf(4))
-  expect([ended.isOver(7, 3), ended.isOver(7, 4), ended.isOver(8, 3)]).toEqual([true, false, false])
+  expect(ended.hasEnded(7, 3)).toBe(false)
+  ended.markEnded(endOf(4))
+  expect([ended.hasEnded(7, 3), ended.hasEnded(7, 4), ended.hasEnded(8, 3)]).toEqual([
+    true,
+    false,
+    false,
+  ])
 })
 
 test('a producer that keeps its epoch can run further transactions in it', () => {
   const ended = new EndedTransactions(clock)
-  ended.decided({ producerId: 7, producerEpoch: 4, isCommit: true })
-  expect(ended.isOver(7, 4)).toBe(false)
+  ended.markEnded({ producerId: 7, producerEpoch: 4, isCommit: true })
+  expect(ended.hasEnded(7, 4)).toBe(false)
 })
 
 test('ended transactions are eventually forgotten', () => {
   const ended = new EndedTransactions(clock)
-  ended.decided(endOf(4))
+  ended.markEnded(endOf(4))
   nowMs += 200_000
-  ended.decided({ ...endOf(1), producerId: 8 })
-  expect([ended.isOver(7, 3), ended.isOver(8, 0)]).toEqual([false, true])
+  ended.markEnded({ ...endOf(1), producerId: 8 })
+  expect([ended.hasEnded(7, 3), ended.hasEnded(8, 0)]).toEqual([false, true])
 })

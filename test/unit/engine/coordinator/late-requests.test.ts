@@ -45,11 +45,11 @@ const transactionalId = 'transfers'
 const partition = partitionIndex(0)
 const topics = ['t', offsetsTopic].map((topic) => ({ topic, partitions: [partition] }))
 
-async function restart(stage: BrokerFixture, id: number): Promise<void> {
-  await stage.sleep(3000) // Wait until the producer state has a snapshot.
-  stage.cluster.stop(stage.node(id), 'kill')
-  stage.cluster.start(stage.node(id))
-  await stage.sleep(5000)
+async function restart(fixture: BrokerFixture, id: number): Promise<void> {
+  await fixture.sleep(3000) // Wait until the producer state has a snapshot.
+  fixture.cluster.stop(fixture.node(id), 'kill')
+  fixture.cluster.start(fixture.node(id))
+  await fixture.sleep(5000)
 }
 
 // Only a producer that keeps its epoch (before KIP-890) depends on the coordinator epoch.
@@ -60,17 +60,17 @@ test('a replaced coordinator’s marker does not end the next transaction, for e
   }
   await withBrokers(
     1,
-    async (stage) => {
-      const topicId = await stage.topic('t', [1])
-      await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
-      await stage.request(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
-      await restart(stage, 1)
-      const { leaderEpoch } = present(stage.replica(1, transactionsTopic)?.state.registration(), 'a coordinator') // prettier-ignore
-      const begun = await stage.request(1, 'init-producer-id', { transactionalId, transactionTimeoutMs: 600_000 }) // prettier-ignore
+    async (fixture) => {
+      const topicId = await fixture.topic('t', [1])
+      await fixture.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+      await fixture.request(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
+      await restart(fixture, 1)
+      const { leaderEpoch } = present(fixture.replica(1, transactionsTopic)?.state.registration(), 'a coordinator') // prettier-ignore
+      const begun = await fixture.request(1, 'init-producer-id', { transactionalId, transactionTimeoutMs: 600_000 }) // prettier-ignore
       const identity = present(begun.ok ? begun.value : undefined, 'an identity')
       const producer = { transactionalId, ...identity }
       const write = async (baseSequence: number): Promise<void> => {
-        await stage.request(1, 'add-partitions-to-transaction', { ...producer, topics })
+        await fixture.request(1, 'add-partitions-to-transaction', { ...producer, topics })
         const records = encodeBatch({
           records: [{ timestampMs: 1 }],
           baseOffset: offset(0),
@@ -79,31 +79,31 @@ test('a replaced coordinator’s marker does not end the next transaction, for e
           isTransactional: true,
         })
         const place = { topicId, partition }
-        await stage.request(1, 'produce', { acks: 'all', transactionalId, partitions: [{ ...place, records }] }) // prettier-ignore
+        await fixture.request(1, 'produce', { acks: 'all', transactionalId, partitions: [{ ...place, records }] }) // prettier-ignore
         const partitions = [{ ...place, offset: offset(baseSequence + 1), metadata: '' }]
-        await stage.request(1, 'commit-offsets', {
+        await fixture.request(1, 'commit-offsets', {
           groupId: 'g',
           transaction: producer,
           partitions,
         })
       }
       const end = async (isCommit: boolean): Promise<void> => {
-        await stage.request(1, 'end-transaction', { ...producer, isCommit, raisesEpoch: false })
-        await stage.sleep(500)
+        await fixture.request(1, 'end-transaction', { ...producer, isCommit, raisesEpoch: false })
+        await fixture.sleep(500)
       }
       const state = async () => {
         const request = { groupId: 'g', partitions: 'all', isStableRequired: false } as const
-        const fetched = await stage.request(1, 'fetch-offsets', request)
+        const fetched = await fixture.request(1, 'fetch-offsets', request)
         const committed = fetched.ok && fetched.value.partitions[0]?.committed?.offset
         return {
           committed,
-          isOpen: stage.replica(1, 't')?.producers.openTransactions().length === 1,
+          isOpen: fixture.replica(1, 't')?.producers.openTransactions().length === 1,
         }
       }
       await write(0)
       await end(true)
       await write(1)
-      await restart(stage, 1)
+      await restart(fixture, 1)
       const marker = { ...identity, isCommit: true, coordinatorEpoch: leaderEpoch - 1, topics }
       const broker = {
         brokerId: nodeId(2),
@@ -117,7 +117,7 @@ test('a replaced coordinator’s marker does not end the next transaction, for e
         features: [],
         broker,
       }
-      const outcome = await stage.request(
+      const outcome = await fixture.request(
         1,
         'write-transaction-markers',
         { markers: [marker] },

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { epoch, partitionIndex } from '../../../../src/base/id.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { type GroupConfig } from '../../../../src/core/config/group-settings.ts'
-import { type Groups } from '../../../../src/core/coordinator/group/groups.ts'
+import { type GroupStateMachine } from '../../../../src/core/coordinator/group/groups.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
 import { GroupShardService } from '../../../../src/engine/coordinator/group-desk.ts'
 import { GroupHistory } from '../../../../src/engine/coordinator/group-history.ts'
@@ -12,7 +12,7 @@ import { Lifecycle } from '../../../../src/engine/runtime/lifecycle.ts'
 import { SteadyTime } from '../../../../src/engine/runtime/steady-time.ts'
 import { TimerWheel } from '../../../../src/engine/runtime/timer-wheel.ts'
 import { type CoordinatorShard } from '../../../../src/engine/term/seat.ts'
-import { GroupClerk } from '../../core/coordinator/group-clerk.ts'
+import { CoordinatorFixture } from '../../core/coordinator/group-clerk.ts'
 import { withBrokers } from '../broker/stage.ts'
 
 const sessionTimeoutMs = 6000
@@ -21,18 +21,18 @@ const context = { principal: 'User:u', listener: 'l', clientId: 'c', peer: 'h' }
 /** Opens a `GroupShardService` on the fixture's groups. Decisions with records fail while `log.isRejecting` is set. */
 async function openService(
   ports: Ports,
-  clerk: GroupClerk,
+  fixture: CoordinatorFixture,
   log: { readonly isRejecting: boolean },
 ): Promise<GroupShardService> {
   const { clock, telemetry } = ports
   const background = new Lifecycle(telemetry)
-  const shard: CoordinatorShard<Groups, GroupRecord> = {
+  const shard: CoordinatorShard<GroupStateMachine, GroupRecord> = {
     partition: partitionIndex(0),
     epoch: epoch(1),
     signal: background.signal,
     execute: async (decide) => {
       await Promise.resolve()
-      return clerk.do(({ groups }) => {
+      return fixture.execute(({ groups }) => {
         const decision = decide(groups)
         const isRejected = log.isRejecting && decision.ok && decision.records.length > 0
         return isRejected
@@ -41,18 +41,18 @@ async function openService(
       })
     },
   }
-  const topics = () => clerk.view().topics
+  const topics = () => fixture.view().topics
   const opened = await GroupShardService.open(shard, {
     ports,
     background,
     topics,
     time: new SteadyTime(clock),
     wheel: new TimerWheel({ clock, slotMs: 10 }),
-    settings: clerk.settings,
+    settings: fixture.settings,
     configOf: () => ({ 'consumer.session.timeout.ms': sessionTimeoutMs }) as GroupConfig,
     authorizer: undefined,
     history: new GroupHistory({ clock, topics }),
-    makeTopics: async () => Promise.resolve(undefined),
+    createTopics: async () => Promise.resolve(undefined),
   })
   if (!opened.ok) throw new Error(opened.message)
   return opened.value
@@ -60,9 +60,9 @@ async function openService(
 
 test('an expired member that sends a heartbeat before its removal is written stays in the group', async () => {
   await withBrokers(1, async (stage) => {
-    const clerk = new GroupClerk()
+    const fixture = new CoordinatorFixture()
     const log = { isRejecting: false }
-    const service = await openService(stage.cluster.clientPorts(), clerk, log)
+    const service = await openService(stage.cluster.clientPorts(), fixture, log)
     const heartbeat = async (memberId: string, memberEpoch: number): Promise<number> => {
       const joining = memberEpoch === 0 && { rebalanceTimeoutMs: 60_000, topicNames: ['a'] }
       const outcome = await service.consumerGroupHeartbeat(
@@ -72,7 +72,7 @@ test('an expired member that sends a heartbeat before its removal is written sta
       if (!outcome.ok) throw new Error(outcome.message)
       return outcome.value.memberEpoch
     }
-    const members = () => [...(clerk.groups.group('g')?.members.keys() ?? [])]
+    const members = () => [...(fixture.groups.group('g')?.members.keys() ?? [])]
     await heartbeat('dead', 0)
     const memberEpoch = await heartbeat('back', 0)
     log.isRejecting = true

@@ -21,7 +21,7 @@ import { localTransport } from '../../../../src/engine/client/own-node.ts'
 import { NodeAudit } from '../../../../src/engine/node/node-audit.ts'
 import { NodeCounters } from '../../../../src/engine/node/node-counters.ts'
 import { NodeListeners } from '../../../../src/engine/node/node-listeners.ts'
-import { type AuditLine } from '../../../../src/engine/ports/audit.ts'
+import { type AuditRecord } from '../../../../src/engine/ports/audit.ts'
 import { type ListenOptions } from '../../../../src/engine/ports/transport.ts'
 
 const ids = { open: topicId('AAECAwQFBgcICQoLDA0ODw'), hidden: topicId('EBESExQVFhcYGRobHB0eHw') }
@@ -104,10 +104,10 @@ async function broker(current = image): Promise<{
     request: unknown,
   ) => Promise<string>
   readonly handled: string[]
-  readonly records: AuditLine[]
+  readonly records: AuditRecord[]
   readonly sleepsMs: number[]
 }> {
-  const [handled, records, sleepsMs]: [string[], AuditLine[], number[]] = [[], [], []]
+  const [handled, records, sleepsMs]: [string[], AuditRecord[], number[]] = [[], [], []]
   const real = systemClock()
   const clock: typeof real = {
     ...real,
@@ -124,7 +124,7 @@ async function broker(current = image): Promise<{
   const ports = {
     clock,
     telemetry: { log: () => undefined },
-    openAudit: () => ({ tell: (line: AuditLine) => records.push(line) }),
+    openAudit: () => ({ tell: (line: AuditRecord) => records.push(line) }),
     listeners: { listen: async (listen: ListenOptions) => Promise.resolve(opened.push(listen)) },
   } as never
   const superUsers = new Set([ownNode])

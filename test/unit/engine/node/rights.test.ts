@@ -9,7 +9,7 @@ import { type SubtopologySpec } from '../../../../src/core/api/streams-groups.ts
 import { type Acl } from '../../../../src/core/security/acl.ts'
 import { consumerSubscription } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../../../src/core/wire/versioned.ts'
-import { type AuditLine } from '../../../../src/engine/ports/audit.ts'
+import { type AuditRecord } from '../../../../src/engine/ports/audit.ts'
 import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 
 const settings = {
@@ -31,7 +31,7 @@ interface Secured {
   readonly ann: Send
   /** May read all topics. */
   readonly bob: Send
-  readonly lines: readonly AuditLine[]
+  readonly lines: readonly AuditRecord[]
 }
 
 function entry(
@@ -50,9 +50,9 @@ function entry(
 }
 
 async function onSecured(work: (secured: Secured) => Promise<void>): Promise<void> {
-  const lines: AuditLine[] = []
+  const lines: AuditRecord[] = []
   const audit = {
-    record: (line: AuditLine) => lines.push(line),
+    record: (line: AuditRecord) => lines.push(line),
     close: async () => Promise.resolve(),
   }
   const run = async (stage: BrokerFixture): Promise<void> => {

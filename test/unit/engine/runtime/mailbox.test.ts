@@ -1,7 +1,7 @@
 /** Tests the runtime's concurrency primitives: mailbox, semaphore, notifier, lifecycle and backoff. */
 import { expect, test } from 'vitest'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
-import { Gate, GateFullError, mapBounded } from '../../../../src/engine/runtime/gate.ts'
+import { Semaphore, SemaphoreFullError, mapBounded } from '../../../../src/engine/runtime/gate.ts'
 import { Lifecycle } from '../../../../src/engine/runtime/lifecycle.ts'
 import { Mailbox } from '../../../../src/engine/runtime/mailbox.ts'
 import { Backoff } from '../../../../src/engine/runtime/retry.ts'
@@ -42,7 +42,7 @@ test('a failed mailbox accepts no more messages and reports the cause', async ()
 })
 
 test('a semaphore limits concurrency, queues up to its limit and rejects the rest', async () => {
-  const gate = new Gate({ widthMax: 1, queueCountMax: 1 })
+  const semaphore = new Semaphore({ concurrencyMax: 1, queueCountMax: 1 })
   const opened = new Notifier()
   let active = 0
   let activeMax = 0
@@ -52,9 +52,9 @@ test('a semaphore limits concurrency, queues up to its limit and rejects the res
     await opened.wait()
     active -= 1
   }
-  const first = gate.run(work)
-  const second = gate.run(work)
-  await expect(gate.run(work)).rejects.toThrow(GateFullError)
+  const first = semaphore.run(work)
+  const second = semaphore.run(work)
+  await expect(semaphore.run(work)).rejects.toThrow(SemaphoreFullError)
   opened.notify()
   await first
   await Promise.resolve()
@@ -122,22 +122,22 @@ test('backoff doubles up to its maximum, keeps at least half of each delay, and 
 // Found by seed 179791572844605 of the `groups` scenario.
 test('a semaphore starts tasks in arrival order, regardless of when others finish', async () => {
   for (let turns = 0; turns < 8; turns++) {
-    const gate = new Gate({ widthMax: 2, queueCountMax: 9 })
+    const semaphore = new Semaphore({ concurrencyMax: 2, queueCountMax: 9 })
     const begun: string[] = []
     let end = (): void => undefined
     const ended = new Promise<void>((resolve) => {
       end = resolve
     })
     const run = async (name: string, until?: Promise<unknown>): Promise<void> =>
-      gate.run(async () => {
+      semaphore.run(async () => {
         begun.push(name)
         await until
       })
-    const works = [run('one', ended), run('two', ended), run('waits')]
+    const tasks = [run('one', ended), run('two', ended), run('waits')]
     end()
     for (let turn = 0; turn < turns; turn++) await Promise.resolve()
-    works.push(run('comes later'))
-    await Promise.all(works)
+    tasks.push(run('comes later'))
+    await Promise.all(tasks)
     expect(begun).toEqual(['one', 'two', 'waits', 'comes later'])
   }
 })

@@ -4,7 +4,7 @@ import { TimerWheel } from '../../../../src/engine/runtime/timer-wheel.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 
 /** A clock that advances only through `moveTo`, which fires the due timers in order. */
-function handClock(): { readonly clock: Clock; readonly moveTo: (nowMs: number) => void } {
+function manualClock(): { readonly clock: Clock; readonly moveTo: (nowMs: number) => void } {
   let now = 0
   let timers: { readonly atMs: number; readonly work: () => void }[] = []
   return {
@@ -31,7 +31,7 @@ function handClock(): { readonly clock: Clock; readonly moveTo: (nowMs: number) 
 }
 
 test('a deadline fires at most one slot late, and never early', () => {
-  const { clock, moveTo } = handClock()
+  const { clock, moveTo } = manualClock()
   const wheel = new TimerWheel({ clock, slotMs: 10 })
   const fired: number[] = []
   for (const atMs of [25, 5, 31, 25]) wheel.at(atMs, () => fired.push(atMs))
@@ -44,7 +44,7 @@ test('a deadline fires at most one slot late, and never early', () => {
 })
 
 test('a deadline does not fire after it is cancelled or the wheel is closed', () => {
-  const { clock, moveTo } = handClock()
+  const { clock, moveTo } = manualClock()
   const wheel = new TimerWheel({ clock, slotMs: 10 })
   const fired: string[] = []
   wheel.at(20, () => fired.push('cancelled')).cancel()

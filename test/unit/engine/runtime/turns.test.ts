@@ -1,7 +1,7 @@
 /** Tests that `TimeSlicer` keeps the event loop responsive. */
 import { expect, test } from 'vitest'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
-import { Turns } from '../../../../src/engine/runtime/turns.ts'
+import { TimeSlicer } from '../../../../src/engine/runtime/turns.ts'
 
 test('long-running work yields to the event loop at least every 5 ms', async () => {
   let nowMs = 0
@@ -26,7 +26,7 @@ test('long-running work yields to the event loop at least every 5 ms', async () 
     }
     return 'done'
   }
-  expect(await new Turns(clock).walk(work())).toBe('done')
+  expect(await new TimeSlicer(clock).run(work())).toBe('done')
   longestMs = Math.max(longestMs, nowMs - sinceMs)
   expect(longestMs).toBeGreaterThan(0)
   expect(longestMs).toBeLessThanOrEqual(5)

@@ -4,12 +4,12 @@
 import { expect, test } from 'vitest'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { partitionOfKey } from '../../../../src/core/client/murmur2.ts'
-import { onSchedule, type ScheduleStage } from './on-schedule.ts'
+import { onSchedule, type ScheduleFixture } from './on-schedule.ts'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
-function expectOnTime({ arrivals }: ScheduleStage, value: string, dueAtMs: number): void {
+function expectOnTime({ arrivals }: ScheduleFixture, value: string, dueAtMs: number): void {
   const lateMs = arrivals.filter((one) => one.value === value).map(({ atMs }) => atMs - dueAtMs)
   expect(lateMs).toHaveLength(1)
   expect(lateMs[0]).toBeGreaterThan(-2)
@@ -17,8 +17,8 @@ function expectOnTime({ arrivals }: ScheduleStage, value: string, dueAtMs: numbe
 }
 
 test('on an idle cluster, records arrive in due order, each within 100 ms of its due time', async () => {
-  await onSchedule(3, async (stage) => {
-    const { producer, wallMs, nowMs, until, values, client } = stage
+  await onSchedule(3, async (fixture) => {
+    const { producer, wallMs, nowMs, until, values, client } = fixture
     await producer.send('jobs', { value: 'in a month', delayMs: 30 * dayMs })
     const startMs = nowMs()
     await Promise.all([
@@ -30,7 +30,7 @@ test('on an idle cluster, records arrive in due order, each within 100 ms of its
     await until(() => values().length === 4)
     expect(values()).toEqual(['now', 'first', 'second', 'third'])
     for (const [index, value] of values().entries())
-      expectOnTime(stage, value, startMs + index * 1000)
+      expectOnTime(fixture, value, startMs + index * 1000)
     const counts = await client.admin.scheduled.counts()
     expect(counts).toEqual([{ topic: 'jobs', waitingCount: 1, deadCount: 0 }])
   })
@@ -88,7 +88,7 @@ test('a cancelled record never arrives, and a delivered record cannot be cancell
     const { scheduled } = client.admin
     const send = async (value: string, delayMs: number): Promise<string> =>
       (await producer.send('jobs', { key: 'k', value, delayMs })).scheduleId
-    const [cancelled, kept, hurried] = [
+    const [cancelled, kept, expedited] = [
       await send('a', 500),
       await send('b', 500),
       await send('c', dayMs),
@@ -100,7 +100,7 @@ test('a cancelled record never arrives, and a delivered record cannot be cancell
       true,
       false,
     ])
-    expect(await scheduled.deliverNow(hurried)).toBe(true)
+    expect(await scheduled.deliverNow(expedited)).toBe(true)
     await sleep(1000)
     expect(values()).toEqual(['c', 'b'])
     expect(await scheduled.cancel(kept)).toBe(false)
@@ -109,8 +109,8 @@ test('a cancelled record never arrives, and a delivered record cannot be cancell
 })
 
 test('records scheduled in a transaction arrive only if it commits, and an open transaction delays no others', async () => {
-  await onSchedule(1, async (stage) => {
-    const { client, producer, sleep, values, nowMs } = stage
+  await onSchedule(1, async (fixture) => {
+    const { client, producer, sleep, values, nowMs } = fixture
     const writer = client.producer({ transactionalId: 'orders' })
     const aborted = writer.transaction(async (transaction) => {
       await transaction.send('jobs', { value: 'aborted', delayMs: 0 })
@@ -125,7 +125,7 @@ test('records scheduled in a transaction arrive only if it commits, and an open 
       const dueAtMs = nowMs() + 200
       await producer.send('jobs', { value: 'beside', delayMs: 200 })
       await sleep(1000)
-      expectOnTime(stage, 'beside', dueAtMs)
+      expectOnTime(fixture, 'beside', dueAtMs)
     })
     await sleep(500)
     expect(values()).toEqual(['beside', 'committed'])
@@ -134,8 +134,8 @@ test('records scheduled in a transaction arrive only if it commits, and an open 
 })
 
 test('a leaderless target partition delays only its own records', async () => {
-  await onSchedule(3, async (stage) => {
-    const { client, producer, cluster, sleep, nowMs, leaderOf, until } = stage
+  await onSchedule(3, async (fixture) => {
+    const { client, producer, cluster, sleep, nowMs, leaderOf, until } = fixture
     await producer.send('jobs', { value: 'first', delayMs: 0 })
     const scheduleLeader = await leaderOf(client, '__scheduled', 0)
     const [other] = cluster.nodes.filter((node) => node !== scheduleLeader)
@@ -151,7 +151,7 @@ test('a leaderless target partition delays only its own records', async () => {
     const dueAtMs = nowMs() + 300
     await producer.send('jobs', { value: 'beside', delayMs: 300 })
     await sleep(500)
-    expectOnTime(stage, 'beside', dueAtMs)
+    expectOnTime(fixture, 'beside', dueAtMs)
     cluster.start(other)
     await until(() => cluster.partsOf(other)?.broker()?.state() === 'running')
     await sleep(2000)
@@ -181,8 +181,8 @@ test('after a leader failover, the new leader delivers each record once, within 
 
 for (const index of ['kept', 'lost'] as const) {
   test(`after a power loss with the index ${index}, overdue records arrive immediately and the rest on time`, async () => {
-    await onSchedule(1, async (stage) => {
-      const { producer, cluster, sleep, nowMs, values, until } = stage
+    await onSchedule(1, async (fixture) => {
+      const { producer, cluster, sleep, nowMs, values, until } = fixture
       const [node] = cluster.nodes
       if (node === undefined) throw new Error('no node')
       await producer.send('jobs', { value: 'before', delayMs: 0 })
@@ -199,7 +199,7 @@ for (const index of ['kept', 'lost'] as const) {
       cluster.start(node)
       await until(() => values().includes('after'))
       expect(values()).toEqual(['before', 'meanwhile', 'after'])
-      expectOnTime(stage, 'after', dueAtMs)
+      expectOnTime(fixture, 'after', dueAtMs)
     })
   })
 }
@@ -225,8 +225,8 @@ const jumps = [
 ]
 for (const { name, aheadMs, forMs } of jumps) {
   test(`a delay keeps its length when all clocks ${name} and the leader fails`, async () => {
-    await onSchedule(3, async (stage) => {
-      const { client, producer, cluster, sleep, nowMs, setClocks, leaderOf } = stage
+    await onSchedule(3, async (fixture) => {
+      const { client, producer, cluster, sleep, nowMs, setClocks, leaderOf } = fixture
       await producer.send('jobs', { value: 'first', delayMs: 0 })
       const dueAtMs = nowMs() + 8000
       await producer.send('jobs', { value: 'sent before', delayMs: 8000 })
@@ -238,8 +238,8 @@ for (const { name, aheadMs, forMs } of jumps) {
       await sleep(500)
       if (forMs !== Infinity) setClocks(0)
       await sleep(7000)
-      expectOnTime(stage, 'sent before', dueAtMs)
-      expectOnTime(stage, 'sent meanwhile', alsoDueAtMs)
+      expectOnTime(fixture, 'sent before', dueAtMs)
+      expectOnTime(fixture, 'sent meanwhile', alsoDueAtMs)
     })
   })
 }
@@ -266,8 +266,8 @@ test('compaction removes delivered records from __scheduled and keeps pending on
     1,
     async ({ client, producer, sleep }) => {
       await producer.send('jobs', { value: 'in a year', delayMs: 365 * dayMs })
-      const often = { 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0.01' }
-      await client.admin.alterConfig({ type: 'topic', name: '__scheduled' }, often)
+      const compactOften = { 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0.01' }
+      await client.admin.alterConfig({ type: 'topic', name: '__scheduled' }, compactOften)
       await producer.send('jobs', { value: 'delivered', delayMs: 0 })
       for (let count = 0; count < 3; count++) {
         await sleep(1500)

@@ -8,10 +8,10 @@ import { type Admin } from '../../../../src/engine/client/admin.ts'
 import { onCluster, type Stage } from '../client/cluster.ts'
 
 const jobs = { type: 'topic', name: 'jobs' } as const
-const doubt = expect.stringContaining('an earlier try may have arrived') as unknown
+const inDoubtReason = expect.stringContaining('an earlier try may have arrived') as unknown
 const unknown = { code: 'UNKNOWN_OUTCOME', outcome: 'unknown', isRetriable: false }
 
-interface Doubted extends Stage {
+interface InDoubtFixture extends Stage {
   readonly admin: Admin
   readonly ids: readonly [string, string]
 }
@@ -19,20 +19,20 @@ interface Doubted extends Stage {
 /** Delivers two records to `jobs` in one batch and drops the response. `meanwhile` runs before the next attempt. */
 async function afterLostResponse(
   meanwhile: (admin: Admin) => Promise<unknown>,
-  work: (doubted: Doubted) => Promise<void>,
+  work: (fixture: InDoubtFixture) => Promise<void>,
 ): Promise<void> {
   const settings = {
     'scheduled.topic.num.partitions': '1',
     'scheduled.topic.replication.factor': '1',
   }
-  const run = async (stage: Stage): Promise<void> => {
-    const { cluster, sleep } = stage
-    await using client = stage.newClient()
+  const run = async (fixture: Stage): Promise<void> => {
+    const { cluster, sleep } = fixture
+    await using client = fixture.newClient()
     const { admin } = client
     const producer = client.producer()
     await admin.createTopic('other')
     await producer.send('other', { value: 'makes __scheduled', delayMs: 0 })
-    const scheduleLeader = await stage.leaderOf(client, '__scheduled', 0)
+    const scheduleLeader = await fixture.leaderOf(client, '__scheduled', 0)
     const target = present(
       cluster.nodes.find((node) => node !== scheduleLeader),
       'the other broker',
@@ -51,23 +51,25 @@ async function afterLostResponse(
     await sleep(11_000)
     cluster.network.links.healAll()
     await sleep(2000)
-    await work({ ...stage, admin, ids })
+    await work({ ...fixture, admin, ids })
   }
   await onCluster(2, run, { isSplit: true, settings, wallSkewMsMax: 0 })
 }
 
-async function takeOnlyOne(admin: Admin): Promise<void> {
+async function limitBatchToOneRecord(admin: Admin): Promise<void> {
   await admin.alterConfig(jobs, { 'max.message.bytes': '1024' })
 }
 
 // Found by seed 179827177583454 of the `later` scenario.
 test('an in-doubt record cannot be cancelled or delivered now, and only the dead-letter calls change it', async () => {
-  await afterLostResponse(takeOnlyOne, async ({ admin, ids: [first, second], sleep }) => {
+  await afterLostResponse(limitBatchToOneRecord, async ({ admin, ids: [first, second], sleep }) => {
     await expect(admin.scheduled.cancel(first)).rejects.toMatchObject(unknown)
     expect(await admin.scheduled.deliverNow(second)).toBe(false)
     await sleep(500)
     expect(await admin.listOffsets('jobs', { type: 'latest' })).toMatchObject([{ offset: 3 }])
-    expect((await admin.deadLetters.list('jobs')).reasons).toEqual([{ reason: doubt, count: 2 }])
+    expect((await admin.deadLetters.list('jobs')).reasons).toEqual([
+      { reason: inDoubtReason, count: 2 },
+    ])
     expect(await admin.deadLetters.delete('jobs', { ids: [first] })).toBe(1)
     expect(await admin.deadLetters.retry('jobs')).toMatchObject({ count: 1 })
     await sleep(500)
@@ -79,7 +81,9 @@ test('a record stays in doubt when its topic is deleted, and when it is retried 
   await afterLostResponse(
     async (admin) => admin.deleteTopic('jobs'),
     async ({ admin, ids: [first], cluster, sleep, newClient, leaderOf }) => {
-      expect((await admin.deadLetters.list('jobs')).reasons).toEqual([{ reason: doubt, count: 2 }])
+      expect((await admin.deadLetters.list('jobs')).reasons).toEqual([
+        { reason: inDoubtReason, count: 2 },
+      ])
       await using client = newClient()
       const scheduleLeader = await leaderOf(client, '__scheduled', 0)
       const config = { 'max.message.bytes': '1024' }
@@ -95,7 +99,9 @@ test('a record stays in doubt when its topic is deleted, and when it is retried 
       await sleep(200)
       await admin.deleteTopic('jobs')
       await sleep(2000)
-      expect((await admin.deadLetters.list('jobs')).reasons).toEqual([{ reason: doubt, count: 2 }])
+      expect((await admin.deadLetters.list('jobs')).reasons).toEqual([
+        { reason: inDoubtReason, count: 2 },
+      ])
       await expect(admin.scheduled.cancel(first)).rejects.toMatchObject(unknown)
     },
   )

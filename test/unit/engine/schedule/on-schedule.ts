@@ -16,7 +16,7 @@ export interface Arrival {
   readonly atMs: number
 }
 
-export interface ScheduleStage extends Stage {
+export interface ScheduleFixture extends Stage {
   readonly client: ClusterClient
   readonly producer: Producer
   readonly arrivals: readonly Arrival[]
@@ -29,7 +29,7 @@ export interface ScheduleStage extends Stage {
 /** `__scheduled` has one partition unless `settings` overrides that. */
 export async function onSchedule(
   nodeCount: number,
-  work: (stage: ScheduleStage) => Promise<void>,
+  work: (fixture: ScheduleFixture) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const all = {
@@ -37,20 +37,20 @@ export async function onSchedule(
     'transaction.state.log.num.partitions': '1',
     ...settings,
   }
-  const run = async (stage: Stage): Promise<void> => {
-    const { cluster } = stage
-    const client = stage.newClient()
+  const run = async (fixture: Stage): Promise<void> => {
+    const { cluster } = fixture
+    const client = fixture.newClient()
     await client.admin.createTopic('jobs', { partitions: 2 })
     const arrivals: Arrival[] = []
     const read = async (): Promise<void> => {
       for await (const record of client.consumer({ from: 'earliest' }).subscribe('jobs')) {
         const { partition, timestampMs, value = new Uint8Array(0) } = record
-        arrivals.push({ value: textOf(value), partition, timestampMs, atMs: stage.nowMs() })
+        arrivals.push({ value: textOf(value), partition, timestampMs, atMs: fixture.nowMs() })
       }
     }
     const reading = read().catch(() => undefined)
     await work({
-      ...stage,
+      ...fixture,
       client,
       producer: client.producer(),
       arrivals,

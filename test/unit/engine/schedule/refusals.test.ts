@@ -72,8 +72,10 @@ test('__scheduled accepts only scheduled records, and must stay compacted', asyn
       await expect(admin.alterConfig(topic, { 'cleanup.policy': policy })).rejects.toThrow(
         'must have cleanup.policy=compact',
       )
-    const hasty = client.producer({ acks: 1 })
-    await expect(hasty.send('jobs', { value: 'x', delayMs: 1 })).rejects.toThrow("acks: 'all'")
+    const acksOneProducer = client.producer({ acks: 1 })
+    await expect(acksOneProducer.send('jobs', { value: 'x', delayMs: 1 })).rejects.toThrow(
+      "acks: 'all'",
+    )
     for (const id of ['', 'abc', '7-1'])
       await expect(admin.scheduled.cancel(id)).rejects.toThrow('is not a scheduleId')
   })

@@ -55,13 +55,13 @@ test('a record without a schema ID, or for the registry’s topic, is rejected o
 test('a mirror topic rejects scheduled records, without affecting others in the same batch', async () => {
   await besideKafka(
     1,
-    async (stage) => {
-      const { admin } = stage.client
-      stage.fill(stage.log(), 1)
-      await stage.start()
-      await stage.eventually(async () => (await stage.mirrors.describe()).topics.length > 0)
+    async (fixture) => {
+      const { admin } = fixture.client
+      fixture.fill(fixture.log(), 1)
+      await fixture.start()
+      await fixture.eventually(async () => (await fixture.mirrors.describe()).topics.length > 0)
       await admin.createTopic('jobs')
-      const producer = stage.client.producer()
+      const producer = fixture.client.producer()
       const record = { value: 'x', delayMs: 60_000 }
       await producer.send('jobs', record)
       const sent = [producer.send('orders', record), producer.send('jobs', record)]

@@ -7,7 +7,7 @@ import { nodeId, offset } from '../../../../src/base/id.ts'
 import { objectName } from '../../../../src/core/tiered/keys.ts'
 import { namesIn } from '../../../../src/core/tiered/manifest.ts'
 import { Node } from '../../../../src/engine/node/node.ts'
-import { Gate } from '../../../../src/engine/runtime/gate.ts'
+import { Semaphore } from '../../../../src/engine/runtime/gate.ts'
 import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
 import { Sweeper } from '../../../../src/engine/tiered/sweeper.ts'
 import { numbers, onTiers, type TieredStage } from './tiered-stage.ts'
@@ -80,7 +80,7 @@ test('a leader that does not know it is deposed deletes no object of its success
       uuid: 'A'.repeat(22),
     })
     stage.store.objects.set(prefix + own, utf8('never named'))
-    const errands = new Gate({ widthMax: 1, queueCountMax: 1 })
+    const errands = new Semaphore({ concurrencyMax: 1, queueCountMax: 1 })
     const sweeper = new Sweeper({ bucket, errands, ports }, prefix)
     await sweeper.sweep(async () => Promise.resolve(stale), 0)
     expect(objects.length).toBeGreaterThan(stale.objects.length)
