@@ -8,7 +8,7 @@ import { networkInterfaces } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { clusterId, directoryId, epoch, nodeId, offset } from '../src/base/id.ts'
-import { pairOf, readConfig } from '../src/app/config/read-config.ts'
+import { parseKeyValue, readConfig } from '../src/app/config/read-config.ts'
 import { fullDisks } from '../src/app/local-cluster/disk-room.ts'
 import {
   configFileOf,
@@ -204,7 +204,7 @@ type Values = Readonly<Record<string, string>>
 
 /** Merges the settings from `--settings` and `--set`. `--set` takes precedence. */
 async function givenValues({ shared, set }: Wanted): Promise<Values> {
-  const pairs = set.map(pairOf)
+  const pairs = set.map(parseKeyValue)
   const [decided] = pairs.find(([key]) => ownKeys.test(key)) ?? []
   if (decided !== undefined)
     throw new Error(

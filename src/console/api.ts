@@ -31,10 +31,10 @@ export interface ApiRequest<E extends EndpointName> {
 /** Information about the node and the caller. Undefined until the caller is admitted. */
 export const node = signal<NodeView | undefined>(undefined)
 /** Why the node denies access. While it is set, the login page is shown. */
-export const barrier = signal<ApiError | undefined>(undefined)
+export const accessError = signal<ApiError | undefined>(undefined)
 
 const tokenKey = `session ${location.pathname}`
-const barrierCodes = ['KEY_REQUIRED', 'TLS_REQUIRED', 'CERTIFICATE_REQUIRED']
+const accessErrorCodes = ['KEY_REQUIRED', 'TLS_REQUIRED', 'CERTIFICATE_REQUIRED']
 
 export async function callApi<E extends EndpointName>(
   endpoint: E,
@@ -57,10 +57,10 @@ export async function callApiPartial<E extends EndpointName>(
  * Calls `onEvent` for each server-sent event until the stream ends. `EventSource` cannot send an `Authorization`
  * header.
  */
-export async function listen<E extends EndpointName>(
+export async function streamEvents<E extends EndpointName>(
   endpoint: E,
   request: ApiRequest<E>,
-  heard: (event: string, json: unknown, id: string | undefined) => void,
+  onEvent: (event: string, json: unknown, id: string | undefined) => void,
 ): Promise<void> {
   const reader = (await send(endpoint, request)).body
     ?.pipeThrough(new TextDecoderStream())
@@ -73,20 +73,20 @@ export async function listen<E extends EndpointName>(
       const [, event, id, data = ''] =
         /^event: (\w+)\n(?:id: ([^\n]*)\n)?data: ([^]*)$/.exec(block) ?? []
       if (event === 'error') throw errorOf(500, JSON.parse(data))
-      if (event !== undefined) heard(event, JSON.parse(data), id)
+      if (event !== undefined) onEvent(event, JSON.parse(data), id)
     }
   }
 }
 
 /** Logs in with credentials or a one-time key, or resumes this browser's session. Rejects with `ApiError`. */
-export async function enter(authorization?: string): Promise<void> {
+export async function logIn(authorization?: string): Promise<void> {
   if (authorization !== undefined)
     localStorage.setItem(tokenKey, (await callApi('POST /session', { authorization })).token)
   node.value = await callApi('GET /node')
-  barrier.value = undefined
+  accessError.value = undefined
 }
 
-export async function leave(): Promise<void> {
+export async function logOut(): Promise<void> {
   await callApi('DELETE /session').catch(() => undefined)
   localStorage.removeItem(tokenKey)
   location.reload()
@@ -127,7 +127,7 @@ async function send<E extends EndpointName>(
   )
   if (response.ok) return response
   const error = errorOf(response.status, await response.json().catch(() => undefined))
-  if (response.status === 401 || barrierCodes.includes(error.code)) barrier.value = error
+  if (response.status === 401 || accessErrorCodes.includes(error.code)) accessError.value = error
   throw error
 }
 

@@ -3,7 +3,7 @@ import { effect, signal } from '@preact/signals'
 import { render, type VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import type { NodeView } from '../core/web/views.ts'
-import { apiErrorOf, barrier, enter, leave, node } from './api.ts'
+import { apiErrorOf, accessError, logIn, logOut, node } from './api.ts'
 import { Access } from './pages/access.tsx'
 import { Login } from './pages/entrance.tsx'
 import { Group } from './pages/group.tsx'
@@ -16,7 +16,7 @@ import { Topic } from './pages/topic.tsx'
 import { Topics } from './pages/topics.tsx'
 import { Transactions } from './pages/transactions.tsx'
 import { Why } from './pages/why.tsx'
-import { Choice, Head, Note } from './parts/basics.tsx'
+import { Choice, PageHeader, Note } from './parts/basics.tsx'
 import { Changes } from './parts/change.tsx'
 import { link, route } from './place.ts'
 import { useQuery } from './use-answer.ts'
@@ -47,12 +47,12 @@ const logo = (
 )
 
 function Console(): VNode | null {
-  if (barrier.value !== undefined) return <Login error={barrier.value}>{logo}</Login>
-  return node.value === undefined ? null : <Frame known={node.value} />
+  if (accessError.value !== undefined) return <Login error={accessError.value}>{logo}</Login>
+  return node.value === undefined ? null : <Frame info={node.value} />
 }
 
-function Frame({ known }: { readonly known: NodeView }): VNode {
-  const names = known.roles.includes('broker') ? Object.keys(pages) : ['quorum']
+function Frame({ info }: { readonly info: NodeView }): VNode {
+  const names = info.roles.includes('broker') ? Object.keys(pages) : ['quorum']
   const [current = names[0] ?? '', name, tab] = route.value.segments
   const page = names.includes(current) ? pages[current] : undefined
   const main = useRef<HTMLElement>(null)
@@ -76,21 +76,21 @@ function Frame({ known }: { readonly known: NodeView }): VNode {
         </ul>
       </nav>
       <main ref={main} tabIndex={-1}>
-        <Outdated />
-        {page?.(name, tab) ?? <Head title="Page not found" />}
+        <StaleWarning />
+        {page?.(name, tab) ?? <PageHeader title="Page not found" />}
       </main>
       <footer>
         <span>
-          Node {known.nodeId}
-          {!known.allowsChanges && ', read-only'} · <a href="api/v1/openapi.json">API</a>
+          Node {info.nodeId}
+          {!info.allowsChanges && ', read-only'} · <a href="api/v1/openapi.json">API</a>
         </span>
-        {known.hasLogins && (
+        {info.hasLogins && (
           <span>
-            {known.principal}{' '}
+            {info.principal}{' '}
             <button
               type="button"
               onClick={() => {
-                leave().catch(reportError)
+                logOut().catch(reportError)
               }}
             >
               Log out
@@ -110,7 +110,7 @@ function Frame({ known }: { readonly known: NodeView }): VNode {
 }
 
 /** Warns on every page that the metadata may be stale. */
-function Outdated(): VNode | null {
+function StaleWarning(): VNode | null {
   if (useQuery('GET /node').value?.hasController !== false) return null
   return (
     <Note tone="bad">
@@ -123,16 +123,17 @@ function Outdated(): VNode | null {
  * Logs in from the URL fragment, and removes the secret from the address bar. A link that a node prints has a one-time
  * key, and a link from `sluice console` has a session token.
  */
-function arrive(): void {
-  const [, sort, secret = ''] = /^#(key|session)=([\w-]+)$/.exec(location.hash) ?? []
-  if (sort !== undefined) history.replaceState(null, '', '#/')
+function logInFromUrl(): void {
+  const [, kind, secret = ''] = /^#(key|session)=([\w-]+)$/.exec(location.hash) ?? []
+  if (kind !== undefined) history.replaceState(null, '', '#/')
   else if (node.value !== undefined) return
   // If the link was already used, fall back to the browser's existing session.
-  const entered =
-    sort === undefined ? enter() : enter(`${sort} ${secret}`).catch(async () => enter())
-  entered.catch((cause: unknown) => {
-    barrier.value = apiErrorOf(cause)
-    if (barrier.value.status === 0 || barrier.value.status >= 500) setTimeout(arrive, 2000)
+  const loggedIn =
+    kind === undefined ? logIn() : logIn(`${kind} ${secret}`).catch(async () => logIn())
+  loggedIn.catch((cause: unknown) => {
+    accessError.value = apiErrorOf(cause)
+    if (accessError.value.status === 0 || accessError.value.status >= 500)
+      setTimeout(logInFromUrl, 2000)
   })
 }
 
@@ -149,7 +150,7 @@ addEventListener('keydown', (event) => {
   event.preventDefault()
   finder.focus()
 })
-addEventListener('hashchange', arrive)
-arrive()
+addEventListener('hashchange', logInFromUrl)
+logInFromUrl()
 document.body.replaceChildren()
 render(<Console />, document.body)

@@ -11,10 +11,10 @@ export interface Route {
 
 type Query = Readonly<Record<string, string | number | undefined>>
 
-export const route = signal(read())
+export const route = signal(readRoute())
 
 addEventListener('hashchange', () => {
-  route.value = read()
+  route.value = readRoute()
 })
 
 /** Builds a link, as in `link(['topics', 'orders'], { partition: 3 })`. Empty values are omitted. */
@@ -26,9 +26,9 @@ export function link(segments: readonly string[], query: Query = {}): string {
 }
 
 /** Updates the query of the current route without adding a browser history entry. */
-export function adjust(changes: Query): void {
+export function updateQuery(changes: Query): void {
   history.replaceState(null, '', link(route.value.segments, { ...route.value.query, ...changes }))
-  route.value = read()
+  route.value = readRoute()
 }
 
 /** A link to a topic's records that starts at this record and expands it. */
@@ -40,7 +40,7 @@ export function recordLink(at: {
   return link(['topics', at.topic], { start: 'offset', at: at.offset, partition: at.partition })
 }
 
-function read(): Route {
+function readRoute(): Route {
   const [, path = '', query = ''] = /^#\/([^?]*)\??(.*)$/.exec(location.hash) ?? []
   try {
     const segments = path.split('/').filter((part) => part !== '')

@@ -17,10 +17,10 @@ export interface QueryResult<T> {
 /** Counts the changes made from this page. Every query is refetched after each. */
 export const changeCount = signal(0)
 /** Counts how often the page became visible again. Polling stops while it is hidden. */
-const returnCount = signal(0)
+const visibleCount = signal(0)
 
 document.addEventListener('visibilitychange', () => {
-  if (!document.hidden) returnCount.value += 1
+  if (!document.hidden) visibleCount.value += 1
 })
 
 /**
@@ -33,35 +33,35 @@ export function useQuery<E extends EndpointName>(
   everyMs = 2000,
 ): QueryResult<Gives<E>> {
   const key = JSON.stringify([endpoint, request])
-  const [known, setKnown] = useState<QueryResult<Gives<E>> & { readonly key: string }>({ key })
+  const [state, setState] = useState<QueryResult<Gives<E>> & { readonly key: string }>({ key })
   useEffect(() => {
     const abort = new AbortController()
     let timer: number | undefined
-    const learn = (next: (before: typeof known) => typeof known, isLast = false): void => {
+    const update = (next: (before: typeof state) => typeof state, isLast = false): void => {
       if (abort.signal.aborted) return
-      setKnown(next)
-      if (everyMs > 0 && !isLast && !document.hidden) timer = setTimeout(look, everyMs)
+      setState(next)
+      if (everyMs > 0 && !isLast && !document.hidden) timer = setTimeout(poll, everyMs)
     }
-    const look = (): void => {
+    const poll = (): void => {
       callApiPartial(endpoint, { ...request, signal: abort.signal }).then(
         (part) => {
-          learn(() => ({ key, ...part, atMs: Date.now() }))
+          update(() => ({ key, ...part, atMs: Date.now() }))
         },
         (cause: unknown) => {
           const error = apiErrorOf(cause)
-          const isPassing = error.status === 0 || error.status >= 429
-          learn(
-            (before) => ({ ...(isPassing && before.key === key && before), key, error }),
+          const isTransient = error.status === 0 || error.status >= 429
+          update(
+            (before) => ({ ...(isTransient && before.key === key && before), key, error }),
             error.status === 403,
           )
         },
       )
     }
-    look()
+    poll()
     return () => {
       abort.abort()
       clearTimeout(timer)
     }
-  }, [key, changeCount.value, returnCount.value])
-  return known.key === key ? known : {}
+  }, [key, changeCount.value, visibleCount.value])
+  return state.key === key ? state : {}
 }

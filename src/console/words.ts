@@ -1,11 +1,11 @@
 /** Formats numbers, sizes and times for display. An unknown value is shown as a dash. */
 
-type Known = number | null | undefined
+type MaybeNumber = number | null | undefined
 
 const exact = new Intl.NumberFormat('en')
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 })
 
-export function count(value: Known): string {
+export function count(value: MaybeNumber): string {
   return typeof value === 'number' ? exact.format(value) : '–'
 }
 
@@ -15,15 +15,15 @@ export function counted(value: number, noun: string): string {
 }
 
 /** A compact number, such as `12.3K`. */
-export function short(value: Known): string {
+export function short(value: MaybeNumber): string {
   return typeof value === 'number' ? compact.format(Math.round(value * 100) / 100) : '–'
 }
 
-export function rate(value: Known): string {
+export function rate(value: MaybeNumber): string {
   return typeof value === 'number' ? `${short(value)}/s` : '–'
 }
 
-export function size(bytes: Known): string {
+export function size(bytes: MaybeNumber): string {
   if (typeof bytes !== 'number') return '–'
   const power = Math.min(5, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
   const value = bytes / 1024 ** power
@@ -54,13 +54,13 @@ export function clock(ms: number): string {
 }
 
 /** Escapes characters that are invisible or that reorder the surrounding text. Tabs and line feeds are kept. */
-export function visible(text: string): string {
+export function escapeControls(text: string): string {
   return text.replaceAll(
     /[\0-\x08\x0b-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 }
 
-export function sum(values: readonly Known[]): number {
+export function sum(values: readonly MaybeNumber[]): number {
   return values.reduce<number>((total, value) => total + (value ?? 0), 0)
 }

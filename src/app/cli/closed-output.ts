@@ -8,14 +8,14 @@ import { spawn } from 'node:child_process'
 import { fstatSync } from 'node:fs'
 
 /** Calls `onClosed` when the reader of the pipe exits. Does nothing if stdout is not a pipe. */
-export function watchReader(left: () => void): void {
+export function watchReader(onClosed: () => void): void {
   if (!fstatSync(process.stdout.fd).isFIFO()) return
   const tail = spawn('tail', ['-f', `--pid=${process.pid}`, '/dev/null'], {
     stdio: ['ignore', 'inherit', 'ignore'],
   })
   tail.on('error', () => undefined) // `tail` is not installed
   tail.on('exit', (_code, signal) => {
-    if (signal === 'SIGPIPE') left()
+    if (signal === 'SIGPIPE') onClosed()
   })
   tail.unref()
   process.on('exit', () => tail.kill())

@@ -6,7 +6,7 @@ import { idleDoc, idleTopicSettings } from '../../core/config/topic-settings.ts'
 import { type Shell } from './shell.ts'
 
 /** Prints a note for each such setting in `changes`, which apply to a topic, a broker or the cluster. */
-export function noteIdleSettings(
+export function printConfigWarnings(
   shell: Shell,
   type: string,
   changes: Readonly<Record<string, string | undefined>>,

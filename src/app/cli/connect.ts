@@ -17,48 +17,48 @@ const defaultTimeoutMs = 15_000
  */
 const connectRetryMs = 3000
 /** Timeout per broker when a request is sent to all brokers. */
-const oneOfManyMs = 5000
+const fanOutTimeoutMs = 5000
 
 /** Options for a request that is sent to all brokers, so that a broker that is down delays the result only briefly. */
 export function fanOutOptions(shell: Shell): { readonly timeoutMs: number } {
-  return { timeoutMs: shell.options.timeoutMs ?? oneOfManyMs }
+  return { timeoutMs: shell.options.timeoutMs ?? fanOutTimeoutMs }
 }
 
 /**
  * Collects the brokers that did not respond while a list was gathered from all brokers. The command prints the partial
  * list, then fails and names them.
  */
-export class SilentBrokers {
-  readonly #silent: SilentBroker[] = []
+export class UnresponsiveBrokers {
+  readonly #brokers: SilentBroker[] = []
 
   /** Callback for the SDK's list methods. */
   readonly onSilentBroker = (broker: SilentBroker): void => {
-    this.#silent.push(broker)
+    this.#brokers.push(broker)
   }
 
   /** Throws if a broker did not respond. `what` names the items that may be missing, such as `groups`. */
   throwIfAny(what: string): void {
-    const [first] = this.#silent
+    const [first] = this.#brokers
     if (first === undefined) return
-    const ids = this.#silent.map(({ id }) => id).join(' and ')
-    const who = this.#silent.length === 1 ? `Broker ${ids} is` : `Brokers ${ids} are`
+    const ids = this.#brokers.map(({ id }) => id).join(' and ')
+    const who = this.#brokers.length === 1 ? `Broker ${ids} is` : `Brokers ${ids} are`
     const message = `${who} not responding, so ${what} may be missing from this list: ${first.error.message}`
     throw new CommandError('FAILED', message)
   }
 }
 
 /** Prints the reason for SDK retries on stderr, so that a command never waits silently. */
-function waitingLogger(shell: Shell): Logger {
-  const nothing = (): void => undefined
+function retryLogger(shell: Shell): Logger {
+  const ignore = (): void => undefined
   return {
-    debug: nothing,
-    info: nothing,
+    debug: ignore,
+    info: ignore,
     warn: ({ what, reason }) => {
       if (typeof reason !== 'string') return
       const hasPrefix = typeof what !== 'string' || reason.startsWith(what)
       shell.note(`Still waiting: ${hasPrefix ? reason : `${what}: ${reason}`}`)
     },
-    error: nothing,
+    error: ignore,
   }
 }
 
@@ -91,7 +91,7 @@ export async function withClient<T>(
     connectTimeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
     refusedTimeoutMs: shell.options.timeoutMs ?? connectRetryMs,
     requestTimeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
-    logger: waitingLogger(shell),
+    logger: retryLogger(shell),
     ...(tls !== undefined && { tls }),
     ...(login !== undefined && { sasl: login }),
   })

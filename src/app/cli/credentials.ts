@@ -24,10 +24,10 @@ export function credentialsOf(
 ): CommandCredentials | undefined {
   const { user, passwordFile, tokenFile } = options
   // The file is read for every authentication, because a token is renewed by replacing the file.
-  if (typeof tokenFile === 'string') return { token: () => tokenIn(tokenFile) }
+  if (typeof tokenFile === 'string') return { token: () => readToken(tokenFile) }
   if (typeof user !== 'string' || user === '') return undefined
   if (typeof passwordFile === 'string')
-    return { username: user, password: passwordIn(passwordFile, note) }
+    return { username: user, password: readPassword(passwordFile, note) }
   const password = process.env[clientVariables.password]
   if (password !== undefined) return { username: user, password }
   throw new CommandError(
@@ -37,14 +37,14 @@ export function credentialsOf(
 }
 
 /** Matches the start of a PEM key or certificate, or of a JWT. */
-const secretText = /-----BEGIN |^eyJ[\w-]+\./
+const secretPattern = /-----BEGIN |^eyJ[\w-]+\./
 
 /**
  * Reads a file that holds a secret; `-` is stdin. A secret that was passed instead of its path is not echoed in the
  * error.
  */
-export function secretIn(path: string): Uint8Array {
-  if (secretText.test(path))
+export function readSecret(path: string): Uint8Array {
+  if (secretPattern.test(path))
     throw new CommandError(
       'USAGE',
       'Specify keys, certificates and tokens by file path, not by content.',
@@ -58,7 +58,7 @@ export function secretIn(path: string): Uint8Array {
 }
 
 /** Password characters that are invisible in an editor. */
-const unseen: readonly (readonly [RegExp, string])[] = [
+const invisibleCharacters: readonly (readonly [RegExp, string])[] = [
   [/\0/, 'zero bytes, as in UTF-16'],
   [/^\uFEFF/, 'a byte-order mark'],
   [/\uFFFD/, 'a replacement character for bytes that are not UTF-8'],
@@ -69,9 +69,9 @@ const unseen: readonly (readonly [RegExp, string])[] = [
  * Returns the first line of a file, decoded as UTF-8 with nothing stripped; `-` is stdin. The cluster may store a
  * password that was set from this same file, so stripping a byte-order mark would lock the user out.
  */
-export function passwordIn(path: string, note: Note): string {
-  const line = firstLine(Buffer.from(secretIn(path)).toString().split(/\r?\n/), path)
-  const what = unseen.find(([pattern]) => pattern.test(line))?.[1]
+export function readPassword(path: string, note: Note): string {
+  const line = firstLine(Buffer.from(readSecret(path)).toString().split(/\r?\n/), path)
+  const what = invisibleCharacters.find(([pattern]) => pattern.test(line))?.[1]
   if (what !== undefined)
     note(
       `The password in ${path === '-' ? 'standard input' : path} contains ${what}, which is treated as part of the password. If that is unintended, save a copy as UTF-8 without a byte-order mark and with an LF or CRLF line ending. A password that was set from the original must be set again from the copy.`,
@@ -79,8 +79,8 @@ export function passwordIn(path: string, note: Note): string {
   return line
 }
 
-function tokenIn(path: string): string {
-  return firstLine(decodeLoosely(secretIn(path)).split(/[\r\n]/), path)
+function readToken(path: string): string {
+  return firstLine(decodeLoosely(readSecret(path)).split(/[\r\n]/), path)
 }
 
 function firstLine([line = '']: readonly string[], path: string): string {
@@ -89,8 +89,8 @@ function firstLine([line = '']: readonly string[], path: string): string {
 }
 
 /** Prompts twice for a new password on a terminal. Otherwise reads the first line of stdin. */
-export async function newPassword(username: string, note: Note): Promise<string> {
-  if (!process.stdin.isTTY) return passwordIn('-', note)
+export async function readNewPassword(username: string, note: Note): Promise<string> {
+  if (!process.stdin.isTTY) return readPassword('-', note)
   const password = await promptHidden(`New password for ${username}: `)
   if (password === '') throw new CommandError('USAGE', 'The password must not be empty.')
   if ((await promptHidden('Repeat the password: ')) === password) return password

@@ -1,6 +1,6 @@
 /** Maps the options of Kafka's command-line tools to their Sluice equivalents, for "unknown option" errors. */
 
-const optionsHere: Readonly<Record<string, string>> = {
+const equivalents: Readonly<Record<string, string>> = {
   '--bootstrap-server': '--bootstrap',
   '--bootstrap-servers': '--bootstrap',
   '--broker-list': '--bootstrap',
@@ -34,9 +34,9 @@ const optionsHere: Readonly<Record<string, string>> = {
  * Adds the Sluice equivalent to an "unknown option" error, and removes the option's value, which may be a password.
  * Other messages are returned unchanged.
  */
-export function withNameHere(text: string): string {
+export function withOptionHint(text: string): string {
   return text.replace(/unknown option '([^'=]+)(?:=[^]*)?'/, (_, option: string) => {
-    const here = Object.hasOwn(optionsHere, option) ? `; instead use ${optionsHere[option]}` : ''
-    return `unknown option '${option}'${here}`
+    const hint = Object.hasOwn(equivalents, option) ? `; instead use ${equivalents[option]}` : ''
+    return `unknown option '${option}'${hint}`
   })
 }

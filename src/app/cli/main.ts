@@ -6,9 +6,9 @@ import { CommanderError } from 'commander'
 import { commands as described } from './command-table.ts'
 import { clientVariables, optionVariables } from '../config/client-variables.ts'
 import { CommandError, describeFailure, exitStatus } from '../operations/failure.ts'
-import { withNameHere } from './kafka-options.ts'
+import { withOptionHint } from './kafka-options.ts'
 import { createProgram } from './program.ts'
-import { visible } from './terminal-escape.ts'
+import { escapeControls } from './terminal-escape.ts'
 import { warningOf } from './warning.ts'
 
 const commands = {
@@ -32,7 +32,7 @@ async function run(argv: readonly string[]): Promise<void> {
       if (!isJson) process.stderr.write(text)
     },
     outputError: (text, write) => {
-      if (!isJson) write(visible(withNameHere(text).replace(/^error: /, 'sluice: ')))
+      if (!isJson) write(escapeControls(withOptionHint(text).replace(/^error: /, 'sluice: ')))
     },
   })
   if (!isJson) program.showHelpAfterError('(sluice --help lists the commands)')
@@ -40,9 +40,9 @@ async function run(argv: readonly string[]): Promise<void> {
     const value = process.env[variable]
     if (value !== undefined) program.setOptionValue(option, value)
   }
-  process.stdout.on('error', onLostOutput)
+  process.stdout.on('error', onStdoutError)
   try {
-    const called = nameOf(argv)
+    const called = commandNameOf(argv)
     if (called === undefined && argv.includes('--version')) {
       process.stdout.write(`${await version()}\n`)
       return
@@ -55,14 +55,14 @@ async function run(argv: readonly string[]): Promise<void> {
     // For an unknown command, `--help` would print the general help instead of an error.
     const words = isKnown ? argv : argv.filter((word) => word !== '--help' && word !== '-h')
     await program.parseAsync(words.length === 0 ? ['--help'] : [...words], { from: 'user' })
-    printForPrograms(undefined)
+    printStderrJson(undefined)
   } catch (cause) {
     fail(cause, isJson)
   }
 }
 
 /** The first argument that is neither an option nor an option's value. */
-function nameOf(argv: readonly string[]): string | undefined {
+function commandNameOf(argv: readonly string[]): string | undefined {
   const withValue = new Set([
     ...['--bootstrap', '--timeout', '--tls-ca', '--tls-cert', '--tls-key'],
     ...['--user', '--password-file', '--token-file'],
@@ -74,25 +74,25 @@ function fail(cause: unknown, isJson: boolean): void {
   if (cause instanceof CommanderError) {
     process.exitCode = cause.exitCode === 0 ? exitStatus.done : exitStatus.usage
     if (isJson && cause.exitCode !== 0)
-      printForPrograms({
+      printStderrJson({
         code: 'USAGE',
         message:
           cause.code === 'commander.help'
             ? 'A subcommand is missing. Add --help to list the subcommands.'
-            : withNameHere(cause.message).replace(/^error: /, ''),
+            : withOptionHint(cause.message).replace(/^error: /, ''),
         isRetriable: false,
       })
     return
   }
   const { status, code, message, isRetriable } = describeFailure(cause)
   process.exitCode = status
-  if (isJson) printForPrograms({ code, message, isRetriable })
-  else process.stderr.write(`sluice: ${visible(message)}\n`)
+  if (isJson) printStderrJson({ code, message, isRetriable })
+  else process.stderr.write(`sluice: ${escapeControls(message)}\n`)
   if (process.env[clientVariables.debug] !== undefined) process.stderr.write(`${stackOf(cause)}\n`)
 }
 
 /** With --json, stderr gets at most one value, which has `error`, `warning` or both. */
-function printForPrograms(error: object | undefined): void {
+function printStderrJson(error: object | undefined): void {
   const warning = warningOf(program)
   if (error !== undefined || warning !== undefined)
     process.stderr.write(`${JSON.stringify({ error, warning })}\n`)
@@ -106,7 +106,7 @@ function stackOf(cause: unknown): string {
  * Handles a stdout error. A closed pipe (`sluice consume t | head`) ends the command successfully. Any other error,
  * such as a full disk, is a failure.
  */
-function onLostOutput(cause: Error): void {
+function onStdoutError(cause: Error): void {
   if ('code' in cause && cause.code === 'EPIPE') process.exit(exitStatus.done)
   const failure = new CommandError('FAILED', `Cannot write to standard output: ${cause.message}`)
   fail(failure, process.argv.includes('--json'))

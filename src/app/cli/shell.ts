@@ -7,8 +7,8 @@ import { type Command } from 'commander'
 import { CommandError, exitStatus } from '../operations/failure.ts'
 import { type TlsFiles, tlsFilesOf } from './tls.ts'
 import { type CommandCredentials, credentialsOf } from './credentials.ts'
-import { visible } from './terminal-escape.ts'
-import { keepWarning, type Warning } from './warning.ts'
+import { escapeControls } from './terminal-escape.ts'
+import { storeWarning, type Warning } from './warning.ts'
 import { watchReader } from './closed-output.ts'
 
 /** The options that may come before or after any command. */
@@ -39,16 +39,16 @@ export class Shell {
   static of(command: Command): Shell {
     const options: Record<string, unknown> = command.optsWithGlobals()
     const { bootstrap, json, timeout, quiet } = options
-    const remarks: string[] = []
+    const notes: string[] = []
     const shell = new Shell(command, {
       bootstrap: typeof bootstrap === 'string' ? bootstrap : '127.0.0.1:7092',
       json: json === true,
       timeoutMs: typeof timeout === 'string' ? durationMs(timeout, '--timeout') : undefined,
       quiet: quiet === true,
       tls: tlsFilesOf(options),
-      login: credentialsOf(options, (text) => remarks.push(text)),
+      login: credentialsOf(options, (text) => notes.push(text)),
     })
-    for (const remark of remarks) shell.note(remark)
+    for (const note of notes) shell.note(note)
     return shell
   }
 
@@ -73,7 +73,7 @@ export class Shell {
   }
 
   /** Also aborts `signal` when the reader of stdout exits, as `head` does. */
-  endWithReader(): void {
+  abortOnClosedPipe(): void {
     watchReader(() => {
       this.#hasReader = false
       this.#abort.abort(new CommandError('INTERRUPTED', 'The output pipe was closed'))
@@ -88,13 +88,13 @@ export class Shell {
   /** Prints the result: `json` with `--json`, otherwise `text` unless it is empty. */
   printResult(json: unknown, text: string): void {
     if (this.options.json) process.stdout.write(`${JSON.stringify(json)}\n`)
-    else if (text !== '') process.stdout.write(`${visible(text)}\n`)
+    else if (text !== '') process.stdout.write(`${escapeControls(text)}\n`)
   }
 
   /** Prints the result: `json` with `--json`, otherwise the table. */
   async printTable(json: unknown, table: Table): Promise<void> {
     if (this.options.json) this.printResult(json, '')
-    else process.stdout.write(`${await printTable(table)}\n`)
+    else process.stdout.write(`${await formatTable(table)}\n`)
   }
 
   /**
@@ -102,12 +102,12 @@ export class Shell {
    * and warnings.
    */
   note(text: string): void {
-    if (!this.options.quiet && !this.options.json) process.stderr.write(`${visible(text)}\n`)
+    if (!this.options.quiet && !this.options.json) process.stderr.write(`${escapeControls(text)}\n`)
   }
 
   /** Like `note`, but with `--json` it is reported as `warning` in the JSON value on stderr. */
   warn(warning: Warning): void {
-    if (this.options.json && !this.options.quiet) keepWarning(this.#command, warning)
+    if (this.options.json && !this.options.quiet) storeWarning(this.#command, warning)
     else this.note(warning.message)
   }
 
@@ -124,7 +124,7 @@ export class Shell {
 }
 
 /** Bold text, if stdout supports it and colours are enabled. */
-function emphasized(text: string): string {
+function bold(text: string): string {
   return styleText('bold', text, { stream: process.stdout })
 }
 
@@ -145,27 +145,29 @@ export function unescaped(text: string): string {
 }
 
 /** The parser of a repeatable option: collects all its values. */
-export function collect(value: string, before: readonly string[] = []): readonly string[] {
-  return [...before, value]
+export function collect(value: string, previous: readonly string[] = []): readonly string[] {
+  return [...previous, value]
 }
 
 /** Tables are rendered in slices of this many rows, because the library's time is quadratic in the row count. */
 const sliceRowCount = 200
 
-async function printTable({ head, rows }: Table): Promise<string> {
+async function formatTable({ head, rows }: Table): Promise<string> {
   const { default: CliTable } = await import('cli-table3')
   const none = ''
   const borders = [
     ...['top', 'top-mid', 'top-left', 'top-right', 'bottom', 'bottom-mid', 'bottom-left'],
     ...['bottom-right', 'left', 'left-mid', 'mid', 'mid-mid', 'right', 'right-mid'],
   ]
-  const cells = rows.map((row) => row.map((cell) => visible(cell).replaceAll(/[\t\n]+/g, ' ')))
+  const cells = rows.map((row) =>
+    row.map((cell) => escapeControls(cell).replaceAll(/[\t\n]+/g, ' ')),
+  )
   // Slices line up only with fixed column widths. A table with one slice needs none.
   const widths = rows.length > sliceRowCount ? { colWidths: columnWidths([head, ...cells]) } : {}
   const slices: string[] = []
   for (let from = 0; from === 0 || from < rows.length; from += sliceRowCount) {
     const table = new CliTable({
-      head: from === 0 ? head.map(emphasized) : [],
+      head: from === 0 ? head.map(bold) : [],
       style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
       chars: { ...Object.fromEntries(borders.map((name) => [name, none])), middle: none },
       ...widths,

@@ -44,11 +44,11 @@ export function sourceAccessOf(
   { from: given, fromConfig }: SourceOptions,
   shell: Pick<Shell, 'note'>,
 ): SourceAccess {
-  const text = fromConfig === undefined ? '' : textIn(fromConfig)
-  for (const remark of remarksOnEscapes(text, fromConfig ?? '')) shell.note(remark)
+  const text = fromConfig === undefined ? '' : readText(fromConfig)
+  for (const note of remarksOnEscapes(text, fromConfig ?? '')) shell.note(note)
   const properties = withoutQuotes(readProperties(text), shell)
   const addresses = given ?? properties['bootstrap.servers']
-  if (addresses === undefined) throw usage('Specify the source cluster: --from HOST:PORT.')
+  if (addresses === undefined) throw usageError('Specify the source cluster: --from HOST:PORT.')
   const from = addresses
     .split(',')
     .map((one) => unquoted(one).replace(/^\w+:\/\//, ''))
@@ -57,11 +57,11 @@ export function sourceAccessOf(
     .join()
   const protocol = (properties['security.protocol'] ?? 'PLAINTEXT').trim().toUpperCase()
   if (!protocols.includes(protocol))
-    throw usage(`security.protocol must be one of ${protocols.join(', ')}.`)
+    throw usageError(`security.protocol must be one of ${protocols.join(', ')}.`)
   const isPlain = properties['security.protocol'] === undefined
   const stray = Object.keys(properties).find((key) => /^(sasl|ssl)\./.test(key))
   if (isPlain && stray !== undefined)
-    throw usage(
+    throw usageError(
       `${fromConfig ?? ''} sets ${stray}, which has no effect without security.protocol. Add that setting.`,
     )
   return {
@@ -94,22 +94,22 @@ function credentialsOf(properties: Properties): SourceCredentials {
   const named = (properties['sasl.mechanism'] ?? properties['sasl.mechanisms'] ?? 'GSSAPI').trim()
   const mechanism = sourceMechanisms.find((one) => one === named.toUpperCase())
   if (mechanism === undefined)
-    throw usage(
+    throw usageError(
       `A mirror cannot authenticate with ${named}: set sasl.mechanism to one of ${sourceMechanisms.join(', ')}, or use a listener with mutual TLS.`,
     )
   if (parseSecretReference(properties['sasl.jaas.config']?.trim()) !== undefined)
-    throw usage(
+    throw usageError(
       'sasl.jaas.config cannot be a reference as a whole: use one for its password or clientSecret.',
     )
   const options = readJaasOptions(properties['sasl.jaas.config'] ?? '')
-  if (options === undefined) throw usage('sasl.jaas.config is malformed: check its quotes.')
+  if (options === undefined) throw usageError('sasl.jaas.config is malformed: check its quotes.')
   const first = (option: string, ...keys: readonly string[]): string | undefined =>
     options.get(option) ??
     keys.map((key) => properties[`sasl.${key}`]).find((one) => one !== undefined)
   if (mechanism !== 'OAUTHBEARER') {
     const [username, password] = [first('username', 'username'), first('password', 'password')]
-    if (isGiven(username) && isGiven(password)) return { mechanism, username, password }
-    throw usage(
+    if (isSet(username) && isSet(password)) return { mechanism, username, password }
+    throw usageError(
       `${mechanism} authentication needs username and password in sasl.jaas.config, or sasl.username and sasl.password. Neither may be empty.`,
     )
   }
@@ -121,14 +121,14 @@ function credentialsOf(properties: Properties): SourceCredentials {
   ]
   const tokenUrl = properties['sasl.oauthbearer.token.endpoint.url']?.trim()
   const scope = first('scope', 'oauthbearer.scope')
-  if (!isGiven(username) || !isGiven(password) || !isGiven(tokenUrl))
-    throw usage(
+  if (!isSet(username) || !isSet(password) || !isSet(tokenUrl))
+    throw usageError(
       'OAUTHBEARER authentication needs sasl.oauthbearer.token.endpoint.url, and clientId and clientSecret in sasl.jaas.config.',
     )
   return { mechanism, username, password, tokenUrl, ...(scope !== undefined && { scope }) }
 }
 
-function isGiven(value: string | undefined): value is string {
+function isSet(value: string | undefined): value is string {
   return value !== undefined && value !== ''
 }
 
@@ -151,32 +151,32 @@ function tlsOf(properties: Properties): SourceTls {
       key.startsWith('ssl.') && isReference(key) && !Object.values<string>(pemKeys).includes(key),
   )
   if (misplaced !== undefined)
-    throw usage(
+    throw usageError(
       `${misplaced} cannot be a reference. These can, with PEM values: ${Object.values(pemKeys).join(', ')}.`,
     )
   const identity = ['cert', 'key', 'passphrase'] as const
   const hasReferencedIdentity = identity.some((field) => isReference(pemKeys[field]))
   const hasFiles = ['keystore', 'certificate', 'key'].some((store) =>
-    isGiven(valueOf(`ssl.${store}.location`)),
+    isSet(valueOf(`ssl.${store}.location`)),
   )
-  const isComplete = isGiven(valueOf(pemKeys.cert)) && isGiven(valueOf(pemKeys.key))
+  const isComplete = isSet(valueOf(pemKeys.cert)) && isSet(valueOf(pemKeys.key))
   if (hasReferencedIdentity && (hasFiles || !isComplete))
-    throw usage(
+    throw usageError(
       `With a reference, give the client certificate as ${pemKeys.cert} and its key as ${pemKeys.key}, without a keystore file.`,
     )
-  const passedOn = [
+  const forwarded = [
     ...(hasReferencedIdentity ? identity : []),
     ...(isReference(pemKeys.ca) ? (['ca'] as const) : []),
   ]
   const opened = Object.entries(properties).filter(
-    ([key]) => !passedOn.some((field) => pemKeys[field] === key),
+    ([key]) => !forwarded.some((field) => pemKeys[field] === key),
   )
   let tls = openedTlsOf(Object.fromEntries(opened))
-  for (const field of passedOn) {
+  for (const field of forwarded) {
     const key = pemKeys[field]
     const literal = field === 'passphrase' ? properties[key] : `${valueOf(key) ?? ''}\n`
     const value = isReference(key) ? valueOf(key) : literal
-    if (isGiven(value)) tls = { ...tls, [field]: value }
+    if (isSet(value)) tls = { ...tls, [field]: value }
   }
   return tls
 }
@@ -203,36 +203,36 @@ function openedTlsOf(properties: Properties): SourceTls {
   })
   const identification = properties['ssl.endpoint.identification.algorithm'] ?? 'https'
   try {
-    const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
+    const deps = { clock: systemClock(), telemetry: { log: () => undefined } }
     const options = { own, trusted, keyPassword: properties['ssl.key.password'] }
-    const { ca, ...mine } = new Certificates(options, surroundings).current().pem
+    const { ca, ...identityPem } = new Certificates(options, deps).current().pem
     return {
-      ...mine,
+      ...identityPem,
       ...(ca && { ca: ca.join('') }),
       checksHost: !/^(none)?$/i.test(identification.trim()),
     }
   } catch (cause) {
-    if (cause instanceof CertificateError) throw usage(cause.message)
+    if (cause instanceof CertificateError) throw usageError(cause.message)
     throw cause
   }
 }
 
-function textIn(path: string): string {
-  const decoded = decodeText(bytesIn(path))
+function readText(path: string): string {
+  const decoded = decodeText(readBytes(path))
   if (decoded.ok) return decoded.text
-  throw usage(`${path} ${decoded.reason}.`)
+  throw usageError(`${path} ${decoded.reason}.`)
 }
 
-function bytesIn(path: string): Uint8Array {
+function readBytes(path: string): Uint8Array {
   try {
     return readFileSync(path === '-' ? 0 : path)
   } catch (cause) {
-    throw usage(
+    throw usageError(
       `Cannot read the file ${path}: ${cause instanceof Error ? cause.message : String(cause)}.`,
     )
   }
 }
 
-function usage(message: string): CommandError {
+function usageError(message: string): CommandError {
   return new CommandError('USAGE', message)
 }

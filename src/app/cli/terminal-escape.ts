@@ -4,7 +4,7 @@
  * Escapes all control characters except tab and line feed (`\\u001b`). An escape sequence in a name or argument could
  * otherwise move the cursor or retitle the window.
  */
-export function visible(text: string): string {
+export function escapeControls(text: string): string {
   return text.replaceAll(/[^\P{Cc}\t\n]/gu, (character) => {
     const code = character.charCodeAt(0).toString(16).padStart(4, '0')
     return `\\u${code}`
@@ -12,6 +12,8 @@ export function visible(text: string): string {
 }
 
 /** Like `escapeControls`, for the bytes of a record. Invalid UTF-8 becomes replacement characters. */
-export function visibleBytes(bytes: Uint8Array): Uint8Array {
-  return Buffer.from(visible(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()))
+export function escapeControlBytes(bytes: Uint8Array): Uint8Array {
+  return Buffer.from(
+    escapeControls(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()),
+  )
 }

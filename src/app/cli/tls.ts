@@ -3,7 +3,7 @@ import { decodeLoosely } from '../../base/encoding.ts'
 import { type TlsOptions } from '../sdk/client-tls.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { CommandError } from '../operations/failure.ts'
-import { secretIn } from './credentials.ts'
+import { readSecret } from './credentials.ts'
 
 /** Paths of PEM files. */
 export interface TlsFiles {
@@ -26,15 +26,15 @@ export function clientTls(files: TlsFiles | undefined): TlsOptions | undefined {
   const { ca, cert, key } = files
   const passphrase = process.env[clientVariables.tlsKeyPassword]
   return {
-    ...(ca !== undefined && { ca: pemIn(ca) }),
-    ...(cert !== undefined && { cert: pemIn(cert) }),
-    ...(key !== undefined && { key: pemIn(key) }),
+    ...(ca !== undefined && { ca: readPem(ca) }),
+    ...(cert !== undefined && { cert: readPem(cert) }),
+    ...(key !== undefined && { key: readPem(key) }),
     ...(passphrase !== undefined && { passphrase }),
   }
 }
 
-function pemIn(path: string): string {
-  const text = decodeLoosely(secretIn(path))
+function readPem(path: string): string {
+  const text = decodeLoosely(readSecret(path))
   if (text.includes('-----BEGIN ')) return text
   throw new CommandError(
     'USAGE',

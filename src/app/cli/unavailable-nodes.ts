@@ -4,7 +4,7 @@
  */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
-import { type BrokerFacts, isFaulty } from '../doctor/leaderless-advice.ts'
+import { type BrokerHealth, isFaulty } from '../doctor/leaderless-advice.ts'
 import { type Client } from '../sdk/client.ts'
 import { withClient } from './connect.ts'
 import { describeFailure } from '../operations/failure.ts'
@@ -18,7 +18,10 @@ const diagnosisTimeoutMs = 2000
  * stale. It also warns if the command fails, because the error names only the unresponsive broker and does not explain
  * why there was no failover.
  */
-export async function withState<T>(shell: Shell, work: (client: Client) => Promise<T>): Promise<T> {
+export async function withClientWarnIfStale<T>(
+  shell: Shell,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
   return withClient(shell, async (client) => {
     const result = await work(client).catch(async (cause: unknown) => {
       if (await isFailureWithoutController(client, cause))
@@ -52,7 +55,7 @@ export function brokersDown({ brokers }: Pick<MetadataResponse, 'brokers'>): rea
 }
 
 /** Finds the fenced brokers, and the brokers that have an unusable log directory or do not respond. */
-export async function gatherBrokerFacts({ admin }: Client): Promise<BrokerFacts> {
+export async function gatherBrokerHealth({ admin }: Client): Promise<BrokerHealth> {
   const cluster = await admin.describeCluster()
   const serving = cluster.brokers.filter(({ isFenced }) => !isFenced)
   const faulty = await Promise.all(
@@ -76,30 +79,30 @@ export function areDown(ids: readonly number[]): string {
  * since a partition drops a replica only when all others are in sync. `moves` holds the target replicas, and `cluster`
  * is the metadata from before the reassignments started.
  */
-export function noteAwaitedBrokers(
+export function noteBlockingBrokers(
   shell: Shell,
   cluster: MetadataResponse,
   moves: readonly PartitionMove[],
 ): void {
   const down = brokersDown(cluster)
   const topics = new Map(cluster.topics.map(({ name, partitions }) => [name, partitions]))
-  const awaited = moves.flatMap(({ topic, partition, replicas: target }) => {
+  const blocking = moves.flatMap(({ topic, partition, replicas: target }) => {
     const now = topics.get(topic)?.[partition]
-    const had: readonly number[] = now?.replicas ?? []
+    const current: readonly number[] = now?.replicas ?? []
     const isr: readonly number[] = now?.isr ?? []
-    const givesUp = had.some((id) => !target.includes(id))
+    const removesReplica = current.some((id) => !target.includes(id))
     return target.filter((id) =>
-      had.includes(id) ? givesUp && !isr.includes(id) : down.includes(id),
+      current.includes(id) ? removesReplica && !isr.includes(id) : down.includes(id),
     )
   })
-  for (const id of new Set(awaited))
+  for (const id of new Set(blocking))
     shell.note(
       `Reassignments wait for broker ${id} until it ${down.includes(id) ? 'is running' : 'is in sync'}.`,
     )
 }
 
 /** Names the brokers that are down and host replicas of a topic that was just created or expanded. */
-export async function noteAbsentReplicas(
+export async function noteOfflineReplicas(
   shell: Shell,
   { admin }: Client,
   topic: string,
@@ -108,8 +111,10 @@ export async function noteAbsentReplicas(
     const down = brokersDown(await admin.describeCluster())
     if (down.length === 0) return
     const { partitions } = await admin.describeTopic(topic)
-    const held = down.filter((id) => partitions.some((one) => one.replicas.some((at) => at === id)))
-    if (held.length > 0) shell.note(`${areDown(held)}: ${topic} is under-replicated for now.`)
+    const hosting = down.filter((id) =>
+      partitions.some((one) => one.replicas.some((at) => at === id)),
+    )
+    if (hosting.length > 0) shell.note(`${areDown(hosting)}: ${topic} is under-replicated for now.`)
   } catch (cause) {
     // The change itself succeeded. A user who may not describe the topic simply gets no note.
     if (!(cause instanceof Error && cause.name === 'SluiceError')) throw cause

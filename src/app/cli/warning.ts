@@ -13,9 +13,9 @@ export interface Warning {
 const warnings = new WeakMap<Command, Warning>()
 
 /** Stores the warning on the root command of `command`. */
-export function keepWarning(command: Command, warning: Warning): void {
+export function storeWarning(command: Command, warning: Warning): void {
   if (command.parent === null) warnings.set(command, warning)
-  else keepWarning(command.parent, warning)
+  else storeWarning(command.parent, warning)
 }
 
 /** The last warning stored on the root command, if any. */

@@ -7,7 +7,7 @@ import { type Settings } from '../../core/config/settings.ts'
 const pattern = /^([^:]+):\/\/\[?(.*?)\]?:\d+$/
 const wildcards = ['', '0.0.0.0', '::']
 
-export function remarksOnAdvertised(
+export function advertisedListenerWarnings(
   settings: Pick<Settings, 'listeners' | 'advertised.listeners'>,
 ): readonly string[] {
   const names = settings.listeners.map((listener) => listener.split('://')[0] ?? '')

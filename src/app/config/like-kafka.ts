@@ -14,15 +14,15 @@ interface Parsed {
 type Changes = Partial<Pick<Settings, 'inter.broker.listener.name' | 'advertised.listeners'>>
 
 /** Returns the settings with the derived values, or a one-sentence error. */
-export function likeKafka(
+export function applyKafkaDefaults(
   { settings, sourced }: Parsed,
   layers: readonly SettingLayer[],
 ): ({ readonly ok: true } & Parsed) | { readonly ok: false; readonly message: string } {
   const rawOf = (key: string): string =>
     layers.find(({ values }) => values[key] !== undefined)?.values[key] ?? ''
   const names = settings.listeners.map(nameOf)
-  const wrong = wrongProtocolMap(settings, names)
-  if (wrong !== undefined) return { ok: false, message: `${wrong}.` }
+  const problem = wrongProtocolMap(settings, names)
+  if (problem !== undefined) return { ok: false, message: `${problem}.` }
   const changes: Changes = {
     ...brokerListener({ settings, sourced }, names),
     ...controllerAddress(settings, rawOf('controller.quorum.voters')),

@@ -13,9 +13,9 @@ import { readProperties, remarksOnEscapes } from '../../core/config/properties.t
 import { type Settings } from '../../core/config/settings.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { decodeText } from '../../base/encoding.ts'
-import { remarksOnAdvertised } from './advertised.ts'
+import { advertisedListenerWarnings } from './advertised.ts'
 import { clientVariables } from './client-variables.ts'
-import { likeKafka } from './like-kafka.ts'
+import { applyKafkaDefaults } from './like-kafka.ts'
 
 export interface ConfigInput {
   /** Path of a `.properties`, `.yaml` or `.yml` file. */
@@ -25,7 +25,7 @@ export interface ConfigInput {
 }
 
 /** The parsed settings, and the source of each value. */
-export interface ReadConfig {
+export interface LoadedConfig {
   readonly settings: Settings
   readonly sourced: readonly SourcedSetting[]
   /** Warnings about ignored or suspicious settings, to be printed once. */
@@ -41,33 +41,37 @@ const fileBytesMax = 256 * 1024
 const depthMax = 16
 
 /** Reads and validates the settings. Throws `StartFailure('INVALID_CONFIG')` with a one-sentence message. */
-export async function readConfig(input: ConfigInput): Promise<ReadConfig> {
+export async function readConfig(input: ConfigInput): Promise<LoadedConfig> {
   const { layer: environment, unknownVariables } = environmentLayer(process.env, reserved)
   const layers: SettingLayer[] = [
-    { source: 'flag', where: '--set', values: Object.fromEntries((input.set ?? []).map(pairOf)) },
+    {
+      source: 'flag',
+      where: '--set',
+      values: Object.fromEntries((input.set ?? []).map(parseKeyValue)),
+    },
     environment,
   ]
-  const remarks = unknownVariables.map(
+  const notes = unknownVariables.map(
     (name) => `The environment variable ${name} is not a known setting.`,
   )
   if (input.file !== undefined) {
-    const { layer, remarks: onFile } = await fileLayer(input.file)
-    remarks.push(...onFile)
+    const { layer, remarks: fileWarnings } = await fileLayer(input.file)
+    notes.push(...fileWarnings)
     if (Object.keys(layer.values).length === 0)
-      remarks.push(`The file ${input.file} contains no settings.`)
+      notes.push(`The file ${input.file} contains no settings.`)
     layers.push(layer)
   }
   const parsed = parseSettings(layers)
   if (!parsed.ok) throw invalid(parsed.message)
-  const adapted = likeKafka(parsed, layers)
+  const adapted = applyKafkaDefaults(parsed, layers)
   if (!adapted.ok) throw invalid(adapted.message)
   checkRoles(adapted.settings)
-  const onAddresses = remarksOnAdvertised(adapted.settings)
-  return { ...adapted, remarks: [...remarks, ...parsed.remarks, ...onAddresses] }
+  const listenerWarnings = advertisedListenerWarnings(adapted.settings)
+  return { ...adapted, remarks: [...notes, ...parsed.remarks, ...listenerWarnings] }
 }
 
 /** Splits `key=value` at the first `=`. */
-export function pairOf(text: string): readonly [string, string] {
+export function parseKeyValue(text: string): readonly [string, string] {
   const at = text.indexOf('=')
   // The text may be a password, so the error does not echo it.
   if (at < 1) throw invalid('A setting must be given as key=value.')
@@ -82,8 +86,8 @@ async function fileLayer(
   const text = decoded.text.replaceAll(/\r\n?/g, '\n') // a lone CR would not end a YAML comment
   const isYaml = /\.ya?ml$/i.test(path)
   const values = isYaml ? await readYaml(text, path) : readProperties(text)
-  const remarks = isYaml ? [] : remarksOnEscapes(text, path)
-  return { layer: { source: 'file', where: path, values }, remarks }
+  const notes = isYaml ? [] : remarksOnEscapes(text, path)
+  return { layer: { source: 'file', where: path, values }, remarks: notes }
 }
 
 async function bytesOf(path: string): Promise<Uint8Array> {

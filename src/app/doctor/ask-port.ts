@@ -23,13 +23,13 @@ export interface AdvertisedBroker extends Address {
  * The result of a probe. Only a `cluster` is usable by clients. `text` is the detail from the OS or from the other
  * server.
  */
-export type FoundServer =
+export type ProbeResult =
   | {
       readonly type: 'cluster'
       readonly clusterId: string
       readonly brokers: readonly AdvertisedBroker[]
     }
-  | { readonly type: Trouble; readonly text: string }
+  | { readonly type: ProbeFailure; readonly text: string }
 
 /**
  * Why an address is not usable:
@@ -45,7 +45,7 @@ export type FoundServer =
  * - `http`: a web server.
  * - `stranger`: any other server.
  */
-export type Trouble =
+export type ProbeFailure =
   | 'unresolved'
   | 'refused'
   | 'unreachable'
@@ -69,7 +69,7 @@ export async function probePort(
   address: Address,
   timeoutMs: number,
   tls?: ClientTls,
-): Promise<FoundServer> {
+): Promise<ProbeResult> {
   if (address.host === '') return { type: 'unresolved', text: 'empty host name' }
   try {
     await lookup(address.host)
@@ -82,23 +82,23 @@ export async function probePort(
       includeTopicAuthorizedOperations: false,
     })
   })
-  const heard = await exchange(address, request, { timeoutMs, tls })
-  if ('type' in heard) return heard
-  const response = bodyOf(heard.bytes)
+  const received = await exchange(address, request, { timeoutMs, tls })
+  if ('type' in received) return received
+  const response = bodyOf(received.bytes)
   if (response !== undefined) return clusterOf(response)
-  if (heard.bytes.length > 0) return recognise(heard.bytes)
-  return whoSaidNothing(address, heard, { timeoutMs, tls })
+  if (received.bytes.length > 0) return recognise(received.bytes)
+  return identifySilentServer(address, received, { timeoutMs, tls })
 }
 
-interface How {
+interface ProbeOptions {
   readonly timeoutMs: number
   readonly tls: ClientTls | undefined
 }
 
-interface Heard {
+interface Received {
   readonly bytes: Uint8Array
   /** Whether the server closed the connection. */
-  readonly isEnded: boolean
+  readonly isClosed: boolean
 }
 
 /**
@@ -108,32 +108,32 @@ interface Heard {
 async function exchange(
   { host, port }: Address,
   request: Uint8Array,
-  { timeoutMs, tls }: How,
-): Promise<Heard | { readonly type: Trouble; readonly text: string }> {
+  { timeoutMs, tls }: ProbeOptions,
+): Promise<Received | { readonly type: ProbeFailure; readonly text: string }> {
   return new Promise((resolve) => {
-    let distrust: string | undefined
+    let tlsError: string | undefined
     const socket: Socket = connect({ host, port })
     let bytes: Uint8Array = new Uint8Array()
     let isConnected = false
     const end = (found: Parameters<typeof resolve>[0]): void => {
       clearTimeout(timer)
       socket.destroy()
-      const isUntrusted = bytes.length === 0 && distrust !== undefined
-      resolve(isUntrusted ? { type: 'untrusted', text: distrust ?? '' } : found)
+      const isUntrusted = bytes.length === 0 && tlsError !== undefined
+      resolve(isUntrusted ? { type: 'untrusted', text: tlsError ?? '' } : found)
     }
     const send = (to: Socket): void => {
       to.on('data', (piece) => {
         bytes = Buffer.concat([bytes, piece])
         const isDone = isForeign(bytes) || bodyOf(bytes) !== undefined
-        if (isDone || bytes.length > responseBytesMax) end({ bytes, isEnded: false })
+        if (isDone || bytes.length > responseBytesMax) end({ bytes, isClosed: false })
       })
       to.write(request)
     }
     const onFailure = (sentence: string): void => {
-      distrust ??= sentence
+      tlsError ??= sentence
     }
     const timer = setTimeout(() => {
-      if (isConnected) end({ bytes, isEnded: false })
+      if (isConnected) end({ bytes, isClosed: false })
       else end({ type: 'silent', text: `no connection within ${timeoutMs} ms` })
     }, timeoutMs)
     socket.on('connect', () => {
@@ -141,27 +141,31 @@ async function exchange(
       if (tls === undefined) send(socket)
       else
         encrypt(socket, { ...tls, host, port, onFailure, isKafka: true }).then(send, () => {
-          end({ bytes, isEnded: true })
+          end({ bytes, isClosed: true })
         })
     })
     socket.on('error', (cause) => {
       const code = codeOf(cause)
-      if (isConnected) end({ bytes, isEnded: true })
+      if (isConnected) end({ bytes, isClosed: true })
       else end({ type: code === 'ECONNREFUSED' ? 'refused' : 'unreachable', text: code })
     })
     socket.on('close', () => {
-      end({ bytes, isEnded: true })
+      end({ bytes, isClosed: true })
     })
   })
 }
 
 /** Identifies a server that sent nothing. It may expect TLS, require SASL, or be a Kafka controller. */
-async function whoSaidNothing(address: Address, heard: Heard, how: How): Promise<FoundServer> {
-  const { timeoutMs, tls } = how
+async function identifySilentServer(
+  address: Address,
+  received: Received,
+  options: ProbeOptions,
+): Promise<ProbeResult> {
+  const { timeoutMs, tls } = options
   if (tls === undefined && (await speaksTls(address, timeoutMs)))
     return { type: 'tls', text: 'a TLS handshake' }
-  if (!heard.isEnded) return { type: 'silent', text: `no response within ${timeoutMs} ms` }
-  const versions = await exchange(address, writeRequest(apiVersionsApi.key, 0), how)
+  if (!received.isClosed) return { type: 'silent', text: `no response within ${timeoutMs} ms` }
+  const versions = await exchange(address, writeRequest(apiVersionsApi.key, 0), options)
   const response = 'bytes' in versions ? bodyOf(versions.bytes) : undefined
   if (response === undefined)
     return { type: 'stranger', text: 'it closes the connection without a response' }
@@ -235,7 +239,7 @@ function bodyOf(bytes: Uint8Array): Uint8Array | undefined {
   return bytes.length < end ? undefined : bytes.subarray(8, end)
 }
 
-function clusterOf(body: Uint8Array): FoundServer {
+function clusterOf(body: Uint8Array): ProbeResult {
   const codec = codecOf(metadataApi, metadataApi.response, metadataVersion)
   try {
     const { clusterId, brokers } = codec.read(new WireReader(body))
@@ -247,7 +251,7 @@ function clusterOf(body: Uint8Array): FoundServer {
   }
 }
 
-function recognise(bytes: Uint8Array): FoundServer {
+function recognise(bytes: Uint8Array): ProbeResult {
   const text = Buffer.from(bytes.subarray(0, 60)).toString('latin1')
   const [first = ''] = text.split(/[\r\n]/)
   if (bytes[0] === 0x15 && bytes[1] === 3) return { type: 'tls', text: 'a TLS alert' }

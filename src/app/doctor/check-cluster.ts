@@ -18,13 +18,13 @@ import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
 type BrokerDirectory = StoreDirectory & Pick<DescribedLogDir, 'state'>
 
 /** The input of the checks, collected by `gatherCluster`. */
-export interface ClusterFacts {
+export interface ClusterInfo {
   readonly metadata: Pick<MetadataResponse, 'brokers' | 'topics'>
   /** Undefined if no quorum leader responded. */
   readonly quorum: Pick<DescribeQuorumResponse, 'voters'> | undefined
   readonly directories: readonly BrokerDirectory[]
   /** Unfenced brokers that did not respond to this host. */
-  readonly silent: readonly number[]
+  readonly unresponsive: readonly number[]
   /** The IDs of hanging transactions. Undefined unless every coordinator responded. */
   readonly hanging: readonly string[] | undefined
   /** `super.users` by broker ID, for brokers that have an authorizer and returned their configuration. */
@@ -38,52 +38,52 @@ const voterLagMsMax = 10_000
 const namedCountMax = 5
 
 /** Runs all checks. */
-export function checkCluster(facts: ClusterFacts): readonly Finding[] {
+export function checkCluster(info: ClusterInfo): readonly Finding[] {
   return [
-    ...[asOfNow(brokers), quorum, asOfNow(leaders), asOfNow(replicas)],
+    ...[unlessStale(brokers), quorum, unlessStale(leaders), unlessStale(replicas)],
     ...[disks, transactions],
   ]
-    .map((check) => check(facts))
-    .concat(checkObjectStore(facts.directories), checkSuperUsers(facts), checkAudience(facts))
+    .map((check) => check(info))
+    .concat(checkObjectStore(info.directories), checkSuperUsers(info), checkAudience(info))
 }
 
-function checkAudience({ withoutAudience = [] }: ClusterFacts): readonly Finding[] {
+function checkAudience({ withoutAudience = [] }: ClusterInfo): readonly Finding[] {
   if (withoutAudience.length === 0) return []
   const where = `Security problem on broker ${withoutAudience.join(', ')}`
   return [bad('oauth-audience', `${where}: ${missingAudienceMessage}`)]
 }
 
 /** One finding for each `super.users` entry that matches no principal, naming all brokers that have it. */
-function checkSuperUsers({ superUsers }: ClusterFacts): readonly Finding[] {
+function checkSuperUsers({ superUsers }: ClusterInfo): readonly Finding[] {
   const byRemark = new Map<string, readonly number[]>()
   for (const [id, setting] of superUsers)
-    for (const remark of superUserWarnings(setting))
-      byRemark.set(remark, [...(byRemark.get(remark) ?? []), id])
-  return Array.from(byRemark, ([remark, ids]) =>
-    bad('super-users', `${remark} Correct or remove it on broker ${ids.join(', ')}.`),
+    for (const note of superUserWarnings(setting))
+      byRemark.set(note, [...(byRemark.get(note) ?? []), id])
+  return Array.from(byRemark, ([note, ids]) =>
+    bad('super-users', `${note} Correct or remove it on broker ${ids.join(', ')}.`),
   )
 }
 
 /** Fails a passing check if no controller is active, because the metadata is then no longer updated. */
-function asOfNow(check: Check): Check {
-  return (facts) => {
-    const finding = check(facts)
-    if (facts.quorum !== undefined || !finding.isOk) return finding
+function unlessStale(check: Check): Check {
+  return (info) => {
+    const finding = check(info)
+    if (info.quorum !== undefined || !finding.isOk) return finding
     const why = 'Unknown while no controller is active. Last known state'
     return bad(finding.check, `${why}: ${finding.message}`)
   }
 }
 
-type Check = (facts: ClusterFacts) => Finding
+type Check = (info: ClusterInfo) => Finding
 
 const brokers: Check = ({ metadata }) => {
-  const away = metadata.brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id)
-  const [first] = away
+  const fencedIds = metadata.brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id)
+  const [first] = fencedIds
   const count = metadata.brokers.length
   if (first === undefined)
     return ok('brokers', count === 1 ? 'The only broker is up.' : `All ${count} brokers are up.`)
   const advice = `start it if it is down, or see why: sluice why broker ${first}`
-  return bad('brokers', `Broker ${away.join(', ')} is fenced: ${advice}`)
+  return bad('brokers', `Broker ${fencedIds.join(', ')} is fenced: ${advice}`)
 }
 
 const quorum: Check = ({ quorum: known }) => {
@@ -94,10 +94,10 @@ const quorum: Check = ({ quorum: known }) => {
       `${why}: start a majority of the controllers. If most of their disks are lost: sluice quorum recover --help`,
     )
   }
-  const late = known.voters.filter(({ lagMs }) => lagMs > voterLagMsMax)
-  if (late.length === 0)
+  const lagging = known.voters.filter(({ lagMs }) => lagMs > voterLagMsMax)
+  if (lagging.length === 0)
     return ok('controller', `A controller is active, and all voters are caught up.`)
-  const ids = late.map(({ nodeId }) => nodeId).join(', ')
+  const ids = lagging.map(({ nodeId }) => nodeId).join(', ')
   const why = `Controller ${ids} is down or lagging, and one more failure may stop the quorum`
   return bad(
     'controller',
@@ -105,7 +105,7 @@ const quorum: Check = ({ quorum: known }) => {
   )
 }
 
-const leaders: Check = ({ metadata, directories, silent }) => {
+const leaders: Check = ({ metadata, directories, unresponsive }) => {
   const names = partitionNamesWhere(metadata, ({ leader }) => leader === undefined)
   if (names.length === 0) return ok('leaders', 'Every partition has a leader.')
   const partitions = metadata.topics.flatMap((topic) => topic.partitions)
@@ -114,17 +114,18 @@ const leaders: Check = ({ metadata, directories, silent }) => {
     {
       fencedIds: metadata.brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id),
       faultyIds: [
-        ...new Set([...silent, ...directories.filter(isFaulty).map(({ broker }) => broker)]),
+        ...new Set([...unresponsive, ...directories.filter(isFaulty).map(({ broker }) => broker)]),
       ],
     },
   )
-  return bad('leaders', `No leader for ${named(names)}: reads and writes fail. ${advice}`)
+  return bad('leaders', `No leader for ${abbreviatedList(names)}: reads and writes fail. ${advice}`)
 }
 
 const replicas: Check = ({ metadata }) => {
   const names = partitionNamesWhere(metadata, ({ isr, replicas: all }) => isr.length < all.length)
-  if (names.length === 0) return neighbours(metadata) ?? ok('replicas', 'Every replica is in sync.')
-  const why = `Replicas of ${named(names)} are out of sync, and one more failure may stop writes`
+  if (names.length === 0)
+    return checkColocatedReplicas(metadata) ?? ok('replicas', 'Every replica is in sync.')
+  const why = `Replicas of ${abbreviatedList(names)} are out of sync, and one more failure may stop writes`
   const ids = brokersOutOfSync(metadata.topics.flatMap(({ partitions }) => partitions))
   return bad(
     'replicas',
@@ -133,32 +134,34 @@ const replicas: Check = ({ metadata }) => {
 }
 
 /** Finds partitions with two replicas on one host. Replicas that a reassignment is removing do not count. */
-function neighbours(metadata: ClusterFacts['metadata']): Finding | undefined {
-  const machines = new Map(metadata.brokers.map((broker) => [broker.id, hostIdOf(broker)]))
+function checkColocatedReplicas(metadata: ClusterInfo['metadata']): Finding | undefined {
+  const hosts = new Map(metadata.brokers.map((broker) => [broker.id, hostIdOf(broker)]))
   const names = partitionNamesWhere(metadata, ({ replicas: all, removingReplicas = [] }) => {
     const staying = all.filter((id) => !removingReplicas.includes(id))
-    return new Set(staying.map((id) => machines.get(id) ?? id)).size < staying.length
+    return new Set(staying.map((id) => hosts.get(id) ?? id)).size < staying.length
   })
   if (names.length === 0) return undefined
-  const why = `Two replicas of ${named(names)} are on the same host and would fail together`
+  const why = `Two replicas of ${abbreviatedList(names)} are on the same host and would fail together`
   return bad(
     'replicas',
     `${why}. With one host per replica available, separate them: sluice reassign apply`,
   )
 }
 
-const disks: Check = ({ metadata, directories, silent }) => {
-  if (silent.length > 0) {
-    const who = `Broker ${silent.join(', ')} is up but does not respond to this host`
+const disks: Check = ({ metadata, directories, unresponsive }) => {
+  if (unresponsive.length > 0) {
+    const who = `Broker ${unresponsive.join(', ')} is up but does not respond to this host`
     return bad(
       'disks',
       `${who}, so the state of its disks is unknown. To diagnose the connection: sluice doctor connect`,
     )
   }
-  const trouble = directories.filter(({ state }) => state !== 'online')
+  const unhealthy = directories.filter(({ state }) => state !== 'online')
   const whose = metadata.brokers.some(({ isFenced }) => isFenced) ? ' of the running brokers' : ''
-  if (trouble.length === 0) return ok('disks', `Every log directory${whose} is writable.`)
-  const names = trouble.map(({ broker, path, state }) => `${path} of broker ${broker} is ${state}`)
+  if (unhealthy.length === 0) return ok('disks', `Every log directory${whose} is writable.`)
+  const names = unhealthy.map(
+    ({ broker, path, state }) => `${path} of broker ${broker} is ${state}`,
+  )
   const advice = 'free disk space, reduce retention, or repair the disk and restart its broker'
   return bad('disks', `${names.join(', ')}: ${advice}. See: sluice logdirs list`)
 }
@@ -168,7 +171,7 @@ const transactions: Check = ({ hanging }) => {
     return bad('transactions', 'Could not list open transactions: see the findings above.')
   const [first] = hanging
   if (first === undefined) return ok('transactions', 'No transaction is hanging.')
-  const why = `Transactions of ${named(hanging)} have been open for over a minute and block read_committed consumers`
+  const why = `Transactions of ${abbreviatedList(hanging)} have been open for over a minute and block read_committed consumers`
   return bad('transactions', `${why}. To abort one: ${commandLine('transaction abort', [first])}`)
 }
 
@@ -177,7 +180,7 @@ type DescribedPartition = MetadataResponse['topics'][number]['partitions'][numbe
 /** The names of the matching partitions, such as `orders-0`. */
 export function partitionNamesWhere(
   { topics }: Pick<MetadataResponse, 'topics'>,
-  isWanted: (partition: DescribedPartition, topic: string) => boolean,
+  matches: (partition: DescribedPartition, topic: string) => boolean,
 ): readonly string[] {
   // User topics come before internal topics.
   const ordered = [
@@ -186,7 +189,7 @@ export function partitionNamesWhere(
   ]
   return ordered.flatMap(({ name, partitions }) =>
     partitions
-      .filter((partition) => isWanted(partition, name))
+      .filter((partition) => matches(partition, name))
       .map(({ partition }) => `${name}-${partition}`),
   )
 }
@@ -200,7 +203,7 @@ export function brokersOutOfSync(
 }
 
 /** Lists the first few names, followed by the number of omitted ones. */
-export function named(names: readonly string[]): string {
+export function abbreviatedList(names: readonly string[]): string {
   const more = names.length - namedCountMax
   const shown = names.slice(0, namedCountMax).join(', ')
   return more > 0 ? `${shown} and ${more} more` : shown

@@ -6,12 +6,17 @@
 import { isIP } from 'node:net'
 import { type Address, addressText } from '../../core/client/address.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
-import { type AdvertisedBroker, probePort, type FoundServer, type Trouble } from './ask-port.ts'
+import {
+  type AdvertisedBroker,
+  probePort,
+  type ProbeResult,
+  type ProbeFailure,
+} from './ask-port.ts'
 import { type Finding } from './finding.ts'
 
 const concurrencyMax = 16
 
-type Prober = (address: Address, timeoutMs: number) => Promise<FoundServer>
+type Prober = (address: Address, timeoutMs: number) => Promise<ProbeResult>
 
 /** Checks one bootstrap address, and then the advertised address of every broker. */
 export async function checkConnection(
@@ -21,7 +26,7 @@ export async function checkConnection(
   const hostPort = addressText(bootstrap)
   const found = await probe(bootstrap, timeoutMs)
   if (found.type !== 'cluster') {
-    const message = `${hostPort} ${troubles[found.type](found.text)}: ${bootstrapAdvice[found.type]}.`
+    const message = `${hostPort} ${failureTexts[found.type](found.text)}: ${bootstrapAdvice[found.type]}.`
     return [{ isOk: false, check: 'bootstrap', message }]
   }
   const { clusterId, brokers } = found
@@ -42,39 +47,39 @@ export async function checkConnection(
 
 function checkBroker(
   broker: AdvertisedBroker,
-  of: {
+  context: {
     readonly bootstrap: Address
     readonly clusterId: string
     readonly brokers: readonly AdvertisedBroker[]
-    readonly found: FoundServer
+    readonly found: ProbeResult
   },
 ): Finding {
-  const { bootstrap, clusterId, brokers, found } = of
+  const { bootstrap, clusterId, brokers, found } = context
   const { id } = broker
   const hostPort = addressText(broker)
   const check = `broker-${id}`
-  const wrong = (why: string, advice: string): Finding => {
+  const failure = (why: string, advice: string): Finding => {
     const message = `Broker ${id} advertises ${hostPort}, which ${why}: ${advice}.`
     return { isOk: false, check, message }
   }
   const reachable = `set advertised.listeners of broker ${id} to an address that clients can reach`
   if (isLoopback(broker.host) && !isLoopback(bootstrap.host))
-    return wrong('is a loopback address', reachable)
-  if (isWildcard(broker.host)) return wrong('is a wildcard address', reachable)
-  const twin = brokers.find((other) => other.id !== id && addressText(other) === hostPort)
-  if (twin !== undefined) {
+    return failure('is a loopback address', reachable)
+  if (isWildcard(broker.host)) return failure('is a wildcard address', reachable)
+  const duplicate = brokers.find((other) => other.id !== id && addressText(other) === hostPort)
+  if (duplicate !== undefined) {
     const advice = `give each broker a unique address or port in advertised.listeners`
-    return wrong(`is also advertised by broker ${twin.id}`, advice)
+    return failure(`is also advertised by broker ${duplicate.id}`, advice)
   }
   if (found.type !== 'cluster')
-    return wrong(troubles[found.type](found.text), brokerAdvice(found.type, reachable))
+    return failure(failureTexts[found.type](found.text), brokerAdvice(found.type, reachable))
   if (found.clusterId !== clusterId)
-    return wrong(`belongs to another cluster (${found.clusterId})`, reachable)
+    return failure(`belongs to another cluster (${found.clusterId})`, reachable)
   return { isOk: true, check, message: `Broker ${id} is reachable at ${hostPort}.` }
 }
 
 /** Describes each failure as the rest of a sentence that starts with the address. */
-const troubles: Readonly<Record<Trouble, (text: string) => string>> = {
+const failureTexts: Readonly<Record<ProbeFailure, (text: string) => string>> = {
   unresolved: (text) => `cannot be resolved here (${text})`,
   refused: () => 'refuses the connection (no process is listening)',
   unreachable: (text) => `cannot be reached from here (${text})`,
@@ -91,7 +96,7 @@ const troubles: Readonly<Record<Trouble, (text: string) => string>> = {
 
 const clientPort = 'use the client port from listeners (default 7092)'
 
-const bootstrapAdvice: Readonly<Record<Trouble, string>> = {
+const bootstrapAdvice: Readonly<Record<ProbeFailure, string>> = {
   unresolved: 'check the host name, or use an IP address',
   refused:
     'start the node, or set its listeners to a network address (127.0.0.1 is reachable only from the same host)',
@@ -106,8 +111,8 @@ const bootstrapAdvice: Readonly<Record<Trouble, string>> = {
   stranger: clientPort,
 }
 
-function brokerAdvice(trouble: Trouble, reachable: string): string {
-  switch (trouble) {
+function brokerAdvice(failure: ProbeFailure, reachable: string): string {
+  switch (failure) {
     case 'unresolved':
       return `${reachable}, or add the name to their DNS`
     case 'refused':

@@ -10,12 +10,12 @@ import { bad, type Finding, ok } from './finding.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
-export interface SourceFacts {
+export interface SourceInfo {
   readonly surveyed: SourceScan
   readonly partitions: readonly SourcePartition[]
   readonly brokerCount: number
   /** The errors of the source brokers that did not respond. */
-  readonly unreached: readonly string[]
+  readonly brokerErrors: readonly string[]
   /** The total size of one replica of each partition. Undefined if the source does not report sizes. */
   readonly bytes: number | undefined
   readonly topicConfigs: ReadonlyMap<string, Configs>
@@ -26,7 +26,7 @@ export interface SourceFacts {
   readonly quotaProblems: readonly string[]
 }
 
-export interface TargetFacts {
+export interface TargetInfo {
   readonly clusterId: string
   /** This cluster's `metadata.version`. */
   readonly level: number
@@ -53,7 +53,7 @@ const brokerFeatures: Readonly<Record<string, RegExp>> = {
   'sasl.kerberos.service.name': /^$/,
 }
 
-export function checkMigrate(source: SourceFacts, target: TargetFacts): readonly Finding[] {
+export function checkMigrate(source: SourceInfo, target: TargetInfo): readonly Finding[] {
   if (source.surveyed.sourceId === target.clusterId)
     return [
       bad(
@@ -65,7 +65,7 @@ export function checkMigrate(source: SourceFacts, target: TargetFacts): readonly
     ...checkSource(source, target),
     ...checkTopics(source, target),
     checkCapacity(source, target),
-    ...checkPeople(source, target),
+    ...checkGroupsAndSecurity(source, target),
     ...checkFeatures(source),
     ok(
       'clients',
@@ -75,8 +75,8 @@ export function checkMigrate(source: SourceFacts, target: TargetFacts): readonly
 }
 
 function checkSource(
-  { surveyed, partitions, brokerCount, unreached }: SourceFacts,
-  { level }: TargetFacts,
+  { surveyed, partitions, brokerCount, brokerErrors }: SourceInfo,
+  { level }: TargetInfo,
 ): readonly Finding[] {
   const sizes = `${surveyed.topics.length} topics with ${partitions.length} partitions on ${brokerCount} brokers`
   const hasIds = partitions.every(({ topicId }) => topicId !== undefined)
@@ -84,7 +84,7 @@ function checkSource(
     partitions.length === 0
       ? bad('source', 'The source has no matching topics.')
       : ok('source', `The source has ${sizes} to mirror.`),
-    ...unreached.map((why) =>
+    ...brokerErrors.map((why) =>
       bad(
         'source',
         `A source broker is unreachable from this host: ${why}. Check advertised.listeners on the source.`,
@@ -110,8 +110,8 @@ function checkSource(
 }
 
 function checkTopics(
-  { surveyed, topicConfigs }: SourceFacts,
-  target: TargetFacts,
+  { surveyed, topicConfigs }: SourceInfo,
+  target: TargetInfo,
 ): readonly Finding[] {
   const where = (
     check: string,
@@ -155,8 +155,8 @@ function checkTopics(
 }
 
 function checkCapacity(
-  { bytes, partitions }: SourceFacts,
-  { brokerCount, freeBytes }: TargetFacts,
+  { bytes, partitions }: SourceInfo,
+  { brokerCount, freeBytes }: TargetInfo,
 ): Finding {
   const replicaCount = Math.min(3, brokerCount)
   const most = partitions.reduce((max, one) => Math.max(max, one.replicaCount), 0)
@@ -176,7 +176,7 @@ function checkCapacity(
   return ok('room', `The topics need ${sizes}.`)
 }
 
-function checkFeatures({ brokerConfigs }: SourceFacts): readonly Finding[] {
+function checkFeatures({ brokerConfigs }: SourceInfo): readonly Finding[] {
   if (Object.keys(brokerConfigs).length === 0)
     return [
       bad(
@@ -195,9 +195,9 @@ function checkFeatures({ brokerConfigs }: SourceFacts): readonly Finding[] {
   })
 }
 
-function checkPeople(
-  source: SourceFacts,
-  { hasAuthorizer, users }: TargetFacts,
+function checkGroupsAndSecurity(
+  source: SourceInfo,
+  { hasAuthorizer, users }: TargetInfo,
 ): readonly Finding[] {
   const { surveyed, groups, leftOutAclCount, quotaProblems } = source
   const shared = groups

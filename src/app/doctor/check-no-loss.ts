@@ -6,7 +6,7 @@
 import { bad, type Finding, ok } from './finding.ts'
 
 /** A group's progress in one partition. */
-export interface ReadPartition {
+export interface PartitionProgress {
   readonly partition: number
   /** The log start offset and the end offset. */
   readonly start: number
@@ -14,11 +14,11 @@ export interface ReadPartition {
   /** Absent if the group has no committed offset. */
   readonly committed?: number
   /** The offset of the first record that is younger than half of `retention.ms`. */
-  readonly youngFrom: number
+  readonly recentOffset: number
 }
 
 /** The input of the checks, collected by `gatherNoLoss`. */
-export interface NoLossFacts {
+export interface NoLossInfo {
   readonly topic: string
   /** The lowest replica count of any partition. */
   readonly replicaCount: number
@@ -27,32 +27,32 @@ export interface NoLossFacts {
   /** The brokers that host those replicas. */
   readonly brokersOutOfSync: readonly number[]
   /** Set while no controller is active, because the ISR is then no longer updated. */
-  readonly isOfPast?: boolean
+  readonly isStale?: boolean
   /** The topic's effective configuration. */
   readonly config: ReadonlyMap<string, string>
   readonly group?: {
     readonly name: string
-    readonly partitions: readonly ReadPartition[]
+    readonly partitions: readonly PartitionProgress[]
     /** The replication factor of `__consumer_offsets`. */
     readonly offsetsReplicaCount: number
     readonly offsetsRetentionMs: number
   }
 }
 
-type Check = (facts: NoLossFacts) => Finding
+type Check = (info: NoLossInfo) => Finding
 
 const weekMs = 7 * 24 * 3_600_000
 
 /** Runs all checks. */
-export function checkNoLoss(facts: NoLossFacts): readonly Finding[] {
+export function checkNoLoss(info: NoLossInfo): readonly Finding[] {
   const checks = [replicas, minInSync, inSync, uncleanElection, flush, sizeLimit]
-  const { group } = facts
-  if (group === undefined) return [...checks, retention].map((check) => check(facts))
+  const { group } = info
+  if (group === undefined) return [...checks, retention].map((check) => check(info))
   return [
-    ...checks.map((check) => check(facts)),
-    unreadRecords(facts, group),
-    commits(facts, group),
-    offsetsRetention(facts, group),
+    ...checks.map((check) => check(info)),
+    unreadRecords(info, group),
+    commits(info, group),
+    offsetsRetention(info, group),
     offsetsReplicas(group),
   ]
 }
@@ -72,13 +72,13 @@ const minInSync: Check = ({ topic, replicaCount, config }) => {
   if (count >= 2) return ok(check, `Writes with acks=all require ${count} in-sync replicas.`)
   const why = 'A record may be acknowledged while only one broker has it'
   const advice =
-    replicaCount < 2 ? 'the topic needs more replicas first.' : setting(topic, `${check}=2`)
+    replicaCount < 2 ? 'the topic needs more replicas first.' : configCommand(topic, `${check}=2`)
   return bad(check, `${why}: ${advice}`)
 }
 
-const inSync: Check = ({ topic, outOfSync, brokersOutOfSync, isOfPast = false }) => {
+const inSync: Check = ({ topic, outOfSync, brokersOutOfSync, isStale = false }) => {
   const check = 'in-sync'
-  if (isOfPast)
+  if (isStale)
     return bad(
       check,
       'No controller is active, so the in-sync replicas are unknown. See: sluice doctor',
@@ -93,7 +93,7 @@ const uncleanElection: Check = ({ topic, config }) => {
   const check = 'unclean.leader.election.enable'
   if (config.get(check) !== 'true') return ok(check, 'Unclean leader election is disabled.')
   const why = 'A replica that lacks acknowledged records may become leader'
-  return bad(check, `${why}: ${setting(topic, `${check}=false`)}`)
+  return bad(check, `${why}: ${configCommand(topic, `${check}=false`)}`)
 }
 
 const flush: Check = ({ topic, config }) => {
@@ -102,7 +102,7 @@ const flush: Check = ({ topic, config }) => {
     return ok(check, 'Records are flushed to disk before they are acknowledged.')
   const why =
     'Records are acknowledged before they are flushed, so a power failure on all brokers can lose them'
-  return bad(check, `${why}: ${setting(topic, 'flush=ack')}`)
+  return bad(check, `${why}: ${configCommand(topic, 'flush=ack')}`)
 }
 
 const sizeLimit: Check = ({ topic, config }) => {
@@ -115,7 +115,7 @@ const sizeLimit: Check = ({ topic, config }) => {
     )
   if (bytes === '-1') return ok(check, 'Size-based retention is off (retention.bytes=-1).')
   const why = `A partition of more than ${bytes ?? '?'} bytes loses its oldest records, even if unconsumed`
-  return bad(check, `${why}: ${setting(topic, `${check}=-1`)}`)
+  return bad(check, `${why}: ${configCommand(topic, `${check}=-1`)}`)
 }
 
 const retention: Check = ({ config }) => {
@@ -125,9 +125,9 @@ const retention: Check = ({ config }) => {
   return ok(check, ms === Infinity ? 'Time-based retention is off.' : text)
 }
 
-type GroupFacts = NonNullable<NoLossFacts['group']>
+type GroupInfo = NonNullable<NoLossInfo['group']>
 
-function unreadRecords({ topic, config }: NoLossFacts, { name, partitions }: GroupFacts): Finding {
+function unreadRecords({ topic, config }: NoLossInfo, { name, partitions }: GroupInfo): Finding {
   const check = 'retention.ms'
   const ms = retentionMsOf(config)
   const advice = `add members to the group, or increase retention.ms of ${topic}`
@@ -136,32 +136,32 @@ function unreadRecords({ topic, config }: NoLossFacts, { name, partitions }: Gro
     const why = `Group ${name} missed records of ${partitionsText(topic, missed)}, which were deleted before it read them`
     return bad(check, `${why}: ${advice}.`)
   }
-  const late = partitions.filter(
-    ({ committed, start, end, youngFrom }) =>
-      Math.max(committed ?? 0, start) < Math.min(youngFrom, end),
+  const lagging = partitions.filter(
+    ({ committed, start, end, recentOffset }) =>
+      Math.max(committed ?? 0, start) < Math.min(recentOffset, end),
   )
-  if (late.length > 0 && ms !== Infinity) {
-    const why = `Group ${name} lags by more than half of the retention time (${timeOf(ms)}) on ${partitionsText(topic, late)}`
+  if (lagging.length > 0 && ms !== Infinity) {
+    const why = `Group ${name} lags by more than half of the retention time (${timeOf(ms)}) on ${partitionsText(topic, lagging)}`
     return bad(check, `${why}: ${advice}.`)
   }
   return ok(check, `Group ${name} reads records long before they are deleted.`)
 }
 
-function commits({ topic }: NoLossFacts, { name, partitions }: GroupFacts): Finding {
+function commits({ topic }: NoLossInfo, { name, partitions }: GroupInfo): Finding {
   const check = 'auto.offset.reset'
-  const open = partitions.filter(
+  const uncommitted = partitions.filter(
     ({ committed, start, end }) => committed === undefined && end > start,
   )
-  if (open.length === 0)
+  if (uncommitted.length === 0)
     return ok(check, `Group ${name} has committed offsets for all non-empty partitions.`)
-  const why = `Group ${name} has no committed offset for ${partitionsText(topic, open)}, and skips existing records if it starts at the latest offset`
+  const why = `Group ${name} has no committed offset for ${partitionsText(topic, uncommitted)}, and skips existing records if it starts at the latest offset`
   const advice = `start its consumers with from: 'earliest' (Kafka clients: auto.offset.reset=earliest)`
   return bad(check, `${why}: ${advice}.`)
 }
 
 function offsetsRetention(
-  { config }: NoLossFacts,
-  { name, offsetsRetentionMs }: GroupFacts,
+  { config }: NoLossInfo,
+  { name, offsetsRetentionMs }: GroupInfo,
 ): Finding {
   const check = 'offsets.retention.minutes'
   const neededMs = Math.min(retentionMsOf(config), weekMs)
@@ -172,23 +172,23 @@ function offsetsRetention(
   return bad(check, `${why}: set ${check}=${neededMs / 60_000} on the brokers.`)
 }
 
-function offsetsReplicas({ name, offsetsReplicaCount: count }: GroupFacts): Finding {
+function offsetsReplicas({ name, offsetsReplicaCount: count }: GroupInfo): Finding {
   const check = 'offsets.topic.replication.factor'
   if (count >= 2) return ok(check, `The committed offsets of group ${name} have ${count} replicas.`)
   const advice = 'start more brokers, and the cluster adds replicas automatically'
   return bad(check, `The committed offsets of group ${name} have only 1 replica: ${advice}.`)
 }
 
-function setting(topic: string, change: string): string {
+function configCommand(topic: string, change: string): string {
   return `sluice config set topic ${topic} ${change}`
 }
 
-function partitionsText(topic: string, partitions: readonly ReadPartition[]): string {
+function partitionsText(topic: string, partitions: readonly PartitionProgress[]): string {
   return `${topic}-${partitions.map(({ partition }) => partition).join(',')}`
 }
 
 /** Infinity if time-based retention is off. */
-function retentionMsOf(config: NoLossFacts['config']): number {
+function retentionMsOf(config: NoLossInfo['config']): number {
   const ms = Number(config.get('retention.ms'))
   return ms === -1 || config.get('cleanup.policy') === 'compact' ? Infinity : ms
 }

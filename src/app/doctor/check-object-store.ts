@@ -1,7 +1,7 @@
 /** Checks a cluster's object store. If uploads are failing, it estimates how long the local disks will last. */
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { bad, type Finding, ok } from './finding.ts'
-import { roughBytes, roughTime } from './roughly.ts'
+import { formatBytes, formatDuration } from './roughly.ts'
 
 /** A log directory of a broker that responded. */
 export interface StoreDirectory extends Pick<DescribedLogDir, 'path' | 'disk' | 'objectStore'> {
@@ -14,7 +14,7 @@ const check = 'object-store'
 export function checkObjectStore(directories: readonly StoreDirectory[]): readonly Finding[] {
   const states = directories.flatMap(({ objectStore }) => objectStore ?? [])
   if (states.length === 0) return []
-  const waiting = roughBytes(states.reduce((sum, { waitingBytes }) => sum + waitingBytes, 0))
+  const waiting = formatBytes(states.reduce((sum, { waitingBytes }) => sum + waitingBytes, 0))
   const findings = [...new Set(directories.map(({ broker }) => broker))].flatMap((broker) => {
     const own = directories.filter((directory) => directory.broker === broker)
     const ofBroker = own.flatMap(({ objectStore }) => objectStore ?? [])
@@ -23,7 +23,7 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
     const topics = [...new Set(ofBroker.flatMap(({ affectedTopics }) => affectedTopics))]
     const affected = topics.length === 0 ? '' : ` Affected topics: ${topics.toSorted().join(', ')}.`
     if (failingMs === undefined) return [bad(check, `On broker ${broker}, ${problem}.${affected}`)]
-    const what = `The object store has been failing on broker ${broker} for ${roughTime(failingMs)}: ${problem}`
+    const what = `The object store has been failing on broker ${broker} for ${formatDuration(failingMs)}: ${problem}`
     const backlog = `Records stay on the brokers meanwhile; the upload backlog is ${waiting}. ${describeTimeToFull(directories)}`
     return [bad(check, `${what}.${affected} ${backlog}`)]
   })
@@ -42,7 +42,7 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
       ),
     ]
   }
-  const stored = roughBytes(states.reduce((sum, { storedBytes }) => sum + storedBytes, 0))
+  const stored = formatBytes(states.reduce((sum, { storedBytes }) => sum + storedBytes, 0))
   return [
     ok(
       check,
@@ -53,16 +53,16 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
 
 /** Describes the disk that will reach its reserve first. */
 function describeTimeToFull(directories: readonly StoreDirectory[]): string {
-  const lasting = directories.flatMap(({ broker, path, disk, objectStore }) => {
+  const estimates = directories.flatMap(({ broker, path, disk, objectStore }) => {
     const perSecond = objectStore?.growthBytesPerSecond ?? 0
     if (disk === undefined || perSecond === 0) return []
     const hours = Math.max(0, disk.freeBytes - disk.reserveBytes) / perSecond / 3600
     return [{ broker, path, perSecond, hours }]
   })
-  const [first] = lasting.toSorted((one, other) => one.hours - other.hours)
+  const [first] = estimates.toSorted((one, other) => one.hours - other.hours)
   if (first === undefined)
     return 'Disk usage is not growing, because no tiered topic is being written to.'
   const { broker, path, perSecond, hours } = first
   const left = hours < 10 ? hours.toFixed(1) : String(Math.floor(hours))
-  return `At ${roughBytes(perSecond)} per second, ${path} of broker ${broker} will be full in ${left} hours; writes are then rejected.`
+  return `At ${formatBytes(perSecond)} per second, ${path} of broker ${broker} will be full in ${left} hours; writes are then rejected.`
 }

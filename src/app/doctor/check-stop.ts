@@ -6,90 +6,95 @@ import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { minInsyncReplicas, topicResource } from '../../core/config/effective-config.ts'
 import { brokersSelectedBy, type HostedBroker } from '../../core/metadata/machines.ts'
-import { brokersOutOfSync, named, partitionNamesWhere } from './check-cluster.ts'
+import { brokersOutOfSync, abbreviatedList, partitionNamesWhere } from './check-cluster.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
-export interface StopFacts {
+export interface StopInfo {
   readonly brokers: readonly HostedBroker[]
   readonly topics: MetadataResponse['topics']
   readonly quorum: Pick<DescribeQuorumResponse, 'voters'>
   /** The configured `min.insync.replicas` of each topic. */
   readonly minIsr: ReadonlyMap<string, string>
   /** Brokers that did not respond. They do not count as in sync, whatever the metadata says. */
-  readonly silent: readonly number[]
+  readonly unresponsive: readonly number[]
   /** Voters that did not fetch from the leader in time. */
-  readonly silentVoters: readonly number[]
+  readonly unresponsiveVoters: readonly number[]
 }
 
 /** A voter that lags by more than this may be down, and does not count. */
 const voterLagMsMax = 10_000
 
 /** Counts the replicas that would keep running. */
-type LeftOf = (isr: readonly number[]) => number
+type CountRemaining = (isr: readonly number[]) => number
 
 /** Checks the effect of stopping broker `id`. If it is the first broker of its host, all brokers of that host stop. */
-export function checkStop(id: number, given: StopFacts): readonly Finding[] {
+export function checkStop(id: number, given: StopInfo): readonly Finding[] {
   const ids = brokersSelectedBy(given.brokers, id)
-  const counts = (broker: number): boolean => ids.includes(broker) || !given.silent.includes(broker)
+  const counts = (broker: number): boolean =>
+    ids.includes(broker) || !given.unresponsive.includes(broker)
   const topics = given.topics.map((topic) => ({
     ...topic,
     partitions: topic.partitions.map((one) => ({ ...one, isr: one.isr.filter(counts) })),
   }))
-  const facts = { ...given, topics }
-  const leftOf: LeftOf = (isr) => isr.filter((one) => !ids.includes(one)).length
-  return [checkPartitions(leftOf, facts), checkWrites(leftOf, facts), checkQuorum(ids, facts)]
+  const info = { ...given, topics }
+  const countRemaining: CountRemaining = (isr) => isr.filter((one) => !ids.includes(one)).length
+  return [
+    checkPartitions(countRemaining, info),
+    checkWrites(countRemaining, info),
+    checkQuorum(ids, info),
+  ]
 }
 
-function checkPartitions(leftOf: LeftOf, facts: StopFacts): Finding {
-  const isAlone: IsWanted = ({ isr }) => isr.length > 0 && leftOf(isr) === 0
-  const alone = partitionNamesWhere(facts, isAlone)
+function checkPartitions(countRemaining: CountRemaining, info: StopInfo): Finding {
+  const isAlone: PartitionFilter = ({ isr }) => isr.length > 0 && countRemaining(isr) === 0
+  const alone = partitionNamesWhere(info, isAlone)
   if (alone.length === 0) return ok('partitions', 'Every partition has another replica in sync.')
-  const why = `${named(alone)} would go offline, because no other replica is in sync`
-  const others = outOfSync(facts, isAlone)
+  const why = `${abbreviatedList(alone)} would go offline, because no other replica is in sync`
+  const others = outOfSync(info, isAlone)
   const wait = others === '' ? '' : `wait for broker ${others}, or `
   return bad('partitions', `${why}: ${wait}give the topic more replicas.`)
 }
 
-function checkWrites(leftOf: LeftOf, facts: StopFacts): Finding {
-  const isShort: IsWanted = ({ isr, replicas }, name) => {
-    const value = facts.minIsr.get(name) ?? '-1'
+function checkWrites(countRemaining: CountRemaining, info: StopInfo): Finding {
+  const isShort: PartitionFilter = ({ isr, replicas }, name) => {
+    const value = info.minIsr.get(name) ?? '-1'
     const configs = new Map([[topicResource(name), { 'min.insync.replicas': value }]])
     const least = minInsyncReplicas({ configs }, { name, replicaCount: replicas.length })
-    const left = leftOf(isr)
+    const left = countRemaining(isr)
     return left > 0 && left < isr.length && left < least
   }
-  const short = partitionNamesWhere(facts, isShort)
+  const short = partitionNamesWhere(info, isShort)
   if (short.length === 0) return ok('writes', 'Enough replicas stay in sync for acks=all.')
-  const why = `${named(short)} would reject writes with acks=all (min.insync.replicas)`
-  const others = outOfSync(facts, isShort)
+  const why = `${abbreviatedList(short)} would reject writes with acks=all (min.insync.replicas)`
+  const others = outOfSync(info, isShort)
   const advice =
     others === '' ? 'give the topic more replicas' : `wait until broker ${others} is in sync`
   return bad('writes', `${why}: ${advice}.`)
 }
 
-type IsWanted = Parameters<typeof partitionNamesWhere>[1]
+type PartitionFilter = Parameters<typeof partitionNamesWhere>[1]
 
 /** The out-of-sync brokers of the matching partitions, formatted as `2, 3`. */
-function outOfSync({ topics }: StopFacts, isWanted: IsWanted): string {
-  const wanted = topics.flatMap(({ name, partitions }) =>
-    partitions.filter((partition) => isWanted(partition, name)),
+function outOfSync({ topics }: StopInfo, matches: PartitionFilter): string {
+  const matching = topics.flatMap(({ name, partitions }) =>
+    partitions.filter((partition) => matches(partition, name)),
   )
-  return brokersOutOfSync(wanted).join(', ')
+  return brokersOutOfSync(matching).join(', ')
 }
 
 function checkQuorum(
   stopping: readonly number[],
-  { quorum: { voters }, silentVoters }: StopFacts,
+  { quorum: { voters }, unresponsiveVoters }: StopInfo,
 ): Finding {
   const others = voters.filter(({ nodeId }) => !stopping.includes(nodeId))
   const left = others.filter(
-    ({ nodeId, lagMs }) => lagMs <= voterLagMsMax && !silentVoters.includes(nodeId),
+    ({ nodeId, lagMs }) => lagMs <= voterLagMsMax && !unresponsiveVoters.includes(nodeId),
   )
   if (others.length === voters.length || left.length > voters.length / 2)
     return ok('controller', 'A majority of the controllers remains available.')
   const why = `Only ${left.length} of ${voters.length} controllers would be left, which is not a majority`
-  const away = others.filter((voter) => !left.includes(voter))
-  const ids = away.map(({ nodeId }) => nodeId).join(', ')
+  const unavailable = others.filter((voter) => !left.includes(voter))
+  const ids = unavailable.map(({ nodeId }) => nodeId).join(', ')
   const who = ids === '' ? '' : ` Controller ${ids} is down or lagging.`
   return bad(
     'controller',

@@ -4,17 +4,17 @@
  */
 import { acceptsAnyAudience } from '../../core/security/token-audience.ts'
 import { type Admin } from '../../engine/client/admin.ts'
-import { type ClusterFacts } from './check-cluster.ts'
+import { type ClusterInfo } from './check-cluster.ts'
 
 /** The timeout of each diagnostic request. */
 export const probeTimeoutMs = 3000
 /** A transaction that is open for longer than this is reported as hanging. */
 export const hangingMs = 60_000
 
-export async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
+export async function gatherCluster(admin: Admin): Promise<ClusterInfo> {
   const metadata = await admin.describeCluster({ topics: 'all' })
   const live = metadata.brokers.filter(({ isFenced }) => !isFenced)
-  const silent: number[] = []
+  const unresponsive: number[] = []
   const [quorum, hanging, security, ...directories] = await Promise.all([
     admin.describeQuorum({ timeoutMs: probeTimeoutMs }).catch(() => undefined),
     admin.transactions
@@ -25,21 +25,28 @@ export async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
       const found = await admin
         .describeLogDirs(id, { topics: [], timeoutMs: probeTimeoutMs })
         .catch(() => {
-          silent.push(id)
+          unresponsive.push(id)
           return []
         })
       return found.map((directory) => ({ ...directory, broker: id }))
     }),
   ])
   const ids = hanging?.map(({ transactionalId }) => transactionalId)
-  return { metadata, quorum, hanging: ids, directories: directories.flat(), silent, ...security }
+  return {
+    metadata,
+    quorum,
+    hanging: ids,
+    directories: directories.flat(),
+    unresponsive,
+    ...security,
+  }
 }
 
 /** A broker that does not return its configuration has no findings. */
 async function gatherSecurity(
   admin: Admin,
-  brokers: ClusterFacts['metadata']['brokers'],
-): Promise<Pick<ClusterFacts, 'superUsers' | 'withoutAudience'>> {
+  brokers: ClusterInfo['metadata']['brokers'],
+): Promise<Pick<ClusterInfo, 'superUsers' | 'withoutAudience'>> {
   const all = await Promise.all(
     brokers.map(async ({ id }) => {
       const entries = await admin

@@ -19,13 +19,13 @@ import {
   scanSource,
 } from '../../engine/mirror/survey.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
-import { type SourceFacts, type TargetFacts } from './check-migrate.ts'
+import { type SourceInfo, type TargetInfo } from './check-migrate.ts'
 
 /** Returns the source's state, or the fault that prevented the query. */
 export async function gatherSource(
   access: SourceAccess,
   chosen: Chosen,
-): Promise<SourceFacts | TransportFault> {
+): Promise<SourceInfo | TransportFault> {
   const clock = systemClock()
   // The command runs with its user's own permissions, so references need no allowlist here.
   const secrets = systemSecrets({
@@ -43,7 +43,7 @@ export async function gatherSource(
   }
 }
 
-export async function gatherTarget(admin: Admin): Promise<TargetFacts> {
+export async function gatherTarget(admin: Admin): Promise<TargetInfo> {
   const { clusterId, brokers, topics } = await admin.describeCluster({ topics: 'all' })
   const live = brokers.filter(({ isFenced }) => !isFenced)
   const directories = await Promise.all(
@@ -81,7 +81,7 @@ export async function gatherTarget(admin: Admin): Promise<TargetFacts> {
   }
 }
 
-async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> {
+async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<SourceInfo> {
   const layout = await source.layout()
   const names = [...layout.topics.keys()].filter(chosen.topics)
   const surveyed = await scanSource(layout, chosen, true)
@@ -101,7 +101,7 @@ async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<Sou
     surveyed,
     partitions,
     brokerCount: layout.brokers.size,
-    unreached: responses.flatMap((response) =>
+    brokerErrors: responses.flatMap((response) =>
       response instanceof TransportFault ? response.message : [],
     ),
     bytes: brokers.every((broker) => broker.sizes !== undefined)

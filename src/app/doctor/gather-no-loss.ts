@@ -2,21 +2,21 @@
 import { offsetsTopic } from '../../core/api/internal-topics.ts'
 import { type Admin } from '../../engine/client/admin.ts'
 import { brokersOutOfSync } from './check-cluster.ts'
-import { type NoLossFacts, type ReadPartition } from './check-no-loss.ts'
+import { type NoLossInfo, type PartitionProgress } from './check-no-loss.ts'
 
 /** Describes a topic and, optionally, a group that consumes it. Rejects if either does not exist. */
 export async function gatherNoLoss(
   admin: Admin,
   topic: string,
   groupName: string | undefined,
-): Promise<NoLossFacts> {
+): Promise<NoLossInfo> {
   const { partitions } = await admin.describeTopic(topic)
   const entries = await admin.describeConfig({ type: 'topic', name: topic })
   const config = new Map(entries.map(({ key, value }) => [key, value]))
   const { brokers, controllerId } = await admin.describeCluster()
-  const facts = {
+  const info = {
     topic,
-    isOfPast: controllerId === undefined,
+    isStale: controllerId === undefined,
     config,
     replicaCount: fewestReplicas(partitions),
     outOfSync: partitions
@@ -24,7 +24,7 @@ export async function gatherNoLoss(
       .map(({ partition }) => partition),
     brokersOutOfSync: brokersOutOfSync(partitions),
   }
-  if (groupName === undefined) return facts
+  if (groupName === undefined) return info
   const read = await readPartitions(admin, { topic, groupName, config })
   const broker = brokers.find(({ isFenced }) => !isFenced)
   const settings = await admin.describeConfig({ type: 'broker', name: String(broker?.id) })
@@ -36,7 +36,7 @@ export async function gatherNoLoss(
     offsetsReplicaCount: fewestReplicas(offsets.partitions),
     offsetsRetentionMs: Number(minutes) * 60_000,
   }
-  return { ...facts, group }
+  return { ...info, group }
 }
 
 function fewestReplicas(partitions: readonly { readonly replicas: readonly number[] }[]): number {
@@ -48,9 +48,9 @@ async function readPartitions(
   of: {
     readonly topic: string
     readonly groupName: string
-    readonly config: NoLossFacts['config']
+    readonly config: NoLossInfo['config']
   },
-): Promise<readonly ReadPartition[]> {
+): Promise<readonly PartitionProgress[]> {
   const { topic, groupName, config } = of
   const group = await admin.groups.describe(groupName)
   const committed = new Map(
@@ -60,7 +60,7 @@ async function readPartitions(
   )
   const halfMs = Number(config.get('retention.ms')) / 2
   const timestampMs = Math.max(0, Math.floor(Date.now() - Math.max(0, halfMs)))
-  const [starts, ends, young] = await Promise.all([
+  const [starts, ends, recent] = await Promise.all([
     admin.listOffsets(topic, { type: 'earliest' }),
     admin.listOffsets(topic, { type: 'latest' }),
     admin.listOffsets(topic, { type: 'at-time', timestampMs }),
@@ -71,7 +71,7 @@ async function readPartitions(
       partition,
       start: starts[index]?.offset ?? 0,
       end,
-      youngFrom: young[index]?.offset ?? end,
+      recentOffset: recent[index]?.offset ?? end,
       ...(own !== undefined && { committed: own }),
     }
   })

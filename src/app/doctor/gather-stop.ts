@@ -9,32 +9,32 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Client } from '../sdk/client.ts'
-import { type StopFacts } from './check-stop.ts'
+import { type StopInfo } from './check-stop.ts'
 
 /** Maximum number of concurrent requests for topic configurations. */
-const atOnceMax = 32
+const concurrencyMax = 32
 const pollMs = 100
 
 /** `timeoutMs` is how long another node may take to show that it is alive. */
 export async function gatherStop(
   client: Client,
   { id, known, timeoutMs }: { id: number; known: MetadataResponse; timeoutMs: number },
-): Promise<StopFacts> {
+): Promise<StopInfo> {
   const { admin } = client
   const ids = brokersSelectedBy(known.brokers, id)
-  const [{ cluster, silent }, { quorum, silentVoters }] = await Promise.all([
+  const [{ cluster, silent: unresponsive }, { quorum, unresponsiveVoters }] = await Promise.all([
     pollBrokers(client, known, timeoutMs),
     awaitVoters(client, ids, timeoutMs),
   ])
   const names = cluster.topics
     .filter(({ partitions }) => partitions.some(({ isr }) => isr.some((one) => ids.includes(one))))
     .map(({ name }) => name)
-  const minIsr = await mapBounded(atOnceMax, names, async (name) => {
+  const minIsr = await mapBounded(concurrencyMax, names, async (name) => {
     const entries = await admin.describeConfig({ type: 'topic', name })
     return [name, entries.find(({ key }) => key === 'min.insync.replicas')?.value ?? '-1'] as const
   })
   const { brokers, topics } = cluster
-  return { brokers, topics, quorum, minIsr: new Map(minIsr), silent, silentVoters }
+  return { brokers, topics, quorum, minIsr: new Map(minIsr), unresponsive, unresponsiveVoters }
 }
 
 /** The newest metadata that any broker has, and the unfenced brokers that do not respond. */
@@ -45,7 +45,7 @@ async function pollBrokers(
 ): Promise<{ readonly cluster: MetadataResponse; readonly silent: readonly number[] }> {
   const view = client.connection()
   const deadline = { atMs: view.ports.clock.nowMs() + timeoutMs }
-  const silent: number[] = []
+  const unresponsive: number[] = []
   let newest = { to: -1, metadataOffset: known.metadataOffset }
   const live = known.brokers.filter(({ isFenced }) => !isFenced)
   await Promise.all(
@@ -61,13 +61,16 @@ async function pollBrokers(
         if (metadataOffset > newest.metadataOffset) newest = { to, metadataOffset }
       } catch (cause) {
         if (!(cause instanceof SluiceError)) throw cause
-        silent.push(to)
+        unresponsive.push(to)
       }
     }),
   )
-  if (newest.to === -1) return { cluster: known, silent }
+  if (newest.to === -1) return { cluster: known, silent: unresponsive }
   const again = { to: newest.to, deadline: { atMs: view.ports.clock.nowMs() + timeoutMs } }
-  return { cluster: await requestAnyBroker(view, 'metadata', { topics: 'all' }, again), silent }
+  return {
+    cluster: await requestAnyBroker(view, 'metadata', { topics: 'all' }, again),
+    silent: unresponsive,
+  }
 }
 
 /**
@@ -78,16 +81,17 @@ async function awaitVoters(
   client: Client,
   stopping: readonly number[],
   timeoutMs: number,
-): Promise<Pick<StopFacts, 'quorum' | 'silentVoters'>> {
+): Promise<Pick<StopInfo, 'quorum' | 'unresponsiveVoters'>> {
   const { clock } = client.connection().ports
   const startMs = clock.nowMs()
   for (;;) {
     const elapsedMs = clock.nowMs() - startMs
     const quorum = await client.admin.describeQuorum()
-    const silentVoters = quorum.voters
+    const unresponsiveVoters = quorum.voters
       .filter(({ nodeId, lastFetchMs }) => !stopping.includes(nodeId) && lastFetchMs > elapsedMs)
       .map(({ nodeId }) => nodeId)
-    if (silentVoters.length === 0 || elapsedMs >= timeoutMs) return { quorum, silentVoters }
+    if (unresponsiveVoters.length === 0 || elapsedMs >= timeoutMs)
+      return { quorum, unresponsiveVoters }
     await sleep(clock, pollMs)
   }
 }

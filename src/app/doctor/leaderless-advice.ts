@@ -15,7 +15,7 @@ interface LeaderlessPartition {
 }
 
 /** The brokers that may be unable to serve their replicas. */
-export interface BrokerFacts {
+export interface BrokerHealth {
   readonly fencedIds: readonly number[]
   /** Brokers with a log directory that is full or offline, or that did not respond. */
   readonly faultyIds: readonly number[]
@@ -29,7 +29,7 @@ export function isFaulty({ state }: Pick<DescribedLogDir, 'state'>): boolean {
 /** Returns the advice as one or more sentences. With `topic`, a suggested command is limited to that topic. */
 export function adviseLeaderless(
   partitions: readonly LeaderlessPartition[],
-  { fencedIds, faultyIds }: BrokerFacts,
+  { fencedIds, faultyIds }: BrokerHealth,
   topic?: string,
 ): string {
   const wait = describeRecoveryWait(partitions, { fencedIds, faultyIds }, topic)
@@ -53,7 +53,7 @@ export function adviseLeaderless(
 /** After a quorum recovery the ELR may be stale, so the first election waits for replicas outside it too. */
 function describeRecoveryWait(
   partitions: readonly LeaderlessPartition[],
-  { fencedIds, faultyIds }: BrokerFacts,
+  { fencedIds, faultyIds }: BrokerHealth,
   topic: string | undefined,
 ): string | undefined {
   const offline = [...fencedIds, ...faultyIds]

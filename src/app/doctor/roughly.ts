@@ -7,13 +7,13 @@ const timeUnits = [
 ] as const
 
 /** Uses the largest unit that gives a value of at least 2: `90 s`, `5 minutes`, `36 hours`. */
-export function roughTime(ms: number): string {
+export function formatDuration(ms: number): string {
   const [name, unitMs] = timeUnits.find(([, unitMs]) => ms >= 2 * unitMs) ?? ['s', 1000]
   return `${Math.floor(ms / unitMs)} ${name}`
 }
 
 /** Uses decimal units: `812 bytes`, `1.5 MB`. */
-export function roughBytes(bytes: number): string {
+export function formatBytes(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3))
   return power === 0
     ? `${bytes} bytes`

@@ -4,17 +4,17 @@ import { type DumpedRow } from './dump-log-directory.ts'
 import { topicNamesIn } from './topic-names.ts'
 
 /** An absent field matches all logs. */
-export interface ChosenLogs {
+export interface LogFilter {
   /** A topic name or ID. */
   readonly topic?: string | undefined
   readonly partition?: number | undefined
 }
 
 /** The `log` rows that match. Rejects if the topic is not in the metadata log. */
-export async function chooseLogs(
+export async function selectLogs(
   metadata: string,
   rows: readonly DumpedRow[],
-  { topic, partition }: ChosenLogs,
+  { topic, partition }: LogFilter,
 ): Promise<readonly DumpedRow[]> {
   const topicId = topic === undefined ? undefined : await topicIdOf(metadata, topic)
   return rows.filter(

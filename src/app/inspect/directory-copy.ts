@@ -46,7 +46,7 @@ export async function markerAt(path: string): Promise<DirectoryMarker> {
 export async function withDirectoryCopy<T>(
   path: string,
   options: CopyOptions,
-  look: (directory: LogDirectory) => Promise<T>,
+  inspect: (directory: LogDirectory) => Promise<T>,
 ): Promise<T> {
   const ports = storagePorts()
   const { clusterId, nodeId } = await markerAt(path)
@@ -57,7 +57,7 @@ export async function withDirectoryCopy<T>(
     const opening = { ports, path: copy, clusterId, nodeId, settings: settingsOfKind }
     const directory = await LogDirectory.open(opening)
     try {
-      return await look(directory)
+      return await inspect(directory)
     } finally {
       await directory.close()
     }
@@ -72,7 +72,7 @@ async function copyDirectory(
   to: string,
   without: (fileName: string) => boolean,
 ): Promise<void> {
-  for (let tries = 1; ; tries += 1) {
+  for (let attempt = 1; ; attempt += 1) {
     try {
       await copyOnce(from, to, without)
       return
@@ -82,7 +82,7 @@ async function copyDirectory(
       const lost = required.find((name) => !existsSync(join(from, name)))
       if (lost !== undefined)
         throw withAdvice(from, new StorageFault('not-found', `there is no ${lost}`, { cause }))
-      if (tries >= copyAttemptsMax)
+      if (attempt >= copyAttemptsMax)
         throw new Error(`${from} changes too fast to be copied: try again, or stop the node`)
       await Promise.all(
         (await readdir(to)).map(async (name) => rm(join(to, name), { recursive: true })),
@@ -118,11 +118,11 @@ async function copyOnce(
  * then every file in the copied manifest is present.
  */
 export async function copyTable(from: string, to: string): Promise<void> {
-  for (let tries = 1; ; tries += 1) {
+  for (let attempt = 1; ; attempt += 1) {
     const before = await readdir(from).catch((cause: unknown) => {
       throw new Error(`${from}, the segment table, cannot be read`, { cause })
     })
-    const isWhole = await Promise.all(
+    const isComplete = await Promise.all(
       before
         .filter((name) => name !== 'LOCK')
         .map(async (name) => copyFile(join(from, name), join(to, name))),
@@ -131,8 +131,8 @@ export async function copyTable(from: string, to: string): Promise<void> {
       () => false,
     )
     const after = await readdir(from)
-    if (isWhole && before.join('/') === after.join('/')) return
-    if (tries >= copyAttemptsMax)
+    if (isComplete && before.join('/') === after.join('/')) return
+    if (attempt >= copyAttemptsMax)
       throw new Error(
         `The table in ${from} changes too fast to be copied: try again, or stop the node.`,
       )

@@ -54,14 +54,14 @@ async function verify(files: FileStore, path: string): Promise<VerifiedJournals>
 async function verifyRing(
   files: FileStore,
   path: string,
-  of: {
+  options: {
     readonly mode: (typeof modes)[number]
     readonly mark: MarkState
     readonly directoryId: DirectoryId
   },
 ): Promise<VerifiedJournals> {
-  const { mode, directoryId } = of
-  const mark = of.mark.rings[mode]
+  const { mode, directoryId } = options
+  const mark = options.mark.rings[mode]
   const directory = `${path}/journal`
   const { groups, ring, isHoled } = await readRing(
     files,

@@ -34,7 +34,7 @@ import { metadataBeside, withTopicNames } from './topic-names.ts'
 import { verifyJournals } from './verify-journal.ts'
 
 /** The amount of data that was verified, and the problems found. */
-export interface Verified {
+export interface VerifyResult {
   readonly logCount: number
   readonly extentCount: number
   readonly bytes: number
@@ -45,7 +45,7 @@ export interface Verified {
   readonly furtherFolders: readonly string[]
 }
 
-type VerifiedOne = Omit<Verified, 'furtherFolders'>
+type DirectoryResult = Omit<VerifyResult, 'furtherFolders'>
 type Progress = (doneBytes: number, allBytes: number) => void
 
 /**
@@ -56,14 +56,14 @@ export async function verifyLogDirectory(
   path: string,
   progress: Progress,
   metadata = metadataBeside(path),
-): Promise<Verified> {
+): Promise<VerifyResult> {
   const all = [await verifyOne(path, progress, metadata)]
   const furtherDirectories = (await readdir(path))
     .filter((name) => /^broker-\d+$/.test(name))
     .sort()
   for (const name of furtherDirectories)
-    all.push(await verifyFurther(resolve(path, name), progress, metadata))
-  const sum = (key: Exclude<keyof VerifiedOne, 'findings'>): number =>
+    all.push(await verifyAdditional(resolve(path, name), progress, metadata))
+  const sum = (key: Exclude<keyof DirectoryResult, 'findings'>): number =>
     all.reduce((total, one) => total + one[key], 0)
   return {
     logCount: sum('logCount'),
@@ -78,11 +78,11 @@ export async function verifyLogDirectory(
 /**
  * Each finding names the directory. An unreadable directory becomes a finding, so that the others are still verified.
  */
-async function verifyFurther(
+async function verifyAdditional(
   path: string,
   progress: Progress,
   metadata: string,
-): Promise<VerifiedOne> {
+): Promise<DirectoryResult> {
   try {
     const verified = await verifyOne(path, progress, metadata)
     const findings = verified.findings.map((one) =>
@@ -96,7 +96,11 @@ async function verifyFurther(
   }
 }
 
-async function verifyOne(path: string, progress: Progress, metadata: string): Promise<VerifiedOne> {
+async function verifyOne(
+  path: string,
+  progress: Progress,
+  metadata: string,
+): Promise<DirectoryResult> {
   const { files } = storagePorts()
   const tables = await readLogTables(path)
   const { extents, brokenRows, owners } = tables
@@ -105,7 +109,7 @@ async function verifyOne(path: string, progress: Progress, metadata: string): Pr
     name,
     problem: 'its CRC is wrong',
   }))
-  findings.push(...gapsIn(tables), ...(await lostFrom(path)))
+  findings.push(...gapsIn(tables), ...(await lostRowFindings(path)))
   const allBytes = extents.reduce((sum, { length }) => sum + length, 0)
   const directory = join(resolve(path), 'segments')
   const seen = new Set<number>()
@@ -119,13 +123,13 @@ async function verifyOne(path: string, progress: Progress, metadata: string): Pr
       if (problem !== undefined) findings.push({ what: 'file', name, problem, key })
     }
     seen.add(fileId)
-    const problem = await problemOf(files, directory, extent)
+    const problem = await extentProblem(files, directory, extent)
     const name = `${nameOf(owners, logId)} offsets ${extent.first} to ${extent.next - 1}, file ${fileId} at ${extent.position}`
     if (problem !== undefined) findings.push({ what: 'extent', name, problem, key })
     bytes += extent.length
     progress(bytes, allBytes)
   }
-  const ofTable = findings.length === 0 ? [] : await stillThere(path, findings)
+  const tableFindings = findings.length === 0 ? [] : await dropObsolete(path, findings)
   const journals = await verifyJournals(files, resolve(path))
   return {
     logCount: owners.size,
@@ -133,14 +137,14 @@ async function verifyOne(path: string, progress: Progress, metadata: string): Pr
     bytes,
     journalGroupCount: journals.groupCount,
     findings: [
-      ...(await withTopicNames(metadata, [...ofTable, ...journals.findings])),
+      ...(await withTopicNames(metadata, [...tableFindings, ...journals.findings])),
       ...(await verifySnapshots(path)),
     ],
   }
 }
 
 /** Without the commit mark, lost rows cannot be detected. The journal check reports the missing mark. */
-async function lostFrom(path: string): Promise<readonly ExtentFinding[]> {
+async function lostRowFindings(path: string): Promise<readonly ExtentFinding[]> {
   try {
     const { hasGap, truncatedLogs } = await lostRows(path)
     if (!hasGap)
@@ -161,7 +165,7 @@ async function lostFrom(path: string): Promise<readonly ExtentFinding[]> {
 }
 
 /** Drops findings whose rows no longer exist: a running node may have truncated or deleted the log in the meantime. */
-async function stillThere(
+async function dropObsolete(
   path: string,
   findings: readonly ExtentFinding[],
 ): Promise<readonly Finding[]> {
@@ -215,28 +219,28 @@ async function headerProblem(
 ): Promise<string | undefined> {
   const { fileId, logId } = extent
   const owner = isShared(extent) ? sharedOwner : tables.owners.get(logId)
-  const bytes = await bytesIn(
+  const bytes = await readRange(
     files,
     `${directory}/${segmentFileName(fileId)}`,
     0,
     segmentHeaderBytes,
   )
   if (typeof bytes === 'string') return bytes
-  const due = owner && segmentHeader(tables.directoryId, fileId, owner)
-  const isOurs = due !== undefined && equalBytes(bytes, due)
+  const expected = owner && segmentHeader(tables.directoryId, fileId, owner)
+  const isMatch = expected !== undefined && equalBytes(bytes, expected)
   const whose = isShared(extent)
     ? 'a file that logs share'
     : `the segment of ${nameOf(tables.owners, logId)}`
-  return isOurs ? undefined : `it is not ${whose}`
+  return isMatch ? undefined : `it is not ${whose}`
 }
 
-async function problemOf(
+async function extentProblem(
   files: FileStore,
   directory: string,
   { fileId, position, length, headersCrc, first }: DumpedExtent,
 ): Promise<string | undefined> {
   const path = `${directory}/${segmentFileName(fileId)}`
-  const bytes = await bytesIn(files, path, position, length)
+  const bytes = await readRange(files, path, position, length)
   if (typeof bytes === 'string') return bytes
   if (bytes.length < length) return `${path} ends after ${position + bytes.length} bytes`
   if (describeRun([bytes], first)?.headersCrc !== headersCrc)
@@ -245,7 +249,7 @@ async function problemOf(
 }
 
 /** Reads a byte range of a file, or returns the error message. */
-async function bytesIn(
+async function readRange(
   files: FileStore,
   path: string,
   position: number,

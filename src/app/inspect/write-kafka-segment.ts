@@ -10,13 +10,13 @@ import { baseOffset, forEachBatch, verifyBatch } from '../../core/record/batch-h
 import { systemCodeOf } from '../../edge/system/file-fault.ts'
 import { segmentFileName } from '../../engine/storage/files/segment-files.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
-import { chooseLogs } from './choose-logs.ts'
+import { selectLogs } from './choose-logs.ts'
 import { withDirectoryCopy } from './directory-copy.ts'
 import { dumpLogDirectory } from './dump-log-directory.ts'
 import { metadataBeside } from './topic-names.ts'
 
 /** The log to export, and its destination. */
-export interface WriteKafkaSegment {
+export interface SegmentExportOptions {
   /** A log directory. */
   readonly path: string
   /**
@@ -43,7 +43,7 @@ export interface WrittenSegment {
 const readBytesMax = 4_194_304
 
 /** Exports the log. On failure it rejects and leaves no partial file. */
-export async function writeKafkaSegment(options: WriteKafkaSegment): Promise<WrittenSegment> {
+export async function writeKafkaSegment(options: SegmentExportOptions): Promise<WrittenSegment> {
   const { topicId, partition, others } = await findLog(options)
   return withDirectoryCopy(
     options.path,
@@ -60,14 +60,14 @@ export async function writeKafkaSegment(options: WriteKafkaSegment): Promise<Wri
 }
 
 /** Finds the log's topic and partition, and the segment files that hold none of its records. */
-async function findLog({ path, topic, partition, metadata }: WriteKafkaSegment): Promise<{
+async function findLog({ path, topic, partition, metadata }: SegmentExportOptions): Promise<{
   readonly topicId: string
   readonly partition: number
   readonly others: ReadonlySet<string>
 }> {
   const rows = await dumpLogDirectory(path)
-  const chosen = { topic, partition: partition ?? (topic === undefined ? undefined : 0) }
-  const [found, ...more] = await chooseLogs(metadata ?? metadataBeside(path), rows, chosen)
+  const filter = { topic, partition: partition ?? (topic === undefined ? undefined : 0) }
+  const [found, ...more] = await selectLogs(metadata ?? metadataBeside(path), rows, filter)
   if (more.length > 0)
     throw new Error(
       `${path} contains ${more.length + 1} logs: select one with --topic and --partition`,
@@ -129,9 +129,9 @@ async function copyBatches(
     const { slices, nextOffset } = await log.read({ from, bytesMax: readBytesMax })
     for (const slice of slices) {
       forEachBatch(slice, (at) => {
-        const wrong = verifyBatch(slice, at)
-        if (wrong !== undefined)
-          throw new Error(`The batch at offset ${baseOffset(slice, at)} has a ${wrong}`)
+        const problem = verifyBatch(slice, at)
+        if (problem !== undefined)
+          throw new Error(`The batch at offset ${baseOffset(slice, at)} has a ${problem}`)
         batches += 1
       })
       await output.writeFile(slice)

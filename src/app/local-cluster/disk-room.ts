@@ -10,7 +10,7 @@ export async function fullDisks(
   nodes: readonly { readonly id: number; readonly dir: string }[],
 ): Promise<readonly string[]> {
   const files = systemFileStore()
-  const sentences = nodes.map(async ({ id, dir }) => {
+  const messages = nodes.map(async ({ id, dir }) => {
     const text = await readFile(configFileOf(dir), 'utf8').catch(() => '')
     const values = readProperties(text)
     const paths = (values['log.dirs'] ?? '')
@@ -20,8 +20,8 @@ export async function fullDisks(
     const found = paths.map(async (path) => {
       const space = await files.space(path).catch(() => undefined)
       if (space === undefined) return []
-      const wanted = Number(values['log.dir.reserve.bytes'] ?? -1)
-      const reserveBytes = reserveBytesOf(wanted, space.totalBytes)
+      const configured = Number(values['log.dir.reserve.bytes'] ?? -1)
+      const reserveBytes = reserveBytesOf(configured, space.totalBytes)
       if (space.freeBytes >= reserveBytes) return []
       return [
         `Node ${id} rejects writes: the disk of ${path} has ${megabytes(space.freeBytes)} free, and its reserve is ${megabytes(reserveBytes)} (log.dir.reserve.bytes).`,
@@ -29,7 +29,7 @@ export async function fullDisks(
     })
     return (await Promise.all(found)).flat()
   })
-  return (await Promise.all(sentences)).flat()
+  return (await Promise.all(messages)).flat()
 }
 
 function megabytes(bytes: number): string {

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { clusterId, directoryId, nodeId } from '../../base/id.ts'
 import { readProperties, writeProperties } from '../../core/config/properties.ts'
 import { formatNode, type InitialController } from '../../engine/node/format-node.ts'
-import { pairOf, readConfig } from '../config/read-config.ts'
+import { parseKeyValue, readConfig } from '../config/read-config.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 import { configFileOf } from './node-process.ts'
 import { nodeDirOf, removeNodes } from './cluster-dir.ts'
@@ -16,7 +16,7 @@ import { LocalClusterError } from './local-cluster-error.ts'
 import { type PlannedNode } from './plan.ts'
 import { type LocalClusterState, type LocalNode } from './state-file.ts'
 
-export interface FormatCluster {
+export interface FormatClusterOptions {
   readonly dir: string
   readonly nodes: readonly PlannedNode[]
   /** Settings for every node, each as `key=value`. */
@@ -27,7 +27,7 @@ const templates = fileURLToPath(new URL('../../../cluster/', import.meta.url))
 const host = '127.0.0.1'
 
 /** Formats a directory for each node, without starting any. Writes nothing if a setting is invalid. */
-export async function formatCluster(options: FormatCluster): Promise<LocalClusterState> {
+export async function formatCluster(options: FormatClusterOptions): Promise<LocalClusterState> {
   const ports = storagePorts()
   const { entropy } = ports
   const id = clusterId(entropy.uuid())
@@ -50,11 +50,11 @@ export async function formatCluster(options: FormatCluster): Promise<LocalCluste
   )
   rejectSharedDirectories(configured)
   await mkdir(options.dir, { recursive: true })
-  const made: string[] = []
+  const created: string[] = []
   const formatted = await Promise.allSettled(
     configured.map(async ({ dir, planned, values }): Promise<LocalNode> => {
       await mkdir(dir) // fails if another command is creating a cluster here
-      made.push(dir)
+      created.push(dir)
       await writeConfig(dir, planned, values)
       const { settings } = await readConfig({ file: configFileOf(dir) })
       await formatNode({
@@ -69,7 +69,7 @@ export async function formatCluster(options: FormatCluster): Promise<LocalCluste
   )
   const failure = formatted.find((one) => one.status === 'rejected')
   if (failure !== undefined) {
-    await removeNodes(options.dir, made)
+    await removeNodes(options.dir, created)
     throw failure.reason
   }
   return {
@@ -116,7 +116,7 @@ async function configOf(
       .join(','),
     ...(planned.roles.includes('broker') && { 'log.dirs': join(dir, 'data') }),
     'metadata.log.dir': join(dir, 'metadata'),
-    ...Object.fromEntries(shared.set.map(pairOf)),
+    ...Object.fromEntries(shared.set.map(parseKeyValue)),
   }
 }
 

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { commandLine } from '../../core/web/command-line.ts'
 import { removeCluster, requireClusterOrEmpty } from './cluster-dir.ts'
 import { LocalClusterError } from './local-cluster-error.ts'
-import { type StartedNode, spawnNode, waitForEnd, waitForReady } from './node-process.ts'
+import { type StartedNode, spawnNode, waitForExit, waitForReady } from './node-process.ts'
 import { type ClusterShape, firstUsedPort, planNodes } from './plan.ts'
 import {
   type ProcessIdentity,
@@ -47,7 +47,7 @@ export interface LocalClusterStatus {
 }
 
 /** The options of `up`. */
-interface ClusterToStart extends Omit<ClusterShape, 'nodeCount'> {
+interface UpOptions extends Omit<ClusterShape, 'nodeCount'> {
   /** Default: the size of the existing cluster, or `defaultNodeCount` for a new one. */
   readonly nodeCount?: number | undefined
   /** Settings for every node of a new cluster, each as `key=value`. */
@@ -57,10 +57,10 @@ interface ClusterToStart extends Omit<ClusterShape, 'nodeCount'> {
 const defaultNodeCount = 3
 
 /** A start normally takes seconds, but with 30 processes on two cores, loading the code alone took 52 s. */
-const readyLimitMs = 180_000
-const stopLimitMs = 20_000
+const readyTimeoutMs = 180_000
+const stopTimeoutMs = 20_000
 /** The kernel may release the ports of a process shortly after it exits. */
-const releaseLimitMs = 2000
+const portReleaseTimeoutMs = 2000
 const releasePollMs = 50
 /** Another program can take a port after it was found free and before the node binds it. */
 const portAttemptCountMax = 5
@@ -77,7 +77,7 @@ export class LocalCluster {
   }
 
   /** Formats the directory if it is new, starts all stopped nodes, and waits until they are ready. */
-  async up(shape: ClusterToStart): Promise<LocalClusterStatus> {
+  async up(shape: UpOptions): Promise<LocalClusterStatus> {
     await requireClusterOrEmpty(this.#dir)
     const known = await openState(this.#dir)
     if (known !== undefined) this.#checkShape(known, shape)
@@ -90,10 +90,10 @@ export class LocalCluster {
       } catch (cause) {
         const isPortTaken = cause instanceof LocalClusterError && portTaken.test(cause.message)
         if (!choosesPorts || !isPortTaken || attempt === portAttemptCountMax) throw cause
-        const made = await openState(this.#dir)
-        if (made === undefined) continue
+        const created = await openState(this.#dir)
+        if (created === undefined) continue
         // Log directories outside the cluster directory would keep the old cluster ID.
-        if ((await directoriesOutside(this.#dir, made)).length > 0) throw cause
+        if ((await directoriesOutside(this.#dir, created)).length > 0) throw cause
         // The voters' ports are stored in the metadata, so new ports require a new format.
         await this.wipe()
       }
@@ -118,18 +118,18 @@ export class LocalCluster {
     const node = await this.#find(id)
     if (node.process === undefined || !signal(node.process, 'SIGKILL'))
       throw new LocalClusterError('FAILED', `Node ${id} is not running, so it cannot be killed.`)
-    await waitForEnd(node.process, stopLimitMs)
+    await waitForExit(node.process, stopTimeoutMs)
     await this.#forget([node.process])
   }
 
   /** Suspends a node with SIGSTOP, and resolves once it is suspended. Its connections stay open. */
   async pause(id: number): Promise<void> {
-    await waitForState(await this.#signal(id, 'SIGSTOP'), 'paused', stopLimitMs)
+    await waitForState(await this.#signal(id, 'SIGSTOP'), 'paused', stopTimeoutMs)
   }
 
   /** Resumes a paused node with SIGCONT, and resolves once it is running. */
   async resume(id: number): Promise<void> {
-    await waitForState(await this.#signal(id, 'SIGCONT'), 'running', stopLimitMs)
+    await waitForState(await this.#signal(id, 'SIGCONT'), 'running', stopTimeoutMs)
   }
 
   /** Stops all nodes concurrently. */
@@ -150,7 +150,7 @@ export class LocalCluster {
     await Promise.all(
       nodes.map(async ({ process: identity }) => {
         if (identity === undefined || !signal(identity, 'SIGKILL')) return
-        await waitForEnd(identity, stopLimitMs)
+        await waitForExit(identity, stopTimeoutMs)
       }),
     )
     await removeCluster(this.#dir)
@@ -179,7 +179,7 @@ export class LocalCluster {
     return { bootstrap, clusterId, nodes: described }
   }
 
-  #checkShape(known: LocalClusterState, { nodeCount, isSplit }: ClusterToStart): void {
+  #checkShape(known: LocalClusterState, { nodeCount, isSplit }: UpOptions): void {
     const count = known.nodes.filter(({ roles }) => roles.includes('broker')).length
     const change =
       'the layout of an existing cluster cannot be changed: use another --dir, or wipe it first'
@@ -195,7 +195,7 @@ export class LocalCluster {
       )
   }
 
-  async #create(shape: ClusterToStart): Promise<LocalClusterState> {
+  async #create(shape: UpOptions): Promise<LocalClusterState> {
     const nodes = await planNodes({ ...shape, nodeCount: shape.nodeCount ?? defaultNodeCount })
     const used = await firstUsedPort(nodes)
     if (used !== undefined)
@@ -212,18 +212,18 @@ export class LocalCluster {
 
   /** Starts those of the nodes that are stopped. Returns false if one is waiting for other voters. */
   async #startAll(ids: readonly number[]): Promise<boolean> {
-    const started = await withStateLocked(this.#dir, async () => this.#spawnIdle(ids))
+    const started = await withStateLocked(this.#dir, async () => this.#spawnStopped(ids))
     try {
-      const hasQuorum = async (): Promise<boolean> => isQuorum((await this.#state()).nodes)
-      const wait = { limitMs: readyLimitMs, hasQuorum }
+      const hasQuorum = async (): Promise<boolean> => hasVoterMajority((await this.#state()).nodes)
+      const wait = { limitMs: readyTimeoutMs, hasQuorum }
       const areReady = await Promise.all(
-        Array.from(started, async ([id, one]) => waitForReady(one, wait).catch(naming(id))),
+        Array.from(started, async ([id, one]) => waitForReady(one, wait).catch(startFailureOf(id))),
       )
       return areReady.every(Boolean)
     } catch (cause) {
       for (const { identity } of started.values()) signal(identity, 'SIGKILL')
       await Promise.all(
-        Array.from(started.values(), async ({ identity }) => waitForEnd(identity, stopLimitMs)),
+        Array.from(started.values(), async ({ identity }) => waitForExit(identity, stopTimeoutMs)),
       )
       await this.#forget(Array.from(started.values(), ({ identity }) => identity))
       throw cause
@@ -231,13 +231,13 @@ export class LocalCluster {
   }
 
   /** Requires the state lock, so that a concurrent command neither starts a node twice nor drops it from the state. */
-  async #spawnIdle(ids: readonly number[]): Promise<ReadonlyMap<number, StartedNode>> {
+  async #spawnStopped(ids: readonly number[]): Promise<ReadonlyMap<number, StartedNode>> {
     const state = await this.#state()
     await this.#requireFreePorts(state)
-    const idle = state.nodes.filter(
+    const stopped = state.nodes.filter(
       (node) => ids.includes(node.id) && processStateOf(node) === 'gone',
     )
-    const started = new Map(idle.map((node) => [node.id, spawnNode(node.dir)]))
+    const started = new Map(stopped.map((node) => [node.id, spawnNode(node.dir)]))
     const nodes = state.nodes.map((node) => {
       const identity = started.get(node.id)?.identity
       return identity === undefined ? node : { ...node, process: identity }
@@ -251,15 +251,15 @@ export class LocalCluster {
    * would join although it has different records.
    */
   async #requireFreePorts({ nodes }: LocalClusterState): Promise<void> {
-    const idle = nodes.filter((node) => processStateOf(node) === 'gone')
-    const limitAtMs = performance.now() + releaseLimitMs
-    let used = await firstUsedPort(idle)
-    while (used !== undefined && performance.now() < limitAtMs) {
+    const stopped = nodes.filter((node) => processStateOf(node) === 'gone')
+    const deadlineMs = performance.now() + portReleaseTimeoutMs
+    let used = await firstUsedPort(stopped)
+    while (used !== undefined && performance.now() < deadlineMs) {
       await sleep(releasePollMs)
-      used = await firstUsedPort(idle)
+      used = await firstUsedPort(stopped)
     }
     if (used === undefined) return
-    const owner = idle.find(({ ports }) => Object.values(ports).includes(used))
+    const owner = stopped.find(({ ports }) => Object.values(ports).includes(used))
     throw new LocalClusterError(
       'FAILED',
       `Port ${used} of node ${owner?.id} is in use by a process that the cluster in ${this.#dir} did not start: stop that process first. It may be a copy of this cluster, which has the same ports.`,
@@ -314,7 +314,7 @@ function processStateOf(node: LocalNode): ProcessState {
 }
 
 /** Whether a majority of the voters is running. */
-function isQuorum(nodes: readonly LocalNode[]): boolean {
+function hasVoterMajority(nodes: readonly LocalNode[]): boolean {
   const voters = nodes.filter(({ roles }) => roles.includes('controller'))
   return voters.filter((node) => processStateOf(node) !== 'gone').length * 2 > voters.length
 }
@@ -322,12 +322,12 @@ function isQuorum(nodes: readonly LocalNode[]): boolean {
 async function stopNode({ process: identity }: LocalNode): Promise<void> {
   if (identity === undefined || !signal(identity, 'SIGTERM')) return
   signal(identity, 'SIGCONT') // a paused process handles SIGTERM only after it resumes
-  if (await waitForEnd(identity, stopLimitMs)) return
+  if (await waitForExit(identity, stopTimeoutMs)) return
   signal(identity, 'SIGKILL')
-  await waitForEnd(identity, stopLimitMs)
+  await waitForExit(identity, stopTimeoutMs)
 }
 
-function naming(id: number): (cause: unknown) => never {
+function startFailureOf(id: number): (cause: unknown) => never {
   return (cause) => {
     const message = cause instanceof Error ? cause.message : String(cause)
     throw new LocalClusterError('FAILED', `Node ${id} did not start: ${message}`, { cause })

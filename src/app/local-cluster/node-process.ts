@@ -82,14 +82,14 @@ export async function waitForReady(
   started: StartedNode,
   { limitMs, hasQuorum }: { readonly limitMs: number; readonly hasQuorum: () => Promise<boolean> },
 ): Promise<boolean> {
-  const limitAtMs = performance.now() + limitMs
+  const deadlineMs = performance.now() + limitMs
   for (;;) {
     const isGone = stateOf(started.identity) === 'gone'
     const log = readFrom(started.logFile, started.logStart)
     if (/^sluice ready /m.test(log)) return true
-    if (isGone) throw new Error(`${reasonIn(log)} (log: ${started.logFile})`)
+    if (isGone) throw new Error(`${exitReasonOf(log)} (log: ${started.logFile})`)
     if (log.includes('quorum-without-leader') && !(await hasQuorum())) return false
-    if (performance.now() > limitAtMs)
+    if (performance.now() > deadlineMs)
       throw new Error(
         `The node is not ready after ${limitMs / 1000} s: see ${started.logFile}, and check that the other nodes are running.`,
       )
@@ -98,21 +98,21 @@ export async function waitForReady(
 }
 
 /** Resolves to true when the process has exited, or to false after `limitMs`. */
-export async function waitForEnd(identity: ProcessIdentity, limitMs: number): Promise<boolean> {
-  const limitAtMs = performance.now() + limitMs
+export async function waitForExit(identity: ProcessIdentity, limitMs: number): Promise<boolean> {
+  const deadlineMs = performance.now() + limitMs
   while (stateOf(identity) !== 'gone') {
-    if (performance.now() > limitAtMs) return false
+    if (performance.now() > deadlineMs) return false
     await pause(pollMs)
   }
   return true
 }
 
 /** The node's final error message, or else the last line of its log. */
-function reasonIn(log: string): string {
+function exitReasonOf(log: string): string {
   const lines = log.trimEnd().split('\n')
-  const sentence = lines.findLast((line) => line.startsWith('sluice: '))
+  const errorLine = lines.findLast((line) => line.startsWith('sluice: '))
   return (
-    sentence?.slice('sluice: '.length) ?? `The node exited during startup: ${lines.at(-1) ?? ''}`
+    errorLine?.slice('sluice: '.length) ?? `The node exited during startup: ${lines.at(-1) ?? ''}`
   )
 }
 

@@ -90,10 +90,11 @@ function neededPorts(
  */
 async function freePorts(): Promise<Required<NodePorts>> {
   const { from, to, blockSize } = autoPorts
-  for (let tries = 0; tries < 1000; tries += 1) {
+  for (let attempt = 0; attempt < 1000; attempt += 1) {
     const first = from + blockSize * Math.floor((Math.random() * (to - from)) / blockSize)
     const ports = shiftedPorts(first - base.http)
-    if ((await claim(first)) && (await firstUsedPort([{ ports }])) === undefined) return ports
+    if ((await reserveBlock(first)) && (await firstUsedPort([{ ports }])) === undefined)
+      return ports
   }
   throw new Error(`There is no free port between ${from} and ${to}.`)
 }
@@ -102,7 +103,7 @@ async function freePorts(): Promise<Required<NodePorts>> {
  * Reserves a block of ports against all other planners until this process exits, since a node binds its ports only
  * seconds after they were found free. The lock is the UDP port with the same number, which no node uses.
  */
-async function claim(port: number): Promise<boolean> {
+async function reserveBlock(port: number): Promise<boolean> {
   const socket = createSocket('udp4').unref()
   return new Promise<boolean>((resolve) => {
     socket.once('error', () => {

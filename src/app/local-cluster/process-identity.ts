@@ -18,15 +18,15 @@ export type ProcessState = 'running' | 'paused' | 'gone'
 
 /** The identity of the process with this PID, or undefined if there is none. */
 export function identify(pid: number): ProcessIdentity | undefined {
-  const seen = look(pid)
-  return seen === undefined ? undefined : { pid, birth: seen.birth }
+  const observed = observe(pid)
+  return observed === undefined ? undefined : { pid, birth: observed.birth }
 }
 
 /** A process whose PID has been reused is `gone`. */
 export function stateOf(identity: ProcessIdentity): ProcessState {
-  const seen = look(identity.pid)
-  if (seen?.birth !== identity.birth) return 'gone'
-  return seen.isPaused ? 'paused' : 'running'
+  const observed = observe(identity.pid)
+  if (observed?.birth !== identity.birth) return 'gone'
+  return observed.isPaused ? 'paused' : 'running'
 }
 
 /** Sends a signal to the process. Returns false if it has exited. */
@@ -45,8 +45,8 @@ export async function waitForState(
   state: ProcessState,
   limitMs: number,
 ): Promise<void> {
-  const limitAtMs = performance.now() + limitMs
-  while (![state, 'gone'].includes(stateOf(identity)) && performance.now() < limitAtMs)
+  const deadlineMs = performance.now() + limitMs
+  while (![state, 'gone'].includes(stateOf(identity)) && performance.now() < deadlineMs)
     await pause(pollMs)
 }
 
@@ -55,11 +55,11 @@ interface ObservedProcess {
   readonly isPaused: boolean
 }
 
-function look(pid: number): ObservedProcess | undefined {
-  return process.platform === 'linux' ? lookInProc(pid) : lookWithPs(pid)
+function observe(pid: number): ObservedProcess | undefined {
+  return process.platform === 'linux' ? observeInProc(pid) : observeWithPs(pid)
 }
 
-function lookInProc(pid: number): ObservedProcess | undefined {
+function observeInProc(pid: number): ObservedProcess | undefined {
   let text: string
   try {
     text = readFileSync(`/proc/${pid}/stat`, 'utf8')
@@ -73,7 +73,7 @@ function lookInProc(pid: number): ObservedProcess | undefined {
   return { birth: `ticks:${fields[19] ?? ''}`, isPaused: state === 'T' }
 }
 
-function lookWithPs(pid: number): ObservedProcess | undefined {
+function observeWithPs(pid: number): ObservedProcess | undefined {
   try {
     const text = execFileSync('ps', ['-o', 'state=,lstart=', '-p', String(pid)])
       .toString()

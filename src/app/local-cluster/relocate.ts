@@ -23,7 +23,7 @@ export async function openState(dir: string): Promise<LocalClusterState | undefi
   if (before === home || (await isSameDirectory(before, home))) return state
   const isCopy = (await readState(before).catch(() => undefined))?.clusterId === state.clusterId
   if (isCopy) await rejectSharedDirectories(state, { before, home })
-  for (const { id } of state.nodes) await moveConfig(nodeDirOf(home, id), { before, home })
+  for (const { id } of state.nodes) await rewriteConfig(nodeDirOf(home, id), { before, home })
   const moved: LocalClusterState = {
     ...state,
     nodes: state.nodes.map(({ process: identity, ...node }) => ({
@@ -51,7 +51,7 @@ export async function directoriesOutside(
   return [...new Set(paths)].filter((path) => !isWithin(path, resolve(dir)))
 }
 
-interface Move {
+interface Relocation {
   readonly before: string
   readonly home: string
 }
@@ -67,12 +67,12 @@ async function isSameDirectory(before: string, home: string): Promise<boolean> {
 /** Rejects a copy that shares an external log directory with the original, because both would write to it. */
 async function rejectSharedDirectories(
   state: LocalClusterState,
-  { before, home }: Move,
+  { before, home }: Relocation,
 ): Promise<void> {
   const here = state.nodes.map((node) => ({ ...node, dir: nodeDirOf(home, node.id) }))
-  const theirs = await directoriesOutside(before, state)
-  const ours = await directoriesOutside(before, { ...state, nodes: here })
-  const shared = ours.find((path) => theirs.includes(path))
+  const originalPaths = await directoriesOutside(before, state)
+  const copyPaths = await directoriesOutside(before, { ...state, nodes: here })
+  const shared = copyPaths.find((path) => originalPaths.includes(path))
   if (shared === undefined) return
   throw new LocalClusterError(
     'FAILED',
@@ -80,7 +80,7 @@ async function rejectSharedDirectories(
   )
 }
 
-async function moveConfig(nodeDir: string, { before, home }: Move): Promise<void> {
+async function rewriteConfig(nodeDir: string, { before, home }: Relocation): Promise<void> {
   const file = configFileOf(nodeDir)
   const text = await readFile(file, 'utf8')
   const lines = text.split('\n').map((line) => {

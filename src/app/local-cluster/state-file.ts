@@ -49,12 +49,12 @@ export async function writeState(dir: string, state: LocalClusterState): Promise
   await rename(`${pathOf(dir)}.new`, pathOf(dir))
 }
 
-const lockLimitMs = 20_000
+const lockTimeoutMs = 20_000
 const lockPollMs = 10
 
 /** Runs `change`, a read-modify-write of the state, under the directory lock. */
 export async function withStateLocked<T>(dir: string, change: () => Promise<T>): Promise<T> {
-  const lock = await lockSoon(dir)
+  const lock = await acquireLock(dir)
   try {
     return await change()
   } finally {
@@ -62,15 +62,15 @@ export async function withStateLocked<T>(dir: string, change: () => Promise<T>):
   }
 }
 
-async function lockSoon(dir: string): Promise<DirectoryLock> {
-  const limitAtMs = performance.now() + lockLimitMs
+async function acquireLock(dir: string): Promise<DirectoryLock> {
+  const deadlineMs = performance.now() + lockTimeoutMs
   for (;;) {
     try {
       return await lockDirectory(dir)
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'locked') throw cause
-      if (performance.now() > limitAtMs) {
-        const message = `Another command has been changing the cluster for ${lockLimitMs / 1000} s: ${cause.message}.`
+      if (performance.now() > deadlineMs) {
+        const message = `Another command has been changing the cluster for ${lockTimeoutMs / 1000} s: ${cause.message}.`
         throw new LocalClusterError('FAILED', message, { cause })
       }
     }

@@ -71,9 +71,9 @@ function statusOf(code: string, name = ''): number {
 function sentence(cause: Error): string {
   const text = cause.message.trim()
   const isWord = /^[a-z]+[ ,;:]/.test(text)
-  const large = isWord ? text.charAt(0).toUpperCase() + text.slice(1) : text
+  const capitalized = isWord ? text.charAt(0).toUpperCase() + text.slice(1) : text
   // A full stop after a command would be copied and pasted with it.
-  return /[.!?]\)?$|\bsluice [a-z][^\n]*$/.test(large) ? large : `${large}.`
+  return /[.!?]\)?$|\bsluice [a-z][^\n]*$/.test(capitalized) ? capitalized : `${capitalized}.`
 }
 
 /** Whether the error means that a broker did not respond. Other brokers still may. */

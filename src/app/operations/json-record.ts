@@ -22,7 +22,7 @@ export interface PrintableRecord {
 }
 
 /** The key and value of a line that were already encoded with a schema (`schema-lines.ts`). */
-export type EncodedSides = Readonly<Partial<Record<'key' | 'value', Uint8Array>>>
+export type EncodedFields = Readonly<Partial<Record<'key' | 'value', Uint8Array>>>
 
 export type RecordToSend = ProducerRecord<Uint8Array | undefined, Uint8Array | undefined>
 
@@ -81,7 +81,7 @@ export function jsonOf(record: PrintableRecord): object {
  * Parses a line into a record, or throws `INVALID_RECORD`. `topic` and `offset` describe where the record was read, and
  * are ignored.
  */
-export function recordOfJson(line: Uint8Array, encoded: EncodedSides = {}): RecordToSend {
+export function recordOfJson(line: Uint8Array, encoded: EncodedFields = {}): RecordToSend {
   const json = parse(line)
   const unknownField = Object.keys(json).find((name) => !fields.includes(name))
   if (unknownField !== undefined) {
@@ -93,8 +93,8 @@ export function recordOfJson(line: Uint8Array, encoded: EncodedSides = {}): Reco
   }
   if (!('value' in json)) throw invalid('the record has no value: use null for a tombstone')
   const { partition, timestampMs } = json
-  const time = wholeNumber(timestampMs, 'timestampMs')
-  const partitionIndex = wholeNumber(partition, 'partition')
+  const time = optionalInteger(timestampMs, 'timestampMs')
+  const partitionIndex = optionalInteger(partition, 'partition')
   return {
     key: encoded.key ?? bytesOf(json['key'] ?? null, 'key'),
     value: encoded.value ?? bytesOf(json['value'], 'value'),
@@ -178,7 +178,7 @@ function utf8Of(text: string, what: string): Uint8Array {
   throw invalid(`${what} contains a lone surrogate`)
 }
 
-function wholeNumber(json: unknown, name: string): number | undefined {
+function optionalInteger(json: unknown, name: string): number | undefined {
   if (json === undefined || json === null) return undefined
   if (typeof json === 'number' && Number.isSafeInteger(json)) return json
   throw invalid(`${name} is not an integer: ${JSON.stringify(json)}`)

@@ -14,7 +14,7 @@ import { entityOf } from '../../engine/client/quota-admin.ts'
 import { isUnreachable } from './failure.ts'
 
 /** Maximum number of concurrent configuration requests. */
-const atOnceMax = 32
+const concurrencyMax = 32
 
 /** The responses from which the tree is built. */
 export interface ClusterResponses {
@@ -34,14 +34,14 @@ export interface ClusterResponses {
  */
 export async function readLiveTree(
   admin: Admin,
-  how: {
+  treeOptions: {
     readonly hasConfigs: boolean
     /**
      * The timeout of each broker's configuration request. `onUnresponsive` is called for a broker that does not
      * respond.
      */
     readonly timeoutMs: number
-    readonly onSilent: (broker: string) => void
+    readonly onUnresponsive: (broker: string) => void
   },
 ): Promise<MetadataNode> {
   const [metadata, quorum] = await Promise.all([
@@ -53,25 +53,29 @@ export async function readLiveTree(
     ...metadata.brokers.map(({ id }) => ({ type: 'broker', name: String(id) }) as const),
     ...metadata.topics.map(({ name }) => ({ type: 'topic', name }) as const),
   ]
-  const configs = await mapBounded(atOnceMax, how.hasConfigs ? resources : [], async (resource) => {
-    const options = resource.type === 'broker' ? { timeoutMs: how.timeoutMs } : {}
-    const entries = await admin.describeConfig(resource, options).catch((cause: unknown) => {
-      // Only a broker itself can report its effective configuration, so an unreachable broker has none.
-      if (resource.type !== 'broker' || !isUnreachable(cause)) throw cause
-      how.onSilent(resource.name)
-      return []
-    })
-    const path = resource.name === '' ? resource.type : `${resource.type}/${resource.name}`
-    return [path, entries.filter(({ source }) => source === resource.type)] as const
-  })
+  const configs = await mapBounded(
+    concurrencyMax,
+    treeOptions.hasConfigs ? resources : [],
+    async (resource) => {
+      const options = resource.type === 'broker' ? { timeoutMs: treeOptions.timeoutMs } : {}
+      const entries = await admin.describeConfig(resource, options).catch((cause: unknown) => {
+        // Only a broker itself can report its effective configuration, so an unreachable broker has none.
+        if (resource.type !== 'broker' || !isUnreachable(cause)) throw cause
+        treeOptions.onUnresponsive(resource.name)
+        return []
+      })
+      const path = resource.name === '' ? resource.type : `${resource.type}/${resource.name}`
+      return [path, entries.filter(({ source }) => source === resource.type)] as const
+    },
+  )
   // Brokers of an older version support neither quotas nor features.
   const quotas = await admin.quotas.list().catch(() => [])
   const features = await admin.describeFeatures().catch(() => [])
-  const owned = quotas.map(({ quotas: set, ...owner }) => {
+  const quotaConfigs = quotas.map(({ quotas: set, ...owner }) => {
     const entries = Object.entries(set).map(([key, value]) => ({ key, value: String(value) }))
     return [quotaResource(entityOf(owner)), entries] as const
   })
-  return liveTree({ metadata, quorum, features, configs: new Map([...configs, ...owned]) })
+  return liveTree({ metadata, quorum, features, configs: new Map([...configs, ...quotaConfigs]) })
 }
 
 function liveTree({ metadata, quorum, features, configs }: ClusterResponses): MetadataNode {

@@ -1,9 +1,9 @@
 /** Parses positions in a topic. Each function takes the caller's name for the input, so that errors use that name. */
 import { type StartFrom } from '../../engine/client/consumer.ts'
 import { type GroupOffsetTarget } from '../../engine/client/group/group-admin.ts'
-import { wholeNumber } from './integers.ts'
+import { parseInteger } from './integers.ts'
 import { CommandError } from './failure.ts'
-import { instantOf } from './times.ts'
+import { parseTime } from './times.ts'
 
 /** A start position of the SDK, or N records before the end of each partition. */
 export type StartPosition = Exclude<StartFrom, 'beginning' | 'end'> | { readonly beforeEnd: number }
@@ -12,12 +12,12 @@ export type StartPosition = Exclude<StartFrom, 'beginning' | 'end'> | { readonly
  * Parses `earliest` (or `beginning`), `latest` (or `end`), an offset, `-N` for N records before the end of each
  * partition, or a time.
  */
-export function positionOf(text: string, option: string): StartPosition {
+export function parsePosition(text: string, option: string): StartPosition {
   if (text === 'earliest' || text === 'beginning') return 'earliest'
   if (text === 'latest' || text === 'end') return 'latest'
-  if (/^\d+$/.test(text)) return wholeNumber(text, { what: option })
-  if (/^-\d+$/.test(text)) return { beforeEnd: wholeNumber(text.slice(1), { what: option }) }
-  const timestampMs = instantOf(text)
+  if (/^\d+$/.test(text)) return parseInteger(text, { what: option })
+  if (/^-\d+$/.test(text)) return { beforeEnd: parseInteger(text.slice(1), { what: option }) }
+  const timestampMs = parseTime(text)
   if (timestampMs !== undefined) return { timestampMs }
   throw new CommandError(
     'USAGE',
@@ -31,7 +31,7 @@ export function resetTargetOf(
   prefix: '--' | '',
 ): GroupOffsetTarget {
   if (shift !== undefined && to === undefined)
-    return { shift: wholeNumber(shift, { what: `${prefix}shift`, min: Number.MIN_SAFE_INTEGER }) }
+    return { shift: parseInteger(shift, { what: `${prefix}shift`, min: Number.MIN_SAFE_INTEGER }) }
   if (shift !== undefined || to === undefined)
     throw new CommandError(
       'USAGE',
@@ -39,8 +39,8 @@ export function resetTargetOf(
     )
   if (to === 'earliest' || to === 'beginning') return 'earliest'
   if (to === 'latest' || to === 'end') return 'latest'
-  if (/^\d+$/.test(to)) return { offset: wholeNumber(to, { what: `${prefix}to` }) }
-  const timestampMs = instantOf(to)
+  if (/^\d+$/.test(to)) return { offset: parseInteger(to, { what: `${prefix}to` }) }
+  const timestampMs = parseTime(to)
   if (timestampMs !== undefined) return { timestampMs }
   throw new CommandError(
     'USAGE',

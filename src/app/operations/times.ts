@@ -3,14 +3,14 @@
  * may decide which records are deleted, so an impossible date is rejected instead of rolling over into the next month.
  */
 
-const form =
+const timePattern =
   /^(\d{4}-\d\d-\d\d)(?:[Tt ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?(Z|z|[+-]\d\d:?\d\d)?)?$/
 
 /** Returns Unix time in milliseconds, or undefined for a malformed or impossible time. */
-export function instantOf(text: string): number | undefined {
+export function parseTime(text: string): number | undefined {
   if (/^@\d{1,15}$/.test(text)) return Number(text.slice(1))
   const [, date, hour = '00', minute = '00', second = '00', fraction = '0', zone = 'Z'] =
-    form.exec(text) ?? []
+    timePattern.exec(text) ?? []
   if (date === undefined) return undefined
   const clock = `${date}T${hour}:${minute}:${second}`
   const local = Date.parse(`${clock}Z`) // would turn 31 February into 3 March

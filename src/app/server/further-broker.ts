@@ -15,7 +15,7 @@ import { storagePorts } from './storage-ports.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
 
 /** An IPC message from the node to an additional broker. */
-export type Order =
+export type BrokerCommand =
   | {
       readonly type: 'start'
       readonly settings: Settings
@@ -29,18 +29,18 @@ export type Order =
   | { readonly type: 'stop' }
 
 /** An IPC message from an additional broker to its node. */
-export type Report =
+export type BrokerReport =
   | { readonly type: 'ready' }
   | { readonly type: 'heartbeat' }
   | { readonly type: 'refused'; readonly code: StartFailureCode; readonly message: string }
   | { readonly type: 'serving'; readonly whyNot: string | undefined }
   | { readonly type: 'metrics'; readonly metrics: readonly Metric[] }
 
-const lookMs = 250
+const statusPollMs = 250
 const failedStatus = 70
 
 /** Handles the node's commands until the process exits. */
-export function runFurtherBroker(): void {
+export function runAdditionalBroker(): void {
   let node: Node | undefined
   let isStopping = false
   const stop = (): void => {
@@ -51,10 +51,10 @@ export function runFurtherBroker(): void {
   const reportMetrics = async (): Promise<void> => {
     report({ type: 'metrics', metrics: [...((await node?.metrics()) ?? []), ...processMetrics()] })
   }
-  process.on('message', (order: Order) => {
-    if (order.type === 'stop') stop()
-    else if (order.type === 'metrics') reportMetrics().catch(() => undefined) // a stopping broker has no metrics
-    else start(order, (started) => (node = started)).catch(fail)
+  process.on('message', (command: BrokerCommand) => {
+    if (command.type === 'stop') stop()
+    else if (command.type === 'metrics') reportMetrics().catch(() => undefined) // a stopping broker has no metrics
+    else start(command, (onStarted) => (node = onStarted)).catch(fail)
   })
   setInterval(() => {
     if (process.connected) report({ type: 'heartbeat' })
@@ -68,24 +68,24 @@ export function runFurtherBroker(): void {
 }
 
 async function start(
-  { settings, formatFor }: Extract<Order, { type: 'start' }>,
-  started: (node: Node) => void,
+  { settings, formatFor }: Extract<BrokerCommand, { type: 'start' }>,
+  onStarted: (node: Node) => void,
 ): Promise<void> {
   const telemetry = await nodeTelemetry(settings)
   if (formatFor !== undefined) await formatMissing(settings, formatFor)
   const onFailure = (): never => process.exit(failedStatus) // the cause is already logged
   const { node } = await startSystemNode(settings, { telemetry, onFailure })
-  started(node)
+  onStarted(node)
   await node.ready()
   releaseStartMemory()
   let reported: { readonly whyNot: string | undefined } | undefined
-  const look = (): void => {
+  const reportStatus = (): void => {
     const whyNot = node.whyNotServing()
     if (reported === undefined || reported.whyNot !== whyNot) report({ type: 'serving', whyNot })
     reported = { whyNot }
   }
-  look()
-  setInterval(look, lookMs)
+  reportStatus()
+  setInterval(reportStatus, statusPollMs)
   report({ type: 'ready' })
 }
 
@@ -105,7 +105,7 @@ async function formatMissing(settings: Settings, clusterId: ClusterId): Promise<
   }
 }
 
-function report(message: Report, sent: () => void = () => undefined): void {
+function report(message: BrokerReport, sent: () => void = () => undefined): void {
   process.send?.(message, sent)
 }
 

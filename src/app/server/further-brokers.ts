@@ -15,8 +15,8 @@ import { supportsExtensions, requireExtensions } from '../../core/metadata/featu
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Metric, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { Lifecycle } from '../../engine/runtime/lifecycle.ts'
-import { type Order, type Report } from './further-broker.ts'
-import { planFurtherBrokers } from './further-plan.ts'
+import { type BrokerCommand, type BrokerReport } from './further-broker.ts'
+import { planAdditionalBrokers } from './further-plan.ts'
 import { HangDetector, heartbeatMs } from './hang-detector.ts'
 import { type SystemNode } from './system-node.ts'
 
@@ -24,11 +24,11 @@ const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const program = fileURLToPath(new URL(`../server/main.${extension}`, import.meta.url))
 
 /** The restart backoff doubles from `first` to `last`, and resets once a process has run for `last`. */
-const pausesMs = { first: 500, last: 30_000 } as const
-const metricsMsMax = 2000
+const backoffMs = { first: 500, last: 30_000 } as const
+const metricsTimeoutMs = 2000
 
 /** Supervises the additional brokers of one node. There are none with `broker.processes=1`. */
-export class FurtherBrokers {
+export class BrokerSupervisor {
   readonly #planned: readonly Settings[]
   readonly #telemetry: Telemetry
   /** The heap limit of each process. */
@@ -40,7 +40,7 @@ export class FurtherBrokers {
   /** Throws `StartFailure` for invalid settings. */
   constructor(settings: Settings, telemetry: Telemetry, heapMib: number) {
     this.#heapMib = heapMib
-    this.#planned = planFurtherBrokers(settings)
+    this.#planned = planAdditionalBrokers(settings)
     this.#telemetry = telemetry
     this.#lifecycle = new Lifecycle(telemetry)
   }
@@ -112,7 +112,7 @@ export class FurtherBrokers {
       .filter(({ listener }) => listener === settings['controller.listener.names'][0])
     const servers = [...new Set([...own.map(addressText), ...settings[key]])]
     const started = this.#planned.map(async (planned) =>
-      this.#keep({ ...planned, [key]: servers }, node.status().clusterId),
+      this.#supervise({ ...planned, [key]: servers }, node.status().clusterId),
     )
     await Promise.all(started)
   }
@@ -121,18 +121,22 @@ export class FurtherBrokers {
    * Keeps one broker running until the node stops. Resolves when its first process is ready, and rejects if that
    * process exits earlier.
    */
-  async #keep(settings: Settings, formatFor: ClusterId): Promise<void> {
+  async #supervise(settings: Settings, formatFor: ClusterId): Promise<void> {
     const id = settings['node.id']
     let broker = new BrokerProcess({ type: 'start', settings, formatFor }, this.#heapMib)
     this.#processes.set(id, broker)
     const { ready } = broker
     this.#lifecycle.spawn(`broker-${id}`, async (signal) => {
       const isStopping = (): boolean => signal.aborted
-      for (let pauseMs: number = pausesMs.first; ; pauseMs = Math.min(2 * pauseMs, pausesMs.last)) {
+      for (
+        let pauseMs: number = backoffMs.first;
+        ;
+        pauseMs = Math.min(2 * pauseMs, backoffMs.last)
+      ) {
         const sinceMs = performance.now()
         await broker.ended
         if (isStopping()) return
-        if (performance.now() - sinceMs > pausesMs.last) pauseMs = pausesMs.first
+        if (performance.now() - sinceMs > backoffMs.last) pauseMs = backoffMs.first
         const reason = broker.whyNot
         this.#telemetry.log('error', 'further-broker-ended', { broker: id, reason, pauseMs })
         await pause(pauseMs, undefined, { signal }).catch(() => undefined)
@@ -160,7 +164,7 @@ class BrokerProcess {
   readonly #child: ChildProcess
   readonly #scrapes = new Set<(metrics: readonly Metric[]) => void>()
 
-  constructor(start: Order, heapMib: number) {
+  constructor(start: BrokerCommand, heapMib: number) {
     // Settings may contain passwords, so they are sent over IPC. Only the node prints a READY line.
     this.#child = fork(program, ['--further-broker'], {
       // An operator's limit in NODE_OPTIONS is inherited, and a flag here would override it.
@@ -184,20 +188,20 @@ class BrokerProcess {
       rejection ??= { code: 'TIMED_OUT', message }
       this.#child.kill('SIGKILL')
     }, heartbeatMs)
-    this.#child.on('message', (report: Report) => {
+    this.#child.on('message', (report: BrokerReport) => {
       this.isResponsive = true
-      detector.heard(report.type === 'ready')
+      detector.onMessage(report.type === 'ready')
       if (report.type === 'ready') resolveReady(undefined)
       else if (report.type === 'refused') rejection = report
       else if (report.type === 'serving') this.whyNot = report.whyNot
       else if (report.type === 'metrics') for (const finish of this.#scrapes) finish(report.metrics)
     })
-    const how = once(this.#child, 'close').then(
+    const exitMessage = once(this.#child, 'close').then(
       ([status, signal]: readonly unknown[]) =>
         `Its process exited with ${typeof signal === 'string' ? signal : `status ${String(status)}`}.`,
       (cause: unknown) => `Its process cannot be started: ${String(cause)}.`,
     )
-    this.ended = how.then((message) => {
+    this.ended = exitMessage.then((message) => {
       clearInterval(watch)
       this.isResponsive = false
       rejection ??= { code: 'CLOSED', message }
@@ -208,19 +212,19 @@ class BrokerProcess {
   }
 
   /** A command to a process that has exited is dropped. */
-  send(order: Order): void {
-    if (this.#child.connected) this.#child.send(order, () => undefined)
+  send(command: BrokerCommand): void {
+    if (this.#child.connected) this.#child.send(command, () => undefined)
   }
 
   async metrics(): Promise<readonly Metric[]> {
     if (!this.#child.connected) return []
     return new Promise((resolve) => {
       const finish = (metrics: readonly Metric[]): void => {
-        clearTimeout(late)
+        clearTimeout(timer)
         this.#scrapes.delete(finish)
         resolve(metrics)
       }
-      const late = setTimeout(finish, metricsMsMax, [])
+      const timer = setTimeout(finish, metricsTimeoutMs, [])
       this.#scrapes.add(finish)
       this.send({ type: 'metrics' })
     })

@@ -10,18 +10,18 @@ const idMax = 0x7fffffff
 const portMax = 65_535
 
 /** The settings of every broker except the first. Empty without the broker role. Throws `StartFailure`. */
-export function planFurtherBrokers(settings: Settings): readonly Settings[] {
+export function planAdditionalBrokers(settings: Settings): readonly Settings[] {
   const count = settings['process.roles'].includes('broker') ? settings['broker.processes'] : 1
   if (count > 1 && settings['broker.machine'] !== -1)
     throw invalid('applies only to the first node of a host: omit either it or broker.machine')
-  return Array.from({ length: count - 1 }, (_, index) => further(settings, index + 1))
+  return Array.from({ length: count - 1 }, (_, index) => settingsFor(settings, index + 1))
 }
 
-function further(settings: Settings, rank: number): Settings {
+function settingsFor(settings: Settings, rank: number): Settings {
   const id = settings['node.id'] + processIdStep * rank
   if (id > idMax) throw invalid(`would give a broker the ID ${id}: choose a smaller node.id`)
   const step = settings['broker.processes.port.step']
-  const moved = (listeners: readonly string[]): readonly string[] =>
+  const shifted = (listeners: readonly string[]): readonly string[] =>
     listeners
       .filter((listener) => !settings['controller.listener.names'].includes(nameOf(listener)))
       .map((listener) =>
@@ -36,8 +36,8 @@ function further(settings: Settings, rank: number): Settings {
     'process.roles': ['broker'],
     'broker.processes': 1,
     'broker.machine': settings['node.id'],
-    listeners: moved(settings.listeners),
-    'advertised.listeners': moved(settings['advertised.listeners']),
+    listeners: shifted(settings.listeners),
+    'advertised.listeners': shifted(settings['advertised.listeners']),
     'http.listener': '',
     'log.dirs': data.map(inside),
     'metadata.log.dir': inside(metadata),

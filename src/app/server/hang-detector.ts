@@ -27,7 +27,7 @@ export class HangDetector {
   }
 
   /** Records a message from the process. `isReady` is true for the message that ends its startup. */
-  heard(isReady: boolean): void {
+  onMessage(isReady: boolean): void {
     this.#silentMs = 0
     if (isReady) this.#isStarting = false
   }

@@ -27,13 +27,13 @@ export function watchHeapSecrets(
 ): () => string | undefined {
   const { metadata } = node.internals()
   let found = secretInSettings(settings)
-  const look = (): boolean => {
+  const check = (): boolean => {
     found ??= secretInMetadata(metadata.current())
     return found !== undefined
   }
-  metadata.published.until(look, { signal }).catch(() => undefined)
+  metadata.published.until(check, { signal }).catch(() => undefined)
   return () => {
-    look()
+    check()
     return found ?? Object.entries(secretRequests).find(([api]) => node.hasReceived(api))?.[1]
   }
 }

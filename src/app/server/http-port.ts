@@ -10,7 +10,7 @@ import { anonymousRules } from '../../core/web/admission.ts'
 import { type HttpListener, openHttpListener } from '../../edge/http/health-server.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Web } from '../web/web.ts'
-import { type FurtherBrokers } from './further-brokers.ts'
+import { type BrokerSupervisor } from './further-brokers.ts'
 import { watchHeapSecrets } from './heap-secrets.ts'
 import { httpProtection } from './http-protection.ts'
 import { type SystemNode } from './system-node.ts'
@@ -34,7 +34,10 @@ export class HttpPort {
   }
 
   /** Returns undefined if `http.listener` is empty. Throws `StartFailure`. */
-  static async open(settings: Settings, further?: FurtherBrokers): Promise<HttpPort | undefined> {
+  static async open(
+    settings: Settings,
+    supervisor?: BrokerSupervisor,
+  ): Promise<HttpPort | undefined> {
     const listener = settings['http.listener']
     if (listener === '') return undefined
     const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(listener) ?? []
@@ -51,11 +54,11 @@ export class HttpPort {
         whyNotReady: () =>
           http.#started === undefined
             ? starting
-            : (http.#started.node.whyNotServing() ?? further?.whyNotServing()),
+            : (http.#started.node.whyNotServing() ?? supervisor?.whyNotServing()),
         metrics: async () => {
           if (http.#started === undefined) throw new Error(starting)
           return (
-            await Promise.all([http.#started.node.metrics(), further?.metrics() ?? []])
+            await Promise.all([http.#started.node.metrics(), supervisor?.metrics() ?? []])
           ).flat()
         },
         handler: async (request, response) => http.#handle(request, response),
@@ -88,7 +91,7 @@ export class HttpPort {
    * Prints a console link with a one-time key, if remote hosts can reach the port but have no other way to
    * authenticate. The typical case is a container, to which its host is remote. A new link is printed after each use.
    */
-  invite(): void {
+  printConsoleLink(): void {
     const rules = this.#started && anonymousRules(httpProtection(this.#started).rules)
     if (
       rules === undefined ||
@@ -121,16 +124,19 @@ export class HttpPort {
 
   async #webOf(started: SystemNode): Promise<Web> {
     this.#web ??= import('../web/web.ts').then(({ openWeb }) =>
-      openWeb(started, { takeKey: (key) => this.#takeKey(key), secretInHeap: this.#secretInHeap }),
+      openWeb(started, {
+        takeKey: (key) => this.#redeemKey(key),
+        secretInHeap: this.#secretInHeap,
+      }),
     )
     return this.#web
   }
 
-  #takeKey(key: string): boolean {
+  #redeemKey(key: string): boolean {
     const [given, own] = [Buffer.from(key), Buffer.from(this.#key)]
     if (given.length !== own.length || !timingSafeEqual(given, own)) return false
     this.#key = newKey()
-    this.invite()
+    this.printConsoleLink()
     return true
   }
 }

@@ -17,16 +17,16 @@ export interface HttpProtection {
 
 export function httpProtection({ node, settings, listeners }: SystemNode): HttpProtection {
   const forClients = listeners.filter(({ listen }) => listen.topics !== undefined)
-  const own = forClients.length > 0 ? forClients : listeners
+  const candidates = forClients.length > 0 ? forClients : listeners
   // Among listeners with the same authentication, prefer one with TLS.
-  const sorted = own.toSorted((one, other) => Number(!!other.tls) - Number(!!one.tls))
-  const model =
+  const sorted = candidates.toSorted((one, other) => Number(!!other.tls) - Number(!!one.tls))
+  const strictest =
     sorted.find(({ listen }) => listen.authenticator !== undefined) ??
     sorted.find(({ tls }) => tls?.clientAuth === 'required') ??
     sorted[0]
   const other = listeners.find(({ tls }) => tls !== undefined)?.tls
-  const tls = model?.tls ?? (other && { ...other, clientAuth: 'none' as const })
-  const logins = model?.listen.authenticator
+  const tls = strictest?.tls ?? (other && { ...other, clientAuth: 'none' as const })
+  const logins = strictest?.listen.authenticator
   const names = [...settings['http.host.names'], ...node.endpoints().map(({ host }) => host)]
   return {
     logins,
@@ -34,7 +34,7 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
     rules: {
       requiresCredentials: logins !== undefined,
       needsCertificate: tls?.clientAuth === 'required',
-      allowsAnonymous: settings['http.anonymous.enable'] && own.some(isOpen),
+      allowsAnonymous: settings['http.anonymous.enable'] && candidates.some(allowsAnonymous),
       hasTls: tls !== undefined,
       opensToOthers: settings['http.remote.access.enable'],
       allowsPlaintextAuth: settings['http.plaintext.login.enable'],
@@ -45,6 +45,6 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
   }
 }
 
-function isOpen({ listen, tls }: OpenedListener): boolean {
+function allowsAnonymous({ listen, tls }: OpenedListener): boolean {
   return listen.authenticator === undefined && tls?.clientAuth !== 'required'
 }

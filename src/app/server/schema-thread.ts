@@ -7,11 +7,11 @@ import { checkSchema } from '../../core/schema/judge.ts'
 import { type CheckRequest } from '../../core/schema/question.ts'
 import { type CheckerMessage } from '../../edge/system/schema-thread.ts'
 
-function say(message: CheckerMessage): void {
+function post(message: CheckerMessage): void {
   parentPort?.postMessage(message)
 }
 
 parentPort?.on('message', (request: CheckRequest) => {
-  say(checkSchema(request))
+  post(checkSchema(request))
 })
-say('ready')
+post('ready')

@@ -10,8 +10,8 @@ import { type Node, type NodeStatus } from '../../engine/node/node.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
-import { readConfig, type ReadConfig } from '../config/read-config.ts'
-import { FurtherBrokers } from './further-brokers.ts'
+import { readConfig, type LoadedConfig } from '../config/read-config.ts'
+import { BrokerSupervisor } from './further-brokers.ts'
 import { HttpPort } from './http-port.ts'
 import { releaseStartMemory } from './prepare-process.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
@@ -48,42 +48,42 @@ export async function serveFromArguments(argv: readonly string[]): Promise<void>
  * the node is not ready within `readyMsMax`. By default it waits for the quorum indefinitely.
  */
 export async function serve(
-  { settings: given, sourced, remarks }: ReadConfig,
+  { settings: given, sourced, remarks: notes }: LoadedConfig,
   readyMsMax = Infinity,
 ): Promise<void> {
   const limits = memoryLimits()
-  const isGiven = (key: string): boolean =>
+  const isExplicit = (key: string): boolean =>
     sourced.some((one) => one.key === key && one.source !== 'default')
-  const { settings, processBytes, brokerHeapMib } = planMemory(given, isGiven, limits)
+  const { settings, processBytes, brokerHeapMib } = planMemory(given, isExplicit, limits)
   const telemetry = await nodeTelemetry(settings)
   const buffers = Object.fromEntries(bufferSettings.map((key) => [key, settings[key]]))
   telemetry.log('info', 'memory-sized', { ...limits, processBytes, ...buffers })
-  for (const remark of remarks) telemetry.log('warn', 'settings-remark', { remark })
-  const further = new FurtherBrokers(settings, telemetry, brokerHeapMib)
-  const running: RunningNode = { telemetry, further, isStopping: false }
-  watchProcess(running)
+  for (const note of notes) telemetry.log('warn', 'settings-remark', { remark: note })
+  const supervisor = new BrokerSupervisor(settings, telemetry, brokerHeapMib)
+  const running: RunningNode = { telemetry, supervisor, isStopping: false }
+  installProcessHandlers(running)
   // Open the HTTP port first, because recovering large disks takes longer than orchestrators wait for a liveness probe.
-  running.http = await HttpPort.open(settings, further)
+  running.http = await HttpPort.open(settings, supervisor)
   try {
     const started = await startSystemNode(settings, {
       telemetry,
-      isOtherwiseReady: () => !running.isStopping && further.whyNotServing() === undefined,
+      isOtherwiseReady: () => !running.isStopping && supervisor.whyNotServing() === undefined,
       onFailure: (cause) => {
-        leave(running, 'node-failed', cause)
+        exitWithError(running, 'node-failed', cause)
       },
     })
     const { node } = started
     running.node = node
     running.http?.serve(started)
     await readyWithin(node, readyMsMax)
-    await further.start(started)
+    await supervisor.start(started)
     // Collect garbage before the address is printed, so that no client is delayed by the pause.
     releaseStartMemory()
     process.stdout.write(`${readyLine(settings, node, running.http)}\n`)
-    running.http?.invite()
+    running.http?.printConsoleLink()
   } catch (cause) {
     await running.http?.close()
-    await further.stop()
+    await supervisor.stop()
     await running.node?.close()
     throw cause
   }
@@ -92,7 +92,7 @@ export async function serve(
 async function readyWithin(node: Node, limitMs: number): Promise<void> {
   if (limitMs === Infinity) return node.ready()
   let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
+  const timeout = new Promise<never>((_, reject) => {
     timer = setTimeout(() => {
       const message = `The node was not ready within ${limitMs} ms. ${node.whyNotReady()}`
       reject(new StartFailure('TIMED_OUT', message))
@@ -101,7 +101,7 @@ async function readyWithin(node: Node, limitMs: number): Promise<void> {
   const ready = node.ready()
   ready.catch(() => undefined) // closing the node after a timeout also rejects `ready`
   try {
-    await Promise.race([ready, late])
+    await Promise.race([ready, timeout])
   } finally {
     clearTimeout(timer)
   }
@@ -109,7 +109,7 @@ async function readyWithin(node: Node, limitMs: number): Promise<void> {
 
 interface RunningNode {
   readonly telemetry: Telemetry
-  readonly further: FurtherBrokers
+  readonly supervisor: BrokerSupervisor
   node?: Node
   http?: HttpPort | undefined
   isStopping: boolean
@@ -131,7 +131,7 @@ function readyLine(settings: Settings, node: Node, http: HttpPort | undefined): 
   return words.join(' ')
 }
 
-function watchProcess(running: RunningNode): void {
+function installProcessHandlers(running: RunningNode): void {
   const onSignal = (signal: NodeJS.Signals): void => {
     running.telemetry.log('info', 'signal-received', { signal })
     // A closing terminal can send SIGHUP twice.
@@ -141,7 +141,7 @@ function watchProcess(running: RunningNode): void {
     stop(running).then(
       () => process.exit(0),
       (cause: unknown) => {
-        leave(running, 'shutdown-failed', cause)
+        exitWithError(running, 'shutdown-failed', cause)
       },
     )
   }
@@ -149,17 +149,17 @@ function watchProcess(running: RunningNode): void {
   process.on('SIGINT', onSignal)
   process.on('SIGHUP', onSignal)
   process.on('uncaughtException', (cause) => {
-    leave(running, 'defect', cause)
+    exitWithError(running, 'defect', cause)
   })
 }
 
 async function stop(running: RunningNode): Promise<void> {
   await running.http?.close()
-  await running.further.stop()
+  await running.supervisor.stop()
   await running.node?.shutdown()
 }
 
-function leave(running: RunningNode, event: string, cause: unknown): void {
+function exitWithError(running: RunningNode, event: string, cause: unknown): void {
   running.telemetry.log('error', event, { cause, status: statusOf(running.node) })
   process.exit(failedStatus)
 }

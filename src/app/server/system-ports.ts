@@ -40,28 +40,28 @@ const schemaProgram = new URL(`../server/schema-thread.${extension}`, import.met
  * Throws `CertificateProblem` if a TLS listener is misconfigured. `onListening` is called for each listener that opens.
  */
 export function systemPorts(
-  own: Settings,
+  nodeSettings: Settings,
   telemetry: Telemetry,
-  opened: (listener: OpenedListener) => void,
+  onListening: (listener: OpenedListener) => void,
   isServing: () => boolean,
 ): Ports {
   useNativeCrc32c()
-  const heldBytesMax = own['socket.memory.max.bytes']
+  const heldBytesMax = nodeSettings['socket.memory.max.bytes']
   // A topic may allow larger messages than this node's own setting at any time, so use the setting's upper limit.
   const messageBytesMax = settings['message.max.bytes'].max
   const clock = systemClock()
-  const tls = openNodeTls(own, { clock, telemetry })
+  const tls = openNodeTls(nodeSettings, { clock, telemetry })
   const transport = new GrpcTransport({
     clock,
     telemetry,
     tlsFor: tls.client,
-    authenticatorFor: nodeAuthenticator(own),
+    authenticatorFor: nodeAuthenticator(nodeSettings),
   })
   const compressor = limitedCompressor(nativeCompressor())
   const entropy = systemEntropy()
   const inner = { clock, telemetry, entropy, transport, compressor }
   const openLeaders = partitionLeaders(inner)
-  const auditLog = own['audit.log.topic']
+  const auditLog = nodeSettings['audit.log.topic']
   const plainServer = { openLeaders, compressor }
   const listeners = new SocketListeners({
     clock,
@@ -83,17 +83,17 @@ export function systemPorts(
     listeners: {
       listen: async (listen) => {
         const listener = await listeners.listen(listen)
-        opened({ listen, tls: tls.server(listen.endpoint.listener) })
+        onListening({ listen, tls: tls.server(listen.endpoint.listener) })
         return listener
       },
     },
     compressor,
     kafka: kafkaConnector(clock),
-    secrets: systemSecrets(own),
+    secrets: systemSecrets(nodeSettings),
     passwords: systemPasswords,
     openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
     schemaChecker: threadSchemaChecker(schemaProgram),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),
-    tokens: new JwtValidator(own, { clock, telemetry }),
+    tokens: new JwtValidator(nodeSettings, { clock, telemetry }),
   }
 }

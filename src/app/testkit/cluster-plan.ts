@@ -54,7 +54,7 @@ const voterCountMax = 3
 const controllerCountMax = 5
 
 /** Settings that make a short-lived cluster small and quick to start. */
-const always = {
+const commonSettings = {
   'group.consumer.session.timeout.ms': '6000',
   'group.initial.rebalance.delay.ms': '0',
   'offsets.topic.num.partitions': '1',
@@ -64,7 +64,7 @@ const always = {
   'log.dir.reserve.bytes': '0',
 }
 
-const byClock = {
+const clockSettings = {
   real: {
     'broker.session.timeout.ms': '5000',
     'group.consumer.heartbeat.interval.ms': '200',
@@ -81,7 +81,7 @@ const byClock = {
 }
 
 /** Settings that the testkit sets for each node, and that cannot be overridden. */
-const taken = [
+const reservedSettings = [
   'node.id',
   'process.roles',
   'listeners',
@@ -139,7 +139,11 @@ export function planCluster(options: TestClusterOptions): ClusterPlan {
           ...(ports !== undefined && { listeners: [`${publicListener}://127.0.0.1:0`] }),
         }
       }),
-      settings: { ...always, ...byClock[clock], ...checkedSettings(options.settings ?? {}) },
+      settings: {
+        ...commonSettings,
+        ...clockSettings[clock],
+        ...checkedSettings(options.settings ?? {}),
+      },
       directories: ['/data'],
       delays: { usualMs: clock === 'real' ? 0 : 0.2, slowChance: 0, slowMsMax: 0 },
     },
@@ -149,10 +153,10 @@ export function planCluster(options: TestClusterOptions): ClusterPlan {
 function checkedSettings(
   given: Readonly<Record<string, string | number | boolean>>,
 ): Readonly<Record<string, string>> {
-  const own = taken.find((name) => name in given)
-  if (own !== undefined)
+  const reserved = reservedSettings.find((name) => name in given)
+  if (reserved !== undefined)
     throw invalidArgument(
-      `the setting ${own} cannot be overridden: the testkit sets it for each broker`,
+      `the setting ${reserved} cannot be overridden: the testkit sets it for each broker`,
     )
   const values = Object.fromEntries(
     Object.entries(given).map(([key, value]) => [key, String(value)]),

@@ -17,7 +17,7 @@ interface Event {
 }
 
 /** The resolution of host timers. An event that is due sooner runs immediately, and the clock jumps to its time. */
-const finestMs = 1
+const resolutionMs = 1
 
 export class HostTime implements TestTime, Timeline {
   readonly timeline = this
@@ -32,7 +32,7 @@ export class HostTime implements TestTime, Timeline {
   #isNextDue = false
   #hasEnded = false
   #holdCount = 0
-  #alarm: { readonly atMs: number; readonly timer: NodeJS.Timeout } | undefined
+  #nextTimer: { readonly atMs: number; readonly timer: NodeJS.Timeout } | undefined
 
   nowMs(): number {
     return Math.max(this.#reachedMs, host.nowMs() - this.#startMs)
@@ -59,17 +59,17 @@ export class HostTime implements TestTime, Timeline {
   }
 
   hold(): () => void {
-    if (this.#holdCount++ === 0) this.#alarm?.timer.ref()
+    if (this.#holdCount++ === 0) this.#nextTimer?.timer.ref()
     let isHeld = true
     return () => {
-      if (isHeld && --this.#holdCount === 0) this.#alarm?.timer.unref()
+      if (isHeld && --this.#holdCount === 0) this.#nextTimer?.timer.unref()
       isHeld = false
     }
   }
 
   end(): void {
     this.#hasEnded = true
-    host.clearTimeout(this.#alarm?.timer)
+    host.clearTimeout(this.#nextTimer?.timer)
   }
 
   /** Sets a host timer for the next event. */
@@ -77,28 +77,28 @@ export class HostTime implements TestTime, Timeline {
     if (this.#isNextDue || this.#hasEnded) return
     while (this.#events.peek()?.work === undefined && this.#events.size > 0) this.#events.pop()
     const next = this.#events.peek()
-    if (next === undefined || this.#alarm === undefined || next.atMs < this.#alarm.atMs) {
-      host.clearTimeout(this.#alarm?.timer)
-      this.#alarm = undefined
+    if (next === undefined || this.#nextTimer === undefined || next.atMs < this.#nextTimer.atMs) {
+      host.clearTimeout(this.#nextTimer?.timer)
+      this.#nextTimer = undefined
     }
-    if (next === undefined || this.#alarm !== undefined) return
+    if (next === undefined || this.#nextTimer !== undefined) return
     const leftMs = next.atMs - this.nowMs()
-    if (leftMs < finestMs) {
+    if (leftMs < resolutionMs) {
       this.#isNextDue = true
       host.setImmediate(() => {
-        this.#happen()
+        this.#runNext()
       })
       return
     }
     const timer = host.setTimeout(() => {
-      this.#alarm = undefined
+      this.#nextTimer = undefined
       this.#arm()
     }, leftMs)
     if (this.#holdCount === 0) timer.unref()
-    this.#alarm = { atMs: next.atMs, timer }
+    this.#nextTimer = { atMs: next.atMs, timer }
   }
 
-  #happen(): void {
+  #runNext(): void {
     this.#isNextDue = false
     if (this.#hasEnded) return
     const event = this.#events.pop()

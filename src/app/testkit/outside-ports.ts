@@ -16,15 +16,15 @@ import { type Timeline } from '../../sim/timeline.ts'
 import { type TestTime } from './test-time.ts'
 
 /** Creates the ports of a client host on the cluster's simulated network. */
-export function outsidePorts(
+export function testClientPorts(
   name: string,
-  around: {
+  deps: {
     readonly time: TestTime
     readonly network: SimNetwork
     readonly compressor: Compressor
   },
 ): Omit<ClientPorts, 'telemetry'> {
-  const { time, network, compressor } = around
+  const { time, network, compressor } = deps
   const random = time.timeline.random.fork(name)
   const processOn = (scheduler: Timeline): SimProcess =>
     new SimProcess({
@@ -71,8 +71,8 @@ function holdingTimeline(time: TestTime): Timeline {
     random: timeline.random,
     nowMs: () => timeline.nowMs(),
     after: holdingAfter({ after: (delayMs, work) => timeline.after(delayMs, work) }, time),
-    trace: (fact) => {
-      timeline.trace(fact)
+    trace: (event) => {
+      timeline.trace(event)
     },
   }
 }
@@ -88,11 +88,11 @@ function holdingTransport(transport: Transport, time: TestTime): Transport {
       const channel = transport.connect(options)
       return {
         ...channel,
-        request: async (api, request, how) => {
-          if (api === 'fetch') return channel.request(api, request, how)
+        request: async (api, request, requestOptions) => {
+          if (api === 'fetch') return channel.request(api, request, requestOptions)
           const release = time.hold()
           try {
-            return await channel.request(api, request, how)
+            return await channel.request(api, request, requestOptions)
           } finally {
             release()
           }

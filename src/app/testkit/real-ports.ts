@@ -28,14 +28,18 @@ export class RealPorts {
   }
 
   /** The engine ports of a node's next incarnation, with the public listener on a real socket. */
-  of({ planned, settings: own }: ClusterNode, process: SimProcess, ports: Ports): Ports {
+  portsFor(
+    { planned, settings: nodeSettings }: ClusterNode,
+    process: SimProcess,
+    ports: Ports,
+  ): Ports {
     const { clock, telemetry, compressor } = ports
     const transport = new GrpcTransport({ clock, telemetry })
     const listeners = new SocketListeners({
       clock,
       telemetry,
       messageBytesMax: settings['message.max.bytes'].max,
-      heldBytesMax: own['socket.memory.max.bytes'],
+      heldBytesMax: nodeSettings['socket.memory.max.bytes'],
       pubSub: { openLeaders: partitionLeaders({ ...ports, transport }), compressor },
     })
     const listen = async (options: ListenOptions): Promise<Listener> => {
@@ -55,9 +59,9 @@ export class RealPorts {
     }
     return {
       ...ports,
-      kafka: linesOf(process, ports),
+      kafka: kafkaConnectionsOf(process, ports),
       passwords: systemPasswords,
-      secrets: systemSecrets(own),
+      secrets: systemSecrets(nodeSettings),
       listeners: {
         listen: async (options) =>
           options.endpoint.listener === publicListener
@@ -74,18 +78,18 @@ export class RealPorts {
 }
 
 /** Connections to a mirror's source cluster, which are closed when the broker is killed. */
-function linesOf(process: SimProcess, { clock }: Ports): KafkaConnector {
-  const lines = kafkaConnector(clock)
+function kafkaConnectionsOf(process: SimProcess, { clock }: Ports): KafkaConnector {
+  const connections = kafkaConnector(clock)
   return {
-    ...lines,
+    ...connections,
     open: (target) => {
-      const line = lines.open(target)
+      const connection = connections.open(target)
       if (process.isAlive)
         process.whenKilled(() => {
-          line.close()
+          connection.close()
         })
-      else line.close()
-      return line
+      else connection.close()
+      return connection
     },
   }
 }

@@ -52,13 +52,13 @@ export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
     baseOffset: offset(range.from),
     nextOffset: offset(range.to),
   }
-  const source = { topic: handle, partition: partitionIndex(partition), owner: nobody }
+  const source = { topic: handle, partition: partitionIndex(partition), owner: noopOwner }
   const records = new BatchIterator(source, [{ stored, decompressed: undefined }], range)
   return present(records.nextRecord(), 'the encoded record')
 }
 
 /** A no-op offset tracker, because no group commits these records. */
-const nobody = {
+const noopOwner = {
   delivered: (): void => undefined,
   batchDelivered: (): void => undefined,
   split: (): void => undefined,

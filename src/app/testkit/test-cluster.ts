@@ -20,17 +20,17 @@ import {
 } from './cluster-plan.ts'
 import { HostTime } from './host-time.ts'
 import { leaderOf, missingReplicas, unreadyNode } from './node-views.ts'
-import { outsidePorts } from './outside-ports.ts'
+import { testClientPorts } from './outside-ports.ts'
 import { type RealPorts } from './real-ports.ts'
 import { type TestTime } from './test-time.ts'
 import { VirtualTime } from './virtual-time.ts'
 
 /** The poll interval of the wait methods, in cluster time. */
-const lookMs = 5
+const pollIntervalMs = 5
 /** A start is normally quick, but can be slow on an overloaded host. */
-const startMsMax = 60_000
+const startTimeoutMs = 60_000
 /** How long clients may take to flush their records when the cluster closes. */
-const closeMsMax = 1000
+const closeTimeoutMs = 1000
 
 /**
  * An in-process cluster for a test or a test file. It starts in about 200 ms. `close` also closes
@@ -70,7 +70,7 @@ export class TestCluster {
       portsOf: (node, process, simulated) => {
         const clock = { ...simulated.clock, wallMs: () => time.wallMs() }
         const ports = { ...simulated, clock, compressor: this.#compressor }
-        return realPorts?.of(node, process, ports) ?? ports
+        return realPorts?.portsFor(node, process, ports) ?? ports
       },
       onLog: ({ node, level, event, fields }) => {
         if (logger === undefined) return
@@ -93,7 +93,7 @@ export class TestCluster {
       options.ports === undefined ? undefined : new (await import('./real-ports.ts')).RealPorts()
     const cluster = new TestCluster(plan, options, realPorts)
     try {
-      await cluster.#inside(async () => cluster.#cluster.format())
+      await cluster.#runInSimulator(async () => cluster.#cluster.format())
       await cluster.#startNodes(cluster.#cluster.nodes)
       return cluster
     } catch (cause) {
@@ -163,8 +163,8 @@ export class TestCluster {
    */
   partition(...groups: readonly (readonly number[])[]): void {
     const ids = groups.flat()
-    const isStrange = groups.some((group) => !Array.isArray(group))
-    if (groups.length < 2 || isStrange || new Set(ids).size < ids.length) {
+    const isMalformed = groups.some((group) => !Array.isArray(group))
+    if (groups.length < 2 || isMalformed || new Set(ids).size < ids.length) {
       throw invalidArgument(
         'partition requires disjoint groups of brokers, such as partition([1], [2, 3])',
       )
@@ -285,11 +285,11 @@ export class TestCluster {
 
   async #startNodes(nodes: readonly ClusterNode[]): Promise<void> {
     for (const node of nodes) node.shouldRun = true
-    await this.#inside(async () => {
+    await this.#runInSimulator(async () => {
       for (const node of nodes) this.#cluster.start(node)
       return Promise.resolve()
     })
-    await this.#until(() => unreadyNode(this.#cluster.nodes, nodes), startMsMax)
+    await this.#until(() => unreadyNode(this.#cluster.nodes, nodes), startTimeoutMs)
   }
 
   /** Polls `missing` until it returns undefined. On timeout, its last result becomes the error message. */
@@ -305,12 +305,12 @@ export class TestCluster {
       if (this.#clock.nowMs() >= endAtMs) {
         throw new SluiceError('TIMED_OUT', `after ${timeoutMs} ms ${why}`)
       }
-      await sleep(this.#clock, lookMs)
+      await sleep(this.#clock, pollIntervalMs)
     }
   }
 
   /** Runs `work` inside the simulator, and resolves outside it. */
-  async #inside(work: () => Promise<void>): Promise<void> {
+  async #runInSimulator(work: () => Promise<void>): Promise<void> {
     const release = this.#time.hold()
     await new Promise<void>((resolve, reject) => {
       this.#time.timeline.after(0, () => {
@@ -331,7 +331,7 @@ export class TestCluster {
 
   #newHost(): Omit<ClientPorts, 'telemetry'> {
     this.#hostCount += 1
-    return outsidePorts(`client-${this.#hostCount}`, {
+    return testClientPorts(`client-${this.#hostCount}`, {
       time: this.#time,
       network: this.#cluster.network,
       compressor: this.#compressor,
@@ -355,7 +355,7 @@ export class TestCluster {
   }
 
   #checkOpen(): void {
-    this.#checkSound()
+    this.#throwIfFailed()
     if (this.#closing !== undefined) {
       throw new SluiceError(
         'CLOSED',
@@ -364,7 +364,7 @@ export class TestCluster {
     }
   }
 
-  #checkSound(): void {
+  #throwIfFailed(): void {
     const [defect] = this.#defects
     if (defect === undefined) return
     throw new SluiceError(
@@ -375,11 +375,11 @@ export class TestCluster {
 
   async #close(): Promise<void> {
     await Promise.allSettled(
-      Array.from(this.#clients, async (client) => client.close({ timeoutMs: closeMsMax })),
+      Array.from(this.#clients, async (client) => client.close({ timeoutMs: closeTimeoutMs })),
     )
     for (const node of this.#cluster.nodes) if (node.shouldRun) this.#cluster.stop(node, 'kill')
     await this.#realPorts?.closed()
     this.#time.end()
-    this.#checkSound()
+    this.#throwIfFailed()
   }
 }

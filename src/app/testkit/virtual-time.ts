@@ -12,7 +12,7 @@ import { type TestTime } from './test-time.ts'
 /** Virtual time between two checks of the host clock. */
 const sliceMs = 1000
 /** Virtual time may run `headStartMs` ahead. After that it is limited to this multiple of real time. */
-const haste = 10
+const speedupMax = 10
 const headStartMs = 10_000
 
 export class VirtualTime implements TestTime {
@@ -20,18 +20,18 @@ export class VirtualTime implements TestTime {
   readonly timeoutMs = 60_000
   readonly #host = openSimHost()
   #holdCount = 0
-  #isPassing = false
-  #hurryCount = 0
-  #standStill: () => void = () => undefined
+  #isRunning = false
+  #fullSpeedCount = 0
+  #pause: () => void = () => undefined
   /** How far virtual time may advance before it has to wait for the host clock. */
   #allowedMs = headStartMs
-  #lookedAt = { hostMs: host.nowMs(), virtualMs: 0 }
+  #lastCheck = { hostMs: host.nowMs(), virtualMs: 0 }
 
   constructor(seed: string | number, fullSpeed: boolean) {
-    if (fullSpeed) this.#hurryCount = 1
+    if (fullSpeed) this.#fullSpeedCount = 1
     this.timeline = new SimScheduler({ seed, host: this.#host })
     const endSlice = (): void => {
-      this.#standStill()
+      this.#pause()
       this.timeline.after(sliceMs, endSlice)
     }
     endSlice()
@@ -43,12 +43,12 @@ export class VirtualTime implements TestTime {
 
   cross(work: () => void): void {
     this.#host.immediate(work)
-    this.#standStill()
+    this.#pause()
   }
 
   hold(): () => void {
     this.#holdCount += 1
-    if (!this.#isPassing) this.#pass().catch(rethrow)
+    if (!this.#isRunning) this.#run().catch(rethrow)
     let isHeld = true
     return () => {
       if (isHeld) this.#holdCount -= 1
@@ -63,42 +63,42 @@ export class VirtualTime implements TestTime {
   /** Advances time by `ms` as fast as possible. */
   async advance(ms: number): Promise<void> {
     const release = this.hold()
-    this.#hurryCount += 1
+    this.#fullSpeedCount += 1
     await new Promise<void>((resolve) => {
       this.timeline.after(ms, () => {
         this.cross(resolve)
       })
     })
-    this.#hurryCount -= 1
+    this.#fullSpeedCount -= 1
     release()
   }
 
-  async #pass(): Promise<void> {
-    this.#isPassing = true
+  async #run(): Promise<void> {
+    this.#isRunning = true
     while (this.#holdCount > 0) {
       await this.timeline.run(
         async () =>
           new Promise<void>((resolve) => {
-            this.#standStill = resolve
+            this.#pause = resolve
           }),
       )
       // Let the callbacks that are already scheduled run first.
       await new Promise<void>(this.#host.immediate)
-      await this.#slowDown()
+      await this.#throttle()
     }
-    this.#isPassing = false
+    this.#isRunning = false
   }
 
   /** Throttles virtual time, so that hours do not pass while the test waits for something outside the cluster. */
-  async #slowDown(): Promise<void> {
-    const { hostMs, virtualMs } = this.#lookedAt
-    this.#lookedAt = { hostMs: host.nowMs(), virtualMs: this.timeline.nowMs() }
-    const gainedMs = (this.#lookedAt.hostMs - hostMs) * haste
-    const spentMs = this.#hurryCount > 0 ? 0 : this.#lookedAt.virtualMs - virtualMs
+  async #throttle(): Promise<void> {
+    const { hostMs, virtualMs } = this.#lastCheck
+    this.#lastCheck = { hostMs: host.nowMs(), virtualMs: this.timeline.nowMs() }
+    const gainedMs = (this.#lastCheck.hostMs - hostMs) * speedupMax
+    const spentMs = this.#fullSpeedCount > 0 ? 0 : this.#lastCheck.virtualMs - virtualMs
     this.#allowedMs = Math.min(headStartMs, this.#allowedMs + gainedMs) - spentMs
     if (this.#allowedMs >= 0) return
     await new Promise<void>((resolve) => {
-      host.setTimeout(resolve, -this.#allowedMs / haste)
+      host.setTimeout(resolve, -this.#allowedMs / speedupMax)
     })
   }
 }

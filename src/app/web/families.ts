@@ -2,12 +2,12 @@
  * The top-level routing table of the HTTP port. Each route family is loaded by the first request for one of its paths.
  */
 import { type RouteFamily } from '../../edge/http/routes.ts'
-import { type Reach } from './reach.ts'
+import { type ClusterAccess } from './reach.ts'
 
 interface FamilyRow {
   /** The first path segments that belong to the family. */
   readonly roots: readonly string[]
-  readonly load: () => Promise<RouteFamily<Reach>>
+  readonly load: () => Promise<RouteFamily<ClusterAccess>>
 }
 
 export const families: readonly FamilyRow[] = [
@@ -29,7 +29,7 @@ export const families: readonly FamilyRow[] = [
 ]
 
 /** Any other path goes to the console's family, which serves `/` and returns 404 for unknown paths. */
-export async function familyOf(path: string): Promise<RouteFamily<Reach>> {
+export async function familyOf(path: string): Promise<RouteFamily<ClusterAccess>> {
   const root = path.split('/')[1] ?? ''
   const row = families.find(({ roots }) => roots.includes(root))
   return row === undefined ? (await import('./pages.ts')).pages : row.load()

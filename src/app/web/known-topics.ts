@@ -5,31 +5,31 @@ import { type TopicId } from '../../base/id.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type MetadataResponse, type TopicDescription } from '../../core/api/metadata.ts'
 import { errorOfRejection, SluiceError } from '../../engine/client/errors.ts'
-import { type LedPartition } from './partition-offsets.ts'
-import { type Reach } from './reach.ts'
+import { type PartitionWithLeader } from './partition-offsets.ts'
+import { type ClusterAccess } from './reach.ts'
 
 /** An existing topic, with its partitions in index order. */
-export type SeenTopic = TopicDescription & { readonly id: TopicId }
+export type VisibleTopic = TopicDescription & { readonly id: TopicId }
 
 /** Returns the value of an outcome, or throws its error as a `SluiceError`. */
-export function valueOf<T>(outcome: Outcome<T>): T {
+export function unwrap<T>(outcome: Outcome<T>): T {
   if (outcome.ok) return outcome.value
   throw errorOfRejection(outcome)
 }
 
 export async function clusterOf(
-  reach: Reach,
-): Promise<Omit<MetadataResponse, 'topics'> & { readonly topics: readonly SeenTopic[] }> {
-  reach.requireBroker()
-  const cluster = valueOf(await reach.request('metadata', { topics: 'all' }))
+  access: ClusterAccess,
+): Promise<Omit<MetadataResponse, 'topics'> & { readonly topics: readonly VisibleTopic[] }> {
+  access.requireBroker()
+  const cluster = unwrap(await access.request('metadata', { topics: 'all' }))
   return { ...cluster, topics: cluster.topics.filter(exists) }
 }
 
 /** Throws `SluiceError` if the topic does not exist or the caller may not describe it. */
-export async function topicOf(reach: Reach, name: string): Promise<SeenTopic> {
-  reach.requireBroker()
-  const [topic] = valueOf(
-    await reach.request('metadata', { topics: [name], createsNothing: true }),
+export async function topicOf(access: ClusterAccess, name: string): Promise<VisibleTopic> {
+  access.requireBroker()
+  const [topic] = unwrap(
+    await access.request('metadata', { topics: [name], createsNothing: true }),
   ).topics
   if (topic !== undefined && exists(topic)) return topic
   const { code, message } = topic?.error ?? { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: name }
@@ -39,10 +39,10 @@ export async function topicOf(reach: Reach, name: string): Promise<SeenTopic> {
 export function partitionLeadersOf({
   id: topicId,
   partitions,
-}: SeenTopic): readonly LedPartition[] {
+}: VisibleTopic): readonly PartitionWithLeader[] {
   return partitions.map(({ partition, leader }) => ({ topicId, partition, leader }))
 }
 
-function exists(topic: TopicDescription): topic is SeenTopic {
+function exists(topic: TopicDescription): topic is VisibleTopic {
   return topic.id !== undefined
 }

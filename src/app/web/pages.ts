@@ -7,7 +7,7 @@ import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { HttpError, type RouteFamily, type WebResponse } from '../../edge/http/routes.ts'
-import { type Reach } from './reach.ts'
+import { type ClusterAccess } from './reach.ts'
 
 /** The source file and its bundle are at the same depth. */
 const root = fileURLToPath(new URL('../../../', import.meta.url))
@@ -21,7 +21,7 @@ const types: Readonly<Record<string, string>> = {
 /** The console build in progress. Builds happen only in a source checkout. */
 let building: Promise<void> | undefined
 
-export const pages: RouteFamily<Reach> = {
+export const pages: RouteFamily<ClusterAccess> = {
   audience: 'page',
   contentType: 'application/json',
   errorBody: ({ code, message }) => ({ error: { code, message, isRetriable: false } }),
@@ -30,7 +30,7 @@ export const pages: RouteFamily<Reach> = {
       method: 'GET',
       path: '/',
       handle: async () => {
-        building ??= buildIfOld().finally(() => {
+        building ??= rebuildIfStale().finally(() => {
           building = undefined
         })
         await building
@@ -62,7 +62,7 @@ async function fileOf(name: string): Promise<WebResponse> {
 /**
  * Rebuilds the console if its sources are newer than the build. Only a checkout has both the sources and the bundler.
  */
-async function buildIfOld(): Promise<void> {
+async function rebuildIfStale(): Promise<void> {
   const changedAtMs = async (path: string): Promise<number> =>
     (await stat(path).catch(() => undefined))?.mtimeMs ?? 0
   if ((await changedAtMs(join(root, 'node_modules/rolldown'))) === 0) return

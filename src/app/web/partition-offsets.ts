@@ -6,10 +6,10 @@ import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { type ListOffsetsResponse, type OffsetQuestion } from '../../core/api/list-offsets.ts'
-import { type Reach } from './reach.ts'
+import { type ClusterAccess } from './reach.ts'
 
 /** The timeout of a request to one broker. */
-export const brokerMsMax = 2000
+export const brokerTimeoutMs = 2000
 
 /**
  * Maximum partitions per request. All partitions of a large broker would exceed the listener's limit and stall the
@@ -18,7 +18,7 @@ export const brokerMsMax = 2000
 const partitionCountMax = 5000
 
 /** A partition and its leader. */
-export interface LedPartition {
+export interface PartitionWithLeader {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly leader: NodeId | undefined
@@ -31,13 +31,13 @@ export const noLeader = reject(
 
 /** One outcome per partition, in input order. A timestamp after the last record resolves to the high watermark. */
 export async function offsetsAt(
-  reach: Reach,
-  targets: readonly LedPartition[],
+  access: ClusterAccess,
+  targets: readonly PartitionWithLeader[],
   question: OffsetQuestion,
   isolation: Isolation = 'uncommitted',
 ): Promise<readonly Outcome<number>[]> {
   const outcomes = targets.map((): Outcome<number> => noLeader)
-  const byLeader = new Map<NodeId, (readonly [number, LedPartition])[]>()
+  const byLeader = new Map<NodeId, (readonly [number, PartitionWithLeader])[]>()
   for (const [index, target] of targets.entries()) {
     if (target.leader === undefined) continue
     const led = byLeader.get(target.leader) ?? []
@@ -47,15 +47,15 @@ export async function offsetsAt(
   const requests = Array.from(byLeader, async ([leader, led]) => {
     let outcome: Outcome<ListOffsetsResponse> | undefined
     for (let from = 0; from < led.length; from += partitionCountMax) {
-      const some = led.slice(from, from + partitionCountMax)
-      const partitions = some.map(([, { topicId, partition }]) => ({
+      const chunk = led.slice(from, from + partitionCountMax)
+      const partitions = chunk.map(([, { topicId, partition }]) => ({
         topicId,
         partition,
         question,
       }))
       const call = { api: 'list-offsets', request: { isolation, partitions } } as const
-      if (outcome?.ok !== false) outcome = await reach.requestBroker(leader, call, brokerMsMax)
-      for (const [at, [index]] of some.entries()) {
+      if (outcome?.ok !== false) outcome = await access.requestBroker(leader, call, brokerTimeoutMs)
+      for (const [at, [index]] of chunk.entries()) {
         const result = outcome.ok ? outcome.value.partitions[at] : undefined
         if (!outcome.ok) outcomes[index] = outcome
         else if (result?.error !== undefined) outcomes[index] = { ok: false, ...result.error }

@@ -29,12 +29,12 @@ const requestTimeoutMs = 10_000
 /** A placeholder for this node in a bootstrap list. It is never resolved. */
 const ownHost = 'own-node.invalid'
 
-interface NodePart {
+interface WebService {
   readonly close: () => Promise<void>
 }
 
 /** The connections and services that all HTTP requests of a node share. */
-export class NodeReach {
+export class WebContext {
   /** Creates and ends console sessions. */
   readonly logins: WebAuthenticator
   readonly rules: AdmissionRules
@@ -47,9 +47,9 @@ export class NodeReach {
   /** Routes produce and fetch requests to partition leaders, as in the Publish/Subscribe API. */
   readonly leaders: PartitionLeaders
   readonly #channels = new Map<string, Channel>()
-  readonly #services = new Map<unknown, NodePart>()
+  readonly #services = new Map<unknown, WebService>()
 
-  constructor(started: SystemNode, deps: Pick<NodeReach, 'logins' | 'rules' | 'secretInHeap'>) {
+  constructor(started: SystemNode, deps: Pick<WebContext, 'logins' | 'rules' | 'secretInHeap'>) {
     this.logins = deps.logins
     this.rules = deps.rules
     this.secretInHeap = deps.secretInHeap
@@ -63,7 +63,8 @@ export class NodeReach {
       const channel = this.#channels.get(key) ?? ports.transport.connect(options)
       this.#channels.set(key, channel)
       return {
-        request: async (api, request, how) => channel.request(api, request, how),
+        request: async (api, request, requestOptions) =>
+          channel.request(api, request, requestOptions),
         peer: () => channel.peer(),
         close: async () => Promise.resolve(),
       }
@@ -79,30 +80,30 @@ export class NodeReach {
   /**
    * Returns the node's single instance of a service class. It is created on first use and closed with the HTTP port.
    */
-  part<P extends NodePart>(Part: new (shared: NodeReach) => P): P {
-    const known = this.#services.get(Part)
-    if (known instanceof Part) return known
-    const part = new Part(this)
-    this.#services.set(Part, part)
-    return part
+  service<P extends WebService>(Service: new (shared: WebContext) => P): P {
+    const known = this.#services.get(Service)
+    if (known instanceof Service) return known
+    const service = new Service(this)
+    this.#services.set(Service, service)
+    return service
   }
 
   async close(): Promise<void> {
-    await Promise.all(Array.from(this.#services.values(), async (part) => part.close()))
+    await Promise.all(Array.from(this.#services.values(), async (service) => service.close()))
     await this.leaders.close()
     await Promise.all(Array.from(this.#channels.values(), async (channel) => channel.close()))
   }
 }
 
-export class Reach {
-  readonly shared: NodeReach
+export class ClusterAccess {
+  readonly shared: WebContext
   /** The value of `http.changes.enable`. */
   readonly allowsChanges: boolean
   readonly #caller: WebCaller
   readonly #signal: AbortSignal
   #client: Client | undefined
 
-  constructor(shared: NodeReach, { caller, signal }: Pick<WebRequest, 'caller' | 'signal'>) {
+  constructor(shared: WebContext, { caller, signal }: Pick<WebRequest, 'caller' | 'signal'>) {
     this.shared = shared
     this.allowsChanges = shared.started.settings['http.changes.enable']
     this.#caller = caller
@@ -119,14 +120,14 @@ export class Reach {
     if (this.#client !== undefined) return this.#client
     this.#signal.throwIfAborted()
     const { clientId } = this.#caller
-    const quiet = (): void => undefined // errors are reported in the HTTP response
-    const logger = { debug: quiet, info: quiet, warn: quiet, error: quiet }
+    const ignore = (): void => undefined // errors are reported in the HTTP response
+    const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
     const client = new Client(
       { bootstrap: ownHost, clientId, requestTimeoutMs, logger },
       { ...ports, transport: this.#transport() },
     )
     this.#signal.addEventListener('abort', () => {
-      client.close({ timeoutMs: 1 }).catch(quiet)
+      client.close({ timeoutMs: 1 }).catch(ignore)
     })
     this.#client = client
     return client
@@ -165,14 +166,14 @@ export class Reach {
    * the caller did not request the omitted items. Call it only after this node has served a request: a starting node
    * has not loaded its ACLs yet.
    */
-  maySee(type: ResourceType, name: string): boolean {
+  canDescribe(type: ResourceType, name: string): boolean {
     this.requireBroker()
-    const seen = this.shared.listen.topicsSeenBy?.(this.#caller)
-    return seen?.rejectionTo?.('describe', { type, name }) === undefined
+    const permissions = this.shared.listen.topicsSeenBy?.(this.#caller)
+    return permissions?.rejectionTo?.('describe', { type, name }) === undefined
   }
 
   /** Whether no ACL applies to the caller: it is a super user, or authorization is off. */
-  seesEverything(): boolean {
+  isUnrestricted(): boolean {
     return this.shared.listen.topicsSeenBy?.(this.#caller).rejectionTo === undefined
   }
 
@@ -245,17 +246,17 @@ export class Reach {
         const channel = options.host === ownHost ? own : transport.connect(options)
         return {
           ...channel,
-          request: async (api, request, how) => {
+          request: async (api, request, requestOptions) => {
             const rejection =
               api === 'change-scheduled'
                 ? await this.#authorizeScheduledChange(request as ChangeScheduledRequest)
                 : undefined
             if (rejection !== undefined) return rejection
             // Forward controller requests through this node, whose audit log and quotas know the caller.
-            const taker = operationOf(api).viaBrokers === true ? own : channel
-            return taker.request(api, request, {
+            const target = operationOf(api).viaBrokers === true ? own : channel
+            return target.request(api, request, {
               signal: this.#signal,
-              ...how,
+              ...requestOptions,
               caller: this.#caller,
             })
           },

@@ -6,7 +6,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { Semaphore } from '../../engine/runtime/gate.ts'
-import { type Scanned, type ScanOrder } from './records/scan.ts'
+import { type ScanResult, type ScanRequest } from './records/scan.ts'
 
 /** The bundle is in a directory with the same name and depth, so the relative path works for both. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
@@ -16,18 +16,18 @@ const idleMsMax = 60_000
 export class Scanner {
   /** Limits concurrent search steps, which buffer their matches. As many may queue as the web server admits. */
   readonly steps = new Semaphore({ concurrencyMax: 4, queueCountMax: 256 })
-  readonly #turns = new Semaphore({ concurrencyMax: 1, queueCountMax: 256 })
+  readonly #queue = new Semaphore({ concurrencyMax: 1, queueCountMax: 256 })
   #worker: Worker | undefined
   #idle: NodeJS.Timeout | undefined
 
   /** Takes ownership of the request's bytes. */
-  async scan(order: ScanOrder): Promise<Scanned> {
-    return this.#turns.run(async () => {
+  async scan(request: ScanRequest): Promise<ScanResult> {
+    return this.#queue.run(async () => {
       clearTimeout(this.#idle)
       const worker = this.#worker ?? this.#start()
-      worker.postMessage(order, [order.bytes.buffer])
+      worker.postMessage(request, [request.bytes.buffer])
       // `once` rejects if the thread fails.
-      const [scanned] = (await once(worker, 'message')) as [Scanned]
+      const [scanned] = (await once(worker, 'message')) as [ScanResult]
       this.#idle = setTimeout(() => {
         this.close().catch(() => undefined)
       }, idleMsMax).unref()

@@ -5,13 +5,13 @@
 import { parentPort } from 'node:worker_threads'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
-import { scan, type ScanOrder } from './records/scan.ts'
+import { scan, type ScanRequest } from './records/scan.ts'
 
 useNativeCrc32c()
 const compressor = nativeCompressor()
 
-parentPort?.on('message', (order: ScanOrder) => {
-  scan(order, compressor).then(
+parentPort?.on('message', (request: ScanRequest) => {
+  scan(request, compressor).then(
     (scanned) => parentPort?.postMessage(scanned),
     (cause: unknown) => {
       throw cause

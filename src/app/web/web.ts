@@ -11,7 +11,7 @@ import { CommandError, describeFailure } from '../operations/failure.ts'
 import { httpProtection } from '../server/http-protection.ts'
 import { type SystemNode } from '../server/system-node.ts'
 import { familyOf } from './families.ts'
-import { NodeReach, Reach } from './reach.ts'
+import { WebContext, ClusterAccess } from './reach.ts'
 import { StatusPoller } from './survey/surveyor.ts'
 
 export interface Web {
@@ -19,7 +19,7 @@ export interface Web {
   readonly close: () => Promise<void>
 }
 
-interface WebOptions extends Pick<NodeReach, 'secretInHeap'> {
+interface WebOptions extends Pick<WebContext, 'secretInHeap'> {
   readonly takeKey: (key: string) => boolean
 }
 
@@ -30,15 +30,15 @@ export function openWeb(
   const { clock, telemetry } = started.ports
   const protection = httpProtection(started)
   const logins = new WebAuthenticator({ clock, logins: protection.logins, consumeKey })
-  const shared = new NodeReach(started, { logins, rules: protection.rules, secretInHeap })
-  if (shared.listen.topics !== undefined) shared.part(StatusPoller)
+  const shared = new WebContext(started, { logins, rules: protection.rules, secretInHeap })
+  if (shared.listen.topics !== undefined) shared.service(StatusPoller)
   const server = new WebServer({
     rules: protection.rules,
     logins,
     telemetry,
     bodyBudget: new ItemBudget(clock, itemLimitsOf(memoryLimits().heapBytes)),
     familyOf,
-    contextOf: (request) => new Reach(shared, request),
+    contextOf: (request) => new ClusterAccess(shared, request),
     rejectionOf,
     onDenied: shared.listen.onHttpDenied,
   })

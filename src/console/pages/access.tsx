@@ -1,11 +1,11 @@
 /** The Access page: users, ACLs and quotas. */
 import type { VNode } from 'preact'
 import type { Takes } from '../../core/web/endpoints.ts'
-import { Badge, Head, Loaded, Section } from '../parts/basics.tsx'
+import { Badge, PageHeader, Loaded, Section } from '../parts/basics.tsx'
 import { ChangeButton } from '../parts/change.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { useQuery } from '../use-answer.ts'
-import { count, size, visible } from '../words.ts'
+import { count, size, escapeControls } from '../words.ts'
 
 type Acl = Takes<'POST /acls'>
 
@@ -34,7 +34,7 @@ const password = { label: 'Password', is: 'password', isNeeded: true } as const
 export function Access(): VNode {
   return (
     <>
-      <Head title="Access" facts={['Users, ACLs and quotas']} />
+      <PageHeader title="Access" facts={['Users, ACLs and quotas']} />
       <Users />
       <Acls />
       <Quotas />
@@ -62,7 +62,7 @@ function Users(): VNode {
             rows={rows}
             empty="No users. Users authenticate on SASL_PLAINTEXT and SASL_SSL listeners."
             columns={[
-              { head: 'User', cell: ({ name }) => visible(name) },
+              { head: 'User', cell: ({ name }) => escapeControls(name) },
               {
                 head: 'SASL mechanisms',
                 is: 'extra',
@@ -145,7 +145,7 @@ const aclColumns: readonly Column<Acl>[] = [
   {
     head: 'Principal',
     by: ({ principal }) => principal,
-    cell: ({ principal }) => visible(principal),
+    cell: ({ principal }) => escapeControls(principal),
   },
   {
     head: 'Permission',
@@ -160,7 +160,7 @@ const aclColumns: readonly Column<Acl>[] = [
     by: ({ name }) => name,
     cell: ({ resourceType, name, patternType }) => (
       <>
-        <span class="dim">{resourceType}</span> {visible(name)}
+        <span class="dim">{resourceType}</span> {escapeControls(name)}
         {patternType === 'prefixed' && '…'}
       </>
     ),
@@ -183,20 +183,20 @@ const aclColumns: readonly Column<Acl>[] = [
 
 function Quotas(): VNode {
   const result = useQuery('GET /quotas', {}, 5000)
-  const owners = { user: 'user', clientId: 'client ID', ip: 'IP address' }
+  const entityTypes = { user: 'user', clientId: 'client ID', ip: 'IP address' }
   const add = (
     <ChangeButton
       title="Set quota"
       endpoint="PATCH /quotas"
       fields={{
-        type: { label: 'Entity type', options: Object.values(owners) },
+        type: { label: 'Entity type', options: Object.values(entityTypes) },
         name: { label: 'Name', hint: 'leave empty for the default quota' },
         key: { label: 'Quota', options: quotaKeys },
         value: { label: 'Value (per broker)', is: 'number', isNeeded: true },
       }}
       request={({ type, name, key, value }) => {
         if (!Number.isFinite(Number(value))) throw new Error(`${value} is not a number.`)
-        const [owner = ''] = Object.entries(owners).find(([, label]) => label === type) ?? []
+        const [owner = ''] = Object.entries(entityTypes).find(([, label]) => label === type) ?? []
         return { asked: { [owner]: name, quotas: { [key]: Number(value) } } }
       }}
     />
@@ -218,7 +218,7 @@ function Quotas(): VNode {
                   Object.entries(owner)
                     .map(
                       ([type, name]) =>
-                        `${owners[type as keyof typeof owners]} ${name === '' ? '(default)' : visible(name)}`,
+                        `${entityTypes[type as keyof typeof entityTypes]} ${name === '' ? '(default)' : escapeControls(name)}`,
                     )
                     .join(', '),
               },

@@ -1,8 +1,8 @@
 /** The login page. If logging in cannot help, it shows why access is denied and what to do. */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
-import { type ApiError, enter } from '../api.ts'
-import { Choice, Note, Sentence } from '../parts/basics.tsx'
+import { type ApiError, logIn } from '../api.ts'
+import { Choice, Note, Message } from '../parts/basics.tsx'
 import { Input } from '../parts/change.tsx'
 
 export function Login({
@@ -12,7 +12,7 @@ export function Login({
   readonly error: ApiError
   readonly children: ComponentChildren
 }): VNode {
-  const way = useSignal<'password' | 'token'>('password')
+  const method = useSignal<'password' | 'token'>('password')
   const [name, secret] = [useSignal(''), useSignal('')]
   const submit = (event: Event): void => {
     event.preventDefault()
@@ -20,7 +20,7 @@ export function Login({
       String.fromCharCode(...new TextEncoder().encode(`${name.value}:${secret.value}`)),
     )
     // A failure sets `accessError`, which this page shows.
-    enter(way.value === 'token' ? `Bearer ${secret.value.trim()}` : `Basic ${basic}`).catch(
+    logIn(method.value === 'token' ? `Bearer ${secret.value.trim()}` : `Basic ${basic}`).catch(
       () => undefined,
     )
   }
@@ -32,10 +32,10 @@ export function Login({
           <Choice
             label="Login method"
             options={{ password: 'Password', token: 'Access token' }}
-            value={way.value}
-            choose={(value) => (way.value = value)}
+            value={method.value}
+            choose={(value) => (method.value = value)}
           />
-          {way.value === 'password' && (
+          {method.value === 'password' && (
             <Input
               field={{ label: 'User' }}
               value={name.value}
@@ -43,7 +43,7 @@ export function Login({
             />
           )}
           <Input
-            field={{ label: way.value === 'password' ? 'Password' : 'Token', is: 'password' }}
+            field={{ label: method.value === 'password' ? 'Password' : 'Token', is: 'password' }}
             value={secret.value}
             set={(text) => (secret.value = text)}
           />
@@ -54,7 +54,7 @@ export function Login({
       )}
       {error.code !== 'LOGIN_REQUIRED' && (
         <Note tone={error.status === 403 ? 'warn' : 'bad'}>
-          <Sentence text={error.message} />
+          <Message text={error.message} />
         </Note>
       )}
     </main>

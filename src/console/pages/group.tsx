@@ -1,35 +1,35 @@
 /** The page of one group: why it is stuck, if it is, its lag by partition, its members, and offset resets. */
 import type { VNode } from 'preact'
 import type { GroupView } from '../../core/web/views.ts'
-import { Badge, Head, Loaded, Meter, Named, Section } from '../parts/basics.tsx'
+import { Badge, PageHeader, Loaded, Meter, ResourceLink, Section } from '../parts/basics.tsx'
 import { ChangeButton, numberField } from '../parts/change.tsx'
 import { History } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { Topology } from '../parts/topology.tsx'
 import { link, recordLink } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
-import { count, counted, duration, visible } from '../words.ts'
+import { count, counted, duration, escapeControls } from '../words.ts'
 import { StuckNote, State } from './groups.tsx'
 import { sharedColumns } from './queues.tsx'
 import { Timeline } from './why.tsx'
 
 /** A partition is marked as stuck after this long without progress, which is longer than a usual commit interval. */
-const stillMsMin = 12_000
+const stuckMsMin = 12_000
 
 export function Group({ name }: { readonly name: string }): VNode {
   const result = useQuery('GET /groups/{group}', { name }, 1500)
-  const known = result.value
-  const facts = known && [
-    <State {...known} />,
-    `${known.type} group`,
-    counted(known.members.length, 'member'),
-    `${counted(known.lag, 'record')} behind`,
+  const loaded = result.value
+  const details = loaded && [
+    <State {...loaded} />,
+    `${loaded.type} group`,
+    counted(loaded.members.length, 'member'),
+    `${counted(loaded.lag, 'record')} behind`,
   ]
   return (
     <>
-      <Head above="Groups" title={name} facts={facts}>
-        {known && <Buttons group={known} />}
-      </Head>
+      <PageHeader above="Groups" title={name} facts={details}>
+        {loaded && <Buttons group={loaded} />}
+      </PageHeader>
       <Loaded result={result}>
         {(group) => (
           <>
@@ -112,7 +112,7 @@ const partitionColumn: Column<GroupView['partitions'][number]> = {
   by: ({ topic, partition }) => `${topic} ${partition}`,
   cell: ({ topic, partition }) => (
     <>
-      <Named to="topics" name={topic} />
+      <ResourceLink to="topics" name={topic} />
       &nbsp;{partition}
     </>
   ),
@@ -135,7 +135,7 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
             <div class="measure">
               <Meter share={(lag ?? 0) / greatest} tone="warn" />
               {lag === null ? <Badge tone="bad">no leader</Badge> : count(lag)}
-              {stillMs >= stillMsMin && <Badge tone="warn">stuck for {duration(stillMs)}</Badge>}
+              {stillMs >= stuckMsMin && <Badge tone="warn">stuck for {duration(stillMs)}</Badge>}
             </div>
           ),
         },
@@ -157,7 +157,7 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
             member === null ? (
               <span class="dim">unassigned</span>
             ) : (
-              visible(clients.get(member) ?? '')
+              escapeControls(clients.get(member) ?? '')
             ),
         },
       ]}
@@ -180,8 +180,8 @@ export function Members({ group: { members, type } }: { readonly group: GroupVie
           head: 'Client',
           cell: ({ clientId, id }) => (
             <>
-              {visible(clientId)}
-              <div class="dim small mono">{visible(id)}</div>
+              {escapeControls(clientId)}
+              <div class="dim small mono">{escapeControls(id)}</div>
             </>
           ),
         },

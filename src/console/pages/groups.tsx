@@ -2,10 +2,19 @@
 import type { ComponentChildren, VNode } from 'preact'
 import type { GroupRow, Standstill } from '../../core/web/views.ts'
 import { node } from '../api.ts'
-import { Badge, Finder, Head, isFound, Loaded, Named, Note, Sentence } from '../parts/basics.tsx'
+import {
+  Badge,
+  FilterInput,
+  PageHeader,
+  matchesFilter,
+  Loaded,
+  ResourceLink,
+  Note,
+  Message,
+} from '../parts/basics.tsx'
 import { Sparkline } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
-import { NoneYet, Unheard } from '../parts/unheard.tsx'
+import { EmptyText, UnresponsiveBrokers } from '../parts/unheard.tsx'
 import { link, recordLink } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
 import { count, counted, sum } from '../words.ts'
@@ -13,22 +22,22 @@ import { count, counted, sum } from '../words.ts'
 export function Groups(): VNode {
   const result = useQuery('GET /groups')
   const all = result.value
-  const facts = all && [
+  const details = all && [
     counted(all.length, 'group'),
     `${counted(sum(all.map(({ lag }) => lag)), 'record')} behind`,
   ]
   return (
     <>
-      <Head title="Groups" facts={facts} />
-      <Unheard />
+      <PageHeader title="Groups" facts={details} />
+      <UnresponsiveBrokers />
       <div class="toolbar">
-        <Finder label="Find a group by name or topic" />
+        <FilterInput label="Find a group by name or topic" />
       </div>
       <Loaded result={result}>
         {(rows) => (
           <GroupTable
             rows={rows
-              .filter(({ group, topics }) => isFound(group, ...topics))
+              .filter(({ group, topics }) => matchesFilter(group, ...topics))
               .toSorted(
                 (one, other) => Number(other.standstill !== null) - Number(one.standstill !== null),
               )}
@@ -36,10 +45,10 @@ export function Groups(): VNode {
               rows.length > 0 ? (
                 'No matching groups.'
               ) : (
-                <NoneYet>
+                <EmptyText>
                   No groups yet. Start a consumer to create one:{' '}
                   <code>sluice consume orders --group billing</code>
-                </NoneYet>
+                </EmptyText>
               )
             }
           />
@@ -60,7 +69,7 @@ const columns: readonly Column<GroupRow>[] = [
   {
     head: 'Group',
     by: ({ group }) => group,
-    cell: ({ group }) => <Named to="groups" name={group} />,
+    cell: ({ group }) => <ResourceLink to="groups" name={group} />,
   },
   { head: 'State', by: ({ state }) => state, cell: (row) => <State {...row} /> },
   { head: 'Type', is: 'extra', cell: ({ type }) => type },
@@ -76,7 +85,7 @@ const columns: readonly Column<GroupRow>[] = [
     by: ({ lag }) => lag,
     cell: ({ lag, trend }) => (
       <>
-        <Sparkline sort="lag" points={trend} />
+        <Sparkline metric="lag" points={trend} />
         <span class="figure">{count(lag)}</span>
       </>
     ),
@@ -87,7 +96,7 @@ const columns: readonly Column<GroupRow>[] = [
     cell: ({ topics }) => (
       <span class="readers">
         {topics.slice(0, 3).map((name) => (
-          <Named to="topics" name={name} />
+          <ResourceLink to="topics" name={name} />
         ))}
         {topics.length > 3 && <span class="dim">and {topics.length - 3} more</span>}
       </span>
@@ -115,19 +124,22 @@ export function StuckNote(props: {
 }): VNode {
   const { group, standstill } = props
   const { cause, message, topic } = standstill
-  const past = [link(['why'], { type: 'group', name: group }), 'View membership history'] as const
+  const historyLink = [
+    link(['why'], { type: 'group', name: group }),
+    'View membership history',
+  ] as const
   const showsRecords = node.value?.showsRecords === true
   const next = {
-    record: showsRecords ? [recordLink(standstill), 'View the record'] : past,
+    record: showsRecords ? [recordLink(standstill), 'View the record'] : historyLink,
     transaction: [link(['transactions']), 'View open transactions'],
     'no-leader': [link(['topics', topic, 'partitions']), 'View partitions'],
-    'no-members': past,
-    'no-owner': past,
-    rebalance: past,
+    'no-members': historyLink,
+    'no-owner': historyLink,
+    rebalance: historyLink,
   }[cause]
   return (
     <Note tone="warn">
-      <b>{props.children}</b> <Sentence text={message} /> <a href={next[0]}>{next[1]}</a>
+      <b>{props.children}</b> <Message text={message} /> <a href={next[0]}>{next[1]}</a>
       {cause === 'no-members' && showsRecords && (
         <>
           {' · '}

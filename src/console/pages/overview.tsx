@@ -1,10 +1,19 @@
 /** The Overview page: current problems, the history of write rate and lag, and the brokers with their disks. */
 import type { VNode } from 'preact'
 import type { BrokerView, GroupRow } from '../../core/web/views.ts'
-import { Badge, Head, Loaded, Meter, Named, Note, Section, Sentence } from '../parts/basics.tsx'
+import {
+  Badge,
+  PageHeader,
+  Loaded,
+  Meter,
+  ResourceLink,
+  Note,
+  Section,
+  Message,
+} from '../parts/basics.tsx'
 import { History } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
-import { Unheard } from '../parts/unheard.tsx'
+import { UnresponsiveBrokers } from '../parts/unheard.tsx'
 import { link } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
 import { count, counted, size, sum } from '../words.ts'
@@ -21,7 +30,7 @@ export function Overview(): VNode {
       ?.filter(({ lag, standstill }) => lag > 0 || standstill !== null)
       .toSorted((one, other) => other.lag - one.lag) ?? []
   const serving = brokers.value?.filter(({ state }) => state !== 'fenced')
-  const facts = brokers.value &&
+  const details = brokers.value &&
     serving && [
       `${serving.length} of ${counted(brokers.value.length, 'broker')} up`,
 
@@ -29,7 +38,7 @@ export function Overview(): VNode {
     ]
   return (
     <>
-      <Head title="Overview" facts={facts} />
+      <PageHeader title="Overview" facts={details} />
       <section aria-label="Health" class="notes">
         <Loaded result={doctor}>
           {({ findings }) =>
@@ -37,13 +46,13 @@ export function Overview(): VNode {
               .filter(({ ok }) => !ok)
               .map(({ message }) => (
                 <Note tone="bad">
-                  <Sentence text={message} />
+                  <Message text={message} />
                 </Note>
               ))
           }
         </Loaded>
-        <Unheard />
-        <Standstills groups={behind} />
+        <UnresponsiveBrokers />
+        <StuckGroups groups={behind} />
         {doctor.value?.findings.some(({ ok }) => ok) === true && doctor.error === undefined && (
           <Note tone="good">
             {doctor.value.ok && <b>The cluster is healthy. </b>}
@@ -77,23 +86,23 @@ export function Overview(): VNode {
  * Groups with members come first, because an empty group may simply have finished. Leaderless partitions are left to
  * the doctor's findings.
  */
-function Standstills({ groups }: { readonly groups: readonly GroupRow[] }): VNode {
-  const still = groups
+function StuckGroups({ groups }: { readonly groups: readonly GroupRow[] }): VNode {
+  const stuck = groups
     .filter(({ standstill }) => standstill !== null && standstill.cause !== 'no-leader')
     .toSorted((one, other) => Math.sign(other.memberCount) - Math.sign(one.memberCount))
   return (
     <>
-      {still.slice(0, 3).map(
+      {stuck.slice(0, 3).map(
         ({ group, standstill }) =>
           standstill && (
             <StuckNote group={group} standstill={standstill}>
-              <Named to="groups" name={group} /> is stuck.
+              <ResourceLink to="groups" name={group} /> is stuck.
             </StuckNote>
           ),
       )}
-      {still.length > 3 && (
+      {stuck.length > 3 && (
         <Note tone="warn">
-          <a href={link(['groups'])}>More stuck groups: {count(still.length - 3)}</a>
+          <a href={link(['groups'])}>More stuck groups: {count(stuck.length - 3)}</a>
         </Note>
       )}
     </>

@@ -4,14 +4,14 @@
 import type { VNode } from 'preact'
 import type { Takes } from '../../core/web/endpoints.ts'
 import type { GroupRow, QueueView } from '../../core/web/views.ts'
-import { Head, Loaded, Meter, Named, Section } from '../parts/basics.tsx'
+import { PageHeader, Loaded, Meter, ResourceLink, Section } from '../parts/basics.tsx'
 import { ChangeButton } from '../parts/change.tsx'
 import { type Column, Table } from '../parts/table.tsx'
-import { NoneYet, Unheard } from '../parts/unheard.tsx'
+import { EmptyText, UnresponsiveBrokers } from '../parts/unheard.tsx'
 import { link } from '../place.ts'
-import { Glimpse } from '../records/record-detail.tsx'
+import { FieldPreview } from '../records/record-detail.tsx'
 import { useQuery } from '../use-answer.ts'
-import { count, counted, duration, time, visible } from '../words.ts'
+import { count, counted, duration, time, escapeControls } from '../words.ts'
 
 /** The columns for a share group, or for one partition of it. */
 export const sharedColumns: readonly Column<{
@@ -37,12 +37,12 @@ export function Queues({ name }: { readonly name: string | undefined }): VNode {
   if (name === undefined) return <AllQueues />
   return (
     <>
-      <Head
+      <PageHeader
         above="Queues"
         title={name}
         facts={[
           <>
-            Scheduled and dead-letter records in <Named to="topics" name={name} />
+            Scheduled and dead-letter records in <ResourceLink to="topics" name={name} />
           </>,
         ]}
       />
@@ -60,10 +60,13 @@ function AllQueues(): VNode {
   )
   return (
     <>
-      <Head title="Queues" facts={['Share groups, scheduled records and dead-letter topics']} />
+      <PageHeader
+        title="Queues"
+        facts={['Share groups, scheduled records and dead-letter topics']}
+      />
       <Section title="Share groups">
-        <Unheard />
-        <Workers />
+        <UnresponsiveBrokers />
+        <ShareGroups />
       </Section>
       <Section title="Scheduled records">
         <Loaded result={scheduled}>
@@ -105,7 +108,7 @@ function AllQueues(): VNode {
   )
 }
 
-function Workers(): VNode {
+function ShareGroups(): VNode {
   return (
     <Loaded result={useQuery('GET /groups')}>
       {(groups) => (
@@ -113,20 +116,20 @@ function Workers(): VNode {
           label="Share groups"
           rows={groups.filter(({ shared }) => shared !== null)}
           empty={
-            <NoneYet>
+            <EmptyText>
               No share groups yet. To start a worker:{' '}
               <code>sluice consume jobs --share --group resize</code>
-            </NoneYet>
+            </EmptyText>
           }
           columns={[
-            { head: 'Group', cell: ({ group }) => <Named to="groups" name={group} /> },
+            { head: 'Group', cell: ({ group }) => <ResourceLink to="groups" name={group} /> },
             {
               head: 'Topics',
               is: 'extra',
               cell: ({ topics }) => (
                 <span class="readers">
                   {topics.map((name) => (
-                    <Named to="topics" name={name} />
+                    <ResourceLink to="topics" name={name} />
                   ))}
                 </span>
               ),
@@ -146,7 +149,7 @@ export function Queue({ name }: { readonly name: string }): VNode {
     <Loaded result={result}>
       {({ waiting, dead }) => (
         <>
-          {dead.count > 0 && <Dead name={name} dead={dead} />}
+          {dead.count > 0 && <DeadLetters name={name} dead={dead} />}
           {waiting.count > 0 && (
             <Section title={counted(waiting.count, 'scheduled record')}>
               <Table
@@ -167,7 +170,7 @@ export function Queue({ name }: { readonly name: string }): VNode {
                     is: 'extra',
                     cell: ({ key }) => (
                       <span class="mono">
-                        <Glimpse field={key} lengthMax={40} />
+                        <FieldPreview field={key} lengthMax={40} />
                       </span>
                     ),
                   },
@@ -176,7 +179,7 @@ export function Queue({ name }: { readonly name: string }): VNode {
                     is: 'wide',
                     cell: ({ value }) => (
                       <span class="mono">
-                        <Glimpse field={value} />
+                        <FieldPreview field={value} />
                       </span>
                     ),
                   },
@@ -184,7 +187,7 @@ export function Queue({ name }: { readonly name: string }): VNode {
                     head: '',
                     is: 'buttons',
                     cell: ({ scheduleId: id }) => (
-                      <Ways
+                      <RecordActions
                         name={name}
                         input={{ id }}
                         labels={['Deliver now', 'Cancel delivery']}
@@ -204,14 +207,20 @@ export function Queue({ name }: { readonly name: string }): VNode {
   )
 }
 
-function Dead({ name, dead }: { readonly name: string; readonly dead: QueueView['dead'] }): VNode {
+function DeadLetters({
+  name,
+  dead,
+}: {
+  readonly name: string
+  readonly dead: QueueView['dead']
+}): VNode {
   return (
     <>
       <Section
         title={`${counted(dead.count, 'dead-letter record')}, by reason`}
         aside={
           <span class="actions">
-            <Ways name={name} input={{ all: true }} labels={['Retry all', 'Delete all']} />
+            <RecordActions name={name} input={{ all: true }} labels={['Retry all', 'Delete all']} />
           </span>
         }
       >
@@ -233,8 +242,8 @@ function Dead({ name, dead }: { readonly name: string; readonly dead: QueueView[
               is: 'extra',
               cell: ({ topic, group }) => (
                 <>
-                  <Named to="topics" name={topic} />
-                  <div class="dim small">{visible(group ?? '')}</div>
+                  <ResourceLink to="topics" name={topic} />
+                  <div class="dim small">{escapeControls(group ?? '')}</div>
                 </>
               ),
             },
@@ -244,13 +253,17 @@ function Dead({ name, dead }: { readonly name: string; readonly dead: QueueView[
               cell: ({ value, reason }) => (
                 <>
                   <span class="mono">
-                    <Glimpse field={value} />
+                    <FieldPreview field={value} />
                   </span>
-                  <div class="dim small">{visible(reason)}</div>
+                  <div class="dim small">{escapeControls(reason)}</div>
                 </>
               ),
             },
-            { head: '', is: 'buttons', cell: ({ id }) => <Ways name={name} input={{ id }} /> },
+            {
+              head: '',
+              is: 'buttons',
+              cell: ({ id }) => <RecordActions name={name} input={{ id }} />,
+            },
           ]}
         />
       </Section>
@@ -263,7 +276,7 @@ function reasonColumns(
   dead: QueueView['dead'],
 ): readonly Column<QueueView['dead']['reasons'][number]>[] {
   return [
-    { head: 'Reason', is: 'wide', cell: ({ reason }) => visible(reason) },
+    { head: 'Reason', is: 'wide', cell: ({ reason }) => escapeControls(reason) },
     {
       head: 'Records',
       cell: (row) => (
@@ -278,27 +291,31 @@ function reasonColumns(
       is: 'buttons',
       // This row aggregates all reasons beyond the first 1000, so its records cannot be selected by reason.
       cell: ({ reason }) =>
-        reason === '(other reasons)' ? '' : <Ways name={name} input={{ exactReason: reason }} />,
+        reason === '(other reasons)' ? (
+          ''
+        ) : (
+          <RecordActions name={name} input={{ exactReason: reason }} />
+        ),
     },
   ]
 }
 
-function Ways(props: {
+function RecordActions(props: {
   readonly name: string
   readonly input: Takes<'POST /topics/{topic}/queue/retry'>
   readonly labels?: readonly [string, string]
 }): VNode {
-  const { name, input: requested, labels: [back, away] = ['Retry', 'Delete'] } = props
+  const { name, input: requested, labels: [retryLabel, deleteLabel] = ['Retry', 'Delete'] } = props
   return (
     <>
       <ChangeButton
-        title={back}
+        title={retryLabel}
         endpoint="POST /topics/{topic}/queue/retry"
         request={() => ({ name, asked: requested })}
       />
       <ChangeButton
         isDangerous
-        title={away}
+        title={deleteLabel}
         endpoint="POST /topics/{topic}/queue/delete"
         request={() => ({ name, asked: requested })}
       />

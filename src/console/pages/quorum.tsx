@@ -3,31 +3,31 @@ import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { QuorumView } from '../../core/web/views.ts'
 import { node } from '../api.ts'
-import { Badge, Head, Loaded, Note, Section } from '../parts/basics.tsx'
+import { Badge, PageHeader, Loaded, Note, Section } from '../parts/basics.tsx'
 import { Table } from '../parts/table.tsx'
 import { useQuery } from '../use-answer.ts'
-import { count, counted, duration, visible } from '../words.ts'
+import { count, counted, duration, escapeControls } from '../words.ts'
 import { Timeline } from './why.tsx'
 
 /** A healthy replica fetches several times within this interval, so a larger lag is flagged. */
-const lateMs = 3000
+const lagMsMax = 3000
 const childCountMax = 200
 
 export function Quorum(): VNode {
   const result = useQuery('GET /quorum')
-  const known = result.value
+  const loaded = result.value
   const { roles = [], brokerHosts = [], nodeId } = node.value ?? {}
-  const facts = known && [
-    `epoch ${count(known.epoch)}`,
-    `${counted(known.highWatermark, 'record')} committed`,
-    known.snapshot === null ? 'no snapshot' : `snapshot up to ${count(known.snapshot.endOffset)}`,
+  const details = loaded && [
+    `epoch ${count(loaded.epoch)}`,
+    `${counted(loaded.highWatermark, 'record')} committed`,
+    loaded.snapshot === null ? 'no snapshot' : `snapshot up to ${count(loaded.snapshot.endOffset)}`,
     <>
-      cluster <span class="mono">{known.clusterId}</span>
+      cluster <span class="mono">{loaded.clusterId}</span>
     </>,
   ]
   return (
     <>
-      <Head title="Quorum" facts={facts} />
+      <PageHeader title="Quorum" facts={details} />
       <Loaded result={result}>{(quorum) => <Replicas quorum={quorum} />}</Loaded>
       {roles.includes('broker') ? (
         <div class="beside">
@@ -69,7 +69,7 @@ function Replicas({
         <b>Node {leaderId} is the leader.</b> Only the leader reports voter lag.
       </Note>
     )
-  const upCount = voters.filter(({ lagMs }) => lagMs < lateMs).length
+  const upCount = voters.filter(({ lagMs }) => lagMs < lagMsMax).length
   const spareCount = upCount - Math.floor(voters.length / 2) - 1
   const rows = [
     ...voters.map((one) => ({ ...one, role: one.id === leaderId ? 'leader' : 'voter' })),
@@ -93,7 +93,7 @@ function Replicas({
               cell: ({ role, lagMs }) => (
                 <>
                   <Badge tone={role === 'leader' ? 'good' : 'plain'}>{role}</Badge>
-                  {lagMs >= lateMs && <Badge tone="bad">lagging for {duration(lagMs)}</Badge>}
+                  {lagMs >= lagMsMax && <Badge tone="bad">lagging for {duration(lagMs)}</Badge>}
                 </>
               ),
             },
@@ -136,7 +136,7 @@ function Branch({ path }: { readonly path: string }): VNode {
             {Object.entries(value ?? {}).map(([key, field]) => (
               <>
                 <dt>{key}</dt>
-                <dd>{visible(typeof field === 'string' ? field : JSON.stringify(field))}</dd>
+                <dd>{escapeControls(typeof field === 'string' ? field : JSON.stringify(field))}</dd>
               </>
             ))}
           </dl>
@@ -158,7 +158,7 @@ function Directory({ name, path }: { readonly name: string; readonly path: strin
   const isOpen = useSignal(false)
   return (
     <details onToggle={({ currentTarget }) => (isOpen.value = currentTarget.open)}>
-      <summary>{visible(name)}</summary>
+      <summary>{escapeControls(name)}</summary>
       <div>{isOpen.value && <Branch path={path} />}</div>
     </details>
   )

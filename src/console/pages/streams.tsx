@@ -1,8 +1,8 @@
 /** The Streams page: each application, with its topology and the tasks of its instances. */
 import type { VNode } from 'preact'
-import { Head, Loaded, Named, Section } from '../parts/basics.tsx'
+import { PageHeader, Loaded, ResourceLink, Section } from '../parts/basics.tsx'
 import { Topology } from '../parts/topology.tsx'
-import { NoneYet, Unheard } from '../parts/unheard.tsx'
+import { EmptyText, UnresponsiveBrokers } from '../parts/unheard.tsx'
 import { useQuery } from '../use-answer.ts'
 import { counted } from '../words.ts'
 import { Members } from './group.tsx'
@@ -12,16 +12,19 @@ export function Streams(): VNode {
   const result = useQuery('GET /streams')
   return (
     <>
-      <Head title="Streams" facts={result.value && [counted(result.value.length, 'application')]} />
-      <Unheard />
+      <PageHeader
+        title="Streams"
+        facts={result.value && [counted(result.value.length, 'application')]}
+      />
+      <UnresponsiveBrokers />
       <Loaded result={result}>
         {(applications) =>
           applications.length === 0 ? (
             <p class="empty">
-              <NoneYet>
+              <EmptyText>
                 No applications yet. An application appears here when a <code>StreamsApp</code> from{' '}
                 <code>sluice/streams</code> starts.
-              </NoneYet>
+              </EmptyText>
             </p>
           ) : (
             applications.map((group) => (
@@ -30,7 +33,7 @@ export function Streams(): VNode {
                 aside={
                   <span class="actions">
                     <State {...group} /> {counted(group.lag, 'record')} behind in{' '}
-                    <Named to="groups" name={group.group} />
+                    <ResourceLink to="groups" name={group.group} />
                   </span>
                 }
               >

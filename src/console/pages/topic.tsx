@@ -3,8 +3,8 @@ import type { VNode } from 'preact'
 import type { Gives } from '../../core/web/endpoints.ts'
 import type { TopicView } from '../../core/web/views.ts'
 import { node } from '../api.ts'
-import { Badge, Finder, Head, isFound, Loaded, Section } from '../parts/basics.tsx'
-import { ChangeButton, numberField, pairsIn } from '../parts/change.tsx'
+import { Badge, FilterInput, PageHeader, matchesFilter, Loaded, Section } from '../parts/basics.tsx'
+import { ChangeButton, numberField, parsePairs } from '../parts/change.tsx'
 import { History } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { link } from '../place.ts'
@@ -25,7 +25,7 @@ const tabs = {
 
 export function Topic({
   name,
-  tab: wanted,
+  tab: requestedTab,
 }: {
   readonly name: string
   readonly tab: string | undefined
@@ -35,8 +35,8 @@ export function Topic({
   const shown = Object.entries(tabs).filter(
     ([key]) => !['records', 'queue'].includes(key) || node.value?.showsRecords === true,
   )
-  const [tab] = shown.find(([key]) => key === wanted) ?? shown[0] ?? []
-  const facts = topic && [
+  const [tab] = shown.find(([key]) => key === requestedTab) ?? shown[0] ?? []
+  const details = topic && [
     counted(topic.partitions.length, 'partition'),
     `replication factor ${topic.replicationFactor}`,
     ...(topic.recordCount === null ? [] : [counted(topic.recordCount, 'record')]),
@@ -48,9 +48,9 @@ export function Topic({
   ]
   return (
     <>
-      <Head above="Topics" title={name} facts={facts}>
+      <PageHeader above="Topics" title={name} facts={details}>
         {topic?.isInternal === false && <Buttons name={name} />}
-      </Head>
+      </PageHeader>
       <Loaded result={result}>
         {(known) => (
           <>
@@ -91,7 +91,7 @@ function Buttons({ name }: { readonly name: string }): VNode {
           partition: { label: 'Partition', is: 'number', hint: 'chosen by key' },
         }}
         request={({ key, value, empty, headers, partition }) => {
-          const pairs = pairsIn(headers)
+          const pairs = parsePairs(headers)
           const all = pairs.map(
             ([header]) =>
               [header, pairs.flatMap(([other, text]) => (other === header ? text : []))] as const,
@@ -109,7 +109,7 @@ function Buttons({ name }: { readonly name: string }): VNode {
         isDangerous
         title="Delete topic"
         endpoint="DELETE /topics/{topic}"
-        typed={name}
+        confirmText={name}
         request={() => ({ name })}
         next={() => link(['topics'])}
       />
@@ -120,11 +120,11 @@ function Buttons({ name }: { readonly name: string }): VNode {
 type PartitionRow = TopicView['partitions'][number]
 
 function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView }): VNode {
-  const isElsewhere = ({ leader, replicas: [first], isr }: PartitionRow): boolean =>
+  const canElectPreferred = ({ leader, replicas: [first], isr }: PartitionRow): boolean =>
     first !== undefined && first !== leader && isr.includes(first)
   const aside = (
     <span class="actions">
-      {partitions.some(isElsewhere) && (
+      {partitions.some(canElectPreferred) && (
         <ChangeButton
           title="Elect preferred leaders"
           endpoint="POST /topics/{topic}/elect"
@@ -226,7 +226,7 @@ function Settings({ name }: { readonly name: string }): VNode {
   return (
     <>
       <div class="toolbar">
-        <Finder label="Find a setting" />
+        <FilterInput label="Find a setting" />
       </div>
       <Loaded result={result}>
         {(rows) => (
@@ -234,7 +234,7 @@ function Settings({ name }: { readonly name: string }): VNode {
             label="Settings"
             empty="No matching settings."
             rows={rows
-              .filter(({ key }) => isFound(key))
+              .filter(({ key }) => matchesFilter(key))
               .toSorted(
                 (one, other) =>
                   Number(one.source === 'default') - Number(other.source === 'default'),

@@ -1,8 +1,16 @@
 /** The Topics page: all topics, with their size, write rate, consumer groups and lag. */
 import type { VNode } from 'preact'
 import type { TopicRow } from '../../core/web/views.ts'
-import { Badge, Finder, Head, isFound, Loaded, Named, Toggle } from '../parts/basics.tsx'
-import { ChangeButton, numberField, pairsIn } from '../parts/change.tsx'
+import {
+  Badge,
+  FilterInput,
+  PageHeader,
+  matchesFilter,
+  Loaded,
+  ResourceLink,
+  Toggle,
+} from '../parts/basics.tsx'
+import { ChangeButton, numberField, parsePairs } from '../parts/change.tsx'
 import { Sparkline } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { link, route } from '../place.ts'
@@ -13,13 +21,13 @@ export function Topics(): VNode {
   const internal = route.value.query['internal'] === 'on'
   const result = useQuery('GET /topics', { asked: { internal } })
   const all = result.value
-  const facts = all && [
+  const details = all && [
     counted(all.length, 'topic'),
     counted(sum(all.map(({ partitions }) => partitions)), 'partition'),
   ]
   return (
     <>
-      <Head title="Topics" facts={facts}>
+      <PageHeader title="Topics" facts={details}>
         <ChangeButton
           isMain
           title="Create topic"
@@ -35,14 +43,14 @@ export function Topics(): VNode {
               name,
               ...numberField('partitions', partitions),
               ...numberField('replicationFactor', copies),
-              config: Object.fromEntries(pairsIn(config)),
+              config: Object.fromEntries(parsePairs(config)),
             },
           })}
           next={({ name }) => link(['topics', name])}
         />
-      </Head>
+      </PageHeader>
       <div class="toolbar">
-        <Finder label="Find a topic" />
+        <FilterInput label="Find a topic" />
         <Toggle name="internal" label="Internal topics" />
       </div>
       <Loaded result={result}>
@@ -50,7 +58,7 @@ export function Topics(): VNode {
           <Table
             label="Topics"
             columns={columns}
-            rows={rows.filter(({ name }) => isFound(name))}
+            rows={rows.filter(({ name }) => matchesFilter(name))}
             empty={
               rows.length > 0 ? (
                 'No matching topics.'
@@ -73,7 +81,7 @@ const columns: readonly Column<TopicRow>[] = [
     by: ({ name }) => name,
     cell: ({ name, leaderlessCount, outOfSyncCount }) => (
       <>
-        <Named to="topics" name={name} />{' '}
+        <ResourceLink to="topics" name={name} />{' '}
         {leaderlessCount > 0 ? (
           <Badge tone="bad">{leaderlessCount} offline</Badge>
         ) : (
@@ -106,7 +114,7 @@ const columns: readonly Column<TopicRow>[] = [
     by: (row) => row.rate ?? -1,
     cell: (row) => (
       <>
-        <Sparkline sort="rate" points={row.trend} />
+        <Sparkline metric="rate" points={row.trend} />
         <span class="figure">{rate(row.rate)}</span>
       </>
     ),
@@ -129,7 +137,7 @@ export function Readers({
     <span class="readers">
       {shown.map(({ group, lag }) => (
         <span>
-          <Named to="groups" name={group} />{' '}
+          <ResourceLink to="groups" name={group} />{' '}
           <span class="dim">{lag === 0 ? 'up to date' : `lag ${short(lag)}`}</span>
         </span>
       ))}

@@ -1,24 +1,24 @@
 /** The Transactions page: transactional IDs with their open and hanging transactions, and an abort action. */
 import type { VNode } from 'preact'
 import type { TransactionView } from '../../core/web/views.ts'
-import { Badge, Finder, Head, isFound, Loaded, Note } from '../parts/basics.tsx'
+import { Badge, FilterInput, PageHeader, matchesFilter, Loaded, Note } from '../parts/basics.tsx'
 import { ChangeButton } from '../parts/change.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { link } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
-import { count, counted, duration, visible } from '../words.ts'
+import { count, counted, duration, escapeControls } from '../words.ts'
 
 export function Transactions(): VNode {
   const result = useQuery('GET /transactions')
   const { value: all, unheardBrokers = [] } = result
   const hangingCount = all?.filter(({ isHanging }) => isHanging).length ?? 0
-  const facts = all && [
+  const details = all && [
     `${count(all.filter(({ state }) => state === 'ongoing').length)} open`,
     counted(all.length, 'transactional ID'),
   ]
   return (
     <>
-      <Head title="Transactions" facts={facts} />
+      <PageHeader title="Transactions" facts={details} />
       {unheardBrokers.length > 0 && (
         <Note tone="warn">
           No response from broker {unheardBrokers.join(' and ')}, so transactions may be missing.
@@ -31,14 +31,14 @@ export function Transactions(): VNode {
         </Note>
       )}
       <div class="toolbar">
-        <Finder label="Find a transactional ID" />
+        <FilterInput label="Find a transactional ID" />
       </div>
       <Loaded result={result}>
         {(rows) => (
           <Table
             label="Transactions"
             columns={columns}
-            rows={rows.filter(({ transactionalId }) => isFound(transactionalId))}
+            rows={rows.filter(({ transactionalId }) => matchesFilter(transactionalId))}
             empty={
               rows.length > 0 ? (
                 'No matching transactional IDs.'
@@ -63,7 +63,7 @@ const columns: readonly Column<TransactionView>[] = [
     head: 'Transactional ID',
     cell: ({ transactionalId: name }) => (
       <a class="name" href={link(['why'], { type: 'transaction', name })}>
-        {visible(name)}
+        {escapeControls(name)}
       </a>
     ),
   },

@@ -3,29 +3,32 @@ import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { Takes } from '../../core/web/endpoints.ts'
 import type { EventView } from '../../core/web/views.ts'
-import { Finder, Head, isFound, Loaded, Note, Sentence } from '../parts/basics.tsx'
+import { FilterInput, PageHeader, matchesFilter, Loaded, Note, Message } from '../parts/basics.tsx'
 import { link, route } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
-import { clock, time, visible } from '../words.ts'
+import { clock, time, escapeControls } from '../words.ts'
 
 type Subject = Takes<'GET /why'>
 
 /** Events that match are highlighted as problems. */
-const trouble =
+const problemPattern =
   /\b(fenced|dead|died|crash|silent|out of sync|no leader|nobody leads|removed|aborted|lost|unclean)/i
 
 export function Why(): VNode {
   const { type, name = '' } = route.value.query
   const subject = (type === undefined ? {} : { type, name }) as Subject
-  const facts =
+  const details =
     type === undefined
       ? ['Cluster events, newest first']
-      : [`Events of ${type} ${visible(name)}`, <a href={link(['why'])}>All cluster events</a>]
+      : [
+          `Events of ${type} ${escapeControls(name)}`,
+          <a href={link(['why'])}>All cluster events</a>,
+        ]
   return (
     <>
-      <Head title="Why" facts={facts} />
+      <PageHeader title="Why" facts={details} />
       <div class="toolbar">
-        <Finder label="Find an event" />
+        <FilterInput label="Find an event" />
       </div>
       <Timeline of={subject} />
     </>
@@ -39,7 +42,7 @@ export function Timeline({ of }: { readonly of: Subject }): VNode {
     <Loaded result={result}>
       {({ events, leftOut }) => {
         const found = events.filter(({ what, why, type, name }) =>
-          isFound(what, why ?? '', `${type} ${name}`),
+          matchesFilter(what, why ?? '', `${type} ${name}`),
         )
         const runs = runsOf(found).toReversed()
         return (
@@ -68,7 +71,7 @@ export function Timeline({ of }: { readonly of: Subject }): VNode {
             )}
             {leftOut.map((text) => (
               <Note tone="plain">
-                <Sentence text={text} />
+                <Message text={text} />
               </Note>
             ))}
           </>
@@ -117,19 +120,19 @@ function Run(props: {
     <div>
       {props.hasSubject && (
         <a class="badge plain" href={link(['why'], { type, name })}>
-          {type} {visible(name)}
+          {type} {escapeControls(name)}
         </a>
       )}
-      {visible(what)}
+      {escapeControls(what)}
       {why !== null && (
         <div class="dim">
-          because <Sentence text={why} />
+          because <Message text={why} />
         </div>
       )}
     </div>
   )
   return (
-    <li class={trouble.test(first.what) ? 'trouble' : undefined}>
+    <li class={problemPattern.test(first.what) ? 'trouble' : undefined}>
       <time dateTime={at} title={at}>
         {clock(Date.parse(at))}
         {isNewDay && <span class="dim small">{dayOf(at)}</span>}

@@ -2,9 +2,9 @@
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
-import { adjust, link, route } from '../place.ts'
+import { updateQuery, link, route } from '../place.ts'
 import type { QueryResult } from '../use-answer.ts'
-import { clock, visible } from '../words.ts'
+import { clock, escapeControls } from '../words.ts'
 
 export type Tone = 'good' | 'warn' | 'bad' | 'plain'
 
@@ -13,14 +13,14 @@ interface Parent {
 }
 
 /** The page header: a title, a line of summary details, and action buttons as children. */
-export function Head(
+export function PageHeader(
   props: Parent & {
     readonly title: string
     readonly above?: string
     readonly facts?: readonly ComponentChildren[] | undefined
   },
 ): VNode {
-  const { title, above, facts = [], children } = props
+  const { title, above, facts: details = [], children } = props
   useEffect(() => {
     document.title = `${title} · Sluice`
   }, [title])
@@ -32,10 +32,10 @@ export function Head(
             {above}
           </a>
         )}
-        <h1>{visible(title)}</h1>
+        <h1>{escapeControls(title)}</h1>
         <ul class="facts">
-          {facts.map((fact) => (
-            <li>{fact}</li>
+          {details.map((detail) => (
+            <li>{detail}</li>
           ))}
         </ul>
       </div>
@@ -73,7 +73,7 @@ export function Loaded<T>({
     <>
       {error !== undefined && (
         <Note tone={error.status === 403 || error.status === 409 ? 'plain' : 'bad'}>
-          <Sentence text={error.message} />
+          <Message text={error.message} />
           {atMs !== undefined && ` Showing data from ${clock(atMs)}.`}
         </Note>
       )}
@@ -96,13 +96,13 @@ export function Note({ tone, children }: Parent & { readonly tone: Tone }): VNod
 }
 
 /** A message from the cluster. A trailing `sluice` command is rendered as code, and `sluice why` also as a link. */
-export function Sentence({ text }: { readonly text: string }): VNode {
+export function Message({ text }: { readonly text: string }): VNode {
   const [, words = text, command] = /^([^]*?: )(sluice [a-z].*)$/.exec(text) ?? []
   const [, type, name] = /^sluice why (broker|topic) (\S+)$/.exec(command ?? '') ?? []
-  const code = <code>{visible(command ?? '')}</code>
+  const code = <code>{escapeControls(command ?? '')}</code>
   return (
     <>
-      {visible(words)}
+      {escapeControls(words)}
       {command !== undefined &&
         (type === undefined ? code : <a href={link(['why'], { type, name })}>{code}</a>)}
     </>
@@ -114,7 +114,7 @@ export function Badge({ tone, children }: Parent & { readonly tone: Tone }): VNo
 }
 
 /** A link to the page of a topic or group. */
-export function Named({
+export function ResourceLink({
   to,
   name,
 }: {
@@ -123,7 +123,7 @@ export function Named({
 }): VNode {
   return (
     <a class="name" href={link([to, name])}>
-      {visible(name)}
+      {escapeControls(name)}
     </a>
   )
 }
@@ -170,7 +170,7 @@ export function Toggle({ name, label }: { readonly name: string; readonly label:
       class={name}
       aria-pressed={isOn}
       onClick={() => {
-        adjust({ [name]: isOn ? '' : 'on' })
+        updateQuery({ [name]: isOn ? '' : 'on' })
       }}
     >
       {label}
@@ -179,7 +179,7 @@ export function Toggle({ name, label }: { readonly name: string; readonly label:
 }
 
 /** A filter field for a list. Its text is the route's `find` parameter. */
-export function Finder({ label }: { readonly label: string }): VNode {
+export function FilterInput({ label }: { readonly label: string }): VNode {
   return (
     <input
       type="search"
@@ -188,16 +188,16 @@ export function Finder({ label }: { readonly label: string }): VNode {
       placeholder={`${label}  ( / )`}
       value={route.value.query['find'] ?? ''}
       onInput={({ currentTarget }) => {
-        adjust({ find: currentTarget.value })
+        updateQuery({ find: currentTarget.value })
       }}
     />
   )
 }
 
 /** Whether any of the names contains the filter text. */
-export function isFound(...names: readonly string[]): boolean {
-  const wanted = (route.value.query['find'] ?? '').trim().toLowerCase()
-  return names.some((name) => name.toLowerCase().includes(wanted))
+export function matchesFilter(...names: readonly string[]): boolean {
+  const filter = (route.value.query['find'] ?? '').trim().toLowerCase()
+  return names.some((name) => name.toLowerCase().includes(filter))
 }
 
 export function Copy({
@@ -207,17 +207,17 @@ export function Copy({
   readonly text: string
   readonly label?: string
 }): VNode {
-  const said = useSignal(label)
+  const caption = useSignal(label)
   const copy = ({ currentTarget }: { readonly currentTarget: HTMLElement }): void => {
     toClipboard(text, currentTarget).then(
-      () => (said.value = 'Copied'),
-      () => (said.value = 'Copy failed'),
+      () => (caption.value = 'Copied'),
+      () => (caption.value = 'Copy failed'),
     )
-    setTimeout(() => (said.value = label), 1500)
+    setTimeout(() => (caption.value = label), 1500)
   }
   return (
     <button type="button" onClick={copy} aria-live="polite">
-      {said.value}
+      {caption.value}
     </button>
   )
 }

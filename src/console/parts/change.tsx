@@ -9,8 +9,8 @@ import type { ChangeName } from '../../core/web/endpoints.ts'
 import type { ChangeView } from '../../core/web/views.ts'
 import { apiErrorOf, callApi, node, type ApiRequest } from '../api.ts'
 import { changeCount } from '../use-answer.ts'
-import { count, visible } from '../words.ts'
-import { Copy, Note, Sentence } from './basics.tsx'
+import { count, escapeControls } from '../words.ts'
+import { Copy, Note, Message } from './basics.tsx'
 import { Table } from './table.tsx'
 
 export interface Field {
@@ -33,7 +33,7 @@ export interface Change<E extends ChangeName = ChangeName, N extends string = st
   readonly request: (values: Values<N>) => ApiRequest<E>
   readonly isDangerous?: true
   /** Text that the user must type to confirm the change. */
-  readonly typed?: string
+  readonly confirmText?: string
   /** The link to open after the change. */
   readonly next?: (values: Values<N>) => string
 }
@@ -86,9 +86,9 @@ export function Changes(): VNode {
 }
 
 function Dialog({ change }: { readonly change: Change }): VNode {
-  const { title, fields = {}, typed = '' } = change
+  const { title, fields = {}, confirmText = '' } = change
   const dialog = useRef<HTMLDialogElement>(null)
-  const values = useSignal(firstValues(fields))
+  const values = useSignal(initialValues(fields))
   const confirmation = useSignal('')
   const isBusy = useSignal(false)
   const preview = usePreview(change, values.value)
@@ -96,7 +96,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
   const isReady =
     preview.value?.values === values.value &&
     preview.value.change !== undefined &&
-    confirmation.value === typed &&
+    confirmation.value === confirmText &&
     !isBusy.value
   const submit = (event: Event): void => {
     event.preventDefault()
@@ -104,7 +104,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
     isBusy.value = true
     callApi(change.endpoint, confirmed(change.request(values.value), preview.value?.change)).then(
       ({ records: [first] = [] }) => {
-        done.value = `${visible(title)}: done${first === undefined ? '' : `, at offset ${first.offset} of partition ${first.partition}`}.`
+        done.value = `${escapeControls(title)}: done${first === undefined ? '' : `, at offset ${first.offset} of partition ${first.partition}`}.`
         dialog.current?.close()
         if (change.next !== undefined) location.hash = change.next(values.value)
         changeCount.value += 1
@@ -118,7 +118,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
   return (
     <dialog ref={dialog} aria-labelledby="change-title" onClose={() => (open.value = undefined)}>
       <form onSubmit={submit}>
-        <h2 id="change-title">{visible(title)}</h2>
+        <h2 id="change-title">{escapeControls(title)}</h2>
         {Object.entries(fields).map(([name, field]) => (
           <Input
             field={field}
@@ -127,11 +127,11 @@ function Dialog({ change }: { readonly change: Change }): VNode {
           />
         ))}
         <div aria-live="polite">
-          {preview.value !== undefined && <Shown preview={preview.value} />}
+          {preview.value !== undefined && <PreviewPanel preview={preview.value} />}
         </div>
-        {typed !== '' && (
+        {confirmText !== '' && (
           <Input
-            field={{ label: `Type ${typed} to confirm` }}
+            field={{ label: `Type ${confirmText} to confirm` }}
             value={confirmation.value}
             set={(text) => (confirmation.value = text)}
           />
@@ -145,7 +145,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
             class={change.isDangerous ? 'main danger' : 'main'}
             disabled={!isReady}
           >
-            {visible(title)}
+            {escapeControls(title)}
           </button>
         </div>
       </form>
@@ -162,7 +162,7 @@ function confirmed(
   return snapshot === undefined ? request : { ...request, asked: { ...request.asked, snapshot } }
 }
 
-function firstValues(fields: Readonly<Record<string, Field>>): Values {
+function initialValues(fields: Readonly<Record<string, Field>>): Values {
   return Object.fromEntries(
     Object.entries(fields).map(([name, { value, options }]) => [name, value ?? options?.[0] ?? '']),
   )
@@ -205,12 +205,12 @@ function usePreview(
   return preview
 }
 
-function Shown({ preview: { change, error } }: { readonly preview: Preview }): VNode {
+function PreviewPanel({ preview: { change, error } }: { readonly preview: Preview }): VNode {
   return (
     <>
       {change !== undefined && (
         <div class="preview">
-          <p>{visible(change.summary)}</p>
+          <p>{escapeControls(change.summary)}</p>
           {change.offsets !== undefined && (
             <Table
               label="Offsets"
@@ -224,14 +224,14 @@ function Shown({ preview: { change, error } }: { readonly preview: Preview }): V
             />
           )}
           <div class="command">
-            <code>{visible(change.command)}</code>
+            <code>{escapeControls(change.command)}</code>
             <Copy text={change.command} />
           </div>
         </div>
       )}
       {error !== undefined && (
         <Note tone="bad">
-          <Sentence text={error} />
+          <Message text={error} />
         </Note>
       )}
     </>
@@ -279,7 +279,7 @@ export function numberField<N extends string>(name: N, text: string): Partial<Re
 }
 
 /** Parses lines of `name=value`. */
-export function pairsIn(text: string): readonly (readonly [string, string])[] {
+export function parsePairs(text: string): readonly (readonly [string, string])[] {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
   return lines.map((line) => {
     const at = line.indexOf('=')

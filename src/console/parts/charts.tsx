@@ -12,7 +12,7 @@ import { Choice, Loaded, Section } from './basics.tsx'
 const range = signal<'recent' | 'day'>('recent')
 
 /** The colours work in both light and dark mode, because a canvas does not follow the theme. */
-const sorts = {
+const metrics = {
   rate: { title: 'Records written', unit: 'per second', colour: '#12a0ad' },
   lag: { title: 'Lag', unit: 'records', colour: '#d98324' },
 }
@@ -41,8 +41,10 @@ export function History({
         {(history) => (
           <div class="charts">
             {(['rate', 'lag'] as const).map(
-              (sort) =>
-                history[sort].length > 0 && <Chart key={sort} sort={sort} history={history} />,
+              (metric) =>
+                history[metric].length > 0 && (
+                  <Chart key={metric} metric={metric} history={history} />
+                ),
             )}
           </div>
         )}
@@ -52,34 +54,34 @@ export function History({
 }
 
 function Chart({
-  sort,
+  metric,
   history,
 }: {
-  readonly sort: keyof typeof sorts
+  readonly metric: keyof typeof metrics
   readonly history: HistoryView
 }): VNode {
-  const { title, unit, colour } = sorts[sort]
+  const { title, unit, colour } = metrics[metric]
   const box = useRef<HTMLDivElement>(null)
   const pointed = useRef<HTMLSpanElement>(null)
   const plot = useRef<UPlot | undefined>(undefined)
-  const points = history[sort]
+  const points = history[metric]
   const known = points.filter((point) => point !== null)
   useEffect(() => {
     const element = box.current
     if (element === null) return undefined
-    const made = new UPlot(
+    const instance = new UPlot(
       optionsOf(colour, element.clientWidth, pointed.current),
       [[], []],
       element,
     )
     const observer = new ResizeObserver(() => {
-      made.setSize({ width: element.clientWidth, height })
+      instance.setSize({ width: element.clientWidth, height })
     })
     observer.observe(element)
-    plot.current = made
+    plot.current = instance
     return () => {
       observer.disconnect()
-      made.destroy()
+      instance.destroy()
     }
   }, [])
   useEffect(() => {
@@ -149,10 +151,10 @@ function optionsOf(colour: string, width: number, pointed: HTMLElement | null): 
 
 export function Sparkline({
   points,
-  sort,
+  metric,
 }: {
   readonly points: readonly number[]
-  readonly sort: keyof typeof sorts
+  readonly metric: keyof typeof metrics
 }): VNode {
   const top = Math.max(1e-9, ...points)
   const line = points.map(
@@ -160,7 +162,7 @@ export function Sparkline({
   )
   return (
     <svg class="spark" viewBox="0 0 80 20" aria-hidden="true">
-      {points.length > 2 && <polyline points={line.join(' ')} stroke={sorts[sort].colour} />}
+      {points.length > 2 && <polyline points={line.join(' ')} stroke={metrics[metric].colour} />}
     </svg>
   )
 }

@@ -83,13 +83,13 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
   readonly edges: readonly (readonly [string, string])[]
 } {
   const boxes = new Map<string, Box>()
-  const own = (topic: string): string =>
+  const shortName = (topic: string): string =>
     topic.startsWith(`${group}-`) ? topic.slice(group.length + 1) : topic
   const edges = topology.flatMap(({ id, reads, writes, changelogs }) => {
     const tasks = members.flatMap((member) =>
       member.tasks.filter(({ task, role }) => role === 'active' && task.startsWith(`${id}_`)),
     )
-    const stores = changelogs.map((topic) => own(topic).replace(/-changelog$/, ''))
+    const stores = changelogs.map((topic) => shortName(topic).replace(/-changelog$/, ''))
     boxes.set(`part ${id}`, {
       title: `Subtopology ${id}: ${counted(tasks.length, 'task')}`,
       detail: stores.length === 0 ? 'no stores' : `stores: ${stores.join(', ')}`,
@@ -97,7 +97,7 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
     for (const topic of [...reads, ...writes]) {
       const lag = sum(partitions.filter((each) => each.topic === topic).map((each) => each.lag))
       boxes.set(topic, {
-        title: own(topic),
+        title: shortName(topic),
         topic,
         detail: lag === 0 ? 'up to date' : `lag ${short(lag)}`,
       })

@@ -3,13 +3,13 @@ import type { ComponentChildren, VNode } from 'preact'
 import { useQuery } from '../use-answer.ts'
 import { Note } from './basics.tsx'
 
-function useUnheardBrokers(): readonly number[] {
+function useUnresponsiveBrokers(): readonly number[] {
   return useQuery('GET /node').value?.unheardBrokers ?? []
 }
 
 /** Names the unresponsive brokers. Renders nothing if there are none. */
-export function Unheard(): VNode | null {
-  const ids = useUnheardBrokers()
+export function UnresponsiveBrokers(): VNode | null {
+  const ids = useUnresponsiveBrokers()
   if (ids.length === 0) return null
   return (
     <Note tone="warn">
@@ -20,8 +20,10 @@ export function Unheard(): VNode | null {
 }
 
 /** The text of an empty list. It is replaced if an unresponsive broker may have items for the list. */
-export function NoneYet({ children }: { readonly children: ComponentChildren }): VNode {
+export function EmptyText({ children }: { readonly children: ComponentChildren }): VNode {
   return (
-    <>{useUnheardBrokers().length === 0 ? children : 'None found on the responding brokers.'}</>
+    <>
+      {useUnresponsiveBrokers().length === 0 ? children : 'None found on the responding brokers.'}
+    </>
   )
 }

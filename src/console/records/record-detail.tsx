@@ -5,7 +5,7 @@ import type { JsonBytes, RecordView } from '../../core/web/views.ts'
 import { Choice, Copy, Note } from '../parts/basics.tsx'
 import { ChangeButton } from '../parts/change.tsx'
 import { recordLink } from '../place.ts'
-import { size, visible } from '../words.ts'
+import { size, escapeControls } from '../words.ts'
 import {
   bytesOf,
   headersOf,
@@ -55,9 +55,9 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
           <dl>
             {all.slice(0, headerCountMax).map(([name, field]) => (
               <>
-                <dt>{visible(name)}</dt>
+                <dt>{escapeControls(name)}</dt>
                 <dd>
-                  <Glimpse field={field} lengthMax={2000} />
+                  <FieldPreview field={field} lengthMax={2000} />
                 </dd>
               </>
             ))}
@@ -88,7 +88,7 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
 }
 
 /** A one-line preview of a field. */
-export function Glimpse({
+export function FieldPreview({
   field,
   lengthMax = 240,
 }: {
@@ -99,7 +99,7 @@ export function Glimpse({
   if (typeof field === 'string')
     return (
       <>
-        {visible(field.slice(0, lengthMax))}
+        {escapeControls(field.slice(0, lengthMax))}
         {field.length > lengthMax && '…'}
       </>
     )
@@ -121,10 +121,10 @@ function Bytes(props: {
   const bytes = bytesOf(field)
   const text = readable?.json ?? textOf(field)
   const isText = readable !== undefined || typeof field === 'string'
-  const fault = isText ? whyNotJson(text) : 'binary'
-  const isLaidOut = fault === undefined && text.length <= shownLengthMax
-  const form = useSignal<'json' | 'text' | 'hex'>(isLaidOut ? 'json' : isText ? 'text' : 'hex')
-  const options = { ...(isLaidOut && { json: 'JSON' }), text: 'Text', hex: 'Hex' }
+  const jsonError = isText ? whyNotJson(text) : 'binary'
+  const isFormatted = jsonError === undefined && text.length <= shownLengthMax
+  const form = useSignal<'json' | 'text' | 'hex'>(isFormatted ? 'json' : isText ? 'text' : 'hex')
+  const options = { ...(isFormatted && { json: 'JSON' }), text: 'Text', hex: 'Hex' }
   const lengthMax = form.value === 'hex' ? shownLengthMax / 4 : shownLengthMax
   return (
     <div>
@@ -149,19 +149,19 @@ function Bytes(props: {
           />
         </span>
       </div>
-      {isText && fault !== undefined && /^\s*[[{]/.test(text) && (
-        <Note tone="warn">This is not valid JSON: {visible(fault)}</Note>
+      {isText && jsonError !== undefined && /^\s*[[{]/.test(text) && (
+        <Note tone="warn">This is not valid JSON: {escapeControls(jsonError)}</Note>
       )}
       <pre tabIndex={0} class={form.value}>
         {form.value === 'json' &&
           jsonPieces(text).map((piece) =>
             piece.is !== undefined ? (
-              <span class={piece.is}>{visible(piece.text)}</span>
+              <span class={piece.is}>{escapeControls(piece.text)}</span>
             ) : (
               piece.text
             ),
           )}
-        {form.value === 'text' && visible(text.slice(0, lengthMax))}
+        {form.value === 'text' && escapeControls(text.slice(0, lengthMax))}
         {form.value === 'hex' && hexDump(bytes.subarray(0, lengthMax))}
       </pre>
       {(form.value === 'hex' ? bytes : text).length > lengthMax && (

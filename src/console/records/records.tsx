@@ -2,10 +2,10 @@
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { RecordView, TopicView } from '../../core/web/views.ts'
-import { Badge, Meter, Note, Sentence, Toggle } from '../parts/basics.tsx'
-import { adjust, route, type Route } from '../place.ts'
+import { Badge, Meter, Note, Message, Toggle } from '../parts/basics.tsx'
+import { updateQuery, route, type Route } from '../place.ts'
 import { count, counted, time } from '../words.ts'
-import { Glimpse, RecordDetail } from './record-detail.tsx'
+import { FieldPreview, RecordDetail } from './record-detail.tsx'
 import { csvOf, lineOf, whyNotJson } from './record-text.ts'
 import { type SearchInput, liveCountMax, type Records, useRecords } from './use-records.ts'
 
@@ -33,13 +33,13 @@ export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
       <Toolbar partitionCount={topic.partitions.length} />
       {reading.error !== undefined && (
         <Note tone="bad">
-          <Sentence text={reading.error} />
+          <Message text={reading.error} />
         </Note>
       )}
       {problem !== undefined && (
         <Note tone="warn">
           Partition {[...new Set(reading.problems.map(({ partition }) => partition))].join(', ')}:{' '}
-          <Sentence text={problem.message} />
+          <Message text={problem.message} />
         </Note>
       )}
       <Progress records={records} isLive={isLive} topic={topic.name} />
@@ -121,7 +121,7 @@ function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode
   const submit = (event: Event & { readonly currentTarget: HTMLFormElement }): void => {
     event.preventDefault()
     const given = new FormData(event.currentTarget)
-    adjust(
+    updateQuery(
       Object.fromEntries(['where', 'at'].map((name) => [name, (given.get(name) ?? '') as string])),
     )
   }
@@ -144,7 +144,7 @@ function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode
         value={start}
         disabled={live === 'on'}
         onChange={({ currentTarget }) => {
-          adjust({ start: currentTarget.value, at: '' })
+          updateQuery({ start: currentTarget.value, at: '' })
         }}
       >
         {Object.entries(starts).map(([value, label]) => (
@@ -169,7 +169,7 @@ function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode
         aria-label="Partition"
         value={partition}
         onChange={({ currentTarget }) => {
-          adjust({ partition: currentTarget.value })
+          updateQuery({ partition: currentTarget.value })
         }}
       >
         <option value="">All partitions</option>
@@ -285,18 +285,18 @@ function Row({
         <td class="place number">{partition}</td>
         <td class="offset number">{offset}</td>
         <td class="key mono">
-          <Glimpse field={key} />
+          <FieldPreview field={key} />
         </td>
         <td class="mono">
           {typeof reason === 'string' && (
             <Badge tone="bad">
-              <Glimpse field={reason} lengthMax={40} />
+              <FieldPreview field={reason} lengthMax={40} />
             </Badge>
           )}
           {readableValue && <Badge tone="plain">schema {readableValue.schemaId}</Badge>}
           {isBroken && <Badge tone="warn">invalid JSON</Badge>}
           {value !== null && typeof value !== 'string' && <Badge tone="plain">binary</Badge>}
-          <Glimpse field={value} />
+          <FieldPreview field={value} />
         </td>
       </tr>
       {isOpen.value && (

@@ -6,12 +6,12 @@ import { type Signal, useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import type { Takes } from '../../core/web/endpoints.ts'
 import type { RecordView, StepView } from '../../core/web/views.ts'
-import { apiErrorOf, callApi, listen } from '../api.ts'
+import { apiErrorOf, callApi, streamEvents } from '../api.ts'
 import { changeCount } from '../use-answer.ts'
 
 export type SearchInput = Takes<'POST /topics/{topic}/search'>
 
-export interface Reading extends StepView {
+export interface ReadState extends StepView {
   readonly isRunning: boolean
   /** In live mode, the number of records that the node skipped. */
   readonly leftOutCount: number
@@ -19,19 +19,19 @@ export interface Reading extends StepView {
 }
 
 export interface Records {
-  readonly reading: Reading
+  readonly reading: ReadState
   /** Continues from the cursor. */
   readonly more: () => void
   readonly stop: () => void
 }
 
-const pageCount = 50
+const pageSize = 50
 /** Live mode keeps the newest `liveCountMax` records, and receives at most `liveRate` per second. */
 export const liveCountMax = 200
 const liveRate = 40
-const followAgainMs = 1000
+const reconnectMs = 1000
 
-const begun: Reading = {
+const initialState: ReadState = {
   records: [],
   cursor: null,
   passedCount: 0,
@@ -42,7 +42,7 @@ const begun: Reading = {
 }
 
 export function useRecords(topic: string, input: SearchInput, isLive: boolean): Records {
-  const reading = useSignal(begun)
+  const reading = useSignal(initialState)
   const running = useRef(new AbortController())
   const stop = (): void => {
     running.current.abort()
@@ -65,18 +65,18 @@ export function useRecords(topic: string, input: SearchInput, isLive: boolean): 
     )
   }
   useEffect(() => {
-    reading.value = begun
+    reading.value = initialState
     run(isLive ? follow : search)
     // A browser opens at most six connections per host, so hidden tabs must release their streams.
     let wasRunning = false
-    const look = (): void => {
+    const onVisibilityChange = (): void => {
       if (document.hidden) wasRunning = reading.value.isRunning
       if (wasRunning && document.hidden) stop()
       else if (wasRunning) run(follow)
     }
-    if (isLive) document.addEventListener('visibilitychange', look)
+    if (isLive) document.addEventListener('visibilitychange', onVisibilityChange)
     return () => {
-      document.removeEventListener('visibilitychange', look)
+      document.removeEventListener('visibilitychange', onVisibilityChange)
       stop()
     }
   }, [topic, JSON.stringify(input), isLive, isLive || changeCount.value])
@@ -89,18 +89,21 @@ export function useRecords(topic: string, input: SearchInput, isLive: boolean): 
   }
 }
 
-interface Work {
+interface ReadRequest {
   readonly topic: string
   readonly input: SearchInput
   readonly signal: AbortSignal
 }
 
-async function search(reading: Signal<Reading>, { topic, input, signal }: Work): Promise<void> {
-  const wantedCount = reading.value.records.length + pageCount
+async function search(
+  reading: Signal<ReadState>,
+  { topic, input, signal }: ReadRequest,
+): Promise<void> {
+  const targetCount = reading.value.records.length + pageSize
   for (;;) {
     const before = reading.value
     const more = {
-      max: wantedCount - before.records.length,
+      max: targetCount - before.records.length,
       ...(before.cursor !== null && { cursor: before.cursor }),
     }
     const step = await callApi('POST /topics/{topic}/search', {
@@ -121,7 +124,7 @@ async function search(reading: Signal<Reading>, { topic, input, signal }: Work):
       problems: [...problems.values()],
     }
     const isFull =
-      records.length >= wantedCount || (input.where === undefined && step.records.length > 0)
+      records.length >= targetCount || (input.where === undefined && step.records.length > 0)
     if (step.cursor === null || step.passedCount === 0 || isFull) return
   }
 }
@@ -129,7 +132,7 @@ async function search(reading: Signal<Reading>, { topic, input, signal }: Work):
 /**
  * Tails until it is stopped or rejected. A broken stream, as when a laptop switches networks, resumes at its cursor.
  */
-async function follow(reading: Signal<Reading>, work: Work): Promise<void> {
+async function follow(reading: Signal<ReadState>, work: ReadRequest): Promise<void> {
   for (;;) {
     try {
       await followOnce(reading, work)
@@ -138,12 +141,15 @@ async function follow(reading: Signal<Reading>, work: Work): Promise<void> {
       if (error.status !== 0 || work.signal.aborted) throw cause
       reading.value = { ...reading.value, error: error.message }
     }
-    await new Promise((resolve) => setTimeout(resolve, followAgainMs))
+    await new Promise((resolve) => setTimeout(resolve, reconnectMs))
     work.signal.throwIfAborted()
   }
 }
 
-async function followOnce(reading: Signal<Reading>, { topic, input, signal }: Work): Promise<void> {
+async function followOnce(
+  reading: Signal<ReadState>,
+  { topic, input, signal }: ReadRequest,
+): Promise<void> {
   const { where, partition, isolation } = input
   const kept = {
     ...(where !== undefined && { where }),
@@ -153,7 +159,7 @@ async function followOnce(reading: Signal<Reading>, { topic, input, signal }: Wo
   // Resume at the cursor after a pause, so that the records in between are counted.
   const { cursor, leftOutCount: countBefore } = reading.value
   let fresh: RecordView[] = []
-  await listen(
+  await streamEvents(
     'GET /topics/{topic}/records',
     {
       name: topic,
@@ -164,7 +170,7 @@ async function followOnce(reading: Signal<Reading>, { topic, input, signal }: Wo
       if (event === 'record') fresh.unshift(json as RecordView)
       if (event !== 'progress' || signal.aborted) return
       const records = [...fresh, ...reading.value.records].slice(0, liveCountMax)
-      const { leftOutCount, problems } = json as Pick<Reading, 'leftOutCount' | 'problems'>
+      const { leftOutCount, problems } = json as Pick<ReadState, 'leftOutCount' | 'problems'>
       reading.value = {
         ...reading.value,
         records,

@@ -10,7 +10,7 @@ import {
   configFileOf,
   logFileOf,
   spawnNode,
-  waitForEnd,
+  waitForExit,
 } from '../../../src/app/local-cluster/node-process.ts'
 import { type NodePorts, type PlannedNode, planNodes } from '../../../src/app/local-cluster/plan.ts'
 import {
@@ -244,7 +244,7 @@ class ProcessStage implements Stage {
     const identity = this.#processes.get(id)
     if (identity === undefined) return
     signal(identity, name)
-    const isGone = await waitForEnd(identity, endMsMax)
+    const isGone = await waitForExit(identity, endMsMax)
     await this.network.shut(id)
     if (!isGone) throw new Error(`node ${id} did not exit within ${endMsMax} ms of ${name}`)
   }

@@ -19,7 +19,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { clusterId, nodeId, offset, partitionIndex, topicId } from '../../../src/base/id.ts'
-import { verifyLogDirectory, type Verified } from '../../../src/app/inspect/verify-log-directory.ts'
+import {
+  verifyLogDirectory,
+  type VerifyResult,
+} from '../../../src/app/inspect/verify-log-directory.ts'
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
 import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
 import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
@@ -53,7 +56,7 @@ afterEach(() => {
   rmSync(join(path, '..'), { recursive: true, force: true })
 })
 
-async function verify(): Promise<Verified> {
+async function verify(): Promise<VerifyResult> {
   return verifyLogDirectory(path, () => undefined)
 }
 

@@ -9,7 +9,7 @@ import { Command } from 'commander'
 import { expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { addCommand } from '../../../src/app/cli/commands/node/start.ts'
-import { remarksOnAdvertised } from '../../../src/app/config/advertised.ts'
+import { advertisedListenerWarnings } from '../../../src/app/config/advertised.ts'
 import { environmentLayer, parseSettings } from '../../../src/core/config/parse.ts'
 import { readProperties } from '../../../src/core/config/properties.ts'
 
@@ -55,7 +55,11 @@ test('the compose files and the Kubernetes manifest use only existing settings a
     const parsed = parseSettings([layer, { source: 'file', where: 'image', values: image }])
     if (!parsed.ok) throw new Error(parsed.message)
     const { settings } = parsed
-    expect([...unknownVariables, ...parsed.remarks, ...remarksOnAdvertised(settings)]).toEqual([])
+    expect([
+      ...unknownVariables,
+      ...parsed.remarks,
+      ...advertisedListenerWarnings(settings),
+    ]).toEqual([])
     if (!settings['process.roles'].includes('controller')) continue
     const own = settings['advertised.listeners'].find((one) => one.startsWith('CONTROLLER://'))
     const address = own?.slice('CONTROLLER://'.length) ?? ''

@@ -43,9 +43,9 @@ export function addCommand(program: Command): void {
       const script = ownEntry(scripts, shell)
       if (script === undefined)
         throw new CommandError('USAGE', `The shell must be bash, zsh or fish, not '${shell}'.`)
-      const whole = await loadProgram()
-      addCommand(whole)
-      process.stdout.write(script(listCommands(whole, [])))
+      const root = await loadProgram()
+      addCommand(root)
+      process.stdout.write(script(listCommands(root, [])))
     })
 }
 
@@ -63,9 +63,9 @@ function listCommands(command: Command, path: readonly string[]): readonly Known
 
 function bashScript(known: readonly KnownCommand[]): string {
   // Global options are valid after any command.
-  const everywhere = known[0]?.options ?? []
+  const globalOptions = known[0]?.options ?? []
   const cases = known.map(({ path, commands: words, options }) => {
-    const all = new Set([...words, ...options, ...everywhere].map(({ text }) => text))
+    const all = new Set([...words, ...options, ...globalOptions].map(({ text }) => text))
     return `    '${path.join(' ')}') echo '${[...all].join(' ')}' ;;`
   })
   return `_sluice_words() {

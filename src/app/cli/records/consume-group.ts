@@ -3,13 +3,13 @@ import { once } from 'node:events'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { withClient } from '../connect.ts'
 import { CommandError } from '../../operations/failure.ts'
-import { remarkOnPosition } from './offsets.ts'
+import { warnIfTimestamp } from './offsets.ts'
 import { type RecordPrinter, recordPrinter, schemaLines } from './record-format.ts'
 import { type Shell } from '../shell.ts'
 import { requireTopic } from './topic-rules.ts'
-import { visibleBytes } from '../terminal-escape.ts'
-import { wholeNumber } from '../../operations/integers.ts'
-import { positionOf } from '../../operations/positions.ts'
+import { escapeControlBytes } from '../terminal-escape.ts'
+import { parseInteger } from '../../operations/integers.ts'
+import { parsePosition } from '../../operations/positions.ts'
 import { type SchemaLinesDeps } from './schema-lines.ts'
 
 /** The options of `sluice consume --group`. `until` and `partition` are listed only so that they can be rejected. */
@@ -34,15 +34,15 @@ export async function consumeAsMember(
   options: MemberOptions,
   shell: Shell,
 ): Promise<void> {
-  const position = positionOf(options.from ?? 'earliest', '--from')
-  remarkOnPosition(shell, position, '--from')
+  const position = parsePosition(options.from ?? 'earliest', '--from')
+  warnIfTimestamp(shell, position, '--from')
   if (typeof position === 'object' && 'beforeEnd' in position) {
     throw new CommandError(
       'USAGE',
       '--from takes earliest, latest, an offset or a time with --group.',
     )
   }
-  const { isolation, countMax, writerFor, signal } = printingOf(options, shell)
+  const { isolation, countMax, writerFor, signal } = prepareOutput(options, shell)
   await withClient(shell, async (client) => {
     await requireTopic(client, topic)
     const write = await writerFor({ client, topic })
@@ -75,7 +75,7 @@ export async function consumeAsMember(
 }
 
 /** The output and stop conditions that consumer groups and share groups have in common. */
-interface Printing {
+interface MemberOutput {
   readonly isolation: Isolation
   readonly countMax: number
   readonly writerFor: (
@@ -86,7 +86,7 @@ interface Printing {
 }
 
 /** Validates the options that both group types share, and installs the Ctrl-C handler. */
-export function printingOf(options: MemberOptions, shell: Shell): Printing {
+export function prepareOutput(options: MemberOptions, shell: Shell): MemberOutput {
   for (const name of ['until', 'partition'] as const) {
     if (options[name] === undefined) continue
     const message = `--${name} cannot be used with --group, because the group assigns the partitions.`
@@ -101,20 +101,20 @@ export function printingOf(options: MemberOptions, shell: Shell): Printing {
   }
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
   const print = recordPrinter(format)
-  const isQuoted = process.stdout.isTTY && options.raw !== true
+  const isEscaped = process.stdout.isTTY && options.raw !== true
   const countMax =
-    options.max === undefined ? Infinity : wholeNumber(options.max, { what: '--max' })
+    options.max === undefined ? Infinity : parseInteger(options.max, { what: '--max' })
   shell.catchInterrupt()
-  shell.endWithReader()
+  shell.abortOnClosedPipe()
   const { timeoutMs } = shell.options
-  const late = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
-  const signal = late === undefined ? shell.signal : AbortSignal.any([shell.signal, late])
-  const writerFor: Printing['writerFor'] = async (of) => {
+  const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
+  const signal = timeout === undefined ? shell.signal : AbortSignal.any([shell.signal, timeout])
+  const writerFor: MemberOutput['writerFor'] = async (of) => {
     const schemas = options.schemas ? await schemaLines(format, { ...of, shell }) : undefined
     return async (record) => {
-      if (schemas?.lacks(record) === true) await schemas.learn(record)
+      if (schemas?.needsSchemas(record) === true) await schemas.loadSchemas(record)
       const printed = schemas?.print(record) ?? print(record)
-      const bytes = isQuoted ? visibleBytes(printed) : printed
+      const bytes = isEscaped ? escapeControlBytes(printed) : printed
       if (!process.stdout.write(Buffer.concat([bytes, Buffer.from('\n')]))) {
         await once(process.stdout, 'drain')
       }

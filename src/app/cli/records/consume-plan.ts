@@ -3,10 +3,10 @@ import { type Isolation } from '../../../core/api/fetch.ts'
 import { type SubscribeOptions } from '../../../engine/client/consumer.ts'
 import { type Client } from '../../sdk/client.ts'
 import { CommandError } from '../../operations/failure.ts'
-import { partitionsToRead, withLeaders } from './leaderless-partitions.ts'
-import { offsetsOf, remarkOnPosition } from './offsets.ts'
+import { partitionsToRead, retryOnLeaderChange } from './leaderless-partitions.ts'
+import { offsetsOf, warnIfTimestamp } from './offsets.ts'
 import { type Shell } from '../shell.ts'
-import { positionOf, type StartPosition } from '../../operations/positions.ts'
+import { parsePosition, type StartPosition } from '../../operations/positions.ts'
 
 /** The options that select the records to read. */
 export interface RangeOptions {
@@ -19,7 +19,7 @@ export interface RangeOptions {
 }
 
 /** The range options after parsing, before any request to the cluster. */
-export interface WantedRange {
+export interface ConsumeRange {
   readonly options: RangeOptions
   readonly position: StartPosition
   readonly isolation: Isolation
@@ -42,10 +42,10 @@ export interface ConsumePlan {
 const leaderWaitMsMax = 5000
 
 /** Parses the range options. Throws `CommandError` for an invalid value. */
-export function wantedRange(options: RangeOptions, shell: Shell): WantedRange {
+export function parseRange(options: RangeOptions, shell: Shell): ConsumeRange {
   const { from, follow, until, max, isolation } = options
-  const position = positionOf(from ?? (follow === true ? 'latest' : 'earliest'), '--from')
-  remarkOnPosition(shell, position, '--from')
+  const position = parsePosition(from ?? (follow === true ? 'latest' : 'earliest'), '--from')
+  warnIfTimestamp(shell, position, '--from')
   if (isolation !== 'committed' && isolation !== 'uncommitted')
     throw new CommandError(
       'USAGE',
@@ -60,35 +60,39 @@ export function wantedRange(options: RangeOptions, shell: Shell): WantedRange {
 export async function planConsume(
   client: Client,
   shell: Shell,
-  range: WantedRange & { readonly topic: string; readonly signal: AbortSignal },
+  range: ConsumeRange & { readonly topic: string; readonly signal: AbortSignal },
 ): Promise<ConsumePlan> {
   const { topic, signal, options, position, isFollowed, isolation } = range
   // With --follow, do not wait for leaders. With a short --timeout, wait for at most half of it.
   const limitMs = isFollowed ? 0 : (shell.options.timeoutMs ?? Infinity) / 2
-  const wanted = { text: options.partition, timeoutMs: Math.min(leaderWaitMsMax, limitMs), signal }
-  const remarks = new Set<string>()
-  const { starts, ends, leaderless } = await withLeaders(async () => {
-    const { led, leaderless } = await partitionsToRead(client, topic, wanted)
+  const requested = {
+    text: options.partition,
+    timeoutMs: Math.min(leaderWaitMsMax, limitMs),
+    signal,
+  }
+  const notes = new Set<string>()
+  const { starts, ends, leaderless } = await retryOnLeaderChange(async () => {
+    const { led, leaderless } = await partitionsToRead(client, topic, requested)
     const within = { partitions: led, signal }
-    const note = (text: string): void => void remarks.add(text) // deduplicated across retries
+    const note = (text: string): void => void notes.add(text) // deduplicated across retries
     const starts = await startsOf(client, topic, { position, within, isFollowed, note })
     const stops = isFollowed
       ? undefined
       : await stopsOf(client, topic, { options, isolation, within, note })
     return { starts, ends: endsOf(starts, stops), leaderless }
   })
-  for (const remark of remarks) shell.note(remark)
+  for (const note of notes) shell.note(note)
   if (ends.size === 0 && position !== 'earliest' && leaderless.length === 0)
     shell.note(
       `There are no records between --from ${options.from ?? 'latest'} and ${options.until ?? 'the end'}.`,
     )
   if (isOffset(options.until)) await noteWaiting(client, shell, { topic, ends, signal, isolation })
   if (isFollowed) for (const partition of leaderless) ends.set(partition, Infinity)
-  const isWhole = isFollowed && options.partition === undefined // includes partitions added later
+  const isAllPartitions = isFollowed && options.partition === undefined // includes partitions added later
   return {
     subscribe: {
       from: startFor(position, starts),
-      ...(!isWhole && { partitions: [...ends.keys()] }),
+      ...(!isAllPartitions && { partitions: [...ends.keys()] }),
     },
     ends,
     missing: isFollowed ? [] : leaderless,
@@ -103,28 +107,28 @@ export async function planConsume(
 async function startsOf(
   client: Client,
   topic: string,
-  of: {
+  request: {
     readonly position: StartPosition
     readonly within: { readonly partitions: readonly number[]; readonly signal: AbortSignal }
     readonly isFollowed: boolean
     readonly note: (text: string) => void
   },
 ): Promise<ReadonlyMap<number, number>> {
-  const { position, within, isFollowed, note } = of
-  const isCounted = typeof position === 'object' && 'beforeEnd' in position
-  if (isFollowed && typeof position !== 'number' && !isCounted)
+  const { position, within, isFollowed, note } = request
+  const isRelative = typeof position === 'object' && 'beforeEnd' in position
+  if (isFollowed && typeof position !== 'number' && !isRelative)
     return new Map(within.partitions.map((partition) => [partition, 0]))
-  const wanted = await offsetsOf(client, topic, { position, within })
-  if (typeof position !== 'number' && !isCounted) return wanted
+  const requested = await offsetsOf(client, topic, { position, within })
+  if (typeof position !== 'number' && !isRelative) return requested
   const first = await offsetsOf(client, topic, { position: 'earliest', within })
   const last = isFollowed
     ? await offsetsOf(client, topic, { position: 'latest', within })
     : undefined
   return new Map(
-    Array.from(wanted, ([partition, offset]) => {
+    Array.from(requested, ([partition, offset]) => {
       const start = first.get(partition) ?? 0
       const end = last?.get(partition) ?? Infinity
-      if (offset < start && !isCounted)
+      if (offset < start && !isRelative)
         note(`${topic}-${partition} starts at ${start}: earlier records have been deleted.`)
       if (offset > end) note(`${topic}-${partition} ends at ${end}: following from there.`)
       return [partition, Math.min(Math.max(offset, start), end)]
@@ -140,9 +144,10 @@ function startFor(
   position: StartPosition,
   starts: ReadonlyMap<number, number>,
 ): NonNullable<SubscribeOptions['from']> {
-  const isCounted = typeof position === 'object' && 'beforeEnd' in position
-  const isMoved = typeof position === 'number' && [...starts.values()].some((at) => at !== position)
-  return isCounted || isMoved ? ({ partition }) => starts.get(partition) ?? 'earliest' : position
+  const isRelative = typeof position === 'object' && 'beforeEnd' in position
+  const isClamped =
+    typeof position === 'number' && [...starts.values()].some((at) => at !== position)
+  return isRelative || isClamped ? ({ partition }) => starts.get(partition) ?? 'earliest' : position
 }
 
 /**
@@ -152,15 +157,15 @@ function startFor(
 async function stopsOf(
   client: Client,
   topic: string,
-  of: {
+  request: {
     readonly options: RangeOptions
     readonly isolation: Isolation
     readonly within: { readonly partitions: readonly number[]; readonly signal: AbortSignal }
     readonly note: (text: string) => void
   },
 ): Promise<ReadonlyMap<number, number>> {
-  const { options, isolation, within, note } = of
-  const position = options.until === undefined ? 'latest' : positionOf(options.until, '--until')
+  const { options, isolation, within, note } = request
+  const position = options.until === undefined ? 'latest' : parsePosition(options.until, '--until')
   const stops = await offsetsOf(client, topic, { position, within })
   if (isolation === 'uncommitted' || typeof position === 'number') return stops
   const readable = await offsetsOf(client, topic, { position: 'latest', within, isolation })
@@ -195,14 +200,14 @@ function endsOf(
 async function noteWaiting(
   client: Client,
   shell: Shell,
-  of: {
+  request: {
     readonly topic: string
     readonly ends: ReadonlyMap<number, number>
     readonly isolation: Isolation
     readonly signal: AbortSignal
   },
 ): Promise<void> {
-  const { topic, ends, signal, isolation } = of
+  const { topic, ends, signal, isolation } = request
   const within = { partitions: [...ends.keys()], signal }
   const present = await offsetsOf(client, topic, { position: 'latest', within, isolation })
   for (const [partition, end] of ends) {

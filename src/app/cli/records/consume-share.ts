@@ -1,21 +1,21 @@
 /** `sluice consume --share --group`: prints the records of a topic as a member of a share group. */
 import { commandLine } from '../../../core/web/command-line.ts'
 import { withClient } from '../connect.ts'
-import { type MemberOptions, printingOf } from './consume-group.ts'
+import { type MemberOptions, prepareOutput } from './consume-group.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { type Shell } from '../shell.ts'
-import { positionOf } from '../../operations/positions.ts'
+import { parsePosition } from '../../operations/positions.ts'
 import { requireTopic } from './topic-rules.ts'
 
 /**
  * Prints records until Ctrl-C, `--max` or `--timeout`. Printed records are acknowledged, and the others are released.
  */
-export async function consumeAsWorker(
+export async function consumeAsShareMember(
   topic: string,
   options: MemberOptions,
   shell: Shell,
 ): Promise<void> {
-  const from = positionOf(options.from ?? 'earliest', '--from')
+  const from = parsePosition(options.from ?? 'earliest', '--from')
   if (from !== 'earliest' && from !== 'latest') {
     const to = typeof from === 'object' && 'beforeEnd' in from ? 'OFFSET' : options.from
     const reset = commandLine('group reset-offsets', [options.group], { topic, to })
@@ -23,7 +23,7 @@ export async function consumeAsWorker(
     const message = `--from takes earliest or latest with --share. For another position, let the group consume once, then run: ${reset}`
     throw new CommandError('USAGE', message)
   }
-  const { isolation, countMax, writerFor, signal } = printingOf(options, shell)
+  const { isolation, countMax, writerFor, signal } = prepareOutput(options, shell)
   await withClient(shell, async (client) => {
     await requireTopic(client, topic)
     const write = await writerFor({ client, topic })

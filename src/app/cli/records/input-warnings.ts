@@ -15,53 +15,53 @@ const comma = 0x2c
 const carriageReturn = 0x0d
 
 /** Collects statistics over all input lines. */
-export class LineLook {
+export class LineInspector {
   #lineCount = 0
   #objectCount = 0
   #hasInnerCr = false
   readonly #notUtf8: LineCount = { count: 0, first: 0 }
   readonly #blank: LineCount = { count: 0, first: 0 }
   readonly #notObject: LineCount = { count: 0, first: 0 }
-  readonly #piece: LineCount = { count: 0, first: 0 }
+  readonly #partialJson: LineCount = { count: 0, first: 0 }
 
   /** Inspects the value of the next line. */
-  see(value: Uint8Array): void {
+  inspect(value: Uint8Array): void {
     this.#lineCount += 1
     if (this.#lineCount === 1) this.#hasInnerCr = value.includes(carriageReturn)
-    if (!isUtf8(value)) this.#note(this.#notUtf8)
-    const [start, end] = inked(value)
+    if (!isUtf8(value)) this.#count(this.#notUtf8)
+    const [start, end] = trimmedRange(value)
     const [first, last] = [value[start], value[end - 1]]
-    if (first === undefined) this.#note(this.#blank)
+    if (first === undefined) this.#count(this.#blank)
     else if (first === openBrace && last === closeBrace && !endsInComma(value, end - 1))
       this.#objectCount += 1
     else {
-      this.#note(this.#notObject)
+      this.#count(this.#notObject)
       const isOpen = first === openBrace || first === openBracket
-      if (isOpen && last !== closeBrace && last !== closeBracket) this.#note(this.#piece)
+      if (isOpen && last !== closeBrace && last !== closeBracket) this.#count(this.#partialJson)
     }
   }
 
   /** The warnings to print, most important first. */
-  remarks(): readonly string[] {
+  warnings(): readonly string[] {
     if (this.#lineCount === 1 && this.#hasInnerCr)
       return ['The input has carriage returns but no line feed, so it was sent as one record.']
-    const remarks: string[] = []
+    const warnings: string[] = []
     if (this.#notUtf8.count > 0)
-      remarks.push(
+      warnings.push(
         `Not UTF-8, and stored byte for byte: ${lines(this.#notUtf8)}. If this is text, save the file as UTF-8.`,
       )
-    if (this.#piece.count > 0)
-      remarks.push(
-        `JSON that continues on the next line: ${lines(this.#piece)}. Each line is a record; use jq -c . to put each document on one line.`,
+    if (this.#partialJson.count > 0)
+      warnings.push(
+        `JSON that continues on the next line: ${lines(this.#partialJson)}. Each line is a record; use jq -c . to put each document on one line.`,
       )
     else if (this.#objectCount > 0 && this.#notObject.count > 0)
-      remarks.push(`Not JSON objects, unlike the other lines: ${lines(this.#notObject)}.`)
+      warnings.push(`Not JSON objects, unlike the other lines: ${lines(this.#notObject)}.`)
     if (this.#blank.count > 0)
-      remarks.push(`Blank lines were sent as records: ${lines(this.#blank)}.`)
-    return remarks
+      warnings.push(`Blank lines were sent as records: ${lines(this.#blank)}.`)
+    return warnings
   }
 
-  #note(seen: LineCount): void {
+  #count(seen: LineCount): void {
     if (seen.count === 0) seen.first = this.#lineCount
     seen.count += 1
   }
@@ -72,7 +72,7 @@ function lines({ count, first }: LineCount): string {
 }
 
 /** The start and end of the line without its surrounding whitespace. */
-function inked(bytes: Uint8Array): readonly [number, number] {
+function trimmedRange(bytes: Uint8Array): readonly [number, number] {
   let start = 0
   let end = bytes.length
   while (start < end && isSpace(bytes[start])) start += 1

@@ -5,24 +5,24 @@ import { type Client } from '../../sdk/client.ts'
 import { describeFailure } from '../../operations/failure.ts'
 import { partitionsOf } from './offsets.ts'
 
-const lookEveryMs = 250
-const triesMax = 4
+const pollIntervalMs = 250
+const attemptsMax = 4
 /** Errors that the SDK has already retried. */
-const isFinal = new Set(['BROKER_UNREACHABLE', 'UNKNOWN_TOPIC_OR_PARTITION'])
+const finalCodes = new Set(['BROKER_UNREACHABLE', 'UNKNOWN_TOPIC_OR_PARTITION'])
 /** After this long without records, the command checks whether partitions have lost their leaders. */
-const quietMs = 5000
+const idleMs = 5000
 
 /**
  * Retries `request` after a retriable error. A leader that has just died stays in the metadata until the cluster
  * notices.
  */
-export async function withLeaders<T>(request: () => Promise<T>): Promise<T> {
-  for (let left = triesMax; ; left--) {
+export async function retryOnLeaderChange<T>(request: () => Promise<T>): Promise<T> {
+  for (let left = attemptsMax; ; left--) {
     try {
       return await request()
     } catch (cause) {
       const { code, isRetriable } = describeFailure(cause)
-      if (left === 1 || !isRetriable || isFinal.has(code)) throw cause
+      if (left === 1 || !isRetriable || finalCodes.has(code)) throw cause
     }
   }
 }
@@ -47,12 +47,12 @@ export async function partitionsToRead(
   const untilMs = performance.now() + timeoutMs
   for (;;) {
     const { partitions } = await client.admin.describeTopic(topic, { signal })
-    const wanted = partitionsOf(text, { topic, count: partitions.length })
+    const selected = partitionsOf(text, { topic, count: partitions.length })
     const hasLeader = (partition: number): boolean => partitions[partition]?.leader !== undefined
-    const leaderless = wanted.filter((partition) => !hasLeader(partition))
+    const leaderless = selected.filter((partition) => !hasLeader(partition))
     if (leaderless.length === 0 || performance.now() > untilMs)
-      return { led: wanted.filter(hasLeader), leaderless }
-    await pause(lookEveryMs, undefined, { signal })
+      return { led: selected.filter(hasLeader), leaderless }
+    await pause(pollIntervalMs, undefined, { signal })
   }
 }
 
@@ -71,27 +71,28 @@ export function leaderlessError(
 export async function watchLeaders(
   client: Client,
   topic: string,
-  reading: {
-    readonly waitsFor: () => readonly number[]
-    readonly heardAtMs: () => number
+  consumer: {
+    readonly pendingPartitions: () => readonly number[]
+    readonly lastBatchAtMs: () => number
     readonly note: (text: string) => void
     readonly signal: AbortSignal
   },
 ): Promise<void> {
-  const { signal } = reading
+  const { signal } = consumer
   const reported = new Set<number>()
   for (;;) {
-    const dueMs = reading.heardAtMs() + quietMs - performance.now()
-    await pause(dueMs > 0 ? dueMs : quietMs, undefined, { signal }).catch(() => undefined)
+    const dueMs = consumer.lastBatchAtMs() + idleMs - performance.now()
+    await pause(dueMs > 0 ? dueMs : idleMs, undefined, { signal }).catch(() => undefined)
     if (signal.aborted) return
-    if (performance.now() - reading.heardAtMs() < quietMs) continue
+    if (performance.now() - consumer.lastBatchAtMs() < idleMs) continue
     const detail = await client.admin.describeTopic(topic, { signal }).catch(() => undefined)
-    const lost = reading
-      .waitsFor()
+    const lost = consumer
+      .pendingPartitions()
       .filter((partition) => detail?.partitions[partition]?.leader === undefined)
-    const news = detail === undefined ? [] : lost.filter((partition) => !reported.has(partition))
-    for (const partition of news) reported.add(partition)
-    if (news.length > 0)
-      reading.note(leaderlessError(topic, news, 'so the command waits for one').message)
+    const unreported =
+      detail === undefined ? [] : lost.filter((partition) => !reported.has(partition))
+    for (const partition of unreported) reported.add(partition)
+    if (unreported.length > 0)
+      consumer.note(leaderlessError(topic, unreported, 'so the command waits for one').message)
   }
 }

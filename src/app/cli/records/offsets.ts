@@ -3,11 +3,11 @@ import { type Isolation } from '../../../core/api/fetch.ts'
 import { type Client } from '../../sdk/client.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { type Shell } from '../shell.ts'
-import { wholeNumber } from '../../operations/integers.ts'
+import { parseInteger } from '../../operations/integers.ts'
 import { type StartPosition } from '../../operations/positions.ts'
 
 /** After this timeout, the caller looks up the leaders again. */
-const leadersLimitMs = 4000
+const listOffsetsTimeoutMs = 4000
 
 /** Offsets in this range look like millisecond timestamps of the years 2001 to 2100. */
 const timeLikeMin = 1e12
@@ -29,7 +29,7 @@ export async function offsetsOf(
   },
 ): Promise<ReadonlyMap<number, number>> {
   const { admin } = client
-  const options = within === undefined ? {} : { ...within, timeoutMs: leadersLimitMs }
+  const options = within === undefined ? {} : { ...within, timeoutMs: listOffsetsTimeoutMs }
   const latest = await admin.listOffsets(topic, { type: 'latest' }, { ...options, isolation })
   const ends = new Map(latest.map(({ partition, offset }) => [partition, offset ?? 0]))
   if (typeof position === 'number') return new Map([...ends.keys()].map((key) => [key, position]))
@@ -52,7 +52,7 @@ export function partitionsOf(
   of: { readonly topic: string; readonly count: number },
 ): readonly number[] {
   if (text === undefined) return Array.from({ length: of.count }, (_, index) => index)
-  const partition = wholeNumber(text, { what: '--partition' })
+  const partition = parseInteger(text, { what: '--partition' })
   if (partition < of.count) return [partition]
   throw new CommandError(
     'USAGE',
@@ -61,7 +61,7 @@ export function partitionsOf(
 }
 
 /** Warns if an offset looks like a millisecond timestamp. */
-export function remarkOnPosition(shell: Shell, position: StartPosition, option: string): void {
+export function warnIfTimestamp(shell: Shell, position: StartPosition, option: string): void {
   const isTime = typeof position === 'number' && position >= timeLikeMin && position < timeLikeMax
   if (!isTime) return
   const time = new Date(position).toISOString()

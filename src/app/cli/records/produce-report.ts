@@ -26,7 +26,7 @@ class ProduceFailure extends Error {
 }
 
 /** Errors that every other record would get too. */
-const hopeless = new Set([
+const fatalCodes = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'BROKER_UNREACHABLE',
   'INVALID_TOPIC_EXCEPTION',
@@ -34,7 +34,7 @@ const hopeless = new Set([
 ])
 
 /** Latency buckets per doubling. Each is under 1% wide, which is enough for percentiles and needs constant memory. */
-const stepsPerFactor = 100
+const bucketsPerDoubling = 100
 
 export class ProduceReport {
   readonly #timeoutMs: number
@@ -67,10 +67,10 @@ export class ProduceReport {
   }
 
   /** True if no record was acknowledged and all further records would fail too. */
-  get isHopeless(): boolean {
+  get hasFatalError(): boolean {
     // INVALID_ARGUMENT means an unknown partition, which affects all records unless each specifies its own.
     const willFail = (code: string): boolean =>
-      hopeless.has(code) || (code === 'INVALID_ARGUMENT' && !this.#isMixed)
+      fatalCodes.has(code) || (code === 'INVALID_ARGUMENT' && !this.#isMixed)
     return this.#acknowledgedCount === 0 && [...this.#reasons.keys()].some(willFail)
   }
 
@@ -80,8 +80,8 @@ export class ProduceReport {
 
   acknowledged(latencyMs: number): void {
     this.#acknowledgedCount += 1
-    const step = Math.round(Math.log2(Math.max(latencyMs, 0.01)) * stepsPerFactor)
-    this.#latencies.set(step, (this.#latencies.get(step) ?? 0) + 1)
+    const bucket = Math.round(Math.log2(Math.max(latencyMs, 0.01)) * bucketsPerDoubling)
+    this.#latencies.set(bucket, (this.#latencies.get(bucket) ?? 0) + 1)
     this.#wake()
   }
 
@@ -89,13 +89,14 @@ export class ProduceReport {
     this.#failedCount += 1
     const { code, message, status, isRetriable } = describeFailure(cause)
     // A retriable error at the deadline counts as a timeout.
-    const isLate = isRetriable && at.latencyMs >= this.#timeoutMs && code !== 'BROKER_UNREACHABLE'
+    const isTimeout =
+      isRetriable && at.latencyMs >= this.#timeoutMs && code !== 'BROKER_UNREACHABLE'
     const reason = this.#reasons.get(code) ?? {
       count: 0,
       message,
       firstLine: at.line,
       isRetriable,
-      status: isLate ? exitStatus.timedOut : status,
+      status: isTimeout ? exitStatus.timedOut : status,
     }
     reason.count += 1
     this.#reasons.set(code, reason)
@@ -161,11 +162,11 @@ export class ProduceReport {
     }
   }
 
-  #percentile(share: number): number {
-    let left = this.#acknowledgedCount * share
-    for (const [step, count] of [...this.#latencies].sort(([a], [b]) => a - b)) {
+  #percentile(quantile: number): number {
+    let left = this.#acknowledgedCount * quantile
+    for (const [bucket, count] of [...this.#latencies].sort(([a], [b]) => a - b)) {
       left -= count
-      if (left <= 0) return Math.round(2 ** (step / stepsPerFactor) * 100) / 100
+      if (left <= 0) return Math.round(2 ** (bucket / bucketsPerDoubling) * 100) / 100
     }
     return 0
   }

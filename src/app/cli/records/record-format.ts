@@ -11,11 +11,11 @@ import { type SchemaLines, type SchemaLinesDeps } from './schema-lines.ts'
 /** Formats one record, without a line ending. */
 export type RecordPrinter = (record: PrintableRecord) => Uint8Array
 
-const nothing = new Uint8Array(0)
+const empty = new Uint8Array(0)
 
 /** The printer for a format: `value`, `json`, or a template with fields such as `{key}`. */
 export function recordPrinter(format: string): RecordPrinter {
-  if (format === 'value') return ({ value }) => value ?? nothing
+  if (format === 'value') return ({ value }) => value ?? empty
   if (format === 'json') return (record) => utf8(JSON.stringify(jsonOf(record)))
   return templatePrinter(format)
 }
@@ -36,13 +36,13 @@ const fields: Readonly<Record<string, RecordPrinter>> = {
   offset: ({ offset }) => utf8(String(offset)),
   timestamp: ({ timestampMs }) => utf8(new Date(timestampMs).toISOString()),
   timestampMs: ({ timestampMs }) => utf8(String(timestampMs)),
-  key: ({ key }) => key ?? nothing,
-  value: ({ value }) => value ?? nothing,
+  key: ({ key }) => key ?? empty,
+  value: ({ value }) => value ?? empty,
   headers: ({ headers }) =>
     Buffer.concat(
       headers.flatMap(({ name, value }, index) => [
         utf8(`${index === 0 ? '' : ','}${name}=`),
-        value ?? nothing,
+        value ?? empty,
       ]),
     ),
 }

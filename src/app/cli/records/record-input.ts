@@ -6,13 +6,17 @@ import { equalBytes, utf8 } from '../../../base/bytes.ts'
 import { settings } from '../../../core/config/settings.ts'
 import { type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
-import { pairOf } from '../../config/read-config.ts'
+import { parseKeyValue } from '../../config/read-config.ts'
 import { CommandError } from '../../operations/failure.ts'
-import { type EncodedSides, type RecordToSend, recordOfJson } from '../../operations/json-record.ts'
-import { LineLook } from './input-warnings.ts'
-import { plainText, readInputs, splitLines } from './record-lines.ts'
+import {
+  type EncodedFields,
+  type RecordToSend,
+  recordOfJson,
+} from '../../operations/json-record.ts'
+import { LineInspector } from './input-warnings.ts'
+import { toUtf8, readInputs, splitLines } from './record-lines.ts'
 import { unescaped } from '../shell.ts'
-import { wholeNumber } from '../../operations/integers.ts'
+import { parseInteger } from '../../operations/integers.ts'
 import { type SchemaLines } from './schema-lines.ts'
 
 /** The options that control how input is converted into records. */
@@ -43,7 +47,7 @@ export class RecordInput {
   readonly #keepCr: boolean
   readonly #headers: readonly RecordHeader[] | undefined
   readonly #partition: number | undefined
-  readonly #look = new LineLook()
+  readonly #inspector = new LineInspector()
   #lineCount = 0
   #keyedCount = 0
   #oldestMs: number | undefined
@@ -53,12 +57,12 @@ export class RecordInput {
     const { format, keySeparator, nullMarker, keepCr, header, partition } = options
     if (format !== 'lines' && format !== 'json' && format !== 'file')
       throw new CommandError('USAGE', `--format takes lines, json or file, not '${format}'.`)
-    const ofLines = {
+    const lineOptions = {
       '--key-separator': keySeparator,
       '--null-marker': nullMarker,
       '--keep-cr': keepCr,
     }
-    const [stray] = Object.entries(ofLines).filter(([, value]) => value !== undefined)
+    const [stray] = Object.entries(lineOptions).filter(([, value]) => value !== undefined)
     if (format !== 'lines' && stray !== undefined)
       throw new CommandError(
         'USAGE',
@@ -71,11 +75,11 @@ export class RecordInput {
     this.#nullMarker = nullMarker === undefined ? undefined : utf8(unescaped(nullMarker))
     this.#keepCr = keepCr === true
     this.#headers = header?.map((text) => {
-      const [name, value] = pairOf(text)
+      const [name, value] = parseKeyValue(text)
       return { name, value: utf8(value) }
     })
     this.#partition =
-      partition === undefined ? undefined : wholeNumber(partition, { what: '--partition' })
+      partition === undefined ? undefined : parseInteger(partition, { what: '--partition' })
   }
 
   /** Yields the records of the files in order. `-`, or an empty list, means stdin. */
@@ -103,24 +107,24 @@ export class RecordInput {
   }
 
   /** Warnings about likely mistakes in the input. */
-  remarks(): readonly string[] {
-    const remarks = this.#look.remarks()
+  warnings(): readonly string[] {
+    const warnings = this.#inspector.warnings()
     if (this.#keySeparator === undefined || this.#lineCount === 0 || this.#keyedCount > 0)
-      return remarks
+      return warnings
     const separator = JSON.stringify(Buffer.from(this.#keySeparator).toString())
-    return [...remarks, `No line contains the key separator ${separator}, so no record has a key.`]
+    return [...warnings, `No line contains the key separator ${separator}, so no record has a key.`]
   }
 
   #linesOf(chunks: AsyncIterable<Uint8Array>, name: string): AsyncIterable<Uint8Array | undefined> {
     const isJson = this.#format === 'json'
     const bytesMax = isJson ? jsonBytesMax : recordBytesMax
-    return splitLines(plainText(chunks, name), { keepCr: this.#keepCr, bytesMax })
+    return splitLines(toUtf8(chunks, name), { keepCr: this.#keepCr, bytesMax })
   }
 
   /** Returns undefined for a blank line in JSON input. */
   #recordOf(
     bytes: Uint8Array | undefined,
-    encoded: EncodedSides,
+    encoded: EncodedFields,
   ): RecordToSend | SluiceError | undefined {
     if (bytes === undefined)
       return new SluiceError(
@@ -149,7 +153,7 @@ export class RecordInput {
     if (this.#format === 'file') return { value: bytes }
     const { key, value } = splitLine(bytes, this.#keySeparator)
     this.#lineCount += 1
-    this.#look.see(value)
+    this.#inspector.inspect(value)
     if (key !== undefined) this.#keyedCount += 1
     const isNull = this.#nullMarker !== undefined && equalBytes(value, this.#nullMarker)
     return { key, value: isNull ? undefined : value }

@@ -21,7 +21,7 @@ type Decoder = InstanceType<typeof TextDecoder>
 const lineFeed = 0x0a
 const carriageReturn = 0x0d
 const stdin = '-'
-const nothing = Buffer.alloc(0)
+const empty = Buffer.alloc(0)
 
 /** Throws if an input is unreadable, before any record is sent. */
 export async function checkInputs(files: readonly string[]): Promise<void> {
@@ -29,7 +29,8 @@ export async function checkInputs(files: readonly string[]): Promise<void> {
   if (inputs.filter((file) => file === stdin).length > 1)
     throw new CommandError('USAGE', 'The input - (stdin) can be read only once.')
   for (const file of inputs) {
-    const isDirectory = file === stdin ? fstatSync(0).isDirectory() : await check(file)
+    const isDirectory =
+      file === stdin ? fstatSync(0).isDirectory() : await isReadableDirectory(file)
     if (!isDirectory) continue
     throw new CommandError('USAGE', `The input ${nameOf(file)} is a directory: specify files.`)
   }
@@ -44,9 +45,9 @@ export async function* readInputs<T>(
   signal: AbortSignal,
   read: (chunks: AsyncIterable<Uint8Array>, name: string) => AsyncIterable<T>,
 ): AsyncGenerator<T> {
-  const isOver = (): boolean => signal.aborted
+  const isAborted = (): boolean => signal.aborted
   for (const file of inputsOf(files)) {
-    if (isOver()) return
+    if (isAborted()) return
     const input: Readable = file === stdin ? process.stdin : createReadStream(file)
     const end = (): void => {
       input.destroy()
@@ -55,7 +56,7 @@ export async function* readInputs<T>(
     try {
       yield* read(input, nameOf(file)) // a stream without an encoding yields bytes
     } catch (cause) {
-      if (isOver()) return
+      if (isAborted()) return
       if (cause instanceof CommandError) throw cause
       throw new CommandError(
         'FAILED',
@@ -69,23 +70,23 @@ export async function* readInputs<T>(
 }
 
 /** Transcodes input that has a byte-order mark to UTF-8, and strips the mark. Other input passes through unchanged. */
-export async function* plainText(
+export async function* toUtf8(
   chunks: AsyncIterable<Uint8Array>,
   name: string,
 ): AsyncGenerator<Uint8Array> {
-  let start: Uint8Array | undefined = nothing
+  let start: Uint8Array | undefined = empty
   let decoder: Decoder | undefined
   for await (const chunk of chunks) {
     let bytes = chunk
     if (start !== undefined) {
       start = start.length === 0 ? chunk : concatBytes([start, chunk])
       if (mayBecomeMark(start)) continue
-      ;({ bytes, decoder } = opened(start, name))
+      ;({ bytes, decoder } = stripByteOrderMark(start, name))
       start = undefined
     }
     yield decoder === undefined ? bytes : utf8(decoder.decode(bytes, { stream: true }))
   }
-  if (start !== undefined && start.length > 0) yield opened(start, name).bytes
+  if (start !== undefined && start.length > 0) yield stripByteOrderMark(start, name).bytes
   if (decoder !== undefined) yield utf8(decoder.decode())
 }
 
@@ -98,35 +99,35 @@ export async function* splitLines(
   { keepCr, bytesMax }: SplitOptions,
 ): AsyncGenerator<Uint8Array | undefined> {
   let pieces: Uint8Array[] = []
-  let heldBytes = 0
-  const hold = (piece: Uint8Array): void => {
-    heldBytes += piece.length
-    if (heldBytes > bytesMax) pieces = []
+  let lineBytes = 0
+  const append = (piece: Uint8Array): void => {
+    lineBytes += piece.length
+    if (lineBytes > bytesMax) pieces = []
     else if (piece.length > 0) pieces.push(piece)
   }
   const take = (): Uint8Array | undefined => {
-    const [only = nothing] = pieces
+    const [only = empty] = pieces
     const line = pieces.length > 1 ? concatBytes(pieces) : only
-    const isTooLong = heldBytes > bytesMax
+    const isTooLong = lineBytes > bytesMax
     pieces = []
-    heldBytes = 0
+    lineBytes = 0
     return isTooLong ? undefined : line
   }
   for await (const bytes of chunks) {
     let start = 0
     for (let at = bytes.indexOf(lineFeed); at >= 0; at = bytes.indexOf(lineFeed, start)) {
-      hold(bytes.subarray(start, at))
+      append(bytes.subarray(start, at))
       const line = take()
       yield keepCr || line?.at(-1) !== carriageReturn ? line : line.subarray(0, -1)
       start = at + 1
     }
-    hold(bytes.subarray(start))
+    append(bytes.subarray(start))
   }
-  if (heldBytes > 0) yield take()
+  if (lineBytes > 0) yield take()
 }
 
 /** Returns the bytes after the byte-order mark, and their decoder unless they are UTF-8. */
-function opened(
+function stripByteOrderMark(
   start: Uint8Array,
   name: string,
 ): { readonly bytes: Uint8Array; readonly decoder: Decoder | undefined } {
@@ -150,7 +151,7 @@ function nameOf(file: string): string {
 }
 
 /** Returns whether the file is a directory. Throws if it is unreadable. */
-async function check(file: string): Promise<boolean> {
+async function isReadableDirectory(file: string): Promise<boolean> {
   try {
     await access(file, constants.R_OK)
     return (await stat(file)).isDirectory()

@@ -17,7 +17,7 @@ import {
 import { SluiceError, sluiceErrorOf } from '../../../engine/client/errors.ts'
 import { type Client } from '../../sdk/client.ts'
 import { ReadableRecords } from '../../sdk/readable-records.ts'
-import { type EncodedSides, jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
+import { type EncodedFields, jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
 import { type Shell } from '../shell.ts'
 
 export interface SchemaLinesDeps {
@@ -31,7 +31,7 @@ type Sides = Pick<PrintableRecord, Side>
 
 const sides = ['key', 'value'] as const
 /** A line that does not match has only strings, nulls or base64 as its key and value. */
-const maybeBySchema = /SchemaId"|"(key|value)"\s*:\s*(?![\s"n]|\{\s*"base64")/
+const schemaHintPattern = /SchemaId"|"(key|value)"\s*:\s*(?![\s"n]|\{\s*"base64")/
 
 export class SchemaLines {
   readonly #deps: SchemaLinesDeps
@@ -44,11 +44,11 @@ export class SchemaLines {
   }
 
   /** Whether `loadSchemas` must be called before `print`. */
-  lacks({ key, value }: Sides): boolean {
+  needsSchemas({ key, value }: Sides): boolean {
     return this.#records.needsLookup(key) || this.#records.needsLookup(value)
   }
 
-  async learn({ key, value }: Sides): Promise<void> {
+  async loadSchemas({ key, value }: Sides): Promise<void> {
     for (const bytes of [key, value]) await this.#records.read(bytes)
     const { failure } = this.#records
     if (failure !== undefined && failure.code !== 'SCHEMA_REGISTRY_OFF')
@@ -74,7 +74,7 @@ export class SchemaLines {
 
   /** A fast pre-check that is false for most lines that `encode` would leave unchanged. */
   mayEncode(line: Uint8Array): boolean {
-    return maybeBySchema.test(
+    return schemaHintPattern.test(
       Buffer.from(line.buffer, line.byteOffset, line.length).toString('latin1'),
     )
   }
@@ -83,7 +83,7 @@ export class SchemaLines {
    * Encodes the key and value that have a schema, or returns the error of an invalid line. Rejects if the registry does
    * not respond.
    */
-  async encode(line: Uint8Array): Promise<EncodedSides | SluiceError> {
+  async encode(line: Uint8Array): Promise<EncodedFields | SluiceError> {
     const fields = fieldsOf(line)
     const encoded: Partial<Record<Side, Uint8Array>> = {}
     for (const side of sides) {

@@ -13,7 +13,7 @@ export interface TopicRules {
 /** After this timeout the command continues anyway, and its next request reports the problem. */
 const requestTimeoutMs = 3000
 /** How long to wait for an unknown topic to appear in the metadata. */
-const appearMs = 700
+const propagationMs = 700
 
 /**
  * Rejects with UNKNOWN_TOPIC_OR_PARTITION within about a second, whereas the SDK would wait much longer. It tolerates a
@@ -24,7 +24,7 @@ export async function requireTopic({ admin }: Client, name: string): Promise<voi
     await admin.describeConfig({ type: 'topic', name }, { timeoutMs: requestTimeoutMs })
   } catch (cause) {
     if (describeFailure(cause).code !== 'UNKNOWN_TOPIC_OR_PARTITION') return
-    const isKnown = await admin.describeTopic(name, { timeoutMs: appearMs }).then(
+    const isKnown = await admin.describeTopic(name, { timeoutMs: propagationMs }).then(
       () => true,
       () => false,
     )
@@ -37,8 +37,8 @@ export async function rulesOf({ admin }: Client, name: string): Promise<TopicRul
   const entries = await admin
     .describeConfig({ type: 'topic', name }, { timeoutMs: requestTimeoutMs })
     .catch(() => [])
-  const valueOf = (wanted: string): string | undefined =>
-    entries.find(({ key }) => key === wanted)?.value
+  const valueOf = (setting: string): string | undefined =>
+    entries.find(({ key }) => key === setting)?.value
   const policy = valueOf('cleanup.policy') ?? ''
   const retentionMs = policy.includes('delete') ? Number(valueOf('retention.ms') ?? -1) : -1
   return {

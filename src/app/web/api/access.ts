@@ -5,74 +5,74 @@ import { commandLine } from '../../../core/web/command-line.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { entityOf } from '../../../engine/client/quota-admin.ts'
 import { requirePermission } from '../survey/seen-survey.ts'
-import { doing, type Handlers } from './handlers.ts'
+import { withoutResult, type Handlers } from './handlers.ts'
 import { settingChanges } from './topics.ts'
 
 export const accessHandlers = {
-  'GET /users': async ({ reach }) => reach.client().admin.users.list(),
+  'GET /users': async ({ access }) => access.client().admin.users.list(),
 
-  'PUT /users/{user}': async ({ reach, name, input: { password } }) => {
+  'PUT /users/{user}': async ({ access, name, input: { password } }) => {
     if (password === '')
       throw new SluiceError('INVALID_ARGUMENT', 'The password must not be empty.')
-    await requirePermission(reach, 'alter', 'cluster')
-    const { users } = reach.client().admin
+    await requirePermission(access, 'alter', 'cluster')
+    const { users } = access.client().admin
     const isKnown = (await users.list()).some((user) => user.name === name)
     return {
       summary: isKnown ? `Changes the password of user ${name}.` : `Creates user ${name}.`,
       command: commandLine('user set', [name]),
-      run: doing(async () => users.set(name, password)),
+      run: withoutResult(async () => users.set(name, password)),
     }
   },
 
-  'DELETE /users/{user}': async ({ reach, name }) => {
-    await requirePermission(reach, 'alter', 'cluster')
+  'DELETE /users/{user}': async ({ access, name }) => {
+    await requirePermission(access, 'alter', 'cluster')
     return {
       summary: `Deletes user ${name}, who can then no longer authenticate. Its ACLs are kept.`,
       command: commandLine('user remove', [name]),
-      run: doing(async () => reach.client().admin.users.remove(name)),
+      run: withoutResult(async () => access.client().admin.users.remove(name)),
     }
   },
 
-  'GET /acls': async ({ reach }) => reach.client().admin.acls.list(),
+  'GET /acls': async ({ access }) => access.client().admin.acls.list(),
 
-  'POST /acls': async ({ reach, input: requested }) => {
-    await requirePermission(reach, 'alter', 'cluster')
+  'POST /acls': async ({ access, input: requested }) => {
+    await requirePermission(access, 'alter', 'cluster')
     return {
-      summary: `Adds an ACL: ${sentenceOf(requested)}.`,
+      summary: `Adds an ACL: ${describeAcl(requested)}.`,
       command: aclCommand('add', requested),
-      run: doing(async () => reach.client().admin.acls.add([requested])),
+      run: withoutResult(async () => access.client().admin.acls.add([requested])),
     }
   },
 
-  'POST /acls/remove': async ({ reach, input: requested }) => {
-    await requirePermission(reach, 'alter', 'cluster')
-    const { acls } = reach.client().admin
+  'POST /acls/remove': async ({ access, input: requested }) => {
+    await requirePermission(access, 'alter', 'cluster')
+    const { acls } = access.client().admin
     // The CLI cannot filter for allow-only or literal-only ACLs, so the equivalent command may remove more.
     const { permission, patternType, ...others } = requested
-    const alike = await acls.list({
+    const similar = await acls.list({
       ...others,
       ...(permission === 'deny' && { permission }),
       ...(patternType === 'prefixed' && { patternType }),
     })
-    const moreCount = alike.filter((acl) => aclKey(acl) !== aclKey(requested)).length
-    if (moreCount === alike.length)
-      throw new SluiceError('RESOURCE_NOT_FOUND', `No such ACL: ${sentenceOf(requested)}.`)
+    const moreCount = similar.filter((acl) => aclKey(acl) !== aclKey(requested)).length
+    if (moreCount === similar.length)
+      throw new SluiceError('RESOURCE_NOT_FOUND', `No such ACL: ${describeAcl(requested)}.`)
     const more =
       moreCount === 0 ? '' : ` The command would also remove ${counted(moreCount, 'similar ACL')}.`
     return {
-      summary: `Removes the ACL: ${sentenceOf(requested)}.${more}`,
+      summary: `Removes the ACL: ${describeAcl(requested)}.${more}`,
       command: aclCommand('remove', requested),
-      run: doing(async () => acls.remove(requested)),
+      run: withoutResult(async () => acls.remove(requested)),
     }
   },
 
-  'GET /quotas': async ({ reach }) => reach.client().admin.quotas.list(),
+  'GET /quotas': async ({ access }) => access.client().admin.quotas.list(),
 
-  'PATCH /quotas': async ({ reach, input: { quotas, ...owner } }) => {
+  'PATCH /quotas': async ({ access, input: { quotas, ...owner } }) => {
     entityOf(owner) // throws for an invalid quota entity
     if (Object.keys(quotas).length === 0)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one quota.')
-    await requirePermission(reach, 'alter-configs', 'cluster')
+    await requirePermission(access, 'alter-configs', 'cluster')
     const words = Object.entries({
       user: owner.user,
       client: owner.clientId,
@@ -85,12 +85,12 @@ export const accessHandlers = {
     )
     return {
       ...settingChanges('quota', words, quotas),
-      run: doing(async () => reach.client().admin.quotas.set(owner, values)),
+      run: withoutResult(async () => access.client().admin.quotas.set(owner, values)),
     }
   },
 } satisfies Partial<Handlers>
 
-function sentenceOf({
+function describeAcl({
   principal,
   permission,
   operation,

@@ -11,13 +11,13 @@ import {
   type WebResponse,
   type WebRequest,
 } from '../../../edge/http/routes.ts'
-import { type Reach } from '../reach.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { followRecords } from '../records/following.ts'
 import { StatusPoller } from '../survey/surveyor.ts'
 import { accessHandlers } from './access.ts'
 import { clusterHandlers } from './cluster.ts'
 import { groupHandlers } from './groups.ts'
-import { type Call, type Handlers, type PlannedChange } from './handlers.ts'
+import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 import { queueHandlers } from './queues.ts'
 import { topicHandlers } from './topics.ts'
 
@@ -33,7 +33,7 @@ const handlers: Handlers = {
 const recordsBodyBytesMax = 8 * 1024 * 1024
 const changeQuery = object({}, { dryRun: flag })
 
-export const api: RouteFamily<Reach> = {
+export const api: RouteFamily<ClusterAccess> = {
   audience: 'near',
   contentType: 'application/json',
   errorBody: ({ status, code, message }) => ({
@@ -45,7 +45,7 @@ export const api: RouteFamily<Reach> = {
       method,
       path: `/api/v1${path}`,
       ...(name === 'POST /topics/{topic}/records' && { bodyBytesMax: recordsBodyBytesMax }),
-      handle: async (request, reach) => handle(name, request, reach),
+      handle: async (request, access) => handle(name, request, access),
     }
   }),
 }
@@ -53,53 +53,63 @@ export const api: RouteFamily<Reach> = {
 async function handle(
   endpoint: EndpointName,
   request: WebRequest,
-  reach: Reach,
+  access: ClusterAccess,
 ): Promise<WebResponse> {
   const { takes, kind }: Endpoint = endpoints[endpoint]
-  const { settings } = reach.shared.started
+  const { settings } = access.shared.started
   if (kind === 'records' && !settings['http.records.enable'])
     throw HttpError.denial({
       status: 403,
       code: 'RECORDS_HIDDEN',
       message: 'Reading records over HTTP is disabled on this node: http.records.enable is false.',
     })
-  if (kind === 'change' && !reach.allowsChanges)
+  if (kind === 'change' && !access.allowsChanges)
     throw HttpError.denial({
       status: 403,
       code: 'CHANGES_FORBIDDEN',
       message: 'Changes over HTTP are disabled on this node: http.changes.enable is false.',
     })
   const isGet = endpoint.startsWith('GET')
-  const inQuery = isGet ? takes : kind === 'change' ? changeQuery : object({})
+  const querySchema = isGet ? takes : kind === 'change' ? changeQuery : object({})
   // Validate the query strictly: a misspelt dryRun must not apply the change.
-  const query = checked(inQuery, queryObject(inQuery, request.query), 'query')
-  const requested = isGet ? query : checked(takes, request.json() ?? {}, 'body')
+  const query = validated(querySchema, queryObject(querySchema, request.query), 'query')
+  const requested = isGet ? query : validated(takes, request.json() ?? {}, 'body')
   const [name = ''] = Object.values(request.params)
   if (requested['follow'] === true && kind === 'records')
-    return followRecords(reach, name, requested, request)
+    return followRecords(access, name, requested, request)
   const handler: (call: never) => Promise<unknown> = handlers[endpoint]
   const headers: Record<string, string> = {}
   const setHeader = (header: string, value: string): void => {
     headers[header] = value
   }
   // The casts are safe because the input was validated against the endpoint's schema.
-  const call: Call<EndpointName> = { reach, name, input: requested as never, request, setHeader }
-  const given = await handler(call as never)
-  if (kind !== 'change') return { json: given, headers }
-  const { run, ...plan } = given as PlannedChange
+  const call: EndpointCall<EndpointName> = {
+    access,
+    name,
+    input: requested as never,
+    request,
+    setHeader,
+  }
+  const result = await handler(call as never)
+  if (kind !== 'change') return { json: result, headers }
+  const { run, ...plan } = result as PlannedChange
   if (query['dryRun'] === true) return { json: { isDone: false, ...plan } }
   const done = await run()
   // Producing records is frequent, and does not warrant a new status poll.
-  if (done?.records === undefined) reach.shared.part(StatusPoller).changed()
+  if (done?.records === undefined) access.shared.service(StatusPoller).invalidate()
   return { json: { isDone: true, ...plan, ...done } }
 }
 
-function checked(schema: Schema, value: unknown, what: string): Readonly<Record<string, unknown>> {
-  const wrong = wrongWith(schema, value, what)
-  if (wrong === undefined) return value as Readonly<Record<string, unknown>>
+function validated(
+  schema: Schema,
+  value: unknown,
+  what: string,
+): Readonly<Record<string, unknown>> {
+  const problem = wrongWith(schema, value, what)
+  if (problem === undefined) return value as Readonly<Record<string, unknown>>
   throw new HttpError(
     400,
     'INVALID_ARGUMENT',
-    `The ${wrong}. /api/v1/openapi.json describes this API.`,
+    `The ${problem}. /api/v1/openapi.json describes this API.`,
   )
 }

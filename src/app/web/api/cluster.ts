@@ -13,13 +13,13 @@ import { readLiveTree } from '../../operations/live-metadata-tree.ts'
 import { listNames } from '../../operations/metadata-tree.ts'
 import { checkCluster } from '../../doctor/check-cluster.ts'
 import { gatherCluster } from '../../doctor/gather-cluster.ts'
-import { topicOf, valueOf } from '../known-topics.ts'
-import { brokerMsMax } from '../partition-offsets.ts'
-import { type Reach } from '../reach.ts'
+import { topicOf, unwrap } from '../known-topics.ts'
+import { brokerTimeoutMs } from '../partition-offsets.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { requirePermission, VisibleStatus } from '../survey/seen-survey.ts'
 import { seriesName, subjectOfSeries, StatusPoller } from '../survey/surveyor.ts'
 import { replicaStatusOf } from '../../operations/node-status.ts'
-import { wholeNumber } from '../../operations/integers.ts'
+import { parseInteger } from '../../operations/integers.ts'
 import { type Handlers } from './handlers.ts'
 
 /**
@@ -33,7 +33,7 @@ const eventCountMax = 500
 export const clusterHandlers = {
   'GET /openapi.json': async () => Promise.resolve(openApiDocument()),
 
-  'GET /node': async ({ reach: { shared }, request }) => {
+  'GET /node': async ({ access: { shared }, request }) => {
     const { node, settings } = shared.started
     const { nodeId, clusterId, roles, quorum } = node.status()
     const brokers = roles.includes('broker')
@@ -51,46 +51,46 @@ export const clusterHandlers = {
       showsRecords: settings['http.records.enable'],
       allowsChanges: settings['http.changes.enable'],
       hasController: quorum.leaderId !== undefined,
-      unheardBrokers: roles.includes('broker') ? shared.part(StatusPoller).unheardBrokers() : [],
+      unheardBrokers: roles.includes('broker') ? shared.service(StatusPoller).unheardBrokers() : [],
       brokerHosts: [...new Set(hosts)],
     })
   },
 
-  'POST /session': async ({ reach, request }) =>
-    Promise.resolve({ token: reach.shared.logins.createSession(request.header('authorization')) }),
+  'POST /session': async ({ access, request }) =>
+    Promise.resolve({ token: access.shared.logins.createSession(request.header('authorization')) }),
 
-  'DELETE /session': async ({ reach, request }) => {
-    reach.shared.logins.endSession(request.header('authorization'))
+  'DELETE /session': async ({ access, request }) => {
+    access.shared.logins.endSession(request.header('authorization'))
     return Promise.resolve({})
   },
 
-  'GET /doctor': async ({ reach }) => {
+  'GET /doctor': async ({ access }) => {
     // Without this permission, the quorum would be misreported as unresponsive.
-    await requirePermission(reach, 'describe', 'cluster')
-    const findings = checkCluster(await gatherCluster(reach.client().admin))
+    await requirePermission(access, 'describe', 'cluster')
+    const findings = checkCluster(await gatherCluster(access.client().admin))
     return {
       ok: findings.every(({ isOk }) => isOk),
       findings: findings.map(({ check, isOk: ok, message }) => ({ check, ok, message })),
     }
   },
 
-  'GET /brokers': async ({ reach }) => (await VisibleStatus.of(reach)).brokers(),
+  'GET /brokers': async ({ access }) => (await VisibleStatus.of(access)).brokers(),
 
-  'GET /history': async ({ reach, input: requested }) => {
+  'GET /history': async ({ access, input: requested }) => {
     const { topic, group, range = 'day' } = requested
-    if (group !== undefined) await requirePermission(reach, 'describe', 'group', [group])
-    else if (topic !== undefined) await topicOf(reach, topic)
-    else await requirePermission(reach, 'describe', 'cluster')
-    const { clock } = reach.shared.started.ports
-    const poller = reach.shared.part(StatusPoller)
+    if (group !== undefined) await requirePermission(access, 'describe', 'group', [group])
+    else if (topic !== undefined) await topicOf(access, topic)
+    else await requirePermission(access, 'describe', 'cluster')
+    const { clock } = access.shared.started.ports
+    const poller = access.shared.service(StatusPoller)
     const nowMs = clock.nowMs()
-    const totals = topic === undefined && group === undefined ? visibleTotals(reach) : undefined
+    const totals = topic === undefined && group === undefined ? visibleTotals(access) : undefined
     const names =
       group === undefined
         ? (totals?.rate ?? [seriesName('rate', requested)])
         : poller
             .topicsOf(group)
-            .filter((name) => reach.maySee('topic', name))
+            .filter((name) => access.canDescribe('topic', name))
             .map((name) => seriesName('lag', { group, topic: name }))
     const { history } = poller
     const { startMs, stepMs, points } = history.read(names, range, nowMs)
@@ -104,9 +104,9 @@ export const clusterHandlers = {
     }
   },
 
-  'GET /quorum': async ({ reach }) => {
-    const { clusterId, quorum: own } = reach.shared.started.node.status()
-    const outcome = await reach.request('describe-quorum', {}, brokerMsMax)
+  'GET /quorum': async ({ access }) => {
+    const { clusterId, quorum: own } = access.shared.started.node.status()
+    const outcome = await access.request('describe-quorum', {}, brokerTimeoutMs)
     if (!outcome.ok && outcome.code === 'NOT_CONTROLLER') {
       const { leaderId = null, epoch, highWatermark } = own
       return {
@@ -120,7 +120,7 @@ export const clusterHandlers = {
         observers: [],
       }
     }
-    const quorum = valueOf(outcome)
+    const quorum = unwrap(outcome)
     const { leaderId, epoch, highWatermark, logStartOffset, snapshot = null } = quorum
     const voters = quorum.voters.map((one) => replicaStatusOf(one, quorum))
     const observers = quorum.observers.map((one) => replicaStatusOf(one, quorum))
@@ -136,15 +136,15 @@ export const clusterHandlers = {
     }
   },
 
-  'GET /metadata': async ({ reach, input: { path = '/' } }) => {
-    const silent: string[] = []
-    const how = {
+  'GET /metadata': async ({ access, input: { path = '/' } }) => {
+    const unresponsive: string[] = []
+    const options = {
       hasConfigs: /^\/*configs\b/.test(path),
-      timeoutMs: brokerMsMax,
-      onSilent: (id: string) => silent.push(id),
+      timeoutMs: brokerTimeoutMs,
+      onUnresponsive: (id: string) => unresponsive.push(id),
     }
-    const node = findNode(await readLiveTree(reach.client().admin, how), path)
-    if (node !== undefined && !silent.some((id) => path.endsWith(`/broker/${id}`)))
+    const node = findNode(await readLiveTree(access.client().admin, options), path)
+    if (node !== undefined && !unresponsive.some((id) => path.endsWith(`/broker/${id}`)))
       return { value: node.value ?? null, children: listNames(node) }
     if (node === undefined)
       throw new HttpError(404, 'NOT_FOUND', `Metadata path ${path} does not exist.`)
@@ -155,10 +155,10 @@ export const clusterHandlers = {
     )
   },
 
-  'GET /why': async ({ reach, input: { type, name = '' } }) => {
-    if (type === undefined) return timelineOf(reach)
-    if (type === 'broker') wholeNumber(name, { what: 'The broker ID', max: 0x7fffffff })
-    return { events: await eventsOf(reach, { type, name }), leftOut: [] }
+  'GET /why': async ({ access, input: { type, name = '' } }) => {
+    if (type === undefined) return timelineOf(access)
+    if (type === 'broker') parseInteger(name, { what: 'The broker ID', max: 0x7fffffff })
+    return { events: await eventsOf(access, { type, name }), leftOut: [] }
   },
 } satisfies Partial<Handlers>
 
@@ -166,25 +166,29 @@ export const clusterHandlers = {
  * The series that sum to the cluster's rate and lag for this caller. The cluster-wide series count every topic and
  * group, including those that did not fit in the history, so only a caller who may see everything gets them.
  */
-function visibleTotals(reach: Reach): Readonly<Record<'rate' | 'lag', readonly string[]>> {
-  const { history } = reach.shared.part(StatusPoller)
+function visibleTotals(access: ClusterAccess): Readonly<Record<'rate' | 'lag', readonly string[]>> {
+  const { history } = access.shared.service(StatusPoller)
   const all = history.names().flatMap((name) => {
     const { what, topic, group } = subjectOfSeries(name)
     return topic === undefined ? [] : { name, what, topic, group }
   })
   const visible = all.filter(
     ({ topic, group }) =>
-      reach.maySee('topic', topic) && (group === undefined || reach.maySee('group', group)),
+      access.canDescribe('topic', topic) &&
+      (group === undefined || access.canDescribe('group', group)),
   )
-  const isComplete = history.names().length < seriesCountMax || reach.seesEverything()
+  const isComplete = history.names().length < seriesCountMax || access.isUnrestricted()
   if (visible.length === all.length && isComplete) return { rate: ['rate'], lag: ['lag'] }
   const rates = visible.filter(({ what, topic }) => what === 'rate' && !isInternalTopic(topic))
   const lags = visible.filter(({ what }) => what === 'lag')
   return { rate: rates.map(({ name }) => name), lag: lags.map(({ name }) => name) }
 }
 
-async function eventsOf(reach: Reach, subject: ExplainRequest): Promise<readonly EventView[]> {
-  const events = await reach.client().admin.explain(subject, { timeoutMs: 2 * brokerMsMax })
+async function eventsOf(
+  access: ClusterAccess,
+  subject: ExplainRequest,
+): Promise<readonly EventView[]> {
+  const events = await access.client().admin.explain(subject, { timeoutMs: 2 * brokerTimeoutMs })
   return events.map(({ atMs, what, why = null }) => ({
     at: new Date(atMs).toISOString(),
     what,
@@ -194,11 +198,11 @@ async function eventsOf(reach: Reach, subject: ExplainRequest): Promise<readonly
 }
 
 async function timelineOf(
-  reach: Reach,
+  access: ClusterAccess,
 ): Promise<{ readonly events: readonly EventView[]; readonly leftOut: readonly string[] }> {
-  const { cluster, groups } = await VisibleStatus.of(reach)
+  const { cluster, groups } = await VisibleStatus.of(access)
   const leftOut = new Set<string>()
-  const few = (
+  const limited = (
     type: 'topic' | 'group',
     names: readonly string[],
     isCheap: boolean,
@@ -214,20 +218,20 @@ async function timelineOf(
     { type: 'controller', name: '' },
     ...cluster.brokers.map(({ id }) => ({ type: 'broker', name: String(id) }) as const),
   ]
-  const seesNodes = reach.maySee('cluster', clusterName)
-  if (!seesNodes)
+  const canSeeNodes = access.canDescribe('cluster', clusterName)
+  if (!canSeeNodes)
     leftOut.add('Broker and controller events require the describe permission on the cluster.')
   const subjects: readonly ExplainRequest[] = [
-    ...(seesNodes ? nodes : []),
-    ...few('topic', topics, cluster.metadataOffset <= timelineLogLengthMax),
-    ...few(
+    ...(canSeeNodes ? nodes : []),
+    ...limited('topic', topics, cluster.metadataOffset <= timelineLogLengthMax),
+    ...limited(
       'group',
       groups.map(({ described }) => described.groupId),
       true,
     ),
   ]
   const found = await mapBounded(8, subjects, async (subject) =>
-    eventsOf(reach, subject).catch((cause: unknown) => {
+    eventsOf(access, subject).catch((cause: unknown) => {
       leftOut.add(describeFailure(cause).message)
       return []
     }),

@@ -7,44 +7,45 @@ import { SluiceError } from '../../../engine/client/errors.ts'
 import { type GroupDetail, type ResetOffset } from '../../../engine/client/group/group-admin.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { hangingMs } from '../../doctor/gather-cluster.ts'
-import { type Reach } from '../reach.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { requirePermission, VisibleStatus } from '../survey/seen-survey.ts'
 import { StatusPoller } from '../survey/surveyor.ts'
 import { resetTargetOf } from '../../operations/positions.ts'
-import { doing, type Handlers } from './handlers.ts'
+import { withoutResult, type Handlers } from './handlers.ts'
 
 export const groupHandlers = {
-  'GET /groups': async ({ reach }) => {
-    const seen = await VisibleStatus.of(reach)
-    return seen.groups.map((group) => seen.groupRow(group))
+  'GET /groups': async ({ access }) => {
+    const status = await VisibleStatus.of(access)
+    return status.groups.map((group) => status.groupRow(group))
   },
 
-  'GET /groups/{group}': async ({ reach, name }) => groupOf(reach, name),
+  'GET /groups/{group}': async ({ access, name }) => groupOf(access, name),
 
-  'DELETE /groups/{group}': async ({ reach, name }) => {
-    await requirePermission(reach, 'delete', 'group', [name])
-    const { partitions } = await emptyGroupOf(reach, name)
+  'DELETE /groups/{group}': async ({ access, name }) => {
+    await requirePermission(access, 'delete', 'group', [name])
+    const { partitions } = await requireEmptyGroup(access, name)
     return {
       summary: `Deletes group ${name} and its committed offsets for ${counted(partitions.length, 'partition')}.`,
       command: commandLine('group delete', [name]),
-      run: doing(async () => reach.client().admin.groups.delete(name)),
+      run: withoutResult(async () => access.client().admin.groups.delete(name)),
     }
   },
 
-  'POST /groups/{group}/reset': async ({ reach, name, input: requested }) => {
+  'POST /groups/{group}/reset': async ({ access, name, input: requested }) => {
     const { to, shift, topic, partition } = requested
     if (partition !== undefined && topic === undefined)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify a topic together with the partition.')
     const target = resetTargetOf({ to, shift: shift?.toString() }, '')
-    await requirePermission(reach, 'read', 'group', [name])
-    await emptyGroupOf(reach, name)
-    const { groups } = reach.client().admin
+    await requirePermission(access, 'read', 'group', [name])
+    await requireEmptyGroup(access, name)
+    const { groups } = access.client().admin
     const which = {
       ...(topic !== undefined && { topic }),
       ...(partition !== undefined && { partitions: [partition] }),
     }
     const planned = await groups.resetOffsets(name, target, { ...which, dryRun: true })
-    const resets = requested.snapshot === undefined ? planned : asShown(planned, requested.snapshot)
+    const resets =
+      requested.snapshot === undefined ? planned : applySnapshot(planned, requested.snapshot)
     const offsets = resets.map(({ from = null, ...one }) => ({ ...one, from }))
     if (offsets.length === 0)
       throw new SluiceError(
@@ -58,23 +59,23 @@ export const groupHandlers = {
       command: commandLine('group reset-offsets', [name], { topic, partition, to, shift }),
       offsets,
       snapshot: resets.map((one) => `${partitionName(one)}:${one.to}`).join(),
-      run: doing(async () => groups.applyReset(name, resets)),
+      run: withoutResult(async () => groups.applyReset(name, resets)),
     }
   },
 
-  'GET /streams': async ({ reach }) => {
-    const seen = await VisibleStatus.of(reach)
-    return seen.groups
+  'GET /streams': async ({ access }) => {
+    const status = await VisibleStatus.of(access)
+    return status.groups
       .filter(({ described }) => described.type === 'streams')
-      .map((group) => seen.group(group))
+      .map((group) => status.group(group))
   },
 
-  'GET /transactions': async ({ reach, setHeader }) => {
-    const { transactions } = reach.client().admin
-    const { clock } = reach.shared.started.ports
-    const unheard: number[] = []
-    const found = await transactions.list({}, { onSilentBroker: ({ id }) => unheard.push(id) })
-    if (unheard.length > 0) setHeader('sluice-unheard-brokers', unheard.join())
+  'GET /transactions': async ({ access, setHeader }) => {
+    const { transactions } = access.client().admin
+    const { clock } = access.shared.started.ports
+    const unresponsive: number[] = []
+    const found = await transactions.list({}, { onSilentBroker: ({ id }) => unresponsive.push(id) })
+    if (unresponsive.length > 0) setHeader('sluice-unheard-brokers', unresponsive.join())
     const all = await mapBounded(16, found, async (listed): Promise<TransactionView> => {
       const { transactionalId, state, producerId, producerEpoch } = listed
       const open = state === 'ongoing' ? await transactions.describe(transactionalId) : undefined
@@ -98,16 +99,16 @@ export const groupHandlers = {
     return all.toSorted((one, other) => (one.startedAtMs ?? never) - (other.startedAtMs ?? never))
   },
 
-  'POST /transactions/{id}/abort': async ({ reach, name }) => {
-    const { transactions } = reach.client().admin
-    await requirePermission(reach, 'write', 'transactional-id', [name])
+  'POST /transactions/{id}/abort': async ({ access, name }) => {
+    const { transactions } = access.client().admin
+    await requirePermission(access, 'write', 'transactional-id', [name])
     const { state } = await transactions.describe(name)
     if (state !== 'ongoing')
       throw new SluiceError('INVALID_TXN_STATE', `${name} has no open transaction.`)
     return {
       summary: `Aborts the open transaction of ${name}. read_committed consumers never see its records, and its producer can start a new transaction.`,
       command: commandLine('transaction abort', [name]),
-      run: doing(async () => transactions.abort(name)),
+      run: withoutResult(async () => transactions.abort(name)),
     }
   },
 } satisfies Partial<Handlers>
@@ -117,7 +118,7 @@ function partitionName({ topic, partition }: ResetOffset): string {
 }
 
 /** Replaces the targets of a reset with those in the snapshot of its dry run. */
-function asShown(planned: readonly ResetOffset[], snapshot: string): readonly ResetOffset[] {
+function applySnapshot(planned: readonly ResetOffset[], snapshot: string): readonly ResetOffset[] {
   const byName = new Map(planned.map((one) => [partitionName(one), one]))
   return snapshot.split(',').map((entry) => {
     const [, name = '', to] = /^(.+):(\d{1,15})$/.exec(entry) ?? []
@@ -131,26 +132,26 @@ function asShown(planned: readonly ResetOffset[], snapshot: string): readonly Re
 }
 
 /** Throws `SluiceError` if the group does not exist or the caller may not describe it. */
-async function groupOf(reach: Reach, name: string): Promise<GroupView> {
-  await requirePermission(reach, 'describe', 'group', [name])
+async function groupOf(access: ClusterAccess, name: string): Promise<GroupView> {
+  await requirePermission(access, 'describe', 'group', [name])
   const find = async (): Promise<GroupView | undefined> => {
-    const seen = await VisibleStatus.of(reach)
-    const group = seen.groups.find(({ described }) => described.groupId === name)
-    return group && seen.group(group)
+    const status = await VisibleStatus.of(access)
+    const group = status.groups.find(({ described }) => described.groupId === name)
+    return group && status.group(group)
   }
   const known = await find()
   if (known !== undefined) return known
   // The group may be newer than the last poll. Checking with its coordinator first is cheaper than polling for an
   // unknown name.
-  await reach.client().admin.explain({ type: 'group', name })
-  reach.shared.part(StatusPoller).changed()
+  await access.client().admin.explain({ type: 'group', name })
+  access.shared.service(StatusPoller).invalidate()
   const found = await find()
   if (found !== undefined) return found
   throw new SluiceError('GROUP_ID_NOT_FOUND', `There is no group ${name}.`)
 }
 
-async function emptyGroupOf(reach: Reach, name: string): Promise<GroupDetail> {
-  const group = await reach.client().admin.groups.describe(name)
+async function requireEmptyGroup(access: ClusterAccess, name: string): Promise<GroupDetail> {
+  const group = await access.client().admin.groups.describe(name)
   if (group.members.length === 0) return group
   const message = `Group ${name} has ${counted(group.members.length, 'member')}: stop its consumers first.`
   throw new SluiceError('NON_EMPTY_GROUP', message)

@@ -10,10 +10,10 @@ import {
 } from '../../../core/web/endpoints.ts'
 import { type ChangeView } from '../../../core/web/views.ts'
 import { type WebRequest } from '../../../edge/http/routes.ts'
-import { type Reach } from '../reach.ts'
+import { type ClusterAccess } from '../reach.ts'
 
-export interface Call<E extends EndpointName> {
-  readonly reach: Reach
+export interface EndpointCall<E extends EndpointName> {
+  readonly access: ClusterAccess
   /** The path parameter, or an empty string if the path has none. */
   readonly name: string
   /** The query or body, already validated against the endpoint's schema. */
@@ -31,12 +31,12 @@ export interface PlannedChange extends Omit<ChangeView, 'isDone'> {
 
 export type Handlers = {
   readonly [E in EndpointName]: (
-    call: Call<E>,
+    call: EndpointCall<E>,
   ) => Promise<E extends ChangeName ? PlannedChange : Gives<E>>
 }
 
 /** Adapts a change that has no result to report. */
-export function doing(work: () => Promise<unknown>): PlannedChange['run'] {
+export function withoutResult(work: () => Promise<unknown>): PlannedChange['run'] {
   return async () => {
     await work()
     return undefined

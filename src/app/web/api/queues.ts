@@ -7,23 +7,23 @@ import {
 } from '../../../engine/client/dead-letter-admin.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { jsonBytes } from '../../operations/json-record.ts'
-import { type Reach } from '../reach.ts'
-import { type Call, type Handlers, type PlannedChange } from './handlers.ts'
+import { type ClusterAccess } from '../reach.ts'
+import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 
 /** Dead-letter records are counted by reading them on the broker's event loop, so the count has a time limit. */
-const countingMsMax = 5000
+const countTimeoutMs = 5000
 const listedCountMax = 100
 
 export const queueHandlers = {
   // The guard of `list-scheduled` omits topics that the caller may not describe.
-  'GET /queues': async ({ reach }) => reach.client().admin.scheduled.counts(),
+  'GET /queues': async ({ access }) => access.client().admin.scheduled.counts(),
 
-  'GET /topics/{topic}/queue': async ({ reach, name, input: { reason } }) => {
-    const { scheduled } = reach.client().admin
+  'GET /topics/{topic}/queue': async ({ access, name, input: { reason } }) => {
+    const { scheduled } = access.client().admin
     const [counts, waiting, dead] = await Promise.all([
       scheduled.counts(),
       scheduled.list(name, { countMax: listedCountMax }),
-      listDeadLetters(reach, name, { reason }),
+      listDeadLetters(access, name, { reason }),
     ])
     const records = waiting.map(
       ({ scheduleId, deliverAtMs, partition, key, value, valueBytes }) => {
@@ -54,7 +54,11 @@ export const queueHandlers = {
 
 async function planDeadLetterChange(
   verb: 'retry' | 'delete',
-  { reach, name, input: requested }: Omit<Call<'POST /topics/{topic}/queue/retry'>, 'request'>,
+  {
+    access,
+    name,
+    input: requested,
+  }: Omit<EndpointCall<'POST /topics/{topic}/queue/retry'>, 'request'>,
 ): Promise<PlannedChange> {
   const { id, reason, exactReason, all = false } = requested
   const given = [id, reason, exactReason].filter((each) => each !== undefined)
@@ -62,9 +66,9 @@ async function planDeadLetterChange(
     const message = 'Select the records in exactly one way: by id, reason, exactReason or all.'
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
-  const { deadLetters, scheduled } = reach.client().admin
+  const { deadLetters, scheduled } = access.client().admin
   const selection = { reason, exactReason, ids: id === undefined ? undefined : [id] }
-  const { count, letters, snapshot } = await listDeadLetters(reach, name, {
+  const { count, letters, snapshot } = await listDeadLetters(access, name, {
     ...selection,
     snapshot: requested.snapshot,
   })
@@ -117,13 +121,13 @@ async function planDeadLetterChange(
 }
 
 async function listDeadLetters(
-  reach: Reach,
+  access: ClusterAccess,
   topic: string,
   choice: DeadLetterChoice,
 ): Promise<DeadLetterList> {
-  const signal = AbortSignal.timeout(countingMsMax)
+  const signal = AbortSignal.timeout(countTimeoutMs)
   try {
-    return await reach
+    return await access
       .client()
       .admin.deadLetters.list(topic, { ...choice, countMax: listedCountMax, signal })
   } catch (cause) {
@@ -131,7 +135,7 @@ async function listDeadLetters(
     const command = commandLine('queue list', [topic])
     throw new SluiceError(
       'TIMED_OUT',
-      `Counting the dead-letter records of ${topic} timed out after ${countingMsMax / 1000} s. Use the CLI instead: ${command}`,
+      `Counting the dead-letter records of ${topic} timed out after ${countTimeoutMs / 1000} s. Use the CLI instead: ${command}`,
       { cause },
     )
   }

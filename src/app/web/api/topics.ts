@@ -9,11 +9,11 @@ import { SluiceError } from '../../../engine/client/errors.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
 import { type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { recordOfJson } from '../../operations/json-record.ts'
-import { topicOf, valueOf } from '../known-topics.ts'
-import { type Reach } from '../reach.ts'
+import { topicOf, unwrap } from '../known-topics.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { readRecords } from '../records/reading.ts'
 import { requirePermission, VisibleStatus } from '../survey/seen-survey.ts'
-import { doing, type Handlers } from './handlers.ts'
+import { withoutResult, type Handlers } from './handlers.ts'
 
 type NewRecords = Takes<'POST /topics/{topic}/records'>['records']
 
@@ -22,16 +22,16 @@ const inlineLengthMax = 2000
 const recordsPerTurn = 2000
 
 export const topicHandlers = {
-  'GET /topics': async ({ reach, input: requested }) => {
-    const seen = await VisibleStatus.of(reach)
-    return seen.cluster.topics
-      .map((topic) => seen.topicRow(topic))
+  'GET /topics': async ({ access, input: requested }) => {
+    const status = await VisibleStatus.of(access)
+    return status.cluster.topics
+      .map((topic) => status.topicRow(topic))
       .filter(({ isInternal }) => requested.internal === true || !isInternal)
       .toSorted((one, other) => (one.name < other.name ? -1 : 1))
   },
 
-  'POST /topics': async ({ reach, input: { name, ...options } }) => {
-    const { admin } = reach.client()
+  'POST /topics': async ({ access, input: { name, ...options } }) => {
+    const { admin } = access.client()
     await admin.createTopic(name, { ...options, validateOnly: true })
     const { partitions, replicationFactor, config = {} } = options
     const size =
@@ -45,46 +45,46 @@ export const topicHandlers = {
         'replication-factor': replicationFactor,
         config: pairsOf(config),
       }),
-      run: doing(async () => {
+      run: withoutResult(async () => {
         await admin.createTopic(name, options)
-        await untilKnown(reach, name)
+        await waitForTopic(access, name)
       }),
     }
   },
 
-  'GET /topics/{topic}': async ({ reach, name }) => {
-    const topic = await topicOf(reach, name)
-    return (await VisibleStatus.of(reach)).topic(topic)
+  'GET /topics/{topic}': async ({ access, name }) => {
+    const topic = await topicOf(access, name)
+    return (await VisibleStatus.of(access)).topic(topic)
   },
 
-  'DELETE /topics/{topic}': async ({ reach, name }) => {
-    const topic = await topicOf(reach, name)
-    await requirePermission(reach, 'delete', 'topic', [name])
-    const { recordCount, readers } = (await VisibleStatus.of(reach)).topicRow(topic)
+  'DELETE /topics/{topic}': async ({ access, name }) => {
+    const topic = await topicOf(access, name)
+    await requirePermission(access, 'delete', 'topic', [name])
+    const { recordCount, readers } = (await VisibleStatus.of(access)).topicRow(topic)
     const records = recordCount === null ? 'records' : counted(recordCount, 'record')
     const read =
       readers.length === 0 ? '' : ` It is consumed by ${counted(readers.length, 'group')}.`
     return {
       summary: `Permanently deletes the topic ${name} and its ${records}.${read}`,
       command: commandLine('topic delete', [name]),
-      run: doing(async () => reach.client().admin.deleteTopic(name)),
+      run: withoutResult(async () => access.client().admin.deleteTopic(name)),
     }
   },
 
-  'POST /topics/{topic}/partitions': async ({ reach, name, input: { partitions } }) => {
-    const before = (await topicOf(reach, name)).partitions.length
+  'POST /topics/{topic}/partitions': async ({ access, name, input: { partitions } }) => {
+    const before = (await topicOf(access, name)).partitions.length
     const request = { topics: [{ name, partitionCount: partitions }], validateOnly: true }
-    throwItem(valueOf(await reach.request('create-partitions', request)).topics)
+    throwFirstError(unwrap(await access.request('create-partitions', request)).topics)
     return {
       summary: `Increases ${name} from ${before} to ${partitions} partitions. This cannot be undone, and existing keys may map to different partitions.`,
       command: commandLine('topic alter', [name], { partitions }),
-      run: doing(async () => reach.client().admin.createPartitions(name, partitions)),
+      run: withoutResult(async () => access.client().admin.createPartitions(name, partitions)),
     }
   },
 
-  'POST /topics/{topic}/elect': async ({ reach, name }) => {
-    const { partitions } = await topicOf(reach, name)
-    await requirePermission(reach, 'alter', 'cluster')
+  'POST /topics/{topic}/elect': async ({ access, name }) => {
+    const { partitions } = await topicOf(access, name)
+    await requirePermission(access, 'alter', 'cluster')
     const moving = partitions
       .filter(
         ({ leader, replicas: [first], isr }) =>
@@ -94,19 +94,19 @@ export const topicHandlers = {
     return {
       summary: `Elects the preferred leader for ${counted(moving.length, 'partition')} of ${name}.`,
       command: commandLine('elect preferred', [], { topic: name }),
-      run: doing(async () => {
-        const elected = moving.length === 0 ? [] : await reach.client().admin.electLeaders(moving)
-        throwItem(elected.filter(({ error }) => error?.code !== 'ELECTION_NOT_NEEDED'))
+      run: withoutResult(async () => {
+        const elected = moving.length === 0 ? [] : await access.client().admin.electLeaders(moving)
+        throwFirstError(elected.filter(({ error }) => error?.code !== 'ELECTION_NOT_NEEDED'))
       }),
     }
   },
 
-  'GET /topics/{topic}/config': async ({ reach, name }) => {
-    await topicOf(reach, name)
-    const { resources } = valueOf(
-      await reach.request('describe-configs', { resources: [{ type: 'topic', name }] }),
+  'GET /topics/{topic}/config': async ({ access, name }) => {
+    await topicOf(access, name)
+    const { resources } = unwrap(
+      await access.request('describe-configs', { resources: [{ type: 'topic', name }] }),
     )
-    throwItem(resources)
+    throwFirstError(resources)
     return (resources[0]?.entries ?? []).map(({ key, value, source, isReadOnly, doc }) => ({
       key,
       value,
@@ -116,8 +116,8 @@ export const topicHandlers = {
     }))
   },
 
-  'PATCH /topics/{topic}/config': async ({ reach, name, input: requested }) => {
-    await topicOf(reach, name)
+  'PATCH /topics/{topic}/config': async ({ access, name, input: requested }) => {
+    await topicOf(access, name)
     const changes = Object.entries(requested).map(([key, value]) => ({
       key,
       ...(value !== null && { value }),
@@ -126,34 +126,34 @@ export const topicHandlers = {
       throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one setting.')
     const alter = async (validateOnly: boolean): Promise<void> => {
       const resources = [{ resource: { type: 'topic', name } as const, changes }]
-      throwItem(
-        valueOf(await reach.request('alter-configs', { resources, validateOnly })).resources,
+      throwFirstError(
+        unwrap(await access.request('alter-configs', { resources, validateOnly })).resources,
       )
     }
     await alter(true)
     return {
       ...settingChanges('config', ['topic', name], requested),
-      run: doing(async () => alter(false)),
+      run: withoutResult(async () => alter(false)),
     }
   },
 
-  'GET /topics/{topic}/records': async ({ reach, name, input: requested }) =>
-    readRecords(reach, name, requested),
-  'POST /topics/{topic}/search': async ({ reach, name, input: requested }) =>
-    readRecords(reach, name, requested),
+  'GET /topics/{topic}/records': async ({ access, name, input: requested }) =>
+    readRecords(access, name, requested),
+  'POST /topics/{topic}/search': async ({ access, name, input: requested }) =>
+    readRecords(access, name, requested),
 
-  'POST /topics/{topic}/records': async ({ reach, name, input: { records } }) => {
-    const { partitions } = await topicOf(reach, name)
-    await requirePermission(reach, 'write', 'topic', [name])
-    const wrong = records.find(({ partition = 0 }) => partition >= partitions.length)
-    if (wrong !== undefined || records.length === 0) {
-      const message = `Topic ${name} has partitions 0 to ${partitions.length - 1}, not ${wrong?.partition ?? ''}.`
+  'POST /topics/{topic}/records': async ({ access, name, input: { records } }) => {
+    const { partitions } = await topicOf(access, name)
+    await requirePermission(access, 'write', 'topic', [name])
+    const outOfRange = records.find(({ partition = 0 }) => partition >= partitions.length)
+    if (outOfRange !== undefined || records.length === 0) {
+      const message = `Topic ${name} has partitions 0 to ${partitions.length - 1}, not ${outOfRange?.partition ?? ''}.`
       throw new SluiceError(
         'INVALID_ARGUMENT',
-        wrong === undefined ? 'Specify at least one record.' : message,
+        outOfRange === undefined ? 'Specify at least one record.' : message,
       )
     }
-    const { plain, lines } = await parseRecords(reach, records)
+    const { plain, lines } = await parseRecords(access, records)
     const isInline = lines.length === records.length
     const produce = commandLine('produce', isInline ? [name] : [name, 'records.jsonl'], {
       format: 'json',
@@ -161,7 +161,7 @@ export const topicHandlers = {
     return {
       summary: `Writes ${counted(records.length, 'record')} to ${name}.`,
       command: isInline ? `printf '%s\\n' ${lines.map(shellWord).join(' ')} | ${produce}` : produce,
-      run: async () => ({ records: await write(reach, name, records, plain) }),
+      run: async () => ({ records: await write(access, name, records, plain) }),
     }
   },
 } satisfies Partial<Handlers>
@@ -198,7 +198,7 @@ function pairsOf(values: Readonly<Record<string, string | number | null>>): read
  * periodically.
  */
 async function parseRecords(
-  { shared }: Reach,
+  { shared }: ClusterAccess,
   records: NewRecords,
 ): Promise<{ readonly plain: readonly PlainRecord[]; readonly lines: readonly string[] }> {
   const plain: PlainRecord[] = []
@@ -239,7 +239,7 @@ function plainRecordOf(line: string, index: number): PlainRecord {
  * partition.
  */
 async function write(
-  reach: Reach,
+  access: ClusterAccess,
   topic: string,
   requested: NewRecords,
   plain: readonly PlainRecord[],
@@ -259,8 +259,8 @@ async function write(
       acks: 'ACKS_ALL',
       ...(partition !== undefined && { partition }),
     } as const
-    const { records: written = [] } = valueOf(
-      await publish(reach.shared.leaders, request, reach.context()),
+    const { records: written = [] } = unwrap(
+      await publish(access.shared.leaders, request, access.context()),
     )
     for (const [at, index] of indexes.entries())
       results[index] = { partition: written[at]?.partition ?? 0, offset: written[at]?.offset ?? 0 }
@@ -272,12 +272,12 @@ async function write(
  * This node learns of a new topic shortly after the controller responds. Wait, so that the caller's next request finds
  * it.
  */
-async function untilKnown({ shared }: Reach, name: string): Promise<void> {
-  for (let tries = 0; tries < 100 && shared.listen.topics?.idOf(name) === undefined; tries++)
+async function waitForTopic({ shared }: ClusterAccess, name: string): Promise<void> {
+  for (let attempt = 0; attempt < 100 && shared.listen.topics?.idOf(name) === undefined; attempt++)
     await sleep(shared.started.ports.clock, 20)
 }
 
-function throwItem(
+function throwFirstError(
   items: readonly { readonly error?: Pick<SluiceError, 'code' | 'message'> }[],
 ): void {
   const error = items.find((item) => item.error !== undefined)?.error

@@ -8,31 +8,31 @@ import { cursorOf, offsetCountOf, type OffsetRange } from '../../../core/web/off
 import { type RecordView, type StepView } from '../../../core/web/views.ts'
 import { HttpError, type WebResponse, type WebRequest } from '../../../edge/http/routes.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
-import { type SeenTopic, topicOf } from '../known-topics.ts'
-import { type Reach } from '../reach.ts'
-import { positionOf } from '../../operations/positions.ts'
+import { type VisibleTopic, topicOf } from '../known-topics.ts'
+import { type ClusterAccess } from '../reach.ts'
+import { parsePosition } from '../../operations/positions.ts'
 import { type Search } from './partition-search.ts'
-import { readableBy } from './readable.ts'
-import { chosen, cursorIn, invalid, rangesOf, searchOf } from './reading.ts'
-import { takeStep } from './step.ts'
+import { schemaDecoderFor } from './readable.ts'
+import { selectPartitions, parseCursor, invalid, rangesOf, searchOf } from './reading.ts'
+import { runStep } from './step.ts'
 
-interface Followed {
+interface TailOptions {
   readonly search: Search
   /** The topic when the tail started. */
-  readonly topic: SeenTopic
+  readonly topic: VisibleTopic
   readonly partitions: readonly number[] | undefined
   readonly isSample: boolean
   readonly isFromLatest: boolean
 }
 
 /** The pause between polls, and the limits of each poll. */
-const lookMs = 250
-const lookBounds = { msMax: 1000, bytesMax: 8 * 1024 * 1024 }
+const pollIntervalMs = 250
+const pollLimits = { msMax: 1000, bytesMax: 8 * 1024 * 1024 }
 /** A longer cursor is not sent as an event ID, because it would not fit in the `Last-Event-ID` header. */
 const idLengthMax = 8000
 
 export async function followRecords(
-  reach: Reach,
+  access: ClusterAccess,
   name: string,
   requested: Takes<'GET /topics/{topic}/records'>,
   { signal, header }: WebRequest,
@@ -42,43 +42,43 @@ export async function followRecords(
     throw invalid(
       `follow cannot be combined with ${conflicting}: it streams records as they arrive.`,
     )
-  const { search, topic } = await searchOf(reach, name, requested)
+  const { search, topic } = await searchOf(access, name, requested)
   const cursor = header('last-event-id') === '' ? requested.cursor : header('last-event-id')
-  const from = positionOf(requested.from ?? 'latest', 'from')
+  const from = parsePosition(requested.from ?? 'latest', 'from')
   const partitions = requested.partition === undefined ? undefined : [requested.partition]
-  const { ranges } = await rangesOf(search, chosen(topic, partitions), { from })
+  const { ranges } = await rangesOf(search, selectPartitions(topic, partitions), { from })
   const isSample = requested.sample ?? requested.from === undefined
-  const follower = new Follower(
+  const tail = new TopicTail(
     { search, topic, partitions, isSample, isFromLatest: from === 'latest' },
-    [...ranges, ...(cursor === undefined ? [] : cursorIn(cursor, topic))],
+    [...ranges, ...(cursor === undefined ? [] : parseCursor(cursor, topic))],
   )
-  const readable = await readableBy(reach)
+  const readable = await schemaDecoderFor(access)
   return {
     events: async (send) => {
       for (let lastProgress = ''; !signal.aborted;) {
-        const { records, ...json } = await follower.look()
+        const { records, ...json } = await tail.poll()
         for (const record of await readable(records)) await send({ event: 'record', json: record })
-        const id = follower.cursor()
-        const news = `${id} ${JSON.stringify(json)}`
-        if (news !== lastProgress)
+        const id = tail.cursor()
+        const progress = `${id} ${JSON.stringify(json)}`
+        if (progress !== lastProgress)
           await send({ event: 'progress', json, ...(id.length <= idLengthMax && { id }) })
-        lastProgress = news
-        await sleep(reach.shared.started.ports.clock, lookMs, signal)
+        lastProgress = progress
+        await sleep(access.shared.started.ports.clock, pollIntervalMs, signal)
       }
     },
   }
 }
 
-class Follower {
-  readonly #followed: Followed
+class TopicTail {
+  readonly #options: TailOptions
   /** The next offset of each partition. */
   readonly #positions: Map<number, number>
   #leftOutCount = 0
   /** A token bucket of records. It refills at `countMax` per second and holds at most `countMax`. */
   #tokens = { count: 0, atMs: -Infinity }
 
-  constructor(followed: Followed, starts: readonly OffsetRange[]) {
-    this.#followed = followed
+  constructor(options: TailOptions, starts: readonly OffsetRange[]) {
+    this.#options = options
     this.#positions = new Map(starts.map(({ partition, from }) => [partition, from]))
   }
 
@@ -89,22 +89,22 @@ class Follower {
   }
 
   /** The records since the last poll, oldest first. */
-  async look(): Promise<{
+  async poll(): Promise<{
     readonly records: readonly RecordView[]
     readonly leftOutCount: number
     readonly problems: StepView['problems']
   }> {
-    const { search, partitions, isSample } = this.#followed
-    const topic = await topicOf(search.reach, search.topic)
-    if (topic.id !== this.#followed.topic.id)
+    const { search, partitions, isSample } = this.#options
+    const topic = await topicOf(search.access, search.topic)
+    if (topic.id !== this.#options.topic.id)
       throw new HttpError(
         404,
         'UNKNOWN_TOPIC_ID',
         `The topic ${topic.name} was deleted and recreated.`,
       )
-    const known = await rangesOf(search, chosen(topic, partitions), {})
-    const ranges = known.ranges.map((range) => this.#newIn(range))
-    const atMs = search.reach.shared.started.ports.clock.nowMs()
+    const known = await rangesOf(search, selectPartitions(topic, partitions), {})
+    const ranges = known.ranges.map((range) => this.#unreadIn(range))
+    const atMs = search.access.shared.started.ports.clock.nowMs()
     const count = Math.min(
       search.countMax,
       this.#tokens.count + ((atMs - this.#tokens.atMs) * search.countMax) / 1000,
@@ -113,11 +113,11 @@ class Follower {
     const step =
       count < 1
         ? { records: [], left: ranges, problems: [] }
-        : await takeStep(
+        : await runStep(
             { ...search, order, countMax: Math.floor(count) },
             topic,
             ranges,
-            lookBounds,
+            pollLimits,
           )
     this.#tokens = { count: count - step.records.length, atMs }
     if (isSample) this.#leftOutCount += offsetCountOf(step.left)
@@ -132,9 +132,9 @@ class Follower {
   }
 
   /** The unread part of a partition. Records that retention deleted before they were read count as skipped. */
-  #newIn({ partition, from, to }: OffsetRange): OffsetRange {
+  #unreadIn({ partition, from, to }: OffsetRange): OffsetRange {
     // A partition that was leaderless at the start begins at its current end. A newly added one begins at its start.
-    const isLate = this.#followed.isFromLatest && partition < this.#followed.topic.partitions.length
+    const isLate = this.#options.isFromLatest && partition < this.#options.topic.partitions.length
     const position = this.#positions.get(partition) ?? (isLate ? to : from)
     this.#leftOutCount += Math.max(0, from - position)
     return { partition, from: Math.max(position, from), to: Math.max(position, to) }

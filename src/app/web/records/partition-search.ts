@@ -9,15 +9,15 @@ import { isRetriable, outcomeOf, reject, type Rejection } from '../../../core/ap
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { errorOfRejection } from '../../../engine/client/errors.ts'
-import { brokerMsMax, type LedPartition, noLeader } from '../partition-offsets.ts'
-import { type Reach } from '../reach.ts'
+import { brokerTimeoutMs, type PartitionWithLeader, noLeader } from '../partition-offsets.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { Scanner } from '../scanner.ts'
-import { type Scanned, type ScanOrder } from './scan.ts'
+import { type ScanResult, type ScanRequest } from './scan.ts'
 import { type FoundRecord } from './shown-record.ts'
 
 /** The parameters that all partitions of a step share. */
-export interface Search extends Pick<ScanOrder, 'topic' | 'terms' | 'countMax' | 'order'> {
-  readonly reach: Reach
+export interface Search extends Pick<ScanRequest, 'topic' | 'terms' | 'countMax' | 'order'> {
+  readonly access: ClusterAccess
   readonly isolation: Isolation
 }
 
@@ -26,7 +26,7 @@ const firstFetchBytes = 64 * 1024
 const fetchBytes = 1024 * 1024
 /** A window that needs more fetches than this is restarted with a smaller size. */
 const windowFetchCountMax = 4
-const nothingCame = reject(
+const emptyFetch = reject(
   'REQUEST_TIMED_OUT',
   'The leader has not returned any records yet: resume from the cursor.',
 )
@@ -38,43 +38,45 @@ export class PartitionSearch {
   /** The bytes fetched or decompressed, whichever is larger. */
   readBytes = 0
   readonly #search: Search
-  readonly #target: LedPartition
+  readonly #target: PartitionWithLeader
   readonly #range: OffsetRange
   /** The offsets that have not been scanned yet. */
-  #left: OffsetRange
+  #remaining: OffsetRange
   #windowCount: number
   /** Set when the partition has failed, or has more matches than fit in the page. */
   #isDone = false
 
-  constructor(search: Search, target: LedPartition, range: OffsetRange) {
+  constructor(search: Search, target: PartitionWithLeader, range: OffsetRange) {
     this.#search = search
     this.#target = target
     this.#range = range
-    this.#left = range
+    this.#remaining = range
     this.#windowCount = search.terms.length === 0 ? search.countMax : 256
   }
 
   wantsMore(): boolean {
     return (
-      !this.#isDone && this.#left.from < this.#left.to && this.found.length < this.#search.countMax
+      !this.#isDone &&
+      this.#remaining.from < this.#remaining.to &&
+      this.found.length < this.#search.countMax
     )
   }
 
   /** Reads one more fetch or window, and returns the records that it added to `found`. */
   async advance(): Promise<readonly FoundRecord[]> {
     if (this.#search.order === 'newest') return this.#readWindow()
-    const scanned = await this.#read(this.#left)
+    const scanned = await this.#read(this.#remaining)
     // `keepOnly` may have ended the search during the read.
     if (scanned === undefined || this.#isDone) return []
     this.found.push(...scanned.found)
-    this.#left = { ...this.#left, from: scanned.reached }
+    this.#remaining = { ...this.#remaining, from: scanned.reached }
     return scanned.found
   }
 
   /** The range that remains after the caller has taken the first `takenCount` matches. */
-  leftAfter(takenCount: number): OffsetRange {
+  remainingAfter(takenCount: number): OffsetRange {
     const next = this.found[takenCount]?.record.offset
-    if (next === undefined) return this.#left
+    if (next === undefined) return this.#remaining
     return this.#search.order === 'newest'
       ? { ...this.#range, to: next + 1 }
       : { ...this.#range, from: next }
@@ -83,16 +85,16 @@ export class PartitionSearch {
   /** Drops the matches after the first `count`, and leaves their offsets to the next step. */
   keepOnly(count: number): void {
     if (count >= this.found.length) return
-    this.#left = this.leftAfter(count)
+    this.#remaining = this.remainingAfter(count)
     this.found.length = count
     this.#isDone = true
   }
 
   async #readWindow(): Promise<readonly FoundRecord[]> {
     const { countMax, terms } = this.#search
-    const { partition, to } = this.#left
-    const start = Math.max(this.#left.from, to - this.#windowCount)
-    const pieces: Scanned[] = []
+    const { partition, to } = this.#remaining
+    const start = Math.max(this.#remaining.from, to - this.#windowCount)
+    const pieces: ScanResult[] = []
     for (let from = start; from < to; from = pieces.at(-1)?.reached ?? to) {
       if (pieces.length === windowFetchCountMax) {
         this.#windowCount = Math.ceil((to - start) / 8)
@@ -112,7 +114,7 @@ export class PartitionSearch {
     // If the match limit was reached, the window may hold older matches, so it is not finished.
     const isAll = found.length < countMax && lastPartial < 0
     const end = isAll ? start : (found.at(-1)?.record.offset ?? start)
-    this.#left = { ...this.#left, to: end }
+    this.#remaining = { ...this.#remaining, to: end }
     const plainBytes = pieces.reduce((sum, piece) => sum + piece.plainBytes, 1)
     const growth = Math.min(terms.length === 0 ? 4 : 16, (0.9 * fetchBytes) / plainBytes)
     this.#windowCount = Math.ceil((to - start) * growth)
@@ -120,8 +122,8 @@ export class PartitionSearch {
   }
 
   /** Returns undefined if the partition is temporarily unreadable. Throws `SluiceError` for a permanent error. */
-  async #read(range: OffsetRange): Promise<Scanned | undefined> {
-    const { reach, isolation, ...order } = this.#search
+  async #read(range: OffsetRange): Promise<ScanResult | undefined> {
+    const { access, isolation, ...order } = this.#search
     const { topicId, partition, leader } = this.#target
     const bytesMax = this.readBytes === 0 ? firstFetchBytes : fetchBytes
     const partitions = [{ topicId, partition, fetchOffset: offset(range.from), bytesMax }]
@@ -129,7 +131,7 @@ export class PartitionSearch {
     const outcome =
       leader === undefined
         ? noLeader
-        : await reach.requestBroker(leader, { api: 'fetch', request }, brokerMsMax)
+        : await access.requestBroker(leader, { api: 'fetch', request }, brokerTimeoutMs)
     const { error, records = [] } = outcome.ok
       ? (outcome.value.partitions[0] ?? {})
       : { error: outcome }
@@ -139,18 +141,20 @@ export class PartitionSearch {
     const scanned =
       fetchedBytes === 0
         ? undefined
-        : await reach.shared.part(Scanner).scan({ ...order, range, bytes })
+        : await access.shared.service(Scanner).scan({ ...order, range, bytes })
     this.readBytes += Math.max(fetchedBytes, scanned?.plainBytes ?? 0)
     this.problems.push(...(scanned?.damages ?? []))
     if (scanned !== undefined && scanned.reached > range.from) return scanned
-    this.problems.push(passingProblem(error === undefined ? nothingCame : { ok: false, ...error }))
+    this.problems.push(
+      transientErrorMessage(error === undefined ? emptyFetch : { ok: false, ...error }),
+    )
     this.#isDone = true
     return undefined
   }
 }
 
 /** Returns the message of a transient error on one partition. Throws any other error, such as a missing ACL. */
-export function passingProblem(rejection: Rejection): string {
+export function transientErrorMessage(rejection: Rejection): string {
   const { code, message } = rejection
   if (isRetriable(code) || outcomeOf(code) === 'unknown' || code === 'OFFSET_OUT_OF_RANGE')
     return message

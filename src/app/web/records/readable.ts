@@ -7,21 +7,21 @@ import { Effort } from '../../../core/schema/bounds.ts'
 import { type JsonBytes, type RecordView } from '../../../core/web/views.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
 import { type ReadableValue } from '../../sdk/readable-records.ts'
-import { type Reach } from '../reach.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { decodedCharactersMax, decodedValueCountMax } from './shown-record.ts'
 
 /** Records are decoded on the broker's event loop, so decoding yields after this long. */
-const turnMs = 5
+const yieldAfterMs = 5
 
 /** Creates a decoder for one request, which fetches each schema once. It is a no-op in a cluster without a registry. */
-export async function readableBy(
-  reach: Reach,
+export async function schemaDecoderFor(
+  access: ClusterAccess,
 ): Promise<(records: readonly RecordView[]) => Promise<readonly RecordView[]>> {
-  const { listen, started } = reach.shared
+  const { listen, started } = access.shared
   if (listen.topics?.idOf(schemasTopic) === undefined)
     return async (records) => Promise.resolve(records)
   const { ReadableRecords } = await import('../../sdk/readable-records.ts')
-  const readable = new ReadableRecords(reach.client())
+  const readable = new ReadableRecords(access.client())
   const { clock } = started.ports
   const read = async (field: JsonBytes): Promise<ReadableValue | undefined> => {
     const effort = new Effort(decodedValueCountMax)
@@ -34,7 +34,7 @@ export async function readableBy(
   }
   return async (records) => {
     const shown: RecordView[] = []
-    let turnAtMs = clock.nowMs() + turnMs
+    let yieldAtMs = clock.nowMs() + yieldAfterMs
     let characterCount = 0
     for (const record of records) {
       const isDecoded = record.truncated === undefined && characterCount < decodedCharactersMax
@@ -47,9 +47,9 @@ export async function readableBy(
         ...(readableKey && { readableKey }),
         ...(readableValue && { readableValue }),
       })
-      if (clock.nowMs() < turnAtMs) continue
+      if (clock.nowMs() < yieldAtMs) continue
       await sleep(clock, 0)
-      turnAtMs = clock.nowMs() + turnMs
+      yieldAtMs = clock.nowMs() + yieldAfterMs
     }
     return shown
   }

@@ -13,14 +13,14 @@ import {
 import { parseFilter } from '../../../core/web/record-filter.ts'
 import { type StepView } from '../../../core/web/views.ts'
 import { HttpError } from '../../../edge/http/routes.ts'
-import { partitionLeadersOf, type SeenTopic, topicOf, valueOf } from '../known-topics.ts'
-import { type LedPartition, offsetsAt } from '../partition-offsets.ts'
-import { type Reach } from '../reach.ts'
+import { partitionLeadersOf, type VisibleTopic, topicOf, unwrap } from '../known-topics.ts'
+import { type PartitionWithLeader, offsetsAt } from '../partition-offsets.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { requirePermission } from '../survey/seen-survey.ts'
-import { positionOf, type StartPosition } from '../../operations/positions.ts'
-import { passingProblem, type Search } from './partition-search.ts'
-import { readableBy } from './readable.ts'
-import { takeStep } from './step.ts'
+import { parsePosition, type StartPosition } from '../../operations/positions.ts'
+import { transientErrorMessage, type Search } from './partition-search.ts'
+import { schemaDecoderFor } from './readable.ts'
+import { runStep } from './step.ts'
 
 type RecordsQuery = Takes<'GET /topics/{topic}/records'>
 
@@ -30,34 +30,34 @@ interface Ranges {
   readonly problems: StepView['problems']
 }
 
-const stepBounds = { msMax: 3000, bytesMax: 64 * 1024 * 1024 }
+const stepLimits = { msMax: 3000, bytesMax: 64 * 1024 * 1024 }
 
 /** Runs one step, and returns its records with a cursor for the rest. */
 export async function readRecords(
-  reach: Reach,
+  access: ClusterAccess,
   name: string,
   requested: RecordsQuery,
 ): Promise<StepView> {
-  const { search, topic } = await searchOf(reach, name, requested)
-  const from = positionOf(requested.from ?? 'earliest', 'from')
-  const until = positionOf(requested.until ?? 'latest', 'until')
-  const given = requested.cursor === undefined ? undefined : cursorIn(requested.cursor, topic)
-  const wanted =
+  const { search, topic } = await searchOf(access, name, requested)
+  const from = parsePosition(requested.from ?? 'earliest', 'from')
+  const until = parsePosition(requested.until ?? 'latest', 'until')
+  const given = requested.cursor === undefined ? undefined : parseCursor(requested.cursor, topic)
+  const selected =
     given?.map(({ partition }) => partition) ??
     (requested.partition === undefined ? undefined : [requested.partition])
   const known = await rangesOf(
     search,
-    chosen(topic, wanted),
+    selectPartitions(topic, selected),
     given === undefined ? { from, until } : {},
   )
-  const ranges = given === undefined ? known.ranges : within(given, known.ranges)
-  const step = await takeStep(search, topic, ranges, stepBounds)
+  const ranges = given === undefined ? known.ranges : clampRanges(given, known.ranges)
+  const step = await runStep(search, topic, ranges, stepLimits)
   const left = step.left.filter((range) => range.from < range.to)
   const leftCount = offsetCountOf(left)
   const problems = [...(given === undefined ? known.problems : []), ...step.problems]
   const cursor = left.length === 0 ? null : cursorOf(left)
   return {
-    records: await (await readableBy(reach))(step.records),
+    records: await (await schemaDecoderFor(access))(step.records),
     cursor,
     passedCount: offsetCountOf(given ?? ranges) - leftCount,
     leftCount,
@@ -66,21 +66,21 @@ export async function readRecords(
 }
 
 export async function searchOf(
-  reach: Reach,
+  access: ClusterAccess,
   name: string,
   requested: RecordsQuery,
-): Promise<{ readonly search: Search; readonly topic: SeenTopic }> {
-  const terms = valueOf(parseFilter(requested.where ?? ''))
-  const topic = await topicOf(reach, name)
-  await requirePermission(reach, 'read', 'topic', [name])
+): Promise<{ readonly search: Search; readonly topic: VisibleTopic }> {
+  const terms = unwrap(parseFilter(requested.where ?? ''))
+  const topic = await topicOf(access, name)
+  await requirePermission(access, 'read', 'topic', [name])
   const { max: countMax = 100, order = 'oldest', isolation = 'committed' } = requested
-  return { search: { reach, topic: name, terms, countMax, order, isolation }, topic }
+  return { search: { access, topic: name, terms, countMax, order, isolation }, topic }
 }
 
-export function chosen(
-  topic: SeenTopic,
+export function selectPartitions(
+  topic: VisibleTopic,
   partitions: readonly number[] | undefined,
-): readonly LedPartition[] {
+): readonly PartitionWithLeader[] {
   const targets = partitionLeadersOf(topic)
   return (
     partitions?.map((partition) => {
@@ -95,8 +95,8 @@ export function chosen(
 
 /** Resolves two positions to an offset range in each partition, clamped to the partition's current offsets. */
 export async function rangesOf(
-  { reach, isolation }: Search,
-  targets: readonly LedPartition[],
+  { access, isolation }: Search,
+  targets: readonly PartitionWithLeader[],
   {
     from = 'earliest',
     until = 'latest',
@@ -104,11 +104,11 @@ export async function rangesOf(
 ): Promise<Ranges> {
   const times = async (position: StartPosition): Promise<readonly Outcome<number>[]> =>
     typeof position === 'object' && 'timestampMs' in position
-      ? offsetsAt(reach, targets, { type: 'at-time', ...position })
+      ? offsetsAt(access, targets, { type: 'at-time', ...position })
       : []
   const responses = await Promise.all([
-    offsetsAt(reach, targets, { type: 'earliest' }),
-    offsetsAt(reach, targets, { type: 'latest' }, isolation),
+    offsetsAt(access, targets, { type: 'earliest' }),
+    offsetsAt(access, targets, { type: 'latest' }, isolation),
     times(from),
     times(until),
   ])
@@ -126,18 +126,18 @@ export async function rangesOf(
       least: number,
     ): number => {
       const named = position === 'earliest' ? start : position === 'latest' ? end : position
-      const wanted =
+      const selected =
         typeof named === 'number'
           ? named
           : 'beforeEnd' in named
             ? end - named.beforeEnd
             : (atTime ?? end)
-      return Math.max(least, Math.min(wanted, end))
+      return Math.max(least, Math.min(selected, end))
     }
     const first = offsetOf(from, fromTime, start)
     if (rejection === undefined)
       ranges.push({ partition, from: first, to: offsetOf(until, untilTime, first) })
-    else problems.push({ partition, message: passingProblem(rejection) })
+    else problems.push({ partition, message: transientErrorMessage(rejection) })
   }
   return { ranges, problems }
 }
@@ -146,7 +146,7 @@ export async function rangesOf(
  * Clamps the cursor's ranges, because retention may have deleted records since. An unavailable partition keeps its
  * range.
  */
-function within(
+function clampRanges(
   given: readonly OffsetRange[],
   known: readonly OffsetRange[],
 ): readonly OffsetRange[] {
@@ -158,7 +158,7 @@ function within(
   })
 }
 
-export function cursorIn(cursor: string, topic: SeenTopic): readonly OffsetRange[] {
+export function parseCursor(cursor: string, topic: VisibleTopic): readonly OffsetRange[] {
   const ranges = rangesIn(cursor, topic.partitions.length)
   if (ranges !== undefined) return ranges
   throw invalid(

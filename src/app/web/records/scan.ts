@@ -14,7 +14,7 @@ import { type Compressor, openBatch } from '../../../engine/ports/compressor.ts'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type FoundRecord, pageBytesMax, shownHeaderCountMax, shownRecord } from './shown-record.ts'
 
-export interface ScanOrder {
+export interface ScanRequest {
   readonly topic: string
   readonly range: OffsetRange
   /** Complete record batches. */
@@ -25,7 +25,7 @@ export interface ScanOrder {
   readonly order: 'oldest' | 'newest'
 }
 
-export interface Scanned {
+export interface ScanResult {
   /** The matches, in offset order. */
   readonly found: readonly FoundRecord[]
   /** True if there are older matches that did not fit in the page. */
@@ -43,8 +43,8 @@ export interface Scanned {
  */
 const plainBytesMax = 8 * 1024 * 1024
 
-export async function scan(order: ScanOrder, compressor: Compressor): Promise<Scanned> {
-  const { bytes, range, countMax } = order
+export async function scan(request: ScanRequest, compressor: Compressor): Promise<ScanResult> {
+  const { bytes, range, countMax } = request
   const batchErrors: string[] = []
   let kept: Read[] = []
   let reached = range.from
@@ -55,9 +55,9 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
   const keepFrom = (cursor: RecordCursor): void => {
     while (!isEnough() && cursor.next() && cursor.offset < range.to) {
       const record = cursor.offset >= range.from ? cursor.view() : undefined
-      if (record === undefined || !matches(order.terms, searched(record))) continue
-      if (order.order === 'oldest') {
-        const shown = shownRecord(order.topic, range.partition, record)
+      if (record === undefined || !matches(request.terms, searchFields(record))) continue
+      if (request.order === 'oldest') {
+        const shown = shownRecord(request.topic, range.partition, record)
         oldest.push(shown)
         oldestBytes += shown.bytes
         continue
@@ -69,8 +69,8 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
   }
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     if (reached >= range.to || plainBytes > plainBytesMax || isEnough()) break
-    const wrong = verifyBatch(bytes, at)
-    if (wrong !== undefined) throw new MalformedBytesError(`a batch from the leader: ${wrong}`)
+    const problem = verifyBatch(bytes, at)
+    if (problem !== undefined) throw new MalformedBytesError(`a batch from the leader: ${problem}`)
     try {
       const cursor = isControl(bytes, at) ? undefined : await openBatch(compressor, bytes, at)
       plainBytes += cursor?.bytes === bytes ? batchBytes(bytes, at) : (cursor?.bytes.length ?? 0)
@@ -83,13 +83,13 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
     const next = isEnough() ? (oldest.at(-1)?.record.offset ?? 0) + 1 : nextOffset(bytes, at)
     reached = Math.min(range.to, Math.max(reached, next))
   }
-  const found = order.order === 'oldest' ? oldest : newestOf(order, kept)
+  const found = request.order === 'oldest' ? oldest : newestOf(request, kept)
   return { found, hasOlder: found.length < kept.length, reached, plainBytes, damages: batchErrors }
 }
 
 /** The newest records that fit in a page. Only those are converted to JSON. */
 function newestOf(
-  { topic, range, countMax }: ScanOrder,
+  { topic, range, countMax }: ScanRequest,
   kept: readonly Read[],
 ): readonly FoundRecord[] {
   const found: FoundRecord[] = []
@@ -104,7 +104,7 @@ function newestOf(
 }
 
 /** A search sees only the headers that a record's view can show. */
-function searched(read: Read): Parameters<typeof matches>[1] {
+function searchFields(read: Read): Parameters<typeof matches>[1] {
   return {
     key: () => read.key(),
     value: () => read.value(),

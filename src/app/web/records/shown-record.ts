@@ -28,21 +28,21 @@ export interface FoundRecord {
 
 export function shownRecord(topic: string, partition: number, read: Read): FoundRecord {
   const { offset, timestampMs } = read
-  const whole = { key: read.key(), value: read.value(), headers: read.headers(shownHeaderCountMax) }
-  const [keyBytes, valueBytes] = [whole.key?.length ?? 0, whole.value?.length ?? 0]
+  const full = { key: read.key(), value: read.value(), headers: read.headers(shownHeaderCountMax) }
+  const [keyBytes, valueBytes] = [full.key?.length ?? 0, full.value?.length ?? 0]
   const headerCount = read.headerCount()
-  const isWhole =
+  const isComplete =
     headerCount <= shownHeaderCountMax &&
-    keyBytes + valueBytes + sizeOf(whole.headers) <= shownBytesMax
-  const fields = isWhole
-    ? whole
+    keyBytes + valueBytes + sizeOf(full.headers) <= shownBytesMax
+  const fields = isComplete
+    ? full
     : {
-        key: prefixOf(whole.key, shownBytesMax / 4),
-        value: prefixOf(whole.value, shownBytesMax / 2),
-        headers: firstHeaders(whole.headers, shownBytesMax / 4),
+        key: prefixOf(full.key, shownBytesMax / 4),
+        value: prefixOf(full.value, shownBytesMax / 2),
+        headers: firstHeaders(full.headers, shownBytesMax / 4),
       }
   const json = jsonOf({ topic, partition, offset, timestampMs, ...fields }) as RecordView
-  const record = isWhole ? json : { ...json, truncated: { keyBytes, valueBytes, headerCount } }
+  const record = isComplete ? json : { ...json, truncated: { keyBytes, valueBytes, headerCount } }
   return { record, bytes: JSON.stringify(record).length }
 }
 

@@ -7,12 +7,12 @@ import { Heap } from '../../../base/heap.ts'
 import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { type RecordView, type StepView } from '../../../core/web/views.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
-import { partitionLeadersOf, type SeenTopic } from '../known-topics.ts'
+import { partitionLeadersOf, type VisibleTopic } from '../known-topics.ts'
 import { Scanner } from '../scanner.ts'
 import { PartitionSearch, type Search } from './partition-search.ts'
 import { type FoundRecord, pageBytesMax } from './shown-record.ts'
 
-export interface StepBounds {
+export interface StepLimits {
   readonly msMax: number
   readonly bytesMax: number
 }
@@ -25,27 +25,29 @@ export interface Step {
 }
 
 /** Maximum number of partitions that are read concurrently. */
-const atOnceMax = 8
+const concurrencyMax = 8
 /** Maximum number of records that a step buffers before it merges them. */
-const heldCountMax = 50_000
+const bufferedCountMax = 50_000
 
-export async function takeStep(
+export async function runStep(
   search: Search,
-  topic: SeenTopic,
+  topic: VisibleTopic,
   ranges: readonly OffsetRange[],
-  bounds: StepBounds,
+  limits: StepLimits,
 ): Promise<Step> {
   const targets = partitionLeadersOf(topic)
   const searches = ranges.flatMap((range) => {
     const target = targets[range.partition]
     return target === undefined ? [] : new PartitionSearch(search, target, range)
   })
-  await search.reach.shared.part(Scanner).steps.run(async () => readAll(search, searches, bounds))
+  await search.access.shared
+    .service(Scanner)
+    .steps.run(async () => readAll(search, searches, limits))
   const { records, takenCounts } = merged(search, searches)
-  const inTurn = searches.toSorted((one, other) => one.readBytes - other.readBytes)
-  const left = inTurn.map((each) => each.leftAfter(takenCounts.get(each) ?? 0))
+  const leastReadFirst = searches.toSorted((one, other) => one.readBytes - other.readBytes)
+  const left = leastReadFirst.map((each) => each.remainingAfter(takenCounts.get(each) ?? 0))
   const problems = searches.flatMap((each) => {
-    const { partition } = each.leftAfter(0)
+    const { partition } = each.remainingAfter(0)
     return [...new Set(each.problems)].map((message) => ({ partition, message }))
   })
   return { records, left, problems }
@@ -54,29 +56,29 @@ export async function takeStep(
 async function readAll(
   search: Search,
   searches: readonly PartitionSearch[],
-  { msMax, bytesMax }: StepBounds,
+  { msMax, bytesMax }: StepLimits,
 ): Promise<void> {
-  const { reach, terms, countMax } = search
-  const { clock } = reach.shared.started.ports
-  const { deadlineAtMs, signal } = reach.context(msMax)
+  const { access, terms, countMax } = search
+  const { clock } = access.shared.started.ports
+  const { deadlineAtMs, signal } = access.context(msMax)
   let readBytes = 0
-  let heldCount = 0
+  let bufferedCount = 0
   let addedBytes = 0
   // Without search terms, read every partition, so that the result is the newest or oldest records overall.
-  const enoughCount = terms.length === 0 ? heldCountMax : countMax
+  const enoughCount = terms.length === 0 ? bufferedCountMax : countMax
   const isOver = (): boolean =>
     readBytes >= bytesMax ||
-    heldCount >= enoughCount ||
+    bufferedCount >= enoughCount ||
     clock.nowMs() >= deadlineAtMs ||
     signal?.aborted === true
   for (let open = searches; open.length > 0 && !isOver();) {
     open = open.filter((each) => each.wantsMore())
-    await mapBounded(atOnceMax, open, async (each) => {
+    await mapBounded(concurrencyMax, open, async (each) => {
       if (isOver() || !each.wantsMore()) return
       const bytesBefore = each.readBytes
       const added = await each.advance()
       readBytes += each.readBytes - bytesBefore
-      heldCount += added.length
+      bufferedCount += added.length
       for (const { bytes } of added) addedBytes += bytes
       if (addedBytes < pageBytesMax) return
       addedBytes = 0

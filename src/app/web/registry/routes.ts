@@ -20,7 +20,7 @@ import {
   type RouteFamily,
   type WebRequest,
 } from '../../../edge/http/routes.ts'
-import { type Reach } from '../reach.ts'
+import { type ClusterAccess } from '../reach.ts'
 import {
   configIn,
   idIn,
@@ -37,7 +37,7 @@ import {
 } from './requests.ts'
 
 /** The part of `ClusterAccess` that the registry routes need. */
-export type RegistryReach = Pick<Reach, 'request' | 'allowsChanges'>
+export type RegistryAccess = Pick<ClusterAccess, 'request' | 'allowsChanges'>
 
 type CallRegistry = <A extends RegistryApi>(
   api: A,
@@ -46,9 +46,9 @@ type CallRegistry = <A extends RegistryApi>(
 type RouteHandler = (
   request: WebRequest,
   call: CallRegistry,
-  reach: RegistryReach,
+  access: RegistryAccess,
 ) => Promise<unknown>
-type Listed = Apis['list-schemas']['request']
+type ListQuery = Apis['list-schemas']['request']
 
 /** A schema is escaped again inside the JSON body, which makes it larger. */
 const bodyBytesMax = 3 * schemaBytesMax
@@ -62,19 +62,19 @@ class PlainText {
   }
 }
 
-function route(method: Method, path: string, handler: RouteHandler): Route<RegistryReach> {
+function route(method: Method, path: string, handler: RouteHandler): Route<RegistryAccess> {
   return {
     method,
     path,
     bodyBytesMax,
-    handle: async (request, reach) => {
+    handle: async (request, access) => {
       const call: CallRegistry = async (api, requested) => {
-        if (!reach.allowsChanges && operationOf(api).isRead !== true) throw changeForbidden()
-        const outcome = await reach.request(api, requested)
+        if (!access.allowsChanges && operationOf(api).isRead !== true) throw changeForbidden()
+        const outcome = await access.request(api, requested)
         if (outcome.ok) return outcome.value
         throw registryErrorOf(outcome)
       }
-      const json = await handler(request, call, reach)
+      const json = await handler(request, call, access)
       return json instanceof PlainText ? { bytes: json.text } : { json }
     },
   }
@@ -92,11 +92,11 @@ function changeForbidden(): HttpError {
  * ID.
  */
 async function knownId(
-  reach: RegistryReach,
+  access: RegistryAccess,
   { subject, schema, normalize, id, version }: Apis['register-schema']['request'],
 ): Promise<number> {
   const requested = { subject, schema, normalize, withDeleted: false }
-  const outcome = await reach.request('look-up-schema', requested)
+  const outcome = await access.request('look-up-schema', requested)
   if (!outcome.ok)
     throw outcome.code.endsWith('NOT_FOUND') ? changeForbidden() : registryErrorOf(outcome)
   const { found } = outcome.value
@@ -129,10 +129,10 @@ function versionJson({ subject, version, id, schema, isDeleted }: SubjectVersion
 }
 
 /** Lists the matching versions, honouring the `deleted` and `deletedOnly` query parameters. */
-async function listed(
+async function listVersions(
   request: WebRequest,
   call: CallRegistry,
-  which: Listed,
+  which: ListQuery,
 ): Promise<readonly SubjectVersion[]> {
   const isDeletedOnly = isSet(request, 'deletedOnly')
   const withDeleted = isDeletedOnly || isSet(request, 'deleted')
@@ -143,7 +143,7 @@ async function listed(
 }
 
 async function oneVersion(request: WebRequest, call: CallRegistry): Promise<SubjectVersion> {
-  const [found] = await listed(request, call, {
+  const [found] = await listVersions(request, call, {
     subject: subjectIn(request),
     version: versionIn(request),
     withTexts: true,
@@ -159,7 +159,7 @@ async function byId(request: WebRequest, call: CallRegistry): Promise<SchemaText
   ).schema
 }
 
-function prefixIn({ query }: WebRequest): Listed {
+function prefixIn({ query }: WebRequest): ListQuery {
   return { subjectPrefix: plainSubject(query.get('subjectPrefix') ?? '') }
 }
 
@@ -171,7 +171,7 @@ const schemaRoutes = [
   route('GET', '/schemas/types', async () => Promise.resolve(['JSON', 'AVRO', 'PROTOBUF'])),
   route('GET', '/schemas', async (request, call) => {
     const latest = isSet(request, 'latestOnly') && ({ isLatestOnly: true } as const)
-    const versions = await listed(request, call, {
+    const versions = await listVersions(request, call, {
       ...prefixIn(request),
       ...latest,
       withTexts: true,
@@ -185,24 +185,27 @@ const schemaRoutes = [
     async (request, call) => new PlainText((await byId(request, call)).text),
   ),
   route('GET', '/schemas/ids/{id}/subjects', async (request, call) =>
-    subjectsOf(request, await listed(request, call, { id: idIn(request) })),
+    subjectsOf(request, await listVersions(request, call, { id: idIn(request) })),
   ),
   route('GET', '/schemas/ids/{id}/versions', async (request, call) => {
-    const versions = await listed(request, call, { id: idIn(request) })
+    const versions = await listVersions(request, call, { id: idIn(request) })
     return pageOf(request, versions).map(({ subject, version }) => ({ subject, version }))
   }),
 ]
 
 const subjectRoutes = [
   route('GET', '/subjects', async (request, call) =>
-    subjectsOf(request, await listed(request, call, { ...prefixIn(request), isLatestOnly: true })),
+    subjectsOf(
+      request,
+      await listVersions(request, call, { ...prefixIn(request), isLatestOnly: true }),
+    ),
   ),
   route('POST', '/subjects/{subject}', async (request, call) => {
-    const how = { normalize: isSet(request, 'normalize'), withDeleted: isSet(request, 'deleted') }
+    const flags = { normalize: isSet(request, 'normalize'), withDeleted: isSet(request, 'deleted') }
     const { found } = await call('look-up-schema', {
       subject: subjectIn(request),
       schema: schemaIn(request).schema,
-      ...how,
+      ...flags,
     })
     return versionJson(found)
   }),
@@ -211,17 +214,17 @@ const subjectRoutes = [
     return (await call('delete-schemas', requested)).versions
   }),
   route('GET', '/subjects/{subject}/versions', async (request, call) =>
-    pageOf(request, await listed(request, call, { subject: subjectIn(request) })).map(
+    pageOf(request, await listVersions(request, call, { subject: subjectIn(request) })).map(
       ({ version }) => version,
     ),
   ),
-  route('POST', '/subjects/{subject}/versions', async (request, call, reach) => {
+  route('POST', '/subjects/{subject}/versions', async (request, call, access) => {
     const requested = {
       subject: subjectIn(request),
       ...schemaIn(request),
       normalize: isSet(request, 'normalize'),
     }
-    if (!reach.allowsChanges) return { id: await knownId(reach, requested) }
+    if (!access.allowsChanges) return { id: await knownId(access, requested) }
     return { id: (await call('register-schema', requested)).registered.id }
   }),
   route('GET', '/subjects/{subject}/versions/{version}', async (request, call) =>
@@ -233,7 +236,7 @@ const subjectRoutes = [
     async (request, call) => new PlainText((await oneVersion(request, call)).schema.text),
   ),
   route('GET', '/subjects/{subject}/versions/{version}/referencedby', async (request, call) => {
-    const versions = await listed(request, call, {
+    const versions = await listVersions(request, call, {
       subject: subjectIn(request),
       version: versionIn(request),
       isReferring: true,
@@ -261,7 +264,7 @@ const check: RouteHandler = async (request, call) => {
 }
 
 /** The routes of `/config` or `/mode`, both global and per subject. */
-function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[] {
+function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryAccess>[] {
   const of = (request: WebRequest): { readonly subject?: string } =>
     subjectIn(request) === '' ? {} : { subject: subjectIn(request) }
   const json = ({ compatibility, normalize, mode }: SchemaSettings): object =>
@@ -313,7 +316,7 @@ const unsupportedRoutes = Object.entries(unsupportedPaths).flatMap(([root, what]
   ),
 )
 
-export const registry: RouteFamily<RegistryReach> = {
+export const registry: RouteFamily<RegistryAccess> = {
   audience: 'all',
   contentType: 'application/vnd.schemaregistry.v1+json',
   errorBody: ({ status, code, message }) => ({

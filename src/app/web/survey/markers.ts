@@ -11,9 +11,9 @@ import {
   recordCount,
 } from '../../../core/record/batch-header.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
-import { type SeenTopic } from '../known-topics.ts'
-import { brokerMsMax } from '../partition-offsets.ts'
-import { type Reach } from '../reach.ts'
+import { type VisibleTopic } from '../known-topics.ts'
+import { brokerTimeoutMs } from '../partition-offsets.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { type GroupPosition, type ClusterStatus } from './surveyed.ts'
 
 /** The largest lag that is checked. A few markers and aborted records may follow each other. */
@@ -25,40 +25,46 @@ const fetchCountMax = 200
  * Determines for each small, unchanged lag whether it contains no records. Results of earlier polls are reused, so an
  * idle cluster needs no fetches.
  */
-export async function markersAtEnds(
-  reach: Reach,
-  of: Pick<ClusterStatus, 'groups' | 'atMs'> & {
-    readonly topics: readonly SeenTopic[]
+export async function findTrailingMarkers(
+  access: ClusterAccess,
+  input: Pick<ClusterStatus, 'groups' | 'atMs'> & {
+    readonly topics: readonly VisibleTopic[]
     readonly before: ClusterStatus['markers'] | undefined
   },
 ): Promise<ClusterStatus['markers']> {
   const markers = new Map<string, boolean>()
-  const open = new Map<string, GroupPosition>()
-  for (const { described, places: positions } of of.groups.values())
+  const pending = new Map<string, GroupPosition>()
+  for (const { described, places: positions } of input.groups.values())
     for (const progress of positions.filter(({ lag = 0 }) => lag > 0 && lag <= lagMax)) {
-      const known = of.before?.get(keyOf(progress))
-      const hasStayed = described.members.length === 0 || progress.stillSinceMs < of.atMs
+      const known = input.before?.get(keyOf(progress))
+      const isUnchanged = described.members.length === 0 || progress.stillSinceMs < input.atMs
       if (known !== undefined) markers.set(keyOf(progress), known)
-      else if (hasStayed && open.size < fetchCountMax) open.set(keyOf(progress), progress)
+      else if (isUnchanged && pending.size < fetchCountMax) pending.set(keyOf(progress), progress)
     }
-  const topics = new Map(of.topics.map((topic) => [topic.id, topic]))
-  const silent = new Set<number>()
-  await mapBounded(8, [...open], async ([key, { topicId, partition: index, offset, lag = 0 }]) => {
-    const { leader, partition } = topics.get(topicId)?.partitions[index] ?? {}
-    if (leader === undefined || partition === undefined || silent.has(leader)) return
-    const partitions = [{ topicId, partition, fetchOffset: offsetOf(offset), bytesMax: 4096 }]
-    const request = {
-      waitMsMax: 0,
-      bytesMin: 1,
-      bytesMax: 4096,
-      isolation: 'committed',
-      partitions,
-    } as const
-    const outcome = await reach.requestBroker(leader, { api: 'fetch', request }, brokerMsMax)
-    if (!outcome.ok) silent.add(leader)
-    const bytes = concatBytes((outcome.ok ? outcome.value.partitions[0]?.records : undefined) ?? [])
-    if (bytes.length > 0) markers.set(key, emptyUpTo(bytes, offset) >= offset + lag)
-  })
+  const topics = new Map(input.topics.map((topic) => [topic.id, topic]))
+  const unresponsive = new Set<number>()
+  await mapBounded(
+    8,
+    [...pending],
+    async ([key, { topicId, partition: index, offset, lag = 0 }]) => {
+      const { leader, partition } = topics.get(topicId)?.partitions[index] ?? {}
+      if (leader === undefined || partition === undefined || unresponsive.has(leader)) return
+      const partitions = [{ topicId, partition, fetchOffset: offsetOf(offset), bytesMax: 4096 }]
+      const request = {
+        waitMsMax: 0,
+        bytesMin: 1,
+        bytesMax: 4096,
+        isolation: 'committed',
+        partitions,
+      } as const
+      const outcome = await access.requestBroker(leader, { api: 'fetch', request }, brokerTimeoutMs)
+      if (!outcome.ok) unresponsive.add(leader)
+      const bytes = concatBytes(
+        (outcome.ok ? outcome.value.partitions[0]?.records : undefined) ?? [],
+      )
+      if (bytes.length > 0) markers.set(key, emptyUpTo(bytes, offset) >= offset + lag)
+    },
+  )
   return markers
 }
 

@@ -20,23 +20,23 @@ import {
   type TopicView,
 } from '../../../core/web/views.ts'
 import { tasksOf } from '../../../engine/client/group/group-admin.ts'
-import { clusterOf, type SeenTopic, valueOf } from '../known-topics.ts'
-import { type Reach } from '../reach.ts'
+import { clusterOf, type VisibleTopic, unwrap } from '../known-topics.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { brokerStateOf } from '../../operations/node-status.ts'
 import { type GroupPosition, type ClusterStatus, type PolledGroup } from './surveyed.ts'
 import { seriesName, StatusPoller } from './surveyor.ts'
 
 /** Throws `SluiceError` unless the caller may perform the operation on every named resource. A denial is audited. */
 export async function requirePermission(
-  reach: Reach,
+  access: ClusterAccess,
   operation: RequestOperation,
   resourceType: ResourceType,
   names: readonly string[] = [clusterName],
 ): Promise<void> {
-  reach.requireBroker()
+  access.requireBroker()
   const rights = names.map((name) => ({ operation, resourceType, name }))
-  const { results } = valueOf(await reach.request('check-rights', { rights }))
-  for (const { error } of results) if (error !== undefined) valueOf({ ok: false, ...error })
+  const { results } = unwrap(await access.request('check-rights', { rights }))
+  for (const { error } of results) if (error !== undefined) unwrap({ ok: false, ...error })
 }
 
 type Cluster = Awaited<ReturnType<typeof clusterOf>>
@@ -46,7 +46,7 @@ export class VisibleStatus {
   /** The groups that the caller may describe, sorted by name. */
   readonly groups: readonly PolledGroup[]
   readonly #status: ClusterStatus
-  readonly #seesDisks: boolean
+  readonly #canSeeDisks: boolean
   readonly #history: DayHistory
   readonly #names: ReadonlyMap<TopicId, string>
   #readers: Map<TopicId, Map<string, number>> | undefined
@@ -61,21 +61,21 @@ export class VisibleStatus {
     this.cluster = cluster
     this.groups = groups
     this.#status = status
-    this.#seesDisks = seesDisks
+    this.#canSeeDisks = seesDisks
     this.#names = new Map(cluster.topics.map(({ id, name }) => [id, name]))
   }
 
-  static async of(reach: Reach): Promise<VisibleStatus> {
-    reach.requireBroker()
-    const poller = reach.shared.part(StatusPoller)
+  static async of(access: ClusterAccess): Promise<VisibleStatus> {
+    access.requireBroker()
+    const poller = access.shared.service(StatusPoller)
     const status = await poller.recent()
-    const cluster = await clusterOf(reach)
+    const cluster = await clusterOf(access)
     const groups = [...status.groups.keys()]
-      .filter((name) => reach.maySee('group', name))
+      .filter((name) => access.canDescribe('group', name))
       .toSorted()
       .flatMap((name) => status.groups.get(name) ?? [])
     return new VisibleStatus(cluster, status, groups, {
-      seesDisks: reach.maySee('cluster', clusterName),
+      seesDisks: access.canDescribe('cluster', clusterName),
       history: poller.history,
     })
   }
@@ -86,7 +86,7 @@ export class VisibleStatus {
     return brokers.map((broker) => {
       const { id, epoch, rack = null, endpoints } = broker
       const directories =
-        this.#seesDisks && !broker.isFenced ? this.#status.directories.get(id) : undefined
+        this.#canSeeDisks && !broker.isFenced ? this.#status.directories.get(id) : undefined
       return {
         id,
         state: brokerStateOf(broker),
@@ -108,10 +108,10 @@ export class VisibleStatus {
     })
   }
 
-  topicRow(topic: SeenTopic): TopicRow {
+  topicRow(topic: VisibleTopic): TopicRow {
     const { partitions } = topic
     return {
-      ...this.#topicFacts(topic),
+      ...this.#topicSummary(topic),
       partitions: partitions.length,
       trend: this.#history.trend([seriesName('rate', { topic: topic.name })], this.#status.atMs),
       leaderlessCount: partitions.filter(({ leader }) => leader === undefined).length,
@@ -119,7 +119,7 @@ export class VisibleStatus {
     }
   }
 
-  topic(topic: SeenTopic): TopicView {
+  topic(topic: VisibleTopic): TopicView {
     const polled = this.#status.topics.get(topic.id)?.partitions
     const partitions = topic.partitions.map((described) => {
       const { partition, leader = null, leaderEpoch, replicas, isr, elr } = described
@@ -136,10 +136,10 @@ export class VisibleStatus {
         startOffset: start,
         highWatermark: end,
         lastStableOffset: stable === null ? null : Math.min(stable, end ?? stable),
-        bytes: this.#seesDisks ? bytes : null,
+        bytes: this.#canSeeDisks ? bytes : null,
       }
     })
-    return { ...this.#topicFacts(topic), partitions }
+    return { ...this.#topicSummary(topic), partitions }
   }
 
   groupRow(group: PolledGroup): GroupRow {
@@ -148,7 +148,7 @@ export class VisibleStatus {
     const names = [...topics].map((topic) => seriesName('lag', { group: groupId, topic }))
     const trend = this.#history.trend(names, this.#status.atMs)
     return {
-      ...this.#groupFacts(group),
+      ...this.#groupSummary(group),
       protocolType,
       memberCount: members.length,
       trend,
@@ -164,13 +164,13 @@ export class VisibleStatus {
         return { topic, partition, committed, end, lag, member, stillMs, shared }
       },
     )
-    const seen = new Set(this.#names.values())
+    const visibleNames = new Set(this.#names.values())
     const named = (topics: readonly (string | { readonly name: string })[]): readonly string[] =>
       topics
         .map((each) => (typeof each === 'string' ? each : each.name))
-        .filter((name) => seen.has(name))
+        .filter((name) => visibleNames.has(name))
     return {
-      ...this.#groupFacts(group),
+      ...this.#groupSummary(group),
       protocol,
       members: members.map(({ memberId: id, clientId, host, assignment, streams }) => ({
         id,
@@ -199,7 +199,7 @@ export class VisibleStatus {
     }
   }
 
-  #topicFacts({ id, name, partitions }: SeenTopic): Omit<TopicView, 'partitions'> {
+  #topicSummary({ id, name, partitions }: VisibleTopic): Omit<TopicView, 'partitions'> {
     const polled = this.#status.topics.get(id)
     const sumOf = (values: readonly (number | undefined)[] = [undefined]): number | null =>
       values.includes(undefined) ? null : values.reduce<number>((sum, value = 0) => sum + value, 0)
@@ -211,7 +211,7 @@ export class VisibleStatus {
       recordCount: sumOf(
         polled?.partitions.map(({ start = 0, end }) => (end === undefined ? end : end - start)),
       ),
-      bytes: this.#seesDisks ? sumOf(polled?.partitions.map(({ bytes }) => bytes)) : null,
+      bytes: this.#canSeeDisks ? sumOf(polled?.partitions.map(({ bytes }) => bytes)) : null,
       rate: polled?.rate ?? null,
       readers: Array.from(this.#readersByTopic().get(id) ?? [], ([group, lag]) => ({ group, lag })),
     }
@@ -231,7 +231,7 @@ export class VisibleStatus {
     return this.#readers
   }
 
-  #groupFacts(
+  #groupSummary(
     group: PolledGroup,
   ): Pick<GroupView, 'group' | 'type' | 'state' | 'lag' | 'standstill' | 'shared'> {
     const { groupId, type, state, members } = group.described
@@ -246,10 +246,10 @@ export class VisibleStatus {
             dead: sumOf((place) => place.shared?.dead),
           }
         : null
-    const facts = { group: groupId, type, lag: sumOf((place) => place.lag), shared }
-    if (group.isOld === true) return { ...facts, state: 'Unknown', standstill: null }
+    const summary = { group: groupId, type, lag: sumOf((place) => place.lag), shared }
+    if (group.isOld === true) return { ...summary, state: 'Unknown', standstill: null }
     const standstill = standstillOf({ state, memberCount: members.length }, progress) ?? null
-    return { ...facts, state, standstill }
+    return { ...summary, state, standstill }
   }
 
   #progressOf({

@@ -10,9 +10,9 @@ import { offsetsTopic } from '../../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
-import { clusterOf, partitionLeadersOf, type SeenTopic } from '../known-topics.ts'
-import { brokerMsMax, offsetsAt } from '../partition-offsets.ts'
-import { type Reach } from '../reach.ts'
+import { clusterOf, partitionLeadersOf, type VisibleTopic } from '../known-topics.ts'
+import { brokerTimeoutMs, offsetsAt } from '../partition-offsets.ts'
+import { type ClusterAccess } from '../reach.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'
 import {
   type GroupPosition,
@@ -21,19 +21,19 @@ import {
   type PolledPartition,
   type PolledTopic,
 } from './surveyed.ts'
-import { markersAtEnds, skipTrailingMarkers } from './markers.ts'
+import { findTrailingMarkers, skipTrailingMarkers } from './markers.ts'
 
 type FetchedOffset = Pick<GroupPosition, 'topicId' | 'partition' | 'committed' | 'shared'> &
   Partial<Pick<GroupPosition, 'lag'>>
 
-interface FoundGroup {
+interface FetchedGroup {
   readonly described: DescribedGroup
   readonly offsets: readonly FetchedOffset[]
 }
 
 /** The groups that one broker coordinates. */
-interface FoundGroups {
-  readonly groups: readonly FoundGroup[]
+interface BrokerGroups {
+  readonly groups: readonly FetchedGroup[]
   /**
    * Brokers that leaderless `__consumer_offsets` partitions are waiting for. No broker lists the groups in those
    * partitions.
@@ -42,25 +42,25 @@ interface FoundGroups {
 }
 
 /** Maximum number of concurrent offset requests to one broker. */
-const atOnceMax = 32
+const concurrencyMax = 32
 
 export async function pollStatus(
-  reach: Reach,
+  access: ClusterAccess,
   atMs: number,
-  before: ClusterStatus | undefined,
+  previous: ClusterStatus | undefined,
 ): Promise<ClusterStatus> {
-  const cluster = await clusterOf(reach)
+  const cluster = await clusterOf(access)
   const live = cluster.brokers.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
   // Fetch group offsets first. An offset committed after the end offsets were listed could lie beyond them.
-  const found = await Promise.all(live.map(async (id) => groupsAt(reach, id)))
+  const found = await Promise.all(live.map(async (id) => groupsAt(access, id)))
   const [topics, disks] = await Promise.all([
-    pollTopics(reach, cluster.topics, { atMs, before }),
+    pollTopics(access, cluster.topics, { atMs, before: previous }),
     Promise.all(
       live.map(async (id) => {
-        const outcome = await reach.requestBroker(
+        const outcome = await access.requestBroker(
           id,
           { api: 'describe-log-dirs', request: {} },
-          brokerMsMax,
+          brokerTimeoutMs,
         )
         return outcome.ok ? [[id, outcome.value.directories] as const] : []
       }),
@@ -76,53 +76,54 @@ export async function pollStatus(
   }
   const directories = new Map(disks.flat().map(([id, own]) => [id, own.map(sized)]))
   const groups = new Map<string, PolledGroup>()
-  const unheard = new Set(live.flatMap((id, index) => found[index]?.awaitedBrokers ?? id))
-  const isAnySilent = found.includes(undefined)
+  const unresponsive = new Set(live.flatMap((id, index) => found[index]?.awaitedBrokers ?? id))
+  const isAnyUnresponsive = found.includes(undefined)
   // Keep only the old groups whose coordinator may be missing. A broker can be down for days, and deleted groups of
   // other coordinators must still disappear.
   const offsets = cluster.topics.find(({ name }) => name === offsetsTopic)
-  for (const [name, group] of before?.groups ?? [])
-    if (isAnySilent || lacksCoordinator(name, offsets)) groups.set(name, { ...group, isOld: true })
+  for (const [name, group] of previous?.groups ?? [])
+    if (isAnyUnresponsive || lacksCoordinator(name, offsets))
+      groups.set(name, { ...group, isOld: true })
   for (const group of found.flatMap((each) => each?.groups ?? [])) {
     const { groupId } = group.described
-    const positions = positionsOf(group, topics, { atMs, before: before?.groups.get(groupId) })
+    const positions = positionsOf(group, topics, { atMs, before: previous?.groups.get(groupId) })
     groups.set(groupId, { described: group.described, places: positions })
   }
-  const markers = await markersAtEnds(reach, {
+  const markers = await findTrailingMarkers(access, {
     topics: cluster.topics,
     groups,
     atMs,
-    before: before?.markers,
+    before: previous?.markers,
   })
   return {
     atMs,
     topics,
     groups: skipTrailingMarkers(groups, markers),
-    unheardBrokers: [...unheard].toSorted((one, other) => one - other),
+    unheardBrokers: [...unresponsive].toSorted((one, other) => one - other),
     directories,
     markers,
   }
 }
 
 /** Whether the group's `__consumer_offsets` partition has no leader. */
-function lacksCoordinator(group: string, offsets: SeenTopic | undefined): boolean {
+function lacksCoordinator(group: string, offsets: VisibleTopic | undefined): boolean {
   const partitions = offsets?.partitions ?? []
   if (partitions.length === 0) return false
   return partitions[coordinatorPartition(group, partitions.length)]?.leader === undefined
 }
 
 async function pollTopics(
-  reach: Reach,
-  topics: readonly SeenTopic[],
-  { atMs, before }: { readonly atMs: number; readonly before: ClusterStatus | undefined },
+  access: ClusterAccess,
+  topics: readonly VisibleTopic[],
+  { atMs, before: previous }: { readonly atMs: number; readonly before: ClusterStatus | undefined },
 ): Promise<ReadonlyMap<TopicId, PolledTopic>> {
   const positions = topics.flatMap(partitionLeadersOf)
   // List the end offsets first. A lower last stable offset then means an open transaction, not records that arrived in
   // between.
-  const ends = await offsetsAt(reach, positions, { type: 'latest' })
+  const ends = await offsetsAt(access, positions, { type: 'latest' })
   const [starts, stables] = await Promise.all([
-    offsetsAt(reach, positions, { type: 'earliest' }),
-    offsetsAt(reach, positions, { type: 'latest' }, 'committed'),
+    offsetsAt(access, positions, { type: 'earliest' }),
+    offsetsAt(access, positions, { type: 'latest' }, 'committed'),
   ])
   const known = (outcome: Outcome<number> | undefined): number | undefined =>
     outcome?.ok === true ? outcome.value : undefined
@@ -137,39 +138,39 @@ async function pollTopics(
         bytes: undefined,
       }
     })
-    const earlier = before?.topics.get(id)?.partitions
+    const earlier = previous?.topics.get(id)?.partitions
     // A new partition counts from its start offset. One that was leaderless in the previous poll counts from now.
     const written = partitions.reduce((sum, { start, end = 0 }, at) => {
       const was = earlier?.[at] === undefined ? start : earlier[at].end
       return sum + Math.max(0, end - (was ?? end))
     }, 0)
-    const rate = before && (written * 1000) / Math.max(1, atMs - before.atMs)
+    const rate = previous && (written * 1000) / Math.max(1, atMs - previous.atMs)
     return [id, { name, partitions, rate }] as const
   })
   return new Map(polled)
 }
 
 /** The groups that a broker coordinates, or undefined if a request fails. */
-async function groupsAt(reach: Reach, id: NodeId): Promise<FoundGroups | undefined> {
-  const listed = await reach.requestBroker(
+async function groupsAt(access: ClusterAccess, id: NodeId): Promise<BrokerGroups | undefined> {
+  const listed = await access.requestBroker(
     id,
     { api: 'list-groups', request: { knowsShareGroups: true } },
-    brokerMsMax,
+    brokerTimeoutMs,
   )
   if (!listed.ok) return undefined
   const { awaitedBrokers = [] } = listed.value
   const groupIds = listed.value.groups.map(({ groupId }) => groupId)
   if (groupIds.length === 0) return { groups: [], awaitedBrokers }
-  const described = await reach.requestBroker(
+  const described = await access.requestBroker(
     id,
     { api: 'describe-groups', request: { groupIds } },
-    brokerMsMax,
+    brokerTimeoutMs,
   )
   if (!described.ok) return undefined
   const failures: unknown[] = []
   const groups = described.value.groups.filter(({ error }) => error === undefined)
-  const found = await mapBounded(atOnceMax, groups, async (group): Promise<FoundGroup> => {
-    const outcome = failures.length > 0 ? undefined : await offsetsOf(reach, id, group)
+  const found = await mapBounded(concurrencyMax, groups, async (group): Promise<FetchedGroup> => {
+    const outcome = failures.length > 0 ? undefined : await offsetsOf(access, id, group)
     if (outcome?.ok === false && outcome.code !== 'GROUP_ID_NOT_FOUND') failures.push(outcome)
     return { described: group, offsets: outcome?.ok === true ? outcome.value : [] }
   })
@@ -177,15 +178,15 @@ async function groupsAt(reach: Reach, id: NodeId): Promise<FoundGroups | undefin
 }
 
 async function offsetsOf(
-  reach: Reach,
+  access: ClusterAccess,
   id: NodeId,
   { groupId, type }: DescribedGroup,
 ): Promise<Outcome<readonly FetchedOffset[]>> {
   if (type === 'share') {
-    const outcome = await reach.requestBroker(
+    const outcome = await access.requestBroker(
       id,
       { api: 'describe-share-offsets', request: { groupId } },
-      brokerMsMax,
+      brokerTimeoutMs,
     )
     if (!outcome.ok) return outcome
     const value = outcome.value.partitions.map(
@@ -201,7 +202,7 @@ async function offsetsOf(
     return { ok: true, value }
   }
   const request = { groupId, partitions: 'all', isStableRequired: false } as const
-  const outcome = await reach.requestBroker(id, { api: 'fetch-offsets', request }, brokerMsMax)
+  const outcome = await access.requestBroker(id, { api: 'fetch-offsets', request }, brokerTimeoutMs)
   if (!outcome.ok) return outcome
   const value = outcome.value.partitions.map(({ topicId, partition, committed }) => ({
     topicId,
@@ -212,9 +213,9 @@ async function offsetsOf(
 }
 
 function positionsOf(
-  { described, offsets }: FoundGroup,
+  { described, offsets }: FetchedGroup,
   topics: ClusterStatus['topics'],
-  { atMs, before }: { readonly atMs: number; readonly before: PolledGroup | undefined },
+  { atMs, before: previous }: { readonly atMs: number; readonly before: PolledGroup | undefined },
 ): readonly GroupPosition[] {
   const keyOf = (position: Pick<GroupPosition, 'topicId' | 'partition'>): string =>
     `${position.topicId}${position.partition}`
@@ -226,11 +227,11 @@ function positionsOf(
       ),
   )
   const owners = new Map(owned.map((position) => [keyOf(position), position.memberId]))
-  const earlier = new Map(before?.places.map((position) => [keyOf(position), position]))
+  const earlier = new Map(previous?.places.map((position) => [keyOf(position), position]))
   const all = new Map<string, FetchedOffset>(
     [...owned, ...offsets].map((position) => [keyOf(position), position]),
   )
-  return [...all].flatMap(([key, { topicId, partition, committed, shared, lag: undoneCount }]) => {
+  return [...all].flatMap(([key, { topicId, partition, committed, shared, lag: shareLag }]) => {
     const polled = topics.get(topicId)?.partitions[partition]
     if (polled === undefined) return []
     const { start = 0, end } = polled
@@ -238,13 +239,13 @@ function positionsOf(
     const lag =
       end === undefined
         ? undefined
-        : (undoneCount ?? consumerLag({ committed, logStart: start, highWatermark: end }))
+        : (shareLag ?? consumerLag({ committed, logStart: start, highWatermark: end }))
     const was = earlier.get(key)
     const hadBacklog = was !== undefined && (was.lag ?? 0) > 0 && was.hasOnlyMarkers !== true
-    const isStill = hadBacklog && was.committed === committed && lag !== 0
+    const isUnchanged = hadBacklog && was.committed === committed && lag !== 0
     // A share group can make progress past an unacknowledged record, so a fixed start offset does not mean that it is
     // stuck.
-    const stillSinceMs = isStill && shared === undefined ? was.stillSinceMs : atMs
+    const stillSinceMs = isUnchanged && shared === undefined ? was.stillSinceMs : atMs
     return {
       topicId,
       partition,

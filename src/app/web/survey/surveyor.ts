@@ -11,7 +11,7 @@ import { type Clock } from '../../../engine/ports/clock.ts'
 import { backgroundOf } from '../../../engine/runtime/background.ts'
 import { Lifecycle } from '../../../engine/runtime/lifecycle.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
-import { type NodeReach, Reach } from '../reach.ts'
+import { type WebContext, ClusterAccess } from '../reach.ts'
 import { pollStatus } from './survey.ts'
 import { type ClusterStatus } from './surveyed.ts'
 
@@ -20,7 +20,7 @@ import { type ClusterStatus } from './surveyed.ts'
  * time.
  */
 const freshMsMin = 1500
-const restShare = 5
+const freshnessFactor = 5
 /** How long a caller waits for a new poll before it gets the previous result. */
 const waitMsMax = 400
 /** A result older than this is never returned. */
@@ -50,7 +50,7 @@ export function subjectOfSeries(name: string): {
 
 export class StatusPoller {
   readonly history = new DayHistory()
-  readonly #shared: NodeReach
+  readonly #shared: WebContext
   readonly #clock: Clock
   readonly #lifecycle: Lifecycle
   #last: ClusterStatus | undefined
@@ -61,7 +61,7 @@ export class StatusPoller {
   #changedAtMs = -Infinity
   #requestedAtMs = -Infinity
 
-  constructor(shared: NodeReach) {
+  constructor(shared: WebContext) {
     const { clock, telemetry } = shared.started.ports
     this.#shared = shared
     this.#clock = clock
@@ -70,7 +70,7 @@ export class StatusPoller {
       const startedAtMs = clock.nowMs() - pollIntervalMsMin
       while (!signal.aborted) {
         const pausedMs = clock.nowMs() - (this.#last?.atMs ?? startedAtMs)
-        if (pausedMs >= this.#pauseMs()) await this.#takeQuietly()
+        if (pausedMs >= this.#pauseMs()) await this.#pollInBackground()
         await sleep(backgroundOf(clock), pollIntervalMsMin, signal)
       }
     })
@@ -85,18 +85,18 @@ export class StatusPoller {
     this.#requestedAtMs = this.#clock.nowMs()
     const oldestAtMs = Math.max(this.#changedAtMs, this.#requestedAtMs - staleMs)
     if (last === undefined || last.atMs < oldestAtMs) {
-      const status = await this.#take()
-      return status.atMs < this.#changedAtMs ? this.#take() : status
+      const status = await this.#poll()
+      return status.atMs < this.#changedAtMs ? this.#poll() : status
     }
-    if (this.#clock.nowMs() - last.atMs < Math.max(freshMsMin, this.#tookMs * restShare))
+    if (this.#clock.nowMs() - last.atMs < Math.max(freshMsMin, this.#tookMs * freshnessFactor))
       return last
     // On a large cluster the poll would not finish in time, and would delay the other requests of a page that is
     // loading.
     if (this.#tookMs > waitMsMax / 2) {
-      this.#takeSoon()
+      this.#pollSoon()
       return last
     }
-    return Promise.race([this.#take(), sleep(this.#clock, waitMsMax).then(() => last)])
+    return Promise.race([this.#poll(), sleep(this.#clock, waitMsMax).then(() => last)])
   }
 
   /** The topics that the group consumed in the last poll. */
@@ -112,7 +112,7 @@ export class StatusPoller {
   }
 
   /** Makes the next caller wait for a new poll, after a change to the cluster. */
-  changed(): void {
+  invalidate(): void {
     this.#changedAtMs = this.#clock.nowMs()
   }
 
@@ -132,39 +132,39 @@ export class StatusPoller {
     })
   }
 
-  #takeSoon(): void {
+  #pollSoon(): void {
     if (this.#isDue || this.#running !== undefined) return
     this.#isDue = true
     this.#lifecycle.spawn('survey-soon', async (signal) => {
       await sleep(this.#clock, waitMsMax, signal)
-      if (!signal.aborted) await this.#takeQuietly()
+      if (!signal.aborted) await this.#pollInBackground()
       this.#isDue = false
     })
   }
 
   /** Polls in the background, and only logs a failure. */
-  async #takeQuietly(): Promise<void> {
-    await this.#take().catch((cause: unknown) => {
+  async #pollInBackground(): Promise<void> {
+    await this.#poll().catch((cause: unknown) => {
       this.#shared.started.ports.telemetry.log('debug', 'survey-failed', { cause })
     })
   }
 
-  async #take(): Promise<ClusterStatus> {
-    this.#running ??= this.#takeOne().finally(() => {
+  async #poll(): Promise<ClusterStatus> {
+    this.#running ??= this.#pollOnce().finally(() => {
       this.#running = undefined
     })
     return this.#running
   }
 
-  async #takeOne(): Promise<ClusterStatus> {
+  async #pollOnce(): Promise<ClusterStatus> {
     const done = new AbortController()
     const caller = { principal: ownNode, clientId: 'console', peer: 'this node:0' }
     // A node that is stopping does not wait for unresponsive brokers.
     const signal = AbortSignal.any([done.signal, this.#lifecycle.signal])
-    const reach = new Reach(this.#shared, { caller, signal })
+    const access = new ClusterAccess(this.#shared, { caller, signal })
     const before = this.#last
     try {
-      const status = await pollStatus(reach, this.#clock.nowMs(), before)
+      const status = await pollStatus(access, this.#clock.nowMs(), before)
       this.#last = status
       this.#tookMs = this.#clock.nowMs() - status.atMs
       if (before !== undefined) this.history.add(before.atMs, status.atMs, valuesOf(status))

@@ -11,7 +11,7 @@ import {
   RecordInput,
   splitLine,
 } from '../../../../src/app/cli/records/record-input.ts'
-import { checkInputs, plainText, splitLines } from '../../../../src/app/cli/records/record-lines.ts'
+import { checkInputs, toUtf8, splitLines } from '../../../../src/app/cli/records/record-lines.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-lines-'))
 
@@ -33,7 +33,7 @@ async function split(
     for (const chunk of chunks) yield await Promise.resolve(Buffer.from(chunk))
   }
   const lines: string[] = []
-  for await (const line of splitLines(plainText(input(), 'the test'), how))
+  for await (const line of splitLines(toUtf8(input(), 'the test'), how))
     lines.push(line === undefined ? 'too long' : Buffer.from(line).toString('latin1'))
   return lines
 }
@@ -136,7 +136,7 @@ test('a key separator may be an escape sequence, and one that never occurs cause
     const input = new RecordInput({ format: 'lines', keySeparator })
     for await (const { record } of input.read([file], new AbortController().signal))
       expect(record).toMatchObject({ value: expect.any(Uint8Array) as unknown })
-    expect(input.remarks()).toEqual(remark)
+    expect(input.warnings()).toEqual(remark)
   }
   expect(() => new RecordInput({ format: 'lines', keySeparator: '' })).toThrow('at least one')
   expect(() => new RecordInput({ format: 'json', keySeparator: ':' })).toThrow('--format lines')
@@ -198,6 +198,6 @@ test.each([
     const input = new RecordInput({ format: 'lines' })
     for await (const { record } of input.read([file], new AbortController().signal))
       expect(record).not.toBeInstanceOf(Error)
-    expect(input.remarks()).toEqual(remarks.map((part) => expect.stringContaining(part) as string))
+    expect(input.warnings()).toEqual(remarks.map((part) => expect.stringContaining(part) as string))
   },
 )

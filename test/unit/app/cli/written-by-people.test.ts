@@ -6,8 +6,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { firstUserIn } from '../../../../src/app/cli/commands/node/add-scram.ts'
-import { credentialsOf, passwordIn } from '../../../../src/app/cli/credentials.ts'
+import { parseScramUser } from '../../../../src/app/cli/commands/node/add-scram.ts'
+import { credentialsOf, readPassword } from '../../../../src/app/cli/credentials.ts'
 import { readPlan } from '../../../../src/app/cli/commands/cluster/reassign-plan.ts'
 import { clientTls } from '../../../../src/app/cli/tls.ts'
 
@@ -47,7 +47,7 @@ test.each<[string | Uint8Array, string, string?]>([
   ['ab\r', 'ab\r', 'a carriage return'],
 ])('a password keeps invisible characters, with a warning: %#', (content, password, words) => {
   const notes: string[] = []
-  expect(passwordIn(fileWith(content), (note) => notes.push(note))).toBe(password)
+  expect(readPassword(fileWith(content), (note) => notes.push(note))).toBe(password)
   expect(notes).toEqual(words === undefined ? [] : [expect.stringContaining(words)])
 })
 
@@ -80,7 +80,7 @@ test.each([
   ['name=ann,password=secret,salt="c2FsdA=="', 'secret'],
 ])('--add-scram reads [%s] as Kafka does', (fields, password) => {
   const user = { mechanism: 'SCRAM-SHA-256', name: 'ann', password, iterations: 4096 }
-  expect(firstUserIn(`SCRAM-SHA-256=[${fields}]`, () => undefined)).toEqual(user)
+  expect(parseScramUser(`SCRAM-SHA-256=[${fields}]`, () => undefined)).toEqual(user)
 })
 
 test.each([
@@ -89,7 +89,7 @@ test.each([
 ])('--add-scram reports the value that it uses for iterations=%s', (count, iterations) => {
   const notes: string[] = []
   const text = `SCRAM-SHA-256=[name=ann,password=secret,iterations=${count}]`
-  expect(firstUserIn(text, (note) => notes.push(note))).toMatchObject({ iterations })
+  expect(parseScramUser(text, (note) => notes.push(note))).toMatchObject({ iterations })
   expect(notes).toEqual([expect.stringContaining(`Using ${iterations}.`)])
 })
 
@@ -98,7 +98,7 @@ test.each([
   'name=ann,password=""',
   'name=ann,salt=c2FsdA==,saltedpassword=c2FsdA==',
 ])('--add-scram rejects [%s]', (fields) => {
-  expect(() => firstUserIn(`SCRAM-SHA-256=[${fields}]`, () => undefined)).toThrow(
+  expect(() => parseScramUser(`SCRAM-SHA-256=[${fields}]`, () => undefined)).toThrow(
     '--add-scram takes',
   )
 })

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
-import { type ReadConfig, readConfig } from '../../../../src/app/config/read-config.ts'
+import { type LoadedConfig, readConfig } from '../../../../src/app/config/read-config.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-config-'))
 
@@ -11,7 +11,7 @@ afterAll(() => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-async function read(content: string | Uint8Array, name = 'node.properties'): Promise<ReadConfig> {
+async function read(content: string | Uint8Array, name = 'node.properties'): Promise<LoadedConfig> {
   const file = join(scratch, name)
   writeFileSync(file, content)
   return readConfig({ file })

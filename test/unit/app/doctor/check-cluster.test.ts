@@ -1,6 +1,6 @@
 /** Tests the cluster health findings of `sluice doctor`. */
 import { expect, test } from 'vitest'
-import { checkCluster, type ClusterFacts } from '../../../../src/app/doctor/check-cluster.ts'
+import { checkCluster, type ClusterInfo } from '../../../../src/app/doctor/check-cluster.ts'
 import {
   brokerEpoch,
   epoch,
@@ -9,8 +9,8 @@ import {
   partitionIndex,
 } from '../../../../src/base/id.ts'
 
-type Brokers = ClusterFacts['metadata']['brokers']
-type Partition = ClusterFacts['metadata']['topics'][number]['partitions'][number]
+type Brokers = ClusterInfo['metadata']['brokers']
+type Partition = ClusterInfo['metadata']['topics'][number]['partitions'][number]
 
 const all = [1, 2, 3].map(nodeId)
 
@@ -39,13 +39,13 @@ function brokers(...fenced: readonly number[]): Brokers {
 
 function cluster(
   partitions: readonly Partition[],
-  changes: Partial<ClusterFacts> = {},
-): ClusterFacts {
+  changes: Partial<ClusterInfo> = {},
+): ClusterInfo {
   return {
     metadata: { brokers: brokers(), topics: [{ name: 'orders', partitions }] },
     quorum: { voters: [] },
     directories: [{ broker: 1, path: '/data', state: 'online' }],
-    silent: [],
+    unresponsive: [],
     hanging: [],
     superUsers: new Map([[1, 'User:admin']]),
     ...changes,
@@ -95,7 +95,7 @@ test('without an active controller, no check that depends on metadata passes', (
 
 const sound = cluster([partition(0)])
 
-test.each<[string, ClusterFacts, RegExp]>([
+test.each<[string, ClusterInfo, RegExp]>([
   [
     'a broker that is down',
     { ...sound, metadata: { ...sound.metadata, brokers: brokers(2) } },
@@ -113,7 +113,7 @@ test.each<[string, ClusterFacts, RegExp]>([
   ],
   [
     'a broker that is unreachable from this host',
-    { ...sound, directories: [], silent: [2] },
+    { ...sound, directories: [], unresponsive: [2] },
     /^Broker 2 is up but does not respond to this host, .*: sluice doctor connect$/,
   ],
   [

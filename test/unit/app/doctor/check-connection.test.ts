@@ -1,6 +1,6 @@
 /** Tests how `sluice doctor connect` diagnoses the addresses that brokers advertise. */
 import { expect, test } from 'vitest'
-import { type AdvertisedBroker, type FoundServer } from '../../../../src/app/doctor/ask-port.ts'
+import { type AdvertisedBroker, type ProbeResult } from '../../../../src/app/doctor/ask-port.ts'
 import { checkConnection } from '../../../../src/app/doctor/check-connection.ts'
 import { type Finding } from '../../../../src/app/doctor/finding.ts'
 import { addressText } from '../../../../src/core/client/address.ts'
@@ -13,9 +13,9 @@ const clusterId = 'N5Xdxw6DklsApQ0xCnzXUA'
  */
 async function findingsOf(
   brokers: readonly AdvertisedBroker[],
-  others: Readonly<Record<string, FoundServer>> = {},
+  others: Readonly<Record<string, ProbeResult>> = {},
 ): Promise<readonly Finding[]> {
-  const cluster: FoundServer = { type: 'cluster', clusterId, brokers }
+  const cluster: ProbeResult = { type: 'cluster', clusterId, brokers }
   const found = await checkConnection(
     { host: 'kafka.example', port: 7092 },
     {
@@ -31,7 +31,7 @@ test('a cluster passes if all brokers are reachable at their advertised addresse
   expect(found.map(({ isOk }) => isOk)).toEqual([true, true])
 })
 
-test.each<[string, AdvertisedBroker, FoundServer | undefined, RegExp]>([
+test.each<[string, AdvertisedBroker, ProbeResult | undefined, RegExp]>([
   [
     'localhost, advertised to other hosts',
     { id: 2, host: 'localhost', port: 7092 },

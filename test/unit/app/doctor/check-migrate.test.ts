@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import {
   checkMigrate,
-  type SourceFacts,
-  type TargetFacts,
+  type SourceInfo,
+  type TargetInfo,
 } from '../../../../src/app/doctor/check-migrate.ts'
 
 const partition = {
@@ -20,11 +20,11 @@ const surveyed = {
   problems: [],
   leftOut: { differences: [], problems: [] },
 }
-const source: SourceFacts = {
+const source: SourceInfo = {
   surveyed,
   partitions: [partition],
   brokerCount: 3,
-  unreached: [],
+  brokerErrors: [],
   bytes: 1e9,
   topicConfigs: new Map([
     ['orders', { 'cleanup.policy': 'compact', 'delete.retention.ms': '86400000' }],
@@ -36,7 +36,7 @@ const source: SourceFacts = {
   leftOutAclCount: 0,
   quotaProblems: [],
 }
-const target: TargetFacts = {
+const target: TargetInfo = {
   clusterId: 'sluice',
   level: 4,
   hasAuthorizer: false,
@@ -56,15 +56,15 @@ const entry = {
   permission: 'allow',
 } as const
 
-function configs(values: Readonly<Record<string, string>>): Partial<SourceFacts> {
+function configs(values: Readonly<Record<string, string>>): Partial<SourceInfo> {
   return { topicConfigs: new Map([['orders', values]]) }
 }
 
-const cases: readonly (readonly [string, Partial<SourceFacts>, Partial<TargetFacts>])[] = [
+const cases: readonly (readonly [string, Partial<SourceInfo>, Partial<TargetInfo>])[] = [
   ['', {}, {}],
   ['', {}, { topics: ['orders'], mirrorTopics: new Map([['orders', 'kafka']]) }],
   ['names', {}, { topics: ['orders'] }],
-  ['source', { unreached: ['kafka-2:9092 has no address'] }, {}],
+  ['source', { brokerErrors: ['kafka-2:9092 has no address'] }, {}],
   ['level', {}, { level: 3 }],
   ['ids', { partitions: [{ ...partition, topicId: undefined }] }, {}],
   ['room', { bytes: 2e9 }, {}],

@@ -1,6 +1,6 @@
 /** Tests `sluice doctor --no-loss`, which looks for settings and states in which a topic or group can lose records. */
 import { expect, test } from 'vitest'
-import { checkNoLoss, type NoLossFacts } from '../../../../src/app/doctor/check-no-loss.ts'
+import { checkNoLoss, type NoLossInfo } from '../../../../src/app/doctor/check-no-loss.ts'
 
 const dayMs = 24 * 3_600_000
 
@@ -13,7 +13,7 @@ const settings = {
   'retention.bytes': '-1',
 }
 
-const read = { partition: 0, start: 100, end: 200, committed: 190, youngFrom: 150 }
+const read = { partition: 0, start: 100, end: 200, committed: 190, recentOffset: 150 }
 
 const group = {
   name: 'billing',
@@ -22,7 +22,7 @@ const group = {
   offsetsRetentionMs: 7 * dayMs,
 }
 
-const sound: NoLossFacts = {
+const sound: NoLossInfo = {
   topic: 'orders',
   replicaCount: 3,
   outOfSync: [],
@@ -31,11 +31,11 @@ const sound: NoLossFacts = {
   group,
 }
 
-const withSetting = (key: string, value: string): NoLossFacts => {
+const withSetting = (key: string, value: string): NoLossInfo => {
   return { ...sound, config: new Map(Object.entries({ ...settings, [key]: value })) }
 }
 
-const withGroup = (changes: Partial<NonNullable<NoLossFacts['group']>>): NoLossFacts => {
+const withGroup = (changes: Partial<NonNullable<NoLossInfo['group']>>): NoLossInfo => {
   return { ...sound, group: { ...group, ...changes } }
 }
 
@@ -43,7 +43,7 @@ test('the defaults of a three-node cluster pass', () => {
   expect(checkNoLoss(sound).filter(({ isOk }) => !isOk)).toEqual([])
 })
 
-test.each<[string, NoLossFacts, string, RegExp]>([
+test.each<[string, NoLossInfo, string, RegExp]>([
   [
     'a replication factor of 2',
     { ...withSetting('min.insync.replicas', '2'), replicaCount: 2 },
@@ -89,7 +89,7 @@ test.each<[string, NoLossFacts, string, RegExp]>([
   ],
   [
     'a partition without a commit',
-    withGroup({ partitions: [{ partition: 2, start: 0, end: 9, youngFrom: 0 }] }),
+    withGroup({ partitions: [{ partition: 2, start: 0, end: 9, recentOffset: 0 }] }),
     'auto.offset.reset',
     /no committed offset for orders-2.*from: 'earliest'/,
   ],

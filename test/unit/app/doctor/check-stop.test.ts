@@ -1,6 +1,6 @@
 /** Tests the `sluice doctor` check of whether broker 1 can be stopped without losing availability. */
 import { expect, test } from 'vitest'
-import { checkStop, type StopFacts } from '../../../../src/app/doctor/check-stop.ts'
+import { checkStop, type StopInfo } from '../../../../src/app/doctor/check-stop.ts'
 import {
   epoch,
   nodeId,
@@ -15,7 +15,7 @@ const all = [1, 2, 3].map(nodeId)
 function facts(
   isr: readonly number[],
   change: { readonly minIsr?: string; readonly lagMs?: number } = {},
-): StopFacts {
+): StopInfo {
   const { minIsr = '-1', lagMs = 0 } = change
   const partition = {
     partition: partitionIndex(0),
@@ -36,24 +36,28 @@ function facts(
     brokers: all.map((id) => ({ id })),
     topics: [{ name: 'orders', partitions: [partition] }],
     quorum: { voters },
-    silent: [],
-    silentVoters: [],
+    unresponsive: [],
+    unresponsiveVoters: [],
     minIsr: new Map([['orders', minIsr]]),
   }
 }
 
-test.each<[string, StopFacts, readonly string[]]>([
+test.each<[string, StopInfo, readonly string[]]>([
   ['all are in sync', facts([1, 2, 3]), []],
   ['it is not in sync', facts([2, 3]), []],
   ['two are in sync, and two are required', facts([1, 2]), ['writes']],
   ['two are in sync, and one is enough', facts([1, 2], { minIsr: '1' }), []],
   [
     'another broker hangs and is still in the ISR',
-    { ...facts([1, 2, 3]), silent: [2] },
+    { ...facts([1, 2, 3]), unresponsive: [2] },
     ['writes'],
   ],
-  ['another voter hangs', { ...facts([1, 2, 3]), silentVoters: [2] }, ['controller']],
-  ['the broker itself hangs', { ...facts([1, 2, 3]), silent: [1], silentVoters: [1] }, []],
+  ['another voter hangs', { ...facts([1, 2, 3]), unresponsiveVoters: [2] }, ['controller']],
+  [
+    'the broker itself hangs',
+    { ...facts([1, 2, 3]), unresponsive: [1], unresponsiveVoters: [1] },
+    [],
+  ],
   ['it is the only in-sync replica', facts([1]), ['partitions']],
   [
     'its host has a second replica and a second voter',
@@ -73,7 +77,7 @@ test.each<[string, StopFacts, readonly string[]]>([
 })
 
 test('each reason not to stop names the node that is missing', () => {
-  const firstFailure = (known: StopFacts): string =>
+  const firstFailure = (known: StopInfo): string =>
     checkStop(1, known).find(({ isOk }) => !isOk)?.message ?? ''
   expect(firstFailure(facts([1]))).toContain('wait for broker 2, 3')
   expect(firstFailure(facts([1, 2]))).toContain('wait until broker 3 is in sync')

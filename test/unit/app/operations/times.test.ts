@@ -1,7 +1,7 @@
 /** Tests parsing of the timestamps and log positions that users type. */
 import { expect, test } from 'vitest'
-import { instantOf } from '../../../../src/app/operations/times.ts'
-import { positionOf } from '../../../../src/app/operations/positions.ts'
+import { parseTime } from '../../../../src/app/operations/times.ts'
+import { parsePosition } from '../../../../src/app/operations/positions.ts'
 
 test('a timestamp without a zone is UTC, with or without a time of day', () => {
   const instants = {
@@ -14,18 +14,18 @@ test('a timestamp without a zone is UTC, with or without a time of day', () => {
     '@1797638400000': '2026-12-19T00:00:00.000Z',
   }
   for (const [text, instant] of Object.entries(instants))
-    expect(new Date(instantOf(text) ?? NaN).toISOString()).toBe(instant)
+    expect(new Date(parseTime(text) ?? NaN).toISOString()).toBe(instant)
 })
 
 test('a nonexistent date or time is rejected, not rolled over', () => {
   const wrong = ['2026-02-31', '2026-02-29', '2026-13-01', '2026-01-01T24:00', '2026-01-01T08:60']
   for (const text of [...wrong, '2026-01-01T08:00+99:00', '2026-1-1', '26-01-01', 'soon', '@', ''])
-    expect(() => positionOf(text, '--before')).toThrow('--before takes')
-  expect(positionOf('2028-02-29', '--before')).toEqual({ timestampMs: Date.UTC(2028, 1, 29) })
+    expect(() => parsePosition(text, '--before')).toThrow('--before takes')
+  expect(parsePosition('2028-02-29', '--before')).toEqual({ timestampMs: Date.UTC(2028, 1, 29) })
 })
 
 test('a position is an offset, either end of the log, or N records before the end', () => {
-  const positionsOf = (...texts: string[]) => texts.map((text) => positionOf(text, '--from'))
+  const positionsOf = (...texts: string[]) => texts.map((text) => parsePosition(text, '--from'))
   expect(positionsOf('7', '-10')).toEqual([7, { beforeEnd: 10 }])
   expect(positionsOf('earliest', 'beginning')).toEqual(['earliest', 'earliest'])
   expect(positionsOf('latest', 'end')).toEqual(['latest', 'latest'])

@@ -1,10 +1,10 @@
 /** Tests the settings derived for the additional broker processes of a node (`broker.processes`). */
 import { expect, test } from 'vitest'
 import { readConfig } from '../../../../src/app/config/read-config.ts'
-import { planFurtherBrokers } from '../../../../src/app/server/further-plan.ts'
+import { planAdditionalBrokers } from '../../../../src/app/server/further-plan.ts'
 
-async function plan(...set: readonly string[]): Promise<ReturnType<typeof planFurtherBrokers>> {
-  return planFurtherBrokers((await readConfig({ set: ['broker.processes=3', ...set] })).settings)
+async function plan(...set: readonly string[]): Promise<ReturnType<typeof planAdditionalBrokers>> {
+  return planAdditionalBrokers((await readConfig({ set: ['broker.processes=3', ...set] })).settings)
 }
 
 test('additional brokers get separate IDs, ports and directories, and are not controllers', async () => {

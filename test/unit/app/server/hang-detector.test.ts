@@ -16,18 +16,18 @@ test.each([
   [false, 300_000, 'hung'],
 ])('a broker (started: %s) that is silent for %d ms is %s', (hasStarted, silentMs, liveness) => {
   const detector = new HangDetector(30_000)
-  detector.heard(hasStarted)
+  detector.onMessage(hasStarted)
   expect(after(silentMs, detector)).toBe(liveness)
 })
 
 test('a busy broker that reports every few seconds stays responsive, and a late one recovers', () => {
   const detector = new HangDetector(30_000)
-  detector.heard(true)
+  detector.onMessage(true)
   for (let turn = 0; turn < 100; turn++) {
     expect(after(8000, detector)).toBe('responsive')
-    detector.heard(false)
+    detector.onMessage(false)
   }
   expect(after(20_000, detector)).toBe('unresponsive')
-  detector.heard(false)
+  detector.onMessage(false)
   expect(detector.liveness()).toBe('responsive')
 })

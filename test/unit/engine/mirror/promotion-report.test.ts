@@ -20,7 +20,7 @@ test('a promotion without differences reports that nothing was left behind, and 
       lines: [
         'Promoted: orders. Nothing was left behind. Applications can switch to this cluster.',
       ],
-      isWhole: true,
+      isComplete: true,
     })
   })
 })

@@ -71,7 +71,7 @@ test('a promotion waits for open transactions, active producers and pending tran
           stage.kafka.commit('billing', 'orders-0', 2)
       },
     })
-    expect(promotionLines(promoted).isWhole).toBe(true)
+    expect(promotionLines(promoted).isComplete).toBe(true)
     expect(promoted).toMatchObject({
       phase: 'stopped',
       topics: [{ partitions: [{ endOffset: 5, sourceEndOffset: 5 }] }],
@@ -103,8 +103,8 @@ test('a forced promotion aborts open transactions, lists torn ones, and reports 
     await stage.reaches('caught-up', 'audit')
     await stage.reaches('caught-up')
     kafka.outages.set(1, 'down').set(2, 'down')
-    const { lines, isWhole } = promotionLines(await stage.mirrors.promote({ now: true }))
-    expect(isWhole).toBe(false)
+    const { lines, isComplete } = promotionLines(await stage.mirrors.promote({ now: true }))
+    expect(isComplete).toBe(false)
     expect(lines).toEqual([
       'Promoted: audit, orders. These differ from the source or could not be compared:',
       'audit-0 ends at 6, and the end offset of the source is unknown.',

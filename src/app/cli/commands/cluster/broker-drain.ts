@@ -11,21 +11,21 @@ import {
 } from '../../../../core/metadata/machines.ts'
 import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
 import { type Client } from '../../../sdk/client.ts'
-import { noteAwaitedBrokers } from '../../unavailable-nodes.ts'
+import { noteBlockingBrokers } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { setThrottle, throttleOption, throttleRate } from './reassign-throttle.ts'
-import { planAway } from './reassign-plan.ts'
-import { beginMoves, pauseLooking } from './reassign.ts'
+import { planDrain } from './reassign-plan.ts'
+import { startReassignments, waitForNextPoll } from './reassign.ts'
 import { Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface DrainOptions {
   readonly wait: boolean
   readonly throttle?: string
 }
 
-const markKey = 'cordoned.log.dirs'
+const cordonKey = 'cordoned.log.dirs'
 
 export function addDrainCommands(broker: Command): void {
   broker
@@ -47,10 +47,10 @@ export function addDrainCommands(broker: Command): void {
 
 async function drain(id: string, options: DrainOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const broker = wholeNumber(id, { what: 'sluice broker drain' })
+  const broker = parseInteger(id, { what: 'sluice broker drain' })
   const rate = options.throttle === undefined ? undefined : throttleRate(options.throttle)
   await withClient(shell, async (client) => {
-    const leftCount = await empty(shell, client, { broker, wait: options.wait, rate })
+    const leftCount = await drainBroker(shell, client, { broker, wait: options.wait, rate })
     const text =
       leftCount === 0
         ? `Broker ${broker} is drained: it has no replicas and gets no new ones.`
@@ -61,10 +61,10 @@ async function drain(id: string, options: DrainOptions, command: Command): Promi
 
 async function undrain(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const broker = wholeNumber(id, { what: 'sluice broker undrain' })
+  const broker = parseInteger(id, { what: 'sluice broker undrain' })
   await withClient(shell, async (client) => {
     const { brokers } = await client.admin.describeCluster()
-    await mark(client, brokersSelectedBy(brokers, broker), undefined)
+    await setCordon(client, brokersSelectedBy(brokers, broker), undefined)
   })
   shell.printResult({ broker }, `Broker ${broker} accepts replicas again.`)
   shell.note('To move existing partitions onto it: sluice reassign apply')
@@ -76,26 +76,26 @@ async function decommission(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const broker = wholeNumber(id, { what: 'sluice broker decommission' })
+  const broker = parseInteger(id, { what: 'sluice broker decommission' })
   const rate = options.throttle === undefined ? undefined : throttleRate(options.throttle)
   const voterIds = await withClient(shell, async (client) => {
     const stop = howToStop((await client.admin.describeCluster()).brokers, broker)
-    await empty(shell, client, { broker, wait: true, rate })
+    await drainBroker(shell, client, { broker, wait: true, rate })
     const sinceMs = performance.now()
     const { brokers } = await client.admin.describeCluster()
-    const meant = brokersSelectedBy(brokers, broker)
+    const brokerIds = brokersSelectedBy(brokers, broker)
     let isNotified = false
-    while (isInService(await client.admin.describeCluster(), meant)) {
+    while (isInService(await client.admin.describeCluster(), brokerIds)) {
       if (!isNotified) shell.note(`Broker ${broker} is empty. ${stop}. Waiting for it to stop.`)
       isNotified = true
-      const late = `Broker ${broker} is empty but still running. ${stop}, then run this command again.`
-      await pauseLooking(shell, sinceMs, late)
+      const timeoutMessage = `Broker ${broker} is empty but still running. ${stop}, then run this command again.`
+      await waitForNextPoll(shell, sinceMs, timeoutMessage)
     }
     // The host's first broker is unregistered last, because a rerun of an interrupted command finds the others through
     // it.
-    for (const id of meant.toReversed()) await client.admin.unregisterBroker(id)
+    for (const id of brokerIds.toReversed()) await client.admin.unregisterBroker(id)
     const { voters } = await client.admin.describeQuorum()
-    return meant.filter((id) => voters.some(({ nodeId }) => nodeId === id))
+    return brokerIds.filter((id) => voters.some(({ nodeId }) => nodeId === id))
   })
   shell.printResult({ broker }, `Broker ${broker} has left the cluster.`)
   for (const id of voterIds)
@@ -113,8 +113,8 @@ export function howToStop(brokers: readonly HostedBroker[], id: number): string 
   const broker = brokers.find((one) => one.id === id) ?? { id }
   const index = processIndexOf(broker)
   if (broker.machine === undefined || index === 0) {
-    const byHand = brokers.filter((one) => one.machine === id && processIndexOf(one) === 0)
-    const ids = byHand.map((one) => one.id).join(', ')
+    const separateNodes = brokers.filter((one) => one.machine === id && processIndexOf(one) === 0)
+    const ids = separateNodes.map((one) => one.id).join(', ')
     return ids === '' ? 'Stop its process now' : `Stop its process now, and that of node ${ids}`
   }
   const processes = brokers.filter(
@@ -132,10 +132,10 @@ export function howToStop(brokers: readonly HostedBroker[], id: number): string 
  * Cordons a broker, reassigns its partitions, and returns the number of partitions left on it. It plans again on every
  * poll, because a topic may have been created just before the cordon took effect.
  */
-async function empty(
+async function drainBroker(
   shell: Shell,
   client: Client,
-  how: {
+  options: {
     readonly broker: number
     readonly wait: boolean
     /** The throttle to set first. Null removes the throttle, and undefined leaves it unchanged. */
@@ -143,7 +143,7 @@ async function empty(
   },
 ): Promise<number> {
   const { admin } = client
-  const { broker, wait, rate } = how
+  const { broker, wait, rate } = options
   const before = await admin.describeCluster({ topics: 'all' })
   const ids = before.brokers.map((one) => one.id)
   if (!ids.some((one) => one === broker))
@@ -151,44 +151,44 @@ async function empty(
       'FAILED',
       `Broker ${broker} does not exist. Registered brokers: ${ids.join(', ')}.`,
     )
-  const meant = brokersSelectedBy(before.brokers, broker)
+  const brokerIds = brokersSelectedBy(before.brokers, broker)
   // This throws if the replicas have no possible target, before any broker is cordoned.
-  const planned = planAway(before, meant)
-  noteAwaitedBrokers(shell, before, [...planned, ...leavingAlready(before, meant)])
+  const planned = planDrain(before, brokerIds)
+  noteBlockingBrokers(shell, before, [...planned, ...reassignmentsOff(before, brokerIds)])
   if (rate !== undefined) await setThrottle(shell, client, rate)
-  await mark(client, meant, '*')
+  await setCordon(client, brokerIds, '*')
   shell.catchInterrupt()
   const sinceMs = performance.now()
-  const wholeCount = countOn(before, meant)
+  const totalCount = countPartitionsOn(before, brokerIds)
   for (;;) {
     const cluster = await admin.describeCluster({ topics: 'all' })
-    const [rejected] = await beginMoves(client, planAway(cluster, meant))
+    const [rejected] = await startReassignments(client, planDrain(cluster, brokerIds))
     if (rejected !== undefined) throw new CommandError('FAILED', rejected.message)
-    const leftCount = countOn(cluster, meant)
+    const leftCount = countPartitionsOn(cluster, brokerIds)
     // Metadata that does not show the cordon yet may also lack the newest topic.
-    const isKnown = meant.every((one) =>
+    const isCordonVisible = brokerIds.every((one) =>
       cluster.brokers.some(({ id, isDraining }) => id === one && isDraining === true),
     )
-    if (isKnown && (leftCount === 0 || !wait)) {
+    if (isCordonVisible && (leftCount === 0 || !wait)) {
       shell.endProgress()
       return leftCount
     }
-    shell.progress(`${leftCount} of ${wholeCount} partitions are left on broker ${broker}`)
-    await pauseLooking(shell, sinceMs)
+    shell.progress(`${leftCount} of ${totalCount} partitions are left on broker ${broker}`)
+    await waitForNextPoll(shell, sinceMs)
   }
 }
 
-async function mark(
+async function setCordon(
   { admin }: Client,
   ids: readonly number[],
   value: '*' | undefined,
 ): Promise<void> {
   for (const id of ids)
-    await admin.alterConfig({ type: 'broker', name: String(id) }, { [markKey]: value })
+    await admin.alterConfig({ type: 'broker', name: String(id) }, { [cordonKey]: value })
 }
 
 /** The reassignments already in progress that move partitions off these brokers. */
-function leavingAlready(
+function reassignmentsOff(
   { topics }: MetadataResponse,
   ids: readonly number[],
 ): readonly PartitionMove[] {
@@ -201,7 +201,7 @@ function leavingAlready(
   )
 }
 
-function countOn({ topics }: MetadataResponse, ids: readonly number[]): number {
+function countPartitionsOn({ topics }: MetadataResponse, ids: readonly number[]): number {
   const partitions = topics.flatMap((topic) => topic.partitions)
   return partitions.filter(({ replicas }) => replicas.some((id) => ids.includes(id))).length
 }

@@ -9,13 +9,13 @@ import { hostIdOf } from '../../../../core/metadata/machines.ts'
 import { checkStop } from '../../../doctor/check-stop.ts'
 import { gatherStop } from '../../../doctor/gather-stop.ts'
 import { addDrainCommands } from './broker-drain.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { printFindings } from '../../findings.ts'
 import { Shell } from '../../shell.ts'
 import { type BrokerState, brokerStateOf } from '../../../operations/node-status.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
 If a node runs several brokers (broker.processes), safe-to-stop, drain, undrain and decommission with its ID apply to all of them.
@@ -47,10 +47,10 @@ export function addCommand(program: Command): void {
 
 async function list(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const cluster = await withState(shell, async (client) =>
+  const cluster = await withClientWarnIfStale(shell, async (client) =>
     client.admin.describeCluster({ topics: 'all' }),
   )
-  const brokers = cluster.brokers.map((broker) => print(broker, cluster))
+  const brokers = cluster.brokers.map((broker) => brokerJson(broker, cluster))
   const isShared = brokers.some(({ id, machine }) => machine !== id)
   await shell.printTable(brokers, {
     head: [
@@ -78,11 +78,11 @@ async function list(_: object, command: Command): Promise<void> {
 
 async function describe(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const wanted = wholeNumber(id, { what: 'sluice broker describe' })
-  const cluster = await withState(shell, async (client) =>
+  const brokerId = parseInteger(id, { what: 'sluice broker describe' })
+  const cluster = await withClientWarnIfStale(shell, async (client) =>
     client.admin.describeCluster({ topics: 'all' }),
   )
-  const printed = print(brokerOf(cluster, wanted), cluster)
+  const printed = brokerJson(brokerOf(cluster, brokerId), cluster)
   await shell.printTable(printed, {
     head: ['FIELD', 'VALUE'],
     rows: Object.entries(printed).map(([key, value]) => [
@@ -94,13 +94,13 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
 
 async function safeToStop(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const wanted = wholeNumber(id, { what: 'sluice broker safe-to-stop' })
-  const facts = await withClient(shell, async (client) => {
-    const known = await client.admin.describeCluster({ topics: 'all' })
-    brokerOf(known, wanted)
-    return gatherStop(client, { id: wanted, known, ...fanOutOptions(shell) })
+  const brokerId = parseInteger(id, { what: 'sluice broker safe-to-stop' })
+  const state = await withClient(shell, async (client) => {
+    const cluster = await client.admin.describeCluster({ topics: 'all' })
+    brokerOf(cluster, brokerId)
+    return gatherStop(client, { id: brokerId, known: cluster, ...fanOutOptions(shell) })
   })
-  printFindings(shell, checkStop(wanted, facts))
+  printFindings(shell, checkStop(brokerId, state))
 }
 
 /** Throws `CommandError` if no broker has this ID. */
@@ -124,7 +124,7 @@ interface PrintedBroker {
   readonly holds: readonly string[]
 }
 
-function print(broker: BrokerDescription, cluster: MetadataResponse): PrintedBroker {
+function brokerJson(broker: BrokerDescription, cluster: MetadataResponse): PrintedBroker {
   const partitions = cluster.topics.flatMap((topic) =>
     topic.partitions.map((one) => ({ ...one, name: `${topic.name}-${one.partition}` })),
   )

@@ -7,13 +7,13 @@ import { type ConfigResource } from '../../../../core/api/cluster-admin.ts'
 import { declarationOf } from '../../../../core/config/parse.ts'
 import { hidden, isSecret, shownSettingValue } from '../../../../core/config/value.ts'
 import { superUserWarnings } from '../../../../core/controller/security/check-entry.ts'
-import { pairOf, readConfig } from '../../../config/read-config.ts'
-import { areDown, brokersDown, withState } from '../../unavailable-nodes.ts'
+import { parseKeyValue, readConfig } from '../../../config/read-config.ts'
+import { areDown, brokersDown, withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
-import { noteIdleSettings } from '../../config-warnings.ts'
+import { printConfigWarnings } from '../../config-warnings.ts'
 import { collect, Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
 show reads the configuration of a node without a cluster. get, set and unset act on a running cluster.
@@ -62,14 +62,17 @@ async function show(
   options: { config?: string; set?: readonly string[]; source?: boolean },
   command: Command,
 ): Promise<void> {
-  const { settings, sourced, remarks } = await readConfig({
+  const {
+    settings,
+    sourced,
+    remarks: notes,
+  } = await readConfig({
     file: options.config,
     set: options.set ?? [],
   })
   const withSource = options.source === true
   const shell = Shell.of(command)
-  for (const remark of [...remarks, ...superUserWarnings(settings['super.users'])])
-    shell.note(remark)
+  for (const note of [...notes, ...superUserWarnings(settings['super.users'])]) shell.note(note)
   await shell.printTable(
     sourced.map(({ key, value, source, where }) => ({
       key,
@@ -99,34 +102,39 @@ async function get(
     type,
     [name, key].flatMap((word) => word ?? []),
   )
-  const entries = await withState(shell, async (client) => client.admin.describeConfig(resource))
-  const wanted = rest[0] === undefined ? entries : entries.filter((entry) => entry.key === rest[0])
-  if (wanted.length === 0 && rest[0] !== undefined)
+  const entries = await withClientWarnIfStale(shell, async (client) =>
+    client.admin.describeConfig(resource),
+  )
+  const selected =
+    rest[0] === undefined ? entries : entries.filter((entry) => entry.key === rest[0])
+  if (selected.length === 0 && rest[0] !== undefined)
     throw new CommandError(
       'FAILED',
       `Unknown setting ${rest[0]} on ${`${type} ${resource.name}`.trim()}.`,
     )
-  if (wanted.length === 0) {
+  if (selected.length === 0) {
     shell.printResult([], '')
     return
   }
-  await shell.printTable(wanted, {
+  await shell.printTable(selected, {
     head: ['KEY', 'VALUE', 'SOURCE'],
-    rows: wanted.map((entry) => [entry.key, entry.value, entry.source]),
+    rows: selected.map((entry) => [entry.key, entry.value, entry.source]),
   })
 }
 
 /** Prints the quota overrides of all client IDs. */
 async function getClients(shell: Shell): Promise<void> {
-  const quotas = await withState(shell, async (client) => client.admin.describeClientQuotas())
-  const own = [...quotas].flatMap(([clientId, entries]) =>
+  const quotas = await withClientWarnIfStale(shell, async (client) =>
+    client.admin.describeClientQuotas(),
+  )
+  const overrides = [...quotas].flatMap(([clientId, entries]) =>
     entries
       .filter(({ source }) => source === 'client')
       .map(({ key, value }) => ({ clientId, key, value })),
   )
-  await shell.printTable(own, {
+  await shell.printTable(overrides, {
     head: ['CLIENT', 'KEY', 'VALUE'],
-    rows: own.map(({ clientId, key, value }) => [
+    rows: overrides.map(({ clientId, key, value }) => [
       clientId === '' ? '(default)' : clientId,
       key,
       value,
@@ -141,7 +149,7 @@ async function set(
   command: Command,
 ): Promise<void> {
   const { resource, rest } = resourceOf(type, words)
-  await alter(resource, Object.fromEntries(rest.map(pairOf)), Shell.of(command))
+  await alter(resource, Object.fromEntries(rest.map(parseKeyValue)), Shell.of(command))
 }
 
 async function unset(
@@ -167,7 +175,7 @@ async function alter(
     )
   await withClient(shell, async ({ admin }) => {
     await admin.alterConfig(resource, changes)
-    noteIdleSettings(shell, resource.type, changes)
+    printConfigWarnings(shell, resource.type, changes)
     if (resource.type !== 'broker') return
     const down = brokersDown(await admin.describeCluster()).filter(
       (id) => `${id}` === resource.name,
@@ -188,7 +196,7 @@ function resourceOf(
   // The default quotas, for clients without overrides.
   if (type === 'clients') return { resource: { type: 'client', name: '' }, rest: words }
   const [name, ...rest] = words
-  if (type === 'broker' && name !== undefined) wholeNumber(name, { what: 'The broker ID' })
+  if (type === 'broker' && name !== undefined) parseInteger(name, { what: 'The broker ID' })
   const isNamed = type === 'topic' || type === 'group' || type === 'broker' || type === 'client'
   if (isNamed && name !== undefined) return { resource: { type, name }, rest }
   throw new CommandError(

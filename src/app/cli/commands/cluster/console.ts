@@ -39,12 +39,12 @@ export function addCommand(program: Command): void {
     .addHelpText('after', help)
     .action(async (address: string | undefined, options: ConsoleOptions, command: Command) => {
       const shell = Shell.of(command)
-      const isNamed = command.optsWithGlobals()['bootstrap'] !== undefined
+      const hasBootstrap = command.optsWithGlobals()['bootstrap'] !== undefined
       const addresses =
         address === undefined
-          ? await candidateAddresses(shell.options, options, isNamed)
+          ? await candidateAddresses(shell.options, options, hasBootstrap)
           : [address]
-      const url = await linkTo(addresses, shell.options)
+      const url = await consoleUrl(addresses, shell.options)
       shell.printResult({ url }, url)
       if (options.open && !shell.options.json && !(await openBrowser(url)))
         shell.note('Could not open a browser. Open the URL manually.')
@@ -55,7 +55,7 @@ export function addCommand(program: Command): void {
 async function candidateAddresses(
   { bootstrap }: GlobalOptions,
   { dir }: ConsoleOptions,
-  isNamed: boolean,
+  hasBootstrap: boolean,
 ): Promise<readonly string[]> {
   const parsed = parseAddresses(bootstrap)
   if (!parsed.ok) throw new CommandError('USAGE', parsed.message)
@@ -67,11 +67,11 @@ async function candidateAddresses(
     throw new CommandError('FAILED', `There is no cluster in ${dir}.`)
   const local = states.flatMap((state) => {
     const brokers = state?.nodes.filter(({ ports }) => ports.grpc !== undefined) ?? []
-    const isMeant =
+    const isSelected =
       dir !== undefined ||
-      !isNamed ||
+      !hasBootstrap ||
       brokers.some(({ ports }) => named.includes(`127.0.0.1:${ports.grpc ?? 0}`))
-    return isMeant ? brokers.map(({ ports }) => `127.0.0.1:${ports.http}`) : []
+    return isSelected ? brokers.map(({ ports }) => `127.0.0.1:${ports.http}`) : []
   })
   return local.length > 0
     ? local
@@ -79,7 +79,7 @@ async function candidateAddresses(
 }
 
 /** The URL of the first address that responds, with a session token if the command has credentials. */
-async function linkTo(addresses: readonly string[], options: GlobalOptions): Promise<string> {
+async function consoleUrl(addresses: readonly string[], options: GlobalOptions): Promise<string> {
   const { login, tls } = options
   const authorization =
     login &&
@@ -127,7 +127,7 @@ async function requestSession(
   authorization: string | undefined,
 ): Promise<string> {
   const send = url.protocol === 'https:' ? secureRequest : plainRequest
-  const how = {
+  const requestOptions = {
     ...(clientTls(tls) as { ca?: string }),
     agent: false,
     signal: AbortSignal.timeout(timeoutMs),
@@ -135,9 +135,9 @@ async function requestSession(
   return new Promise((resolve, reject) => {
     const request =
       authorization === undefined
-        ? send(new URL('livez', url), how)
+        ? send(new URL('livez', url), requestOptions)
         : send(new URL('api/v1/session', url), {
-            ...how,
+            ...requestOptions,
             method: 'POST',
             headers: { authorization },
           })

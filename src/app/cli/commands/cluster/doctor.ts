@@ -64,8 +64,8 @@ async function diagnose(
 async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {
   const { checkNoLoss } = await import('../../../doctor/check-no-loss.ts')
   const { gatherNoLoss } = await import('../../../doctor/gather-no-loss.ts')
-  const facts = await withClient(shell, async ({ admin }) => gatherNoLoss(admin, topic, group))
-  printFindings(shell, checkNoLoss(facts))
+  const state = await withClient(shell, async ({ admin }) => gatherNoLoss(admin, topic, group))
+  printFindings(shell, checkNoLoss(state))
   shell.note(
     'Producers lose no records with the defaults (acks=all and retries), if they wait for each acknowledgement or for flush().',
   )
@@ -78,8 +78,8 @@ async function connect(address: string | undefined, _: object, command: Command)
   const { checkConnection } = await import('../../../doctor/check-connection.ts')
   const { probePort: askPort } = await import('../../../doctor/ask-port.ts')
   const { callerTlsOf } = await import('../../../sdk/client-tls.ts')
-  const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
-  const tls = callerTlsOf(clientTls(shell.options.tls), surroundings)
+  const deps = { clock: systemClock(), telemetry: { log: () => undefined } }
+  const tls = callerTlsOf(clientTls(shell.options.tls), deps)
   const timeoutMs = shell.options.timeoutMs ?? probeTimeoutMs
   const probe: typeof askPort = async (one, ms) => askPort(one, ms, tls)
   const checked = await Promise.all(

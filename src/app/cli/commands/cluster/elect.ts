@@ -1,17 +1,17 @@
 /** `sluice elect …`: returns leadership to the preferred replicas, or elects leaders outside the ISR. */
 import { type Command } from 'commander'
 import { mapBounded } from '../../../../engine/runtime/gate.ts'
-import { named } from '../../../doctor/check-cluster.ts'
+import { abbreviatedList } from '../../../doctor/check-cluster.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { brokersDown } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, exitStatus } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 /** Maximum number of topics that are described concurrently. */
-const atOnceMax = 16
+const concurrencyMax = 16
 
 interface ElectOptions {
   readonly topic?: string
@@ -57,22 +57,22 @@ async function unclean(options: UncleanOptions, command: Command): Promise<void>
   const { force = false } = options
   const results = await withClient(shell, async (client) => {
     const leaderless = await findLeaderless(client, options)
-    const due = leaderless.filter(({ downIds }) => force || downIds.length === 0)
-    const held = leaderless
-      .filter((entry) => !due.includes(entry))
+    const electable = leaderless.filter(({ downIds }) => force || downIds.length === 0)
+    const blocked = leaderless
+      .filter((entry) => !electable.includes(entry))
       .map(({ topic, partition, downIds }) => {
         const message = `Broker ${downIds.join(', ')} is down and may have more records. Start it, or discard its records with --force.`
         return { topic, partition, error: { code: 'LEADER_NOT_AVAILABLE', message } }
       })
-    if (due.length === 0) return held
-    const names = named(due.map(({ topic, partition }) => `${topic}-${partition}`))
+    if (electable.length === 0) return blocked
+    const names = abbreviatedList(electable.map(({ topic, partition }) => `${topic}-${partition}`))
     const question = `Acknowledged records of ${names} may be lost. Elect leaders?`
     if ((options.yes ?? (await confirm(question))) !== true) {
       const message = `Nothing was changed. To elect leaders of ${names} without confirmation, add --yes.`
       throw new CommandError('FAILED', message)
     }
-    const wanted = due.map(({ topic, partition }) => ({ topic, partition }))
-    return [...(await client.admin.electLeaders(wanted, { unclean: true, force })), ...held]
+    const selected = electable.map(({ topic, partition }) => ({ topic, partition }))
+    return [...(await client.admin.electLeaders(selected, { unclean: true, force })), ...blocked]
   })
   const failed = results.filter(
     ({ error }) => error !== undefined && error.code !== 'ELECTION_NOT_NEEDED',
@@ -97,7 +97,7 @@ async function findLeaderless(
   const only =
     options.partition === undefined
       ? undefined
-      : wholeNumber(options.partition, { what: '--partition' })
+      : parseInteger(options.partition, { what: '--partition' })
   if (only !== undefined && options.topic === undefined)
     throw new CommandError('USAGE', '--partition requires --topic.')
   const down = brokersDown(await admin.describeCluster())
@@ -105,7 +105,7 @@ async function findLeaderless(
     options.topic === undefined
       ? (await admin.listTopics({ internal: true })).map(({ name }) => name)
       : [options.topic]
-  const found = await mapBounded(atOnceMax, names, async (topic) => {
+  const found = await mapBounded(concurrencyMax, names, async (topic) => {
     const { partitions } = await admin.describeTopic(topic)
     if (only !== undefined && only >= partitions.length)
       throw new CommandError('FAILED', `Topic ${topic} has no partition ${only}.`)
@@ -127,11 +127,11 @@ async function preferred(options: ElectOptions, command: Command): Promise<void>
     if (topic === undefined) return admin.electLeaders()
     const { partitions } = await admin.describeTopic(topic)
     const only =
-      partition === undefined ? undefined : wholeNumber(partition, { what: '--partition' })
-    const wanted = partitions.filter((one) => only === undefined || one.partition === only)
-    if (wanted.length === 0)
+      partition === undefined ? undefined : parseInteger(partition, { what: '--partition' })
+    const selected = partitions.filter((one) => only === undefined || one.partition === only)
+    if (selected.length === 0)
       throw new CommandError('FAILED', `Topic ${topic} has no partition ${only ?? ''}.`)
-    return admin.electLeaders(wanted.map((one) => ({ topic, partition: one.partition })))
+    return admin.electLeaders(selected.map((one) => ({ topic, partition: one.partition })))
   })
   const done = changed.filter(
     ({ error }) => error === undefined || error.code === 'ELECTION_NOT_NEEDED',

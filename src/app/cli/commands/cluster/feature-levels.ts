@@ -8,13 +8,13 @@ import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type Client } from '../../../sdk/client.ts'
 
 /** Levels by feature name. */
-export type Levels = Readonly<Record<string, number>>
+export type FeatureLevels = Readonly<Record<string, number>>
 
 /** The highest levels that each broker supports, by broker ID. Brokers that do not respond are omitted. */
 export async function levelsByBroker(
   client: Client,
   timeoutMs: number,
-): Promise<ReadonlyMap<number, Levels>> {
+): Promise<ReadonlyMap<number, FeatureLevels>> {
   const { brokers } = await client.admin.describeCluster()
   const view = client.connection()
   const deadline = { atMs: view.ports.clock.nowMs() + timeoutMs }
@@ -31,11 +31,11 @@ export async function levelsByBroker(
   return new Map((await Promise.all(responses)).flat())
 }
 
-export function newestOf(features: readonly FeatureDescription[]): Levels {
+export function newestOf(features: readonly FeatureDescription[]): FeatureLevels {
   return Object.fromEntries(features.map(({ name, max, newest = max }) => [name, newest]))
 }
 
-export function highestOf(all: readonly Levels[]): Levels {
+export function highestOf(all: readonly FeatureLevels[]): FeatureLevels {
   const highest: Record<string, number> = {}
   for (const [name, level] of all.flatMap((levels) => Object.entries(levels)))
     highest[name] = Math.max(level, highest[name] ?? level)
@@ -44,13 +44,13 @@ export function highestOf(all: readonly Levels[]): Levels {
 
 /** One phrase for each broker that does not support `target`: `broker 3 supports metadata.version 3 at most`. */
 export function brokersBehind(
-  byBroker: ReadonlyMap<number, Levels>,
-  wanted: Levels,
+  byBroker: ReadonlyMap<number, FeatureLevels>,
+  target: FeatureLevels,
 ): readonly string[] {
-  return [...byBroker].flatMap(([id, own]) => {
-    const lower = Object.entries(wanted)
-      .filter(([name, level]) => (own[name] ?? 1) < level)
-      .map(([name]) => `${name} ${own[name] ?? 1}`)
+  return [...byBroker].flatMap(([id, supported]) => {
+    const lower = Object.entries(target)
+      .filter(([name, level]) => (supported[name] ?? 1) < level)
+      .map(([name]) => `${name} ${supported[name] ?? 1}`)
     return lower.length === 0 ? [] : `broker ${id} supports ${lower.join(' and ')} at most`
   })
 }

@@ -2,18 +2,18 @@
 import { type Command } from 'commander'
 import { supportedFeatures } from '../../../../core/metadata/features.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
 import {
   brokersBehind,
   highestOf,
-  type Levels,
+  type FeatureLevels,
   levelsByBroker,
   newestOf,
 } from './feature-levels.ts'
 import { Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
 After you upgrade all nodes, new features stay off until you raise their levels. A node that does not support
@@ -46,7 +46,9 @@ export function addCommand(program: Command): void {
 
 async function describe(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const features = await withState(shell, async (client) => client.admin.describeFeatures())
+  const features = await withClientWarnIfStale(shell, async (client) =>
+    client.admin.describeFeatures(),
+  )
   await shell.printTable(features, {
     head: ['FEATURE', 'LEVEL', 'SUPPORTED'],
     rows: features.map(({ name, level, min, max }) => [name, String(level), `${min} to ${max}`]),
@@ -59,17 +61,17 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
   const levels = await withClient(shell, async (client) => {
     const byBroker = await levelsByBroker(client, fanOutOptions(shell).timeoutMs)
     const known = highestOf([newestOf(await client.admin.describeFeatures()), ...byBroker.values()])
-    const wanted = words.length > 0 ? named : known
-    await client.admin.updateFeatures(wanted).catch(async (cause: unknown) => {
+    const target = words.length > 0 ? named : known
+    await client.admin.updateFeatures(target).catch(async (cause: unknown) => {
       // An older controller rejects a level that it does not know, but its error names no node.
-      const isKnown = Object.entries(wanted).every(([name, level]) => level <= (known[name] ?? 0))
+      const isKnown = Object.entries(target).every(([name, level]) => level <= (known[name] ?? 0))
       const { message } = describeFailure(cause)
       if (!isKnown || !/ at levels \d+ to \d+, not at |^There is no feature/.test(message))
         throw cause
       const { leaderId } = await client.admin.describeQuorum()
       const behind = [
         `controller ${leaderId} runs an older version`,
-        ...brokersBehind(byBroker, wanted),
+        ...brokersBehind(byBroker, target),
       ]
       const next = 'Upgrade these nodes, then run this command again.'
       throw new SluiceError(
@@ -78,7 +80,7 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
       )
     })
     if (words.length === 0) warnOfOldBrokers(shell, byBroker)
-    return wanted
+    return target
   })
   printLevels(shell, levels)
 }
@@ -87,9 +89,9 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
  * Warns of brokers that are older than this CLI. If none has been upgraded yet, the cluster does not know the newer
  * levels.
  */
-function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, Levels>): void {
-  const own = Object.fromEntries(supportedFeatures.map(({ name, max }) => [name, max]))
-  const behind = brokersBehind(byBroker, own)
+function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, FeatureLevels>): void {
+  const supported = Object.fromEntries(supportedFeatures.map(({ name, max }) => [name, max]))
+  const behind = brokersBehind(byBroker, supported)
   if (behind.length === 0) return
   const message = `The cluster is older than this CLI: ${behind.join(', ')}. Upgrade the nodes, then run this command again.`
   shell.warn({ code: 'NODES_NOT_UPGRADED', message })
@@ -107,7 +109,7 @@ function levelsOf(words: readonly string[]): Readonly<Record<string, number>> {
     words.map((word) => {
       const [, name = '', level = ''] = /^([^=]+)=(.*)$/.exec(word) ?? []
       if (name === '') throw new CommandError('USAGE', `Expected NAME=LEVEL, not '${word}'.`)
-      return [name, wholeNumber(level, { what: `The level of ${name}` })]
+      return [name, parseInteger(level, { what: `The level of ${name}` })]
     }),
   )
 }

@@ -2,7 +2,7 @@
 import { type Command } from 'commander'
 import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
 import { type ScrubProgress } from '../../../../core/api/log-directories.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import {
   CommandError,
@@ -11,7 +11,7 @@ import {
   isUnreachable,
 } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface ListOptions {
   readonly internal?: boolean
@@ -56,10 +56,10 @@ async function list(options: ListOptions, command: Command): Promise<void> {
   const isShown = (log: { readonly topic: string }): boolean =>
     options.internal === true || topic !== undefined || !isInternalTopic(log.topic)
   const shell = Shell.of(command)
-  const only = broker === undefined ? undefined : wholeNumber(broker, { what: '--broker' })
-  const brokers = await withState(shell, async (client) => {
-    const wanted = topic === undefined ? 'none' : 'all'
-    const cluster = await client.admin.describeCluster({ topics: wanted })
+  const only = broker === undefined ? undefined : parseInteger(broker, { what: '--broker' })
+  const brokers = await withClientWarnIfStale(shell, async (client) => {
+    const topics = topic === undefined ? 'none' : 'all'
+    const cluster = await client.admin.describeCluster({ topics })
     if (topic !== undefined && !cluster.topics.some(({ name }) => name === topic))
       throw new CommandError('FAILED', `Topic ${topic} does not exist.`)
     const ids = cluster.brokers.map(({ id }) => Number(id)).filter((id) => id === (only ?? id))
@@ -85,12 +85,19 @@ async function list(options: ListOptions, command: Command): Promise<void> {
   })
   if (only !== undefined && brokers.length === 0)
     throw new CommandError('FAILED', `Broker ${only} does not exist.`)
-  const silent = brokers.filter(({ error }) => error !== undefined)
+  const unreachable = brokers.filter(({ error }) => error !== undefined)
   const rows = brokers.flatMap((one) =>
     one.directories.flatMap(({ path, state, disk, logs, scrub }) => [
       [
         ...[String(one.broker), path, state],
-        ...[megabytes(disk?.freeBytes), megabytes(disk?.totalBytes), ...checked(scrub), '', '', ''],
+        ...[
+          megabytes(disk?.freeBytes),
+          megabytes(disk?.totalBytes),
+          ...scrubCells(scrub),
+          '',
+          '',
+          '',
+        ],
       ],
       ...logs.map((log) => {
         const name = `${log.topic}-${log.partition}${log.isFuture ? ' (future)' : ''}`
@@ -106,7 +113,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
     ],
     rows: [
       ...rows,
-      ...silent.map(({ broker }) => [
+      ...unreachable.map(({ broker }) => [
         ...[String(broker), '-', 'unreachable', '-', '-', '-', '-', '-'],
         ...['', '', ''],
       ]),
@@ -131,14 +138,14 @@ function noteOffline(shell: Shell, broker: number, path: string): void {
 async function move(name: string, options: MoveOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { broker, to } = options
-  const id = wholeNumber(broker, { what: '--broker' })
+  const id = parseInteger(broker, { what: '--broker' })
   const [, topic = '', index = ''] = /^(.+)-(\d+)$/.exec(name) ?? []
   if (topic === '')
     throw new CommandError(
       'USAGE',
       `Specify the partition as TOPIC-PARTITION, such as orders-0, not '${name}'.`,
     )
-  const partition = wholeNumber(index, { what: 'The partition', max: 2 ** 31 - 1 })
+  const partition = parseInteger(index, { what: 'The partition', max: 2 ** 31 - 1 })
   await withClient(shell, async (client) =>
     client.admin.moveReplica({ broker: id, topic, partition, path: to }).catch((cause: unknown) => {
       if (isUnreachable(cause))
@@ -156,7 +163,7 @@ async function move(name: string, options: MoveOptions, command: Command): Promi
  * The three scrubber cells: the progress of the current pass, the end of the last pass, and the number of known corrupt
  * ranges.
  */
-function checked(scrub: ScrubProgress | undefined): readonly string[] {
+function scrubCells(scrub: ScrubProgress | undefined): readonly string[] {
   if (scrub === undefined) return ['-', '-', '-']
   const { share, lastEndedAtMs, damagedCount, lastDamagedCount } = scrub
   const ended = lastEndedAtMs === undefined ? '-' : new Date(lastEndedAtMs).toISOString()

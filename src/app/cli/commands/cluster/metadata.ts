@@ -33,11 +33,11 @@ export function addCommand(program: Command): void {
     .command('metadata')
     .description('Browse the cluster metadata as a tree.')
     .addHelpText('after', help)
-  sub(metadata, 'ls', 'List the entries at a path', (shell, node) => {
+  addSubcommand(metadata, 'ls', 'List the entries at a path', (shell, node) => {
     const names = listNames(node)
     shell.printResult(names, names.join('\n'))
   })
-  sub(metadata, 'cat', 'Print the value at a path', (shell, node, path) => {
+  addSubcommand(metadata, 'cat', 'Print the value at a path', (shell, node, path) => {
     if (node.value === undefined)
       throw new CommandError(
         'FAILED',
@@ -45,16 +45,21 @@ export function addCommand(program: Command): void {
       )
     shell.printResult(node.value, printValue(node))
   })
-  sub(metadata, 'tree', 'Print the tree below a path', (shell, node) => {
+  addSubcommand(metadata, 'tree', 'Print the tree below a path', (shell, node) => {
     shell.printResult(jsonTree(node), drawTree(node).join('\n'))
   })
-  sub(metadata, 'find', 'List all paths below a path, one per line', (shell, node, path) => {
-    const paths = pathsBelow(node, path === '/' ? '' : path.replace(/\/$/, ''))
-    shell.printResult(paths, paths.join('\n'))
-  })
+  addSubcommand(
+    metadata,
+    'find',
+    'List all paths below a path, one per line',
+    (shell, node, path) => {
+      const paths = pathsBelow(node, path === '/' ? '' : path.replace(/\/$/, ''))
+      shell.printResult(paths, paths.join('\n'))
+    },
+  )
 }
 
-function sub(
+function addSubcommand(
   metadata: Command,
   name: string,
   summary: string,
@@ -82,11 +87,11 @@ function sub(
 }
 
 async function readLive(shell: Shell): Promise<MetadataNode> {
-  const onSilent = (broker: string): void => {
+  const onUnresponsive = (broker: string): void => {
     shell.note(`Broker ${broker} is not responding, so its settings are omitted.`)
   }
-  const how = { ...fanOutOptions(shell), hasConfigs: true, onSilent }
-  return withClient(shell, async ({ admin }) => readLiveTree(admin, how))
+  const options = { ...fanOutOptions(shell), hasConfigs: true, onUnresponsive }
+  return withClient(shell, async ({ admin }) => readLiveTree(admin, options))
 }
 
 async function readOffline(directory: string): Promise<MetadataNode> {

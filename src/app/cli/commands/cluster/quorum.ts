@@ -16,7 +16,7 @@ import { withClient } from '../../connect.ts'
 import { exitStatus } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
 import { replicaStatusOf } from '../../../operations/node-status.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
 Examples:
@@ -68,8 +68,8 @@ export function addCommand(program: Command): void {
     .option('--directory-id <id>', 'directory ID, if two running nodes have this node ID')
     .addHelpText('after', replaceHelp)
     .action(async (id: string, options: ChangeOptions, command: Command) => {
-      const nodeId = wholeNumber(id, { what: 'sluice quorum add-voter' })
-      await change(Shell.of(command), `Node ${nodeId} is now a voter.`, async ({ admin }) =>
+      const nodeId = parseInteger(id, { what: 'sluice quorum add-voter' })
+      await changeVoters(Shell.of(command), `Node ${nodeId} is now a voter.`, async ({ admin }) =>
         admin.addVoter(nodeId, options),
       )
     })
@@ -79,9 +79,11 @@ export function addCommand(program: Command): void {
     .option('--directory-id <id>', 'fail unless the voter has this directory ID')
     .addHelpText('after', replaceHelp)
     .action(async (id: string, options: ChangeOptions, command: Command) => {
-      const nodeId = wholeNumber(id, { what: 'sluice quorum remove-voter' })
-      await change(Shell.of(command), `Node ${nodeId} is no longer a voter.`, async ({ admin }) =>
-        admin.removeVoter(nodeId, options),
+      const nodeId = parseInteger(id, { what: 'sluice quorum remove-voter' })
+      await changeVoters(
+        Shell.of(command),
+        `Node ${nodeId} is no longer a voter.`,
+        async ({ admin }) => admin.removeVoter(nodeId, options),
       )
     })
   quorum
@@ -146,7 +148,7 @@ All other nodes must be stopped. The lost controllers must rejoin with empty dis
 
 function brokerIdsOf(text: string): readonly number[] {
   if (text === 'none') return []
-  return text.split(',').map((id) => wholeNumber(id.trim(), { what: '--lost-brokers' }))
+  return text.split(',').map((id) => parseInteger(id.trim(), { what: '--lost-brokers' }))
 }
 
 function describeLoss({ lostBrokers, lostPartitions, incompletePartitions }: SurvivingLog): string {
@@ -164,7 +166,7 @@ interface ChangeOptions {
 }
 
 /** Changes the voter set and prints the new one. */
-async function change(
+async function changeVoters(
   shell: Shell,
   done: string,
   request: (client: Client) => Promise<readonly ReplicaKey[]>,

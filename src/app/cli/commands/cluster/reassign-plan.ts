@@ -13,7 +13,7 @@ import { decodeLoosely, decodeText } from '../../../../base/encoding.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { areDown, brokersDown } from '../../unavailable-nodes.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 /** The options that narrow a plan to some topics and brokers. */
 export interface PlanOptions {
@@ -46,20 +46,20 @@ export interface Plan {
 }
 
 /** Plans a balanced assignment. Reassignments in progress are treated as complete. */
-export async function planFor({ admin }: Client, options: PlanOptions): Promise<Plan> {
+export async function planBalance({ admin }: Client, options: PlanOptions): Promise<Plan> {
   const cluster = await admin.describeCluster({ topics: 'all' })
   const partitions = assignmentsOf(cluster, options.topics)
-  const wanted = brokersNamed(cluster, options.brokers)
+  const selected = brokersNamed(cluster, options.brokers)
   const brokers =
-    wanted === undefined
+    selected === undefined
       ? cluster.brokers.filter(({ isFenced, isDraining }) => !isFenced && isDraining !== true)
-      : cluster.brokers.filter(({ id }) => wanted.includes(id))
-  const resting = wanted === undefined ? restingOf(cluster) : []
+      : cluster.brokers.filter(({ id }) => selected.includes(id))
+  const resting = selected === undefined ? pinnedBrokers(cluster) : []
   const changed = planEvenOut({ brokers, resting, partitions })
-  if (changed === undefined) throw tooFew(partitions, [...brokers, ...resting])
+  if (changed === undefined) throw tooFewBrokersError(partitions, [...brokers, ...resting])
   const next = new Map(changed.map((one) => [nameOf(one), one]))
   const then = partitions.map((one) => next.get(nameOf(one)) ?? one)
-  const shareOf = (count: (all: readonly PlacedReplicas[]) => number): BrokerLoad => ({
+  const loadOf = (count: (all: readonly PlacedReplicas[]) => number): BrokerLoad => ({
     now: count(partitions),
     then: count(then),
   })
@@ -71,14 +71,14 @@ export async function planFor({ admin }: Client, options: PlanOptions): Promise<
     }),
     brokers: cluster.brokers.map(({ id }) => ({
       id,
-      replicas: shareOf((all) => all.filter(({ replicas }) => replicas.includes(id)).length),
-      leaders: shareOf((all) => all.filter(({ replicas }) => replicas[0] === id).length),
+      replicas: loadOf((all) => all.filter(({ replicas }) => replicas.includes(id)).length),
+      leaders: loadOf((all) => all.filter(({ replicas }) => replicas[0] === id).length),
     })),
   }
 }
 
 /** The reassignments that move all replicas off the brokers in `from`, and nothing else. */
-export function planAway(
+export function planDrain(
   cluster: MetadataResponse,
   from: readonly number[],
 ): readonly PlacedReplicas[] {
@@ -88,16 +88,17 @@ export function planAway(
   // Replicas on other draining brokers stay where they are: the drain of that broker moves them.
   const resting = others.filter((broker) => !brokers.includes(broker))
   const moves = planLeave({ brokers, resting, partitions })
-  if (moves === undefined) throw tooFew(partitions, brokers, brokersDown({ brokers: others }))
+  if (moves === undefined)
+    throw tooFewBrokersError(partitions, brokers, brokersDown({ brokers: others }))
   return moves
 }
 
 /** Brokers that are down but not draining keep their replicas. */
-function restingOf({ brokers }: MetadataResponse): MetadataResponse['brokers'] {
+function pinnedBrokers({ brokers }: MetadataResponse): MetadataResponse['brokers'] {
   return brokers.filter(({ isFenced, isDraining }) => isFenced && isDraining !== true)
 }
 
-function tooFew(
+function tooFewBrokersError(
   partitions: readonly PlacedReplicas[],
   brokers: MetadataResponse['brokers'],
   down: readonly number[] = [],
@@ -140,18 +141,18 @@ export async function readPlan(
   const entries = entriesIn(text, where)
   if (!decoded.ok) note(`${where} ${decoded.reason}.`)
   const moves = entries.map((entry, index) => moveOf(entry, index, where))
-  if (entries.some(namesDirectories))
+  if (entries.some(hasLogDirs))
     note("The plan's log_dirs are ignored: brokers choose the log directory.")
   return moves
 }
 
-function noPlan(where: string, why: string): CommandError {
+function invalidPlanError(where: string, why: string): CommandError {
   const form = '{"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3]}]}'
   return new CommandError('USAGE', `${where} is not a valid plan. Expected ${form}. ${why}.`)
 }
 
 function entriesIn(text: string, where: string): readonly unknown[] {
-  if (text.trim() === '') throw noPlan(where, 'It is empty')
+  if (text.trim() === '') throw invalidPlanError(where, 'It is empty')
   let plan: unknown
   try {
     plan = JSON.parse(text)
@@ -159,20 +160,20 @@ function entriesIn(text: string, where: string): readonly unknown[] {
     // The parser's message may quote the input, which could be a secrets file named by mistake. Report only the
     // position.
     const [position] = /position \d+( \(line \d+ column \d+\))?$/.exec(String(cause)) ?? []
-    throw noPlan(
+    throw invalidPlanError(
       where,
       `It is not JSON: ${position === undefined ? 'it has a stray token or ends early' : `see ${position}`}`,
     )
   }
   if (isObject(plan) && Array.isArray(plan['partitions'])) return plan['partitions']
-  throw noPlan(where, 'It has no "partitions" array')
+  throw invalidPlanError(where, 'It has no "partitions" array')
 }
 
 function moveOf(entry: unknown, index: number, where: string): PartitionMove {
   const name = `Entry ${index + 1} of "partitions"`
-  if (!isObject(entry)) throw noPlan(where, `${name} is not an object`)
+  if (!isObject(entry)) throw invalidPlanError(where, `${name} is not an object`)
   const wrong = (field: string, expected: string): CommandError =>
-    noPlan(
+    invalidPlanError(
       where,
       entry[field] === undefined
         ? `${name} has no "${field}"`
@@ -187,7 +188,7 @@ function moveOf(entry: unknown, index: number, where: string): PartitionMove {
 }
 
 /** Whether an entry requests specific log directories. Kafka's tool writes `any` for no preference. */
-function namesDirectories(entry: unknown): boolean {
+function hasLogDirs(entry: unknown): boolean {
   const paths: unknown = isObject(entry) ? entry['log_dirs'] : undefined
   return Array.isArray(paths) && paths.some((path) => path !== 'any')
 }
@@ -207,11 +208,11 @@ function assignmentsOf(
   cluster: MetadataResponse,
   topics: string | undefined,
 ): readonly PlacedReplicas[] {
-  const wanted = topics === undefined ? undefined : wordsOf(topics)
-  const missing = wanted?.find((name) => !cluster.topics.some((topic) => topic.name === name))
+  const selected = topics === undefined ? undefined : splitList(topics)
+  const missing = selected?.find((name) => !cluster.topics.some((topic) => topic.name === name))
   if (missing !== undefined) throw new CommandError('FAILED', `Topic ${missing} does not exist.`)
   return cluster.topics
-    .filter(({ name }) => wanted?.includes(name) ?? true)
+    .filter(({ name }) => selected?.includes(name) ?? true)
     .flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partition, replicas, removingReplicas = [] }) => ({
         topic,
@@ -226,7 +227,7 @@ function brokersNamed(
   words: string | undefined,
 ): readonly number[] | undefined {
   if (words === undefined) return undefined
-  const ids = wordsOf(words).map((word) => wholeNumber(word, { what: '--brokers' }))
+  const ids = splitList(words).map((word) => parseInteger(word, { what: '--brokers' }))
   const missing = ids.find((id) => !brokers.some((broker) => broker.id === id))
   if (missing === undefined) return ids
   const known = brokers.map(({ id }) => id).join(', ')
@@ -236,7 +237,7 @@ function brokersNamed(
   )
 }
 
-function wordsOf(list: string): readonly string[] {
+function splitList(list: string): readonly string[] {
   return list
     .split(',')
     .map((word) => word.trim())

@@ -5,7 +5,7 @@ import { type Client } from '../../../sdk/client.ts'
 import { isUnreachable } from '../../../operations/failure.ts'
 import { throttlesOf } from './reassign-throttle.ts'
 
-export interface MoveUnderWay {
+export interface ReassignmentProgress {
   readonly topic: string
   readonly partition: number
   readonly from: readonly number[]
@@ -28,7 +28,9 @@ export interface MoveUnderWay {
 const requestTimeoutMs = 5000
 
 /** Lists the ongoing reassignments, and estimates their progress from the log sizes that the brokers report. */
-export async function movesUnderWay(client: Client): Promise<readonly MoveUnderWay[]> {
+export async function reassignmentProgress(
+  client: Client,
+): Promise<readonly ReassignmentProgress[]> {
   const { admin } = client
   const moving = await admin.reassignments.list()
   if (moving.length === 0) return []
@@ -52,7 +54,7 @@ export async function movesUnderWay(client: Client): Promise<readonly MoveUnderW
   return moving.map((move) => {
     const { topic, partition, addingReplicas, removingReplicas } = move
     const { leader, isr = [] } = stateOf(cluster, topic, partition) ?? {}
-    const whole = bytesOf.get(`${topic}-${partition}@${leader ?? ''}`)
+    const leaderBytes = bytesOf.get(`${topic}-${partition}@${leader ?? ''}`)
     const awaited = targetReplicas(move).filter(
       (id) => addingReplicas.includes(id) || (removingReplicas.length > 0 && !isr.includes(id)),
     )
@@ -64,13 +66,13 @@ export async function movesUnderWay(client: Client): Promise<readonly MoveUnderW
       copies: awaited.map((broker) => {
         const bytes = bytesOf.get(`${topic}-${partition}@${broker}`)
         const isInSync = isr.includes(broker)
-        const ends = [rates.get(leader ?? -1)?.sends, rates.get(broker)?.fetches]
-        const least = Math.min(...ends.map((rate) => rate ?? Infinity))
+        const limits = [rates.get(leader ?? -1)?.sends, rates.get(broker)?.fetches]
+        const least = Math.min(...limits.map((rate) => rate ?? Infinity))
         return {
           broker,
           isInSync,
           ...(!serving.includes(broker) && { isDown: true as const }),
-          share: isInSync ? 1 : shareOf(bytes, whole),
+          share: isInSync ? 1 : fractionOf(bytes, leaderBytes),
           bytesPerSecondMax: least === Infinity ? null : least,
         }
       }),
@@ -86,7 +88,7 @@ function stateOf(
   return topics.find(({ name }) => name === topic)?.partitions[partition]
 }
 
-function shareOf(bytes: number | undefined, whole: number | undefined): number | null {
-  if (bytes === undefined || whole === undefined) return null
-  return whole === 0 ? 0 : Math.min(0.99, bytes / whole)
+function fractionOf(bytes: number | undefined, leaderBytes: number | undefined): number | null {
+  if (bytes === undefined || leaderBytes === undefined) return null
+  return leaderBytes === 0 ? 0 : Math.min(0.99, bytes / leaderBytes)
 }

@@ -10,8 +10,8 @@ export interface BrokerThrottle {
   readonly fetches: number | null
 }
 
-const sendsKey = 'leader.replication.throttled.rate'
-const fetchesKey = 'follower.replication.throttled.rate'
+const leaderRateKey = 'leader.replication.throttled.rate'
+const followerRateKey = 'follower.replication.throttled.rate'
 const requestTimeoutMs = 5000
 
 export const throttleOption = [
@@ -49,11 +49,16 @@ export async function setThrottle(
   rate: number | null,
 ): Promise<void> {
   const value = rate === null ? undefined : String(rate)
-  await admin.alterConfig({ type: 'cluster', name: '' }, { [sendsKey]: value, [fetchesKey]: value })
+  await admin.alterConfig(
+    { type: 'cluster', name: '' },
+    { [leaderRateKey]: value, [followerRateKey]: value },
+  )
   const { brokers } = await admin.describeCluster()
-  const own = { [sendsKey]: undefined, [fetchesKey]: undefined }
+  const overrides = { [leaderRateKey]: undefined, [followerRateKey]: undefined }
   await Promise.all(
-    brokers.map(async ({ id }) => admin.alterConfig({ type: 'broker', name: String(id) }, own)),
+    brokers.map(async ({ id }) =>
+      admin.alterConfig({ type: 'broker', name: String(id) }, overrides),
+    ),
   )
   if (rate !== null)
     shell.note(
@@ -75,11 +80,11 @@ export async function throttlesOf(
         throw cause
       })
     if (entries === undefined) return []
-    const rateOf = (wanted: string): number | null => {
-      const rate = Number(entries.find(({ key }) => key === wanted)?.value ?? -1)
+    const rateOf = (name: string): number | null => {
+      const rate = Number(entries.find(({ key }) => key === name)?.value ?? -1)
       return rate < 0 ? null : rate
     }
-    return [{ broker, sends: rateOf(sendsKey), fetches: rateOf(fetchesKey) }]
+    return [{ broker, sends: rateOf(leaderRateKey), fetches: rateOf(followerRateKey) }]
   })
   return (await Promise.all(requests)).flat()
 }

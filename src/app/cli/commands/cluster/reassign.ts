@@ -7,7 +7,12 @@ import { type Command } from 'commander'
 import { commandLine } from '../../../../core/web/command-line.ts'
 import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
 import { type Client } from '../../../sdk/client.ts'
-import { areDown, brokersDown, noteAwaitedBrokers, withState } from '../../unavailable-nodes.ts'
+import {
+  areDown,
+  brokersDown,
+  noteBlockingBrokers,
+  withClientWarnIfStale,
+} from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import {
@@ -18,10 +23,10 @@ import {
   throttleRate,
   throttlesOf,
 } from './reassign-throttle.ts'
-import { movesUnderWay, type MoveUnderWay } from './reassign-progress.ts'
-import { planFor, readPlan, type Plan, type PlanOptions } from './reassign-plan.ts'
+import { reassignmentProgress, type ReassignmentProgress } from './reassign-progress.ts'
+import { planBalance, readPlan, type Plan, type PlanOptions } from './reassign-plan.ts'
 import { Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
 A reassignment adds the new replicas first, and removes the old ones once all new ones are in sync.
@@ -43,8 +48,8 @@ interface ApplyOptions extends PlanOptions {
 }
 
 /** Maximum number of reassignments in one request to the controller. */
-const atOnceMax = 1000
-const lookAgainMs = 500
+const batchSizeMax = 1000
+const pollIntervalMs = 500
 
 export function addCommand(program: Command): void {
   const reassign = program
@@ -82,37 +87,37 @@ export function addCommand(program: Command): void {
 
 async function plan(options: PlanOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const made = await withState(shell, async (client) => {
+  const proposal = await withClientWarnIfStale(shell, async (client) => {
     const down = brokersDown(await client.admin.describeCluster())
     if (down.length > 0 && options.brokers === undefined)
       shell.note(`${areDown(down)}: the plan moves no replicas to or from a broker that is down.`)
-    return planFor(client, options)
+    return planBalance(client, options)
   })
-  await show(shell, made)
+  await show(shell, proposal)
   const applying = commandLine('reassign apply', [], {
     topics: options.topics,
     brokers: options.brokers,
   })
-  if (made.partitions.length > 0)
+  if (proposal.partitions.length > 0)
     shell.note(`Nothing has moved yet. To apply the plan: ${applying}`)
 }
 
-async function show(shell: Shell, made: Plan): Promise<void> {
-  if (made.partitions.length === 0) {
-    shell.printResult(made, 'Replicas and leaders are spread evenly: there is nothing to move.')
+async function show(shell: Shell, proposal: Plan): Promise<void> {
+  if (proposal.partitions.length === 0) {
+    shell.printResult(proposal, 'Replicas and leaders are spread evenly: there is nothing to move.')
     return
   }
-  await shell.printTable(made, {
+  await shell.printTable(proposal, {
     head: ['PARTITION', 'FROM', 'TO'],
-    rows: made.partitions.map(({ topic, partition, from, replicas }) => [
+    rows: proposal.partitions.map(({ topic, partition, from, replicas }) => [
       ...[`${topic}-${partition}`, from.join(','), replicas.join(',')],
     ]),
   })
-  const copyCount = made.partitions.reduce(
+  const copyCount = proposal.partitions.reduce(
     (sum, { from, replicas }) => sum + replicas.filter((id) => !from.includes(id)).length,
     0,
   )
-  const shares = made.brokers.map(
+  const shares = proposal.brokers.map(
     ({ id, replicas, leaders }) =>
       `  broker ${id}: ${replicas.now} → ${replicas.then} replicas, ${leaders.now} → ${leaders.then} leaders`,
   )
@@ -136,13 +141,13 @@ async function apply(
           shell.note(text)
         })
   await withClient(shell, async (client) => {
-    const moves = given ?? (await planFor(client, options)).partitions
+    const moves = given ?? (await planBalance(client, options)).partitions
     if (rate !== undefined) await setThrottle(shell, client, rate)
     const before = await client.admin.describeCluster({ topics: 'all' })
-    const failures = await beginMoves(client, moves)
-    noteAwaitedBrokers(shell, before, moves)
+    const failures = await startReassignments(client, moves)
+    noteBlockingBrokers(shell, before, moves)
     const begunCount = moves.length - failures.length
-    if (options.wait === true) await untilArrived(shell, client, moves)
+    if (options.wait === true) await waitForReassignments(shell, client, moves)
     const done = options.wait === true ? 'have moved' : 'are being reassigned'
     shell.printResult(
       { begunCount, failures },
@@ -159,48 +164,48 @@ async function apply(
   })
 }
 
-interface FailedMove {
+interface FailedReassignment {
   readonly name: string
   readonly code: string
   readonly message: string
 }
 
 /** Starts the reassignments and returns those that were rejected. */
-export async function beginMoves(
+export async function startReassignments(
   { admin }: Client,
   moves: readonly PartitionMove[],
-): Promise<readonly FailedMove[]> {
-  const failures: FailedMove[] = []
-  for (let from = 0; from < moves.length; from += atOnceMax) {
-    const results = await admin.reassignments.start(moves.slice(from, from + atOnceMax))
+): Promise<readonly FailedReassignment[]> {
+  const failures: FailedReassignment[] = []
+  for (let from = 0; from < moves.length; from += batchSizeMax) {
+    const results = await admin.reassignments.start(moves.slice(from, from + batchSizeMax))
     for (const { topic, partition, error } of results)
       if (error !== undefined) failures.push({ name: `${topic}-${partition}`, ...error })
   }
   return failures
 }
 
-const movesAreLate =
+const defaultTimeoutMessage =
   'The reassignments did not finish within --timeout, and continue in the background. To see the progress: sluice reassign status'
 
 /**
  * Sleeps between two polls. Throws on Ctrl-C, or with `timeoutMessage` once `--timeout` has expired. The reassignments
  * continue in both cases.
  */
-export async function pauseLooking(
+export async function waitForNextPoll(
   shell: Shell,
   sinceMs: number,
-  late = movesAreLate,
+  timeoutMessage = defaultTimeoutMessage,
 ): Promise<void> {
-  await sleep(lookAgainMs)
+  await sleep(pollIntervalMs)
   shell.signal.throwIfAborted()
   const { timeoutMs = Infinity } = shell.options
   if (performance.now() - sinceMs < timeoutMs) return
   shell.endProgress()
-  throw new CommandError('TIMED_OUT', late)
+  throw new CommandError('TIMED_OUT', timeoutMessage)
 }
 
 /** Resolves once none of the partitions is being reassigned. */
-async function untilArrived(
+async function waitForReassignments(
   shell: Shell,
   { admin }: Client,
   moves: readonly PartitionMove[],
@@ -213,7 +218,7 @@ async function untilArrived(
     const left = moving.filter(({ topic, partition }) => names.has(`${topic}-${partition}`))
     shell.progress(`${names.size - left.length} of ${names.size} partitions have moved`)
     if (left.length === 0) break
-    await pauseLooking(shell, sinceMs)
+    await waitForNextPoll(shell, sinceMs)
   }
   shell.endProgress()
 }
@@ -230,7 +235,7 @@ async function throttle(
     shell.printResult({ bytesPerSecondMax: rate }, `Reassignments are ${limit}.`)
     return
   }
-  const throttles = await withState(shell, async (client) => {
+  const throttles = await withClientWarnIfStale(shell, async (client) => {
     const cluster = await client.admin.describeCluster()
     const down = brokersDown(cluster)
     if (down.length > 0) shell.note(`${areDown(down)}, and omitted from this list.`)
@@ -250,7 +255,7 @@ async function throttle(
 
 async function status(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const moves = await withState(shell, movesUnderWay)
+  const moves = await withClientWarnIfStale(shell, reassignmentProgress)
   if (moves.length === 0) shell.printResult(moves, 'No reassignment is in progress.')
   else
     await shell.printTable(moves, {
@@ -262,7 +267,7 @@ async function status(_: object, command: Command): Promise<void> {
     })
 }
 
-function replicaText(replica: MoveUnderWay['copies'][number]): string {
+function replicaText(replica: ReassignmentProgress['copies'][number]): string {
   const { broker, isInSync, share, bytesPerSecondMax: rate } = replica
   if (isInSync) return `${broker}: in sync`
   if (replica.isDown) return `${broker}: down`
@@ -272,10 +277,10 @@ function replicaText(replica: MoveUnderWay['copies'][number]): string {
 
 async function cancel(names: readonly string[], _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const named = names.map(partitionNamed)
+  const named = names.map(parsePartition)
   const results = await withClient(shell, async ({ admin }) => {
-    const wanted = named.length > 0 ? named : await admin.reassignments.list()
-    return wanted.length === 0 ? [] : admin.reassignments.cancel(wanted)
+    const selected = named.length > 0 ? named : await admin.reassignments.list()
+    return selected.length === 0 ? [] : admin.reassignments.cancel(selected)
   })
   const failed = results.filter(({ error }) => error !== undefined)
   shell.printResult(
@@ -290,10 +295,10 @@ async function cancel(names: readonly string[], _: object, command: Command): Pr
   if (failed.length > 0) process.exitCode = 1
 }
 
-function partitionNamed(name: string): { readonly topic: string; readonly partition: number } {
+function parsePartition(name: string): { readonly topic: string; readonly partition: number } {
   const [, topic = '', index = ''] = /^(.+)-(\d+)$/.exec(name) ?? []
   if (topic !== '')
-    return { topic, partition: wholeNumber(index, { what: 'The partition', max: 2 ** 31 - 1 }) }
+    return { topic, partition: parseInteger(index, { what: 'The partition', max: 2 ** 31 - 1 }) }
   const message = `Specify the partition as TOPIC-PARTITION, such as orders-0, not '${name}'.`
   throw new CommandError('USAGE', message)
 }

@@ -6,12 +6,12 @@ import { type Command } from 'commander'
 import { type ExplainRequest } from '../../../../core/api/explain.ts'
 import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'
 import { type Client } from '../../../sdk/client.ts'
-import { gatherBrokerFacts, withState } from '../../unavailable-nodes.ts'
+import { gatherBrokerHealth, withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 /** Default of `--last`: as many events as fit on a screen. */
-const shownCount = '20'
+const defaultEventCount = '20'
 
 const help = `
 Events of topics, brokers and the controller come from the metadata log. Events of groups and
@@ -33,7 +33,7 @@ export function addCommand(program: Command): void {
     why
       .command(argument === '' ? type : `${type} <${argument}>`)
       .description(summary)
-      .option('--last <n>', 'number of events to show', shownCount)
+      .option('--last <n>', 'number of events to show', defaultEventCount)
       .action(async (...call: readonly unknown[]) => {
         const command = call.at(-1) as Command
         const [name = ''] = command.args
@@ -50,10 +50,10 @@ export function addCommand(program: Command): void {
 async function explain(subject: ExplainRequest, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { last }: { last?: string } = command.opts()
-  const count = wholeNumber(last ?? shownCount, { what: '--last', min: 1 })
+  const count = parseInteger(last ?? defaultEventCount, { what: '--last', min: 1 })
   if (subject.type === 'broker')
-    wholeNumber(subject.name, { what: 'The broker ID', max: 0x7fffffff })
-  const { events, advice } = await withState(shell, async (client) => ({
+    parseInteger(subject.name, { what: 'The broker ID', max: 0x7fffffff })
+  const { events, advice } = await withClientWarnIfStale(shell, async (client) => ({
     events: await client.admin.explain(subject),
     advice: subject.type === 'topic' ? await describeLeaderless(client, subject.name) : undefined,
   }))
@@ -91,5 +91,5 @@ async function describeLeaderless(client: Client, topic: string): Promise<string
   const leaderless = partitions.filter(({ leader }) => leader === undefined)
   if (leaderless.length === 0) return undefined
   const names = `${topic}-${leaderless.map(({ partition }) => partition).join(',')}`
-  return `${names} has no leader. ${adviseLeaderless(leaderless, await gatherBrokerFacts(client), topic)}`
+  return `${names} has no leader. ${adviseLeaderless(leaderless, await gatherBrokerHealth(client), topic)}`
 }

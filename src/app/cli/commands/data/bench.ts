@@ -6,7 +6,7 @@ import { withClient } from '../../connect.ts'
 import { ProduceReport } from '../../records/produce-report.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface BenchOptions {
   readonly records: string
@@ -71,14 +71,14 @@ async function write(
   }: { readonly options: BenchOptions; readonly command: Command; readonly countMax: number },
 ): Promise<void> {
   const shell = Shell.of(command)
-  const recordCount = wholeNumber(options.records, { what: '--records', min: 1 })
-  const size = wholeNumber(options.size, { what: '--size', max: 64 * mib })
+  const recordCount = parseInteger(options.records, { what: '--records', min: 1 })
+  const size = parseInteger(options.size, { what: '--size', max: 64 * mib })
   const value = randomText(size)
   const report = await withClient(shell, async (client) => {
     await requireTopic(client, topic)
     await using producer = client.producer({ compression: options.compression })
     const report = new ProduceReport(shell.options.timeoutMs)
-    for (let sent = 0; sent < recordCount && !report.isHopeless; sent++) {
+    for (let sent = 0; sent < recordCount && !report.hasFatalError; sent++) {
       const sentAtMs = performance.now()
       const latencyMs = (): number => performance.now() - sentAtMs
       report.sent()
@@ -116,7 +116,7 @@ async function read(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const countMax = wholeNumber(records, { what: '--records', min: 1 })
+  const countMax = parseInteger(records, { what: '--records', min: 1 })
   const figures = await withClient(shell, async (client) => {
     await client.admin.listOffsets(topic, { type: 'latest' }) // connects to the leaders before timing starts
     await using consumer = client.consumer({ from: 'earliest' })
@@ -148,7 +148,10 @@ async function printFigures(
   const rows = Object.entries(figures).flatMap(([name, figure]) =>
     typeof figure === 'number'
       ? [[name, String(figure)]]
-      : Object.entries(figure).map(([share, value]) => [`${name} ${share}`, String(value)]),
+      : Object.entries(figure).map(([percentile, value]) => [
+          `${name} ${percentile}`,
+          String(value),
+        ]),
   )
   await shell.printTable(figures, { head: ['METRIC', 'VALUE'], rows })
 }

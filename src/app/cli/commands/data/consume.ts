@@ -10,18 +10,18 @@ import {
   type ConsumePlan,
   planConsume,
   type RangeOptions,
-  type WantedRange,
-  wantedRange,
+  type ConsumeRange,
+  parseRange,
 } from '../../records/consume-plan.ts'
-import { consumeAsWorker } from '../../records/consume-share.ts'
+import { consumeAsShareMember } from '../../records/consume-share.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { type RecordPrinter, recordPrinter, schemaLines } from '../../records/record-format.ts'
 import { leaderlessError, watchLeaders } from '../../records/leaderless-partitions.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
-import { visibleBytes } from '../../terminal-escape.ts'
+import { escapeControlBytes } from '../../terminal-escape.ts'
 import { type SchemaLines } from '../../records/schema-lines.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface ConsumeOptions extends RangeOptions {
   readonly format?: string
@@ -32,7 +32,7 @@ interface ConsumeOptions extends RangeOptions {
 }
 
 /** The records to read, and how they are printed. */
-interface Reading extends ConsumePlan, Pick<WantedRange, 'isolation' | 'isFollowed'> {
+interface ConsumeRun extends ConsumePlan, Pick<ConsumeRange, 'isolation' | 'isFollowed'> {
   readonly topic: string
   readonly countMax: number
   readonly print: RecordPrinter
@@ -46,7 +46,7 @@ type BytesBatch = RecordBatch<Uint8Array, Uint8Array | undefined>
 const lineFeed = Uint8Array.of(0x0a)
 
 /** Output is flushed at this size, because a template can expand a megabyte of records into a gigabyte of text. */
-const heldBytesMax = 1_048_576
+const bufferBytesMax = 1_048_576
 
 const help = `
 Without --follow, --until or --max, the command reads from the earliest offset to the current end.
@@ -89,35 +89,35 @@ export function addCommand(program: Command): void {
       const shell = Shell.of(command)
       const { group, share = false } = options
       if (group !== undefined)
-        await (share ? consumeAsWorker : consumeAsMember)(topic, { ...options, group }, shell)
+        await (share ? consumeAsShareMember : consumeAsMember)(topic, { ...options, group }, shell)
       else if (share) throw new CommandError('USAGE', '--share needs a group: add --group NAME.')
       else await consume(topic, options, shell)
     })
 }
 
 /** Interval of the check for whether only transaction markers are left to read. */
-const lookMs = 50
+const pollIntervalMs = 50
 
 async function consume(topic: string, options: ConsumeOptions, shell: Shell): Promise<void> {
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
   const printer = recordPrinter(format)
   let schemas: SchemaLines | undefined
   const plain: RecordPrinter = (record) => schemas?.print(record) ?? printer(record)
-  const isQuoted = process.stdout.isTTY && options.raw !== true
-  const print: RecordPrinter = isQuoted ? (record) => visibleBytes(plain(record)) : plain
+  const isEscaped = process.stdout.isTTY && options.raw !== true
+  const print: RecordPrinter = isEscaped ? (record) => escapeControlBytes(plain(record)) : plain
   const countMax =
-    options.max === undefined ? Infinity : wholeNumber(options.max, { what: '--max', min: 0 })
-  const range = wantedRange(options, shell)
+    options.max === undefined ? Infinity : parseInteger(options.max, { what: '--max', min: 0 })
+  const range = parseRange(options, shell)
   shell.catchInterrupt()
   const { timeoutMs = Infinity } = shell.options
-  const late = timeoutMs === Infinity ? undefined : AbortSignal.timeout(timeoutMs)
-  const signal = late === undefined ? shell.signal : AbortSignal.any([shell.signal, late])
+  const timeout = timeoutMs === Infinity ? undefined : AbortSignal.timeout(timeoutMs)
+  const signal = timeout === undefined ? shell.signal : AbortSignal.any([shell.signal, timeout])
   let count = 0
   const counted: RecordPrinter = (record) => {
     count += 1
     return print(record)
   }
-  if (range.mayWait) shell.endWithReader()
+  if (range.mayWait) shell.abortOnClosedPipe()
   try {
     await withClient(shell, async (client) => {
       await requireTopic(client, topic)
@@ -131,7 +131,7 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
         throw leaderlessError(topic, plan.missing, 'so its records are missing from the output')
     })
   } catch (cause) {
-    if (late?.aborted === true)
+    if (timeout?.aborted === true)
       throw new CommandError(
         'TIMED_OUT',
         `Timed out after ${count} records. Increase --timeout to wait longer.`,
@@ -141,30 +141,30 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
   }
 }
 
-async function read(client: Client, shell: Shell, reading: Reading): Promise<void> {
-  const { topic, subscribe, ends, countMax, isolation, signal } = reading
+async function read(client: Client, shell: Shell, run: ConsumeRun): Promise<void> {
+  const { topic, subscribe, ends, countMax, isolation, signal } = run
   if (ends.size === 0 || countMax === 0) return
   await using consumer = client.consumer({ isolation, outOfRange: 'fail', from: 'earliest' })
   let count = 0
-  let heardAtMs = performance.now()
+  let lastBatchAtMs = performance.now()
   const over = new AbortController()
   const watching = watchLeaders(client, topic, {
-    waitsFor: () => [...ends.keys()],
-    heardAtMs: () => heardAtMs,
+    pendingPartitions: () => [...ends.keys()],
+    lastBatchAtMs: () => lastBatchAtMs,
     note: (text) => {
       shell.note(text)
     },
     signal: over.signal,
   })
   const progress = { isPrinting: false }
-  const looking = stopBehindRecords(consumer, { ends, progress, over })
+  const endCheck = stopAtEndOffsets(consumer, { ends, progress, over })
   try {
     const where = { ...subscribe, signal: AbortSignal.any([signal, over.signal]) }
     for await (const batch of consumer.batches(topic, where)) {
       progress.isPrinting = true
-      heardAtMs = performance.now()
-      count += await printBatch(batch, reading, countMax - count)
-      if (batch.nextOffset >= endIn(reading, batch)) ends.delete(batch.partition)
+      lastBatchAtMs = performance.now()
+      count += await printBatch(batch, run, countMax - count)
+      if (batch.nextOffset >= endOffsetOf(run, batch)) ends.delete(batch.partition)
       if (ends.size === 0 || count >= countMax) return
       progress.isPrinting = false
     }
@@ -172,7 +172,7 @@ async function read(client: Client, shell: Shell, reading: Reading): Promise<voi
     if (!over.signal.aborted || signal.aborted) throw cause
   } finally {
     over.abort()
-    await Promise.all([watching, looking])
+    await Promise.all([watching, endCheck])
   }
 }
 
@@ -180,17 +180,17 @@ async function read(client: Client, shell: Shell, reading: Reading): Promise<voi
  * A partition may end with a transaction marker, which the consumer never returns. This function stops the read once
  * the consumer's position has reached every end offset and all returned records are printed.
  */
-async function stopBehindRecords(
+async function stopAtEndOffsets(
   consumer: ReturnType<Client['consumer']>,
-  reading: {
+  run: {
     readonly ends: ReadonlyMap<number, number>
     readonly progress: { readonly isPrinting: boolean }
     readonly over: AbortController
   },
 ): Promise<void> {
-  const { ends, progress, over } = reading
+  const { ends, progress, over } = run
   while (!over.signal.aborted) {
-    await pause(lookMs, undefined, { signal: over.signal }).catch(() => undefined)
+    await pause(pollIntervalMs, undefined, { signal: over.signal }).catch(() => undefined)
     const assigned = consumer.assignment().filter(({ partition }) => ends.has(partition))
     const isPast = assigned.every(
       (one) => (consumer.position(one) ?? 0) >= (ends.get(one.partition) ?? Infinity),
@@ -200,24 +200,24 @@ async function stopBehindRecords(
 }
 
 /** Prints up to `countMax` records that lie before the partition's end offset, and returns their number. */
-async function printBatch(batch: BytesBatch, reading: Reading, countMax: number): Promise<number> {
-  const end = endIn(reading, batch)
+async function printBatch(batch: BytesBatch, run: ConsumeRun, countMax: number): Promise<number> {
+  const end = endOffsetOf(run, batch)
   let pieces: Uint8Array[] = []
-  let heldBytes = 0
+  let bufferedBytes = 0
   let count = 0
   for (const record of batch) {
-    if (record.offset >= end || count >= countMax || reading.signal.aborted) break
-    if (reading.schemas?.lacks(record) === true) await reading.schemas.learn(record)
-    const printed = reading.print(record)
+    if (record.offset >= end || count >= countMax || run.signal.aborted) break
+    if (run.schemas?.needsSchemas(record) === true) await run.schemas.loadSchemas(record)
+    const printed = run.print(record)
     pieces.push(printed, lineFeed)
     count += 1
-    heldBytes += printed.length + 1
-    if (heldBytes < heldBytesMax) continue
+    bufferedBytes += printed.length + 1
+    if (bufferedBytes < bufferBytesMax) continue
     await write(pieces)
     pieces = []
-    heldBytes = 0
+    bufferedBytes = 0
   }
-  if (heldBytes > 0) await write(pieces)
+  if (bufferedBytes > 0) await write(pieces)
   return count
 }
 
@@ -228,6 +228,6 @@ async function write(pieces: readonly Uint8Array[]): Promise<void> {
 }
 
 /** The exclusive end offset of the batch's partition. A partition that was added during --follow has no end. */
-function endIn({ ends, isFollowed }: Reading, { partition }: BytesBatch): number {
+function endOffsetOf({ ends, isFollowed }: ConsumeRun, { partition }: BytesBatch): number {
   return ends.get(partition) ?? (isFollowed ? Infinity : 0)
 }

@@ -5,14 +5,14 @@ import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
 import { commandLine } from '../../../../core/web/command-line.ts'
 import { type Admin } from '../../../../engine/client/admin.ts'
 import { type DeadLetterList } from '../../../../engine/client/dead-letter-admin.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
 import { withMissingAcls, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { bytesCell, recordJson, textCell } from '../../records/record-cells.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface SelectionOptions {
   readonly reason?: string
@@ -90,8 +90,8 @@ async function list(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const countMax = wholeNumber(max, { what: '--max', max: scheduledCountMax })
-  const dead = await withState(shell, async (client) => {
+  const countMax = parseInteger(max, { what: '--max', max: scheduledCountMax })
+  const dead = await withClientWarnIfStale(shell, async (client) => {
     const found = await withMissingAcls(client, { topics: [topic] }, async () =>
       client.admin.deadLetters.list(topic, { reason, exactReason, countMax }),
     )
@@ -194,13 +194,13 @@ function selectionOf(
   ids: readonly string[],
   { reason, exactReason, all }: SelectionOptions,
 ): Selection {
-  const ways = [
+  const selectors = [
     ids.length > 0,
     reason !== undefined,
     exactReason !== undefined,
     all === true,
   ].filter(Boolean)
-  if (ways.length !== 1 || reason === '') {
+  if (selectors.length !== 1 || reason === '') {
     const message =
       'Select the records in exactly one way: by IDs, --reason TEXT, --exact-reason TEXT or --all.'
     throw new CommandError('USAGE', message)
@@ -240,8 +240,8 @@ async function confirmDeletion(
   })
   if (count === 0) return snapshot
   const what = `${counted(count, 'dead-letter record')} of ${topic}`
-  const isSure = await confirm(`Delete ${what}?`)
-  if (isSure === undefined) throw new CommandError('USAGE', `This deletes ${what}: add --yes.`)
-  if (!isSure) throw new CommandError('FAILED', 'Nothing was deleted.')
+  const isConfirmed = await confirm(`Delete ${what}?`)
+  if (isConfirmed === undefined) throw new CommandError('USAGE', `This deletes ${what}: add --yes.`)
+  if (!isConfirmed) throw new CommandError('FAILED', 'Nothing was deleted.')
   return snapshot
 }

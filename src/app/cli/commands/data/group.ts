@@ -4,12 +4,12 @@ import {
   type GroupDetail,
   type GroupProgress,
 } from '../../../../engine/client/group/group-admin.ts'
-import { withState } from '../../unavailable-nodes.ts'
-import { SilentBrokers, withClient } from '../../connect.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
+import { UnresponsiveBrokers, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { Shell, type Table } from '../../shell.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
 Examples:
@@ -61,8 +61,10 @@ export function addCommand(program: Command): void {
 
 async function list(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const silent = new SilentBrokers()
-  const groups = await withState(shell, async ({ admin }) => admin.groups.list(silent))
+  const unresponsive = new UnresponsiveBrokers()
+  const groups = await withClientWarnIfStale(shell, async ({ admin }) =>
+    admin.groups.list(unresponsive),
+  )
   await shell.printTable(
     groups.map(({ groupId: group, type, state, protocolType }) => ({
       group,
@@ -75,12 +77,12 @@ async function list(_: object, command: Command): Promise<void> {
       rows: groups.map(({ groupId, type, state }) => [groupId, type, state]),
     },
   )
-  silent.throwIfAny('groups')
+  unresponsive.throwIfAny('groups')
 }
 
 async function describe(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const group = await withState(shell, async ({ admin }) => admin.groups.describe(name))
+  const group = await withClientWarnIfStale(shell, async ({ admin }) => admin.groups.describe(name))
   const { members, partitions, state, protocol } = group
   const json = {
     group: name,
@@ -90,7 +92,7 @@ async function describe(name: string, _: object, command: Command): Promise<void
     members: members.map(({ memberId: id, clientId, host, assignment, tasks }) => {
       return { id, clientId, host, assignment, ...(tasks && { tasks }) }
     }),
-    partitions: partitions.map(printed),
+    partitions: partitions.map(progressJson),
   }
   await shell.printTable(json, tableOf(group))
   if (shell.options.json) return
@@ -100,11 +102,11 @@ async function describe(name: string, _: object, command: Command): Promise<void
 
 async function lag(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const group = await withState(shell, async ({ admin }) => admin.groups.describe(name))
-  await shell.printTable(group.partitions.map(printed), tableOf(group))
+  const group = await withClientWarnIfStale(shell, async ({ admin }) => admin.groups.describe(name))
+  await shell.printTable(group.partitions.map(progressJson), tableOf(group))
 }
 
-function printed({
+function progressJson({
   topic,
   partition,
   committed,
@@ -123,8 +125,8 @@ function shareTableOf(partitions: readonly GroupProgress[]): Table {
     head: ['TOPIC', 'PARTITION', 'START', 'END', 'LAG', 'IN FLIGHT', 'RETRYING', 'DEAD'],
     rows: partitions.map(({ topic, partition, committed, end, lag: waiting, shared }) => {
       const counts = [partition, committed, end, waiting]
-      const handedOut = [shared?.inFlight, shared?.retrying, shared?.dead]
-      return [topic, ...[...counts, ...handedOut].map((count) => String(count ?? '-'))]
+      const stateCounts = [shared?.inFlight, shared?.retrying, shared?.dead]
+      return [topic, ...[...counts, ...stateCounts].map((count) => String(count ?? '-'))]
     }),
   }
 }
@@ -153,7 +155,9 @@ async function reset(name: string, options: ResetOptions, command: Command): Pro
     throw new CommandError('USAGE', '--partition needs --topic.')
   }
   const partitions =
-    partition === undefined ? {} : { partitions: [wholeNumber(partition, { what: '--partition' })] }
+    partition === undefined
+      ? {}
+      : { partitions: [parseInteger(partition, { what: '--partition' })] }
   const resets = await withClient(shell, async ({ admin }) =>
     admin.groups.resetOffsets(name, resetTargetOf(options, '--'), {
       ...(topic !== undefined && { topic }),

@@ -23,9 +23,9 @@ import { type InputRecord, RecordInput, type RecordOptions } from '../../records
 import { checkInputs } from '../../records/record-lines.ts'
 import { requireTopic, rulesOf, type TopicRules } from '../../records/topic-rules.ts'
 import { collect, durationMs, Shell } from '../../shell.ts'
-import { instantOf } from '../../../operations/times.ts'
+import { parseTime } from '../../../operations/times.ts'
 import { schemaLines } from '../../records/record-format.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface ProduceOptions extends RecordOptions {
   readonly acks: string
@@ -38,14 +38,14 @@ interface ProduceOptions extends RecordOptions {
 }
 
 /** The state of one `sluice produce` run. */
-interface ProduceCommand {
+interface ProduceRun {
   readonly shell: Shell
   readonly producer: Pick<Producer, 'send'>
   readonly topic: TopicHandle<Uint8Array | undefined, Uint8Array | undefined>
   readonly report: ProduceReport
   readonly input: RecordInput
   /** The delivery time of scheduled records. Empty for immediate delivery. */
-  readonly due: Due
+  readonly due: DeliveryTime
   readonly ackedLog: AckedLog | undefined
   /** Fetches the topic's configuration on first use and caches it. */
   readonly rules: () => Promise<TopicRules>
@@ -53,10 +53,10 @@ interface ProduceCommand {
   readonly stop: AbortSignal
 }
 
-type Due = Pick<ProducerRecord<unknown, unknown>, 'delayMs' | 'deliverAtMs'>
+type DeliveryTime = Pick<ProducerRecord<unknown, unknown>, 'delayMs' | 'deliverAtMs'>
 
 /** A run whose input has ended. */
-interface Finished extends Pick<ProduceCommand, 'shell' | 'report' | 'ackedLog'> {
+interface FinishedRun extends Pick<ProduceRun, 'shell' | 'report' | 'ackedLog'> {
   /** The error that ended the input early, if any. */
   readonly failure: Error | undefined
 }
@@ -65,7 +65,7 @@ interface Finished extends Pick<ProduceCommand, 'shell' | 'report' | 'ackedLog'>
 const transactionMsMax = 900_000
 
 /** How long records in flight may still be acknowledged after an abort. */
-const closeLimitMs = 5000
+const closeTimeoutMs = 5000
 
 /** Maximum number of unacknowledged records. */
 const inFlightCountMax = 20_000
@@ -138,7 +138,7 @@ async function produce(
   { options, shell }: { readonly options: ProduceOptions; readonly shell: Shell },
 ): Promise<void> {
   const perSecond =
-    options.rate === undefined ? undefined : wholeNumber(options.rate, { what: '--rate', min: 1 })
+    options.rate === undefined ? undefined : parseInteger(options.rate, { what: '--rate', min: 1 })
   if (options.acks === '0' && options.ackedLog !== undefined)
     throw new CommandError(
       'USAGE',
@@ -148,7 +148,7 @@ async function produce(
   if (options.acks !== 'all' && transactionalId !== undefined)
     throw new CommandError('USAGE', '--transactional-id needs --acks all.')
   const input = new RecordInput(options)
-  const due = dueOf(options)
+  const due = deliveryTimeOf(options)
   await checkInputs(files)
   shell.catchInterrupt()
   const report = new ProduceReport(shell.options.timeoutMs, { isMixed: options.format === 'json' })
@@ -169,7 +169,7 @@ async function produce(
     })
     let cachedRules: Promise<TopicRules> | undefined
     const rules = async (): Promise<TopicRules> => (cachedRules ??= rulesOf(client, name))
-    const run: ProduceCommand = {
+    const run: ProduceRun = {
       shell,
       producer,
       topic,
@@ -187,8 +187,8 @@ async function produce(
       ? sendTo(producer)
       : inTransaction({ client, producer }, run, sendTo))
     // Records that are still in flight after the timeout fail.
-    await producer.close({ timeoutMs: closeLimitMs }).catch(() => undefined)
-    await remarkOn(run)
+    await producer.close({ timeoutMs: closeTimeoutMs }).catch(() => undefined)
+    await printWarnings(run)
     if (failure !== undefined || report.sentCount > 0 || stop.aborted) return failure
     // No record was sent, so nothing has checked that the topic exists.
     return requireTopic(client, name).then(() => undefined, errorOf)
@@ -199,7 +199,7 @@ async function produce(
 
 /** Sends all records and waits for their acknowledgements. Returns the error that ended the input early, if any. */
 async function sendAndFlush(
-  run: ProduceCommand,
+  run: ProduceRun,
   records: AsyncIterable<InputRecord>,
   perSecond: number | undefined,
 ): Promise<Error | undefined> {
@@ -216,7 +216,7 @@ async function sendAndFlush(
 /** Commits what `work` sends, unless a record failed, the input ended early or the user stopped it. */
 async function inTransaction(
   { client, producer }: { readonly client: Client; readonly producer: Producer },
-  { report, stop, topic }: ProduceCommand,
+  { report, stop, topic }: ProduceRun,
   work: (writer: Pick<Producer, 'send'>) => Promise<Error | undefined>,
 ): Promise<Error | undefined> {
   const used = { sinks: [topic.name], transactionalId: producer.transactionalId }
@@ -239,7 +239,7 @@ async function inTransaction(
 }
 
 async function sendAll(
-  run: ProduceCommand,
+  run: ProduceRun,
   records: AsyncIterable<InputRecord>,
   perSecond: number | undefined,
 ): Promise<void> {
@@ -250,11 +250,11 @@ async function sendAll(
     if (stop.aborted) return
     if (record instanceof SluiceError) failRecord(run, number, record)
     else if (record.key === undefined && (await run.rules()).isCompacted)
-      failRecord(run, number, keyless(run))
+      failRecord(run, number, missingKeyError(run))
     else send(run, number, record)
     count += 1
     if (report.inFlightCount >= inFlightCountMax) await waitForInFlight(run, inFlightCountMax / 2)
-    if (report.isHopeless) return
+    if (report.hasFatalError) return
     if (count % 1000 === 0) shell.progress(report.line())
     if (perSecond === undefined) continue
     const aheadMs = (count / perSecond) * 1000 - (performance.now() - startedAtMs)
@@ -267,7 +267,7 @@ function errorOf(cause: unknown): Error {
 }
 
 /** Resolves when at most `countMax` records are in flight, or when sending is stopped. */
-async function waitForInFlight({ report, stop }: ProduceCommand, countMax: number): Promise<void> {
+async function waitForInFlight({ report, stop }: ProduceRun, countMax: number): Promise<void> {
   if (stop.aborted) return
   const over = new AbortController()
   const stopped = once(stop, 'abort', { signal: over.signal }).catch(() => undefined)
@@ -276,24 +276,24 @@ async function waitForInFlight({ report, stop }: ProduceCommand, countMax: numbe
 }
 
 /** Counts an invalid record as failed. The other records are still sent. */
-function failRecord({ report }: ProduceCommand, number: number, problem: SluiceError): void {
+function failRecord({ report }: ProduceRun, number: number, problem: SluiceError): void {
   report.sent()
   report.failed(problem, { line: number, latencyMs: 0 })
 }
 
 /** This is checked here because a broker would reject the whole batch, including its valid records. */
-function keyless({ topic }: ProduceCommand): SluiceError {
+function missingKeyError({ topic }: ProduceRun): SluiceError {
   const message = `the line has no key, but ${topic.name} is compacted: add a key with --key-separator`
   return new SluiceError('INVALID_RECORD', message)
 }
 
 /** Warns about records that were sent but are probably not what the user intended. */
-async function remarkOn({ shell, input, report, rules, due }: ProduceCommand): Promise<void> {
+async function printWarnings({ shell, input, report, rules, due }: ProduceRun): Promise<void> {
   if (due.deliverAtMs !== undefined && due.deliverAtMs < Date.now())
     shell.note(
       `${new Date(due.deliverAtMs).toISOString()} is in the past: the records are delivered immediately.`,
     )
-  for (const remark of input.remarks()) shell.note(remark)
+  for (const note of input.warnings()) shell.note(note)
   const { oldestMs } = input
   if (oldestMs === undefined || report.sentCount === 0) return
   const { retentionMs } = await rules()
@@ -303,7 +303,7 @@ async function remarkOn({ shell, input, report, rules, due }: ProduceCommand): P
   )
 }
 
-function send(run: ProduceCommand, number: number, record: RecordToSend): void {
+function send(run: ProduceRun, number: number, record: RecordToSend): void {
   const sentAtMs = performance.now()
   run.report.sent()
   run.producer.send(run.topic, isScheduled(run) ? { ...record, ...run.due } : record).then(
@@ -320,7 +320,7 @@ function send(run: ProduceCommand, number: number, record: RecordToSend): void {
 }
 
 /** Prints the report in any case, then throws the most important failure, if there is one. */
-function finish({ shell, report, ackedLog, failure }: Finished): void {
+function finish({ shell, report, ackedLog, failure }: FinishedRun): void {
   shell.endProgress()
   if (shell.options.json) shell.printResult(report.json(), '')
   else shell.note(report.line())
@@ -336,13 +336,13 @@ function finish({ shell, report, ackedLog, failure }: Finished): void {
   throw first
 }
 
-function dueOf({ delay, at, acks }: ProduceOptions): Due {
+function deliveryTimeOf({ delay, at, acks }: ProduceOptions): DeliveryTime {
   if (delay === undefined && at === undefined) return {}
   if (acks !== 'all') throw new CommandError('USAGE', '--delay and --at need --acks all.')
   if (delay !== undefined && at !== undefined)
     throw new CommandError('USAGE', 'Specify either --delay or --at, not both.')
   if (delay !== undefined) return { delayMs: durationMs(delay, '--delay') }
-  const deliverAtMs = instantOf(at ?? '')
+  const deliverAtMs = parseTime(at ?? '')
   if (deliverAtMs !== undefined) return { deliverAtMs }
   throw new CommandError(
     'USAGE',
@@ -350,7 +350,7 @@ function dueOf({ delay, at, acks }: ProduceOptions): Due {
   )
 }
 
-function isScheduled({ due }: Pick<ProduceCommand, 'due'>): boolean {
+function isScheduled({ due }: Pick<ProduceRun, 'due'>): boolean {
   return due.delayMs !== undefined || due.deliverAtMs !== undefined
 }
 

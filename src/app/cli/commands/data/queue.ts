@@ -1,7 +1,7 @@
 /** `sluice queue …`: the older command that combines `sluice scheduled` and `sluice dlq`. */
 import { type Command } from 'commander'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withMissingAcls } from '../../connect.ts'
 import {
   addDeleteCommand,
@@ -15,7 +15,7 @@ import { recordJson } from '../../records/record-cells.ts'
 import { pendingRecords, printPending, printScheduledCounts } from './scheduled.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
 Prefer sluice scheduled and sluice dlq. Job queues are share groups: inspect them with sluice group,
@@ -51,13 +51,13 @@ async function list(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const countMax = wholeNumber(max, { what: '--max', max: scheduledCountMax })
+  const countMax = parseInteger(max, { what: '--max', max: scheduledCountMax })
   if (topic === undefined) {
     if (reason !== undefined) throw new CommandError('USAGE', '--reason needs a topic.')
     await printScheduledCounts(shell)
     return
   }
-  const { pending, dead } = await withState(shell, async (client) => {
+  const { pending, dead } = await withClientWarnIfStale(shell, async (client) => {
     const [pending, dead] = await withMissingAcls(client, { topics: [topic] }, async () =>
       Promise.all([
         pendingRecords(client.admin, topic, reason === undefined ? countMax : 0),

@@ -4,13 +4,13 @@ import { counted } from '../../../../base/counted.ts'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
 import { type Admin } from '../../../../engine/client/admin.ts'
 import { type ScheduledRecord } from '../../../../engine/client/scheduled-admin.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withMissingAcls } from '../../connect.ts'
 import { checkedIds, requireAllFound, withTopicAdmin } from './dlq.ts'
 import { bytesCell, recordJson } from '../../records/record-cells.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 /** The number of records scheduled for a topic, and those that are due first. */
 export interface PendingRecords {
@@ -52,12 +52,12 @@ async function list(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const countMax = wholeNumber(max, { what: '--max', max: scheduledCountMax })
+  const countMax = parseInteger(max, { what: '--max', max: scheduledCountMax })
   if (topic === undefined) {
     await printScheduledCounts(shell)
     return
   }
-  const pending = await withState(shell, async (client) => {
+  const pending = await withClientWarnIfStale(shell, async (client) => {
     const found = await withMissingAcls(client, { topics: [topic] }, async () =>
       pendingRecords(client.admin, topic, countMax),
     )
@@ -98,7 +98,7 @@ export async function pendingRecords(
 }
 
 export async function printScheduledCounts(shell: Shell): Promise<void> {
-  const counts = await withState(shell, async ({ admin }) => admin.scheduled.counts())
+  const counts = await withClientWarnIfStale(shell, async ({ admin }) => admin.scheduled.counts())
   await shell.printTable(counts, {
     head: ['TOPIC', 'WAITING', 'DEAD'],
     rows: counts.map((each) => [each.topic, String(each.waitingCount), String(each.deadCount)]),

@@ -17,13 +17,13 @@ import {
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type NewSchema } from '../../../../engine/client/schemas/schema-admin.ts'
 import { decodeText } from '../../../../base/encoding.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { checkInputs } from '../../records/record-lines.ts'
 import { collect, Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface FileOptions {
   readonly type?: string
@@ -139,7 +139,9 @@ async function list(
 ): Promise<void> {
   const shell = Shell.of(command)
   const options = { withDeleted: deleted, ...(subject !== undefined && { subject }) }
-  const versions = await withState(shell, async ({ admin }) => admin.schemas.list(options))
+  const versions = await withClientWarnIfStale(shell, async ({ admin }) =>
+    admin.schemas.list(options),
+  )
   await shell.printTable(versions.map(jsonOf), {
     head: ['SUBJECT', 'VERSION', 'ID', 'TYPE'],
     rows: versions.map((one) => [
@@ -164,11 +166,11 @@ async function show(
   const id =
     options.id === undefined
       ? undefined
-      : wholeNumber(options.id, { what: '--id', max: schemaNumberMax })
+      : parseInteger(options.id, { what: '--id', max: schemaNumberMax })
   if ((subject === undefined) === (id === undefined))
     throw new CommandError('USAGE', 'Specify either a subject or --id.')
   const version = versionOf(options.at, '--at')
-  const { schema, ...entry } = await withState(shell, async ({ admin: { schemas } }) =>
+  const { schema, ...entry } = await withClientWarnIfStale(shell, async ({ admin: { schemas } }) =>
     id === undefined
       ? schemas.version(subject ?? '', { version })
       : { id, schema: await schemas.get(id) },
@@ -185,8 +187,8 @@ async function check(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const schema = await schemaIn(file, options)
-  const { compatibility, problems } = await withState(shell, async ({ admin }) =>
+  const schema = await readSchema(file, options)
+  const { compatibility, problems } = await withClientWarnIfStale(shell, async ({ admin }) =>
     admin.schemas.check(subject, schema),
   )
   const isCompatible = problems.length === 0
@@ -208,7 +210,7 @@ async function add(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const schema = await schemaIn(file, options)
+  const schema = await readSchema(file, options)
   const normalize = options.normalize === true
   const added = await withClient(shell, async ({ admin }) =>
     admin.schemas.register(subject, schema, { normalize }),
@@ -258,7 +260,7 @@ async function configure(
 ): Promise<void> {
   const shell = Shell.of(command)
   const of = subject === undefined ? {} : { subject }
-  const { own, inForce, findings } = await withState(shell, async ({ admin }) => {
+  const { own, inForce, findings } = await withClientWarnIfStale(shell, async ({ admin }) => {
     if (Object.keys(settings).length > 0) await admin.schemas.configure(settings, of)
     return admin.schemas.describe(of)
   })
@@ -280,10 +282,10 @@ async function configure(
 function versionOf(text: string | undefined, what: string): number {
   return text === undefined || text === 'latest'
     ? latestVersion
-    : wholeNumber(text, { what, min: 1, max: schemaNumberMax })
+    : parseInteger(text, { what, min: 1, max: schemaNumberMax })
 }
 
-async function schemaIn(file: string, options: FileOptions): Promise<NewSchema> {
+async function readSchema(file: string, options: FileOptions): Promise<NewSchema> {
   await checkInputs([file])
   const decoded = decodeText(file === '-' ? await buffer(process.stdin) : await readFile(file))
   if (!decoded.ok) throw new CommandError('USAGE', `The file ${file} ${decoded.reason}.`)

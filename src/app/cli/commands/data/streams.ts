@@ -10,7 +10,7 @@ import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type GroupDetail, type GroupTask } from '../../../../engine/client/group/group-admin.ts'
 import { findAppTopics } from '../../../../engine/streams/app-topics.ts'
 import { type Client } from '../../../sdk/client.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
@@ -85,7 +85,7 @@ async function find(client: Client, id: string, options: ListOptions = {}): Prom
 
 async function describe(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const { group, topics } = await withState(shell, async (client) =>
+  const { group, topics } = await withClientWarnIfStale(shell, async (client) =>
     find(client, id, { onSilentBroker: () => undefined }),
   )
   const tasksTopic = `${id}-tasks`
@@ -122,8 +122,8 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
   shell.note(`${id} is ${group.state}, with a lag of ${lag} records.`)
   for (const { clientId, host, tasks, taskIds, copies } of members) {
     const which = taskIds.length === 0 ? '' : `: ${taskIds.join(', ')}`
-    const kept = copies.length === 0 ? '' : `, and standby replicas of ${copies.join(', ')}`
-    shell.note(`  ${clientId} at ${host} runs ${tasks.length} tasks${which}${kept}`)
+    const standbyText = copies.length === 0 ? '' : `, and standby replicas of ${copies.join(', ')}`
+    shell.note(`  ${clientId} at ${host} runs ${tasks.length} tasks${which}${standbyText}`)
   }
   shell.note(`Internal topics: ${topics.length === 0 ? 'none' : topics.join(', ')}.`)
 }
@@ -145,7 +145,7 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
   const { stateDir, dryRun = false } = options
   const target = resetTargetOf(options, '--')
   const directory = stateDir === undefined ? undefined : join(stateDir, id)
-  const hasDirectory = directory !== undefined && (await isState(directory))
+  const hasDirectory = directory !== undefined && (await isStateDirectory(directory))
   const { topics, offsets, subjects } = await withClient(shell, async (client) => {
     const found = await find(client, id)
     requireStopped(id, found.group)
@@ -222,7 +222,7 @@ function requireStopped(id: string, { members }: GroupDetail): void {
  * Returns true for a state directory and false if it does not exist. Throws if it contains anything else, which must
  * not be deleted.
  */
-async function isState(directory: string): Promise<boolean> {
+async function isStateDirectory(directory: string): Promise<boolean> {
   const names = await readdir(directory).catch((cause: unknown) => {
     if (describeFailure(cause).code === 'ENOENT' || String(cause).includes('ENOENT'))
       return undefined

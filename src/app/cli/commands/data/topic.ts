@@ -2,19 +2,23 @@
 import { type Command } from 'commander'
 import { type PartitionDetail, type TopicDetail } from '../../../../engine/client/admin-shapes.ts'
 import { mapBounded } from '../../../../engine/runtime/gate.ts'
-import { pairOf } from '../../../config/read-config.ts'
+import { parseKeyValue } from '../../../config/read-config.ts'
 import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'
-import { gatherBrokerFacts, noteAbsentReplicas, withState } from '../../unavailable-nodes.ts'
+import {
+  gatherBrokerHealth,
+  noteOfflineReplicas,
+  withClientWarnIfStale,
+} from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
-import { noteIdleSettings } from '../../config-warnings.ts'
-import { offsetsOf, partitionsOf, remarkOnPosition } from '../../records/offsets.ts'
+import { printConfigWarnings } from '../../config-warnings.ts'
+import { offsetsOf, partitionsOf, warnIfTimestamp } from '../../records/offsets.ts'
 import { collect, Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
-import { positionOf } from '../../../operations/positions.ts'
+import { parseInteger } from '../../../operations/integers.ts'
+import { parsePosition } from '../../../operations/positions.ts'
 
 /** Maximum number of topics that are described concurrently. */
-const atOnceMax = 16
+const concurrencyMax = 16
 
 interface CreateOptions {
   readonly partitions?: string
@@ -86,8 +90,8 @@ export function addCommand(program: Command): void {
 async function create(name: string, options: CreateOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { partitions, replicationFactor } = options
-  const config = Object.fromEntries((options.config ?? []).map(pairOf))
-  const made = await withClient(shell, async (client) => {
+  const config = Object.fromEntries((options.config ?? []).map(parseKeyValue))
+  const result = await withClient(shell, async (client) => {
     const created = await client.admin.createTopic(name, {
       ...(partitions !== undefined && { partitions: count(partitions, '--partitions') }),
       ...(replicationFactor !== undefined && {
@@ -97,19 +101,19 @@ async function create(name: string, options: CreateOptions, command: Command): P
       ifNotExists: options.ifNotExists === true,
     })
     if (!created.isNew) return created
-    noteIdleSettings(shell, 'topic', config)
-    await noteAbsentReplicas(shell, client, name)
+    printConfigWarnings(shell, 'topic', config)
+    await noteOfflineReplicas(shell, client, name)
     return created
   })
   shell.printResult(
-    { name, id: made.id ?? null, created: made.isNew },
-    made.isNew ? `Topic ${name} created.` : `Topic ${name} already exists.`,
+    { name, id: result.id ?? null, created: result.isNew },
+    result.isNew ? `Topic ${name} created.` : `Topic ${name} already exists.`,
   )
 }
 
 /** Only parses the number. The cluster validates the range and explains why it rejects 0 or a billion. */
 function count(text: string, what: string): number {
-  return wholeNumber(text, { what, max: 0x7fffffff })
+  return parseInteger(text, { what, max: 0x7fffffff })
 }
 
 async function listTopics(
@@ -117,7 +121,9 @@ async function listTopics(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const topics = await withState(shell, async ({ admin }) => admin.listTopics({ internal }))
+  const topics = await withClientWarnIfStale(shell, async ({ admin }) =>
+    admin.listTopics({ internal }),
+  )
   shell.printResult(
     topics.map(({ name, id, partitionCount, replicationFactor }) => ({
       name,
@@ -141,20 +147,23 @@ async function describe(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const { described, brokers } = await withState(shell, async (client) => {
+  const { described, brokers } = await withClientWarnIfStale(shell, async (client) => {
     const { admin } = client
     const { internal = false } = options
     const names =
       name === undefined ? (await admin.listTopics({ internal })).map((one) => one.name) : [name]
     // Each description requests the metadata of all topics that are being described concurrently. Without a limit, the
     // cost would be quadratic in the number of topics.
-    const topics = await mapBounded(atOnceMax, names, async (one) =>
-      printed(await admin.describeTopic(one), options),
+    const topics = await mapBounded(concurrencyMax, names, async (one) =>
+      topicJson(await admin.describeTopic(one), options),
     )
-    const isLed = topics.every(({ partitions }) =>
+    const allHaveLeaders = topics.every(({ partitions }) =>
       partitions.every(({ leader }) => leader !== null),
     )
-    return { described: topics, brokers: isLed ? undefined : await gatherBrokerFacts(client) }
+    return {
+      described: topics,
+      brokers: allHaveLeaders ? undefined : await gatherBrokerHealth(client),
+    }
   })
   await shell.printTable(name === undefined ? described : described[0], {
     head: ['TOPIC', 'PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'ISR', 'ELR', 'HIGH-WATERMARK'],
@@ -199,7 +208,7 @@ interface PrintedTopic extends Omit<TopicDetail, 'partitions'> {
   })[]
 }
 
-function printed(topic: TopicDetail, options: DescribeOptions): PrintedTopic {
+function topicJson(topic: TopicDetail, options: DescribeOptions): PrintedTopic {
   const kept = topic.partitions.filter(
     (one) =>
       (options.unavailable !== true || one.leader === undefined) &&
@@ -222,16 +231,16 @@ async function alter(
   const { partitions, config = [] } = options
   if (partitions === undefined && config.length === 0)
     throw new CommandError('USAGE', 'Specify what to change: --partitions N or --config key=value.')
-  const settings = Object.fromEntries(config.map(pairOf))
+  const settings = Object.fromEntries(config.map(parseKeyValue))
   const partitionCount = partitions === undefined ? undefined : count(partitions, '--partitions')
   await withClient(shell, async (client) => {
     const { admin } = client
     // Partitions are added last, because that could not be undone if a setting were rejected.
     if (config.length > 0) await admin.alterConfig({ type: 'topic', name }, settings)
-    noteIdleSettings(shell, 'topic', settings)
+    printConfigWarnings(shell, 'topic', settings)
     if (partitionCount === undefined) return
     await admin.createPartitions(name, partitionCount)
-    await noteAbsentReplicas(shell, client, name)
+    await noteOfflineReplicas(shell, client, name)
   })
   shell.printResult({ name, altered: true }, `Topic ${name} altered.`)
 }
@@ -250,8 +259,8 @@ async function removeRecords(
   const shell = Shell.of(command)
   if (options.before === undefined)
     throw new CommandError('USAGE', 'Specify what to delete: --before OFFSET, end or a time.')
-  const position = positionOf(options.before, '--before')
-  remarkOnPosition(shell, position, '--before')
+  const position = parsePosition(options.before, '--before')
+  warnIfTimestamp(shell, position, '--before')
   if (typeof position === 'object' && 'timestampMs' in position && !shell.options.json)
     shell.note(`Deleting records before ${new Date(position.timestampMs).toISOString()}.`)
   const deleted = await withClient(shell, async (client) => {

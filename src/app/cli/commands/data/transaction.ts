@@ -8,8 +8,8 @@ import {
   transactionStates,
 } from '../../../../core/api/transactions.ts'
 import { commandLine } from '../../../../core/web/command-line.ts'
-import { withState } from '../../unavailable-nodes.ts'
-import { SilentBrokers, withClient } from '../../connect.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
+import { UnresponsiveBrokers, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { durationMs, Shell } from '../../shell.ts'
 
@@ -78,9 +78,9 @@ async function printAll(
   shell: Shell,
   filters: ListTransactionsRequest,
 ): Promise<readonly string[]> {
-  const silent = new SilentBrokers()
-  const found = await withState(shell, async ({ admin }) =>
-    admin.transactions.list(filters, silent),
+  const unresponsive = new UnresponsiveBrokers()
+  const found = await withClientWarnIfStale(shell, async ({ admin }) =>
+    admin.transactions.list(filters, unresponsive),
   )
   await shell.printTable(found, {
     head: ['TRANSACTIONAL ID', 'STATE', 'PRODUCER', 'EPOCH'],
@@ -91,13 +91,13 @@ async function printAll(
       String(one.producerEpoch),
     ]),
   })
-  silent.throwIfAny('transactions')
+  unresponsive.throwIfAny('transactions')
   return found.map(({ transactionalId }) => transactionalId)
 }
 
 async function describe(transactionalId: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const found = await withState(shell, async ({ admin }) =>
+  const found = await withClientWarnIfStale(shell, async ({ admin }) =>
     admin.transactions.describe(transactionalId),
   )
   const { topics, startedAtMs, ...others } = found

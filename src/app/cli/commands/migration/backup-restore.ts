@@ -24,21 +24,21 @@ import {
 import { restoreSchemas } from '../../../../engine/backup/restore-schemas.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
-import { pairOf } from '../../../config/read-config.ts'
-import { roughBytes } from '../../../doctor/roughly.ts'
+import { parseKeyValue } from '../../../config/read-config.ts'
+import { formatBytes } from '../../../doctor/roughly.ts'
 import { type Client } from '../../../sdk/client.ts'
 import {
   defaultTimeoutMs,
   expiredBytes,
   findBackups,
   hasSetAside,
-  lossSentence,
+  describeLoss,
   type StoreOptions,
 } from './backup-store.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface RestoreFlags extends StoreOptions {
   readonly all?: boolean
@@ -75,15 +75,15 @@ export async function restore(
   const problems: string[] = []
   await withClient(shell, async (client) => {
     const liveIds = new Set<string>((await client.admin.listTopics()).flatMap(({ id }) => id ?? []))
-    const wanted = chooseBackups(found, { names, liveIds })
-    if ('why' in wanted)
-      throw new CommandError(wanted.why === 'ambiguous' ? 'USAGE' : 'FAILED', wanted.message)
-    if (flags.setAside === true) checkSetAside(shell, wanted)
-    const clusterIds = new Set(wanted.map(({ clusterId }) => clusterId))
+    const selected = chooseBackups(found, { names, liveIds })
+    if ('why' in selected)
+      throw new CommandError(selected.why === 'ambiguous' ? 'USAGE' : 'FAILED', selected.message)
+    if (flags.setAside === true) checkSetAside(shell, selected)
+    const clusterIds = new Set(selected.map(({ clusterId }) => clusterId))
     const hasSchemas = flags.schemas !== false
     for (const clusterId of hasSchemas ? clusterIds : [])
-      await bringSchemas(shell, client, { backups, clusterId })
-    for (const chosen of wanted) {
+      await restoreAndReportSchemas(shell, client, { backups, clusterId })
+    for (const chosen of selected) {
       const outcome = await restoreOne({ shell, client, found, flags, options }, chosen)
       if (typeof outcome === 'string') problems.push(outcome)
       else if (outcome !== undefined) done.push(outcome)
@@ -100,7 +100,7 @@ export async function restore(
   if (done.length > 0 || problems.length === 0) report(shell, done)
   const unreadable = found.unreadable.map(describeUnreadable)
   if (flags.all === true) problems.push(...unreadable)
-  else for (const sentence of unreadable) shell.note(sentence)
+  else for (const message of unreadable) shell.note(message)
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
 }
 
@@ -119,7 +119,7 @@ async function restoreOne(
       Object.fromEntries(config.map(({ key, value }) => [key, value])),
     )
     if (bytes === 0) return
-    const expired = `${roughBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them.`
+    const expired = `${formatBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them.`
     shell.note(
       `${expired} To keep them, press Ctrl-C and run the command again with --config retention.ms=-1.`,
     )
@@ -127,16 +127,16 @@ async function restoreOne(
     notRestored.push({ kind: 'expired-records', names: [name], message })
   }
   try {
-    const reported = { ...options, ...reporting(shell, backup, flags), onConfigured }
+    const reported = { ...options, ...progressCallbacks(shell, backup, flags), onConfigured }
     const restored = await restoreTopic(client, { backups, backup }, reported)
-    remarkOnChoice(shell, backup, found)
+    noteChosenBackup(shell, backup, found)
     notRestored.push(
       ...(await topicDifferences({ admin: client.admin, backups }, { backup, restored })),
     )
     return { backup, restored, notRestored }
   } catch (cause) {
     if (cause instanceof ObjectStoreFault && cause.code === 'damaged')
-      return unfinishedSentence(name, cause)
+      return partialRestoreMessage(name, cause)
     if (flags.all !== true || describeFailure(cause).code !== 'TOPIC_ALREADY_EXISTS') throw cause
     shell.note(`Topic ${name} already exists and was skipped.`)
     return undefined
@@ -150,7 +150,7 @@ function report(shell: Shell, done: readonly TopicOutcome[]): void {
     const { clusterId, topicId, deletedAtMs = null } = backup
     return { ...restored, source: { clusterId, topicId, deletedAtMs }, notRestored }
   })
-  shell.printResult(json, done.map(({ restored }) => sentenceOn(restored)).join('\n'))
+  shell.printResult(json, done.map(({ restored }) => describeRestored(restored)).join('\n'))
   const lines = done.flatMap(({ notRestored }) =>
     notRestored.map(({ message }) => `  - ${message}`),
   )
@@ -161,29 +161,29 @@ function report(shell: Shell, done: readonly TopicOutcome[]): void {
  * Shows progress, and reports each loss immediately: a restore that is interrupted and resumed does not encounter it
  * again.
  */
-function reporting(
+function progressCallbacks(
   shell: Shell,
   backup: TopicBackup,
   { skipDamaged = false }: RestoreFlags,
 ): Pick<RestoreOptions, 'onCopied' | 'onSkipped'> {
   const { name } = backup.facts
-  const total = roughBytes(
+  const total = formatBytes(
     bytesOf([...backup.manifests.values()].flatMap(({ objects }) => objects)),
   )
   let bytes = 0
   const onSkipped = (corruption: BackupLoss): void => {
     shell.endProgress()
-    shell.note(lossSentence(name, corruption))
+    shell.note(describeLoss(name, corruption))
   }
   return {
     onCopied: (more) => {
-      shell.progress(`${name}: ${roughBytes((bytes += more))} of ${total}`)
+      shell.progress(`${name}: ${formatBytes((bytes += more))} of ${total}`)
     },
     ...(skipDamaged && { onSkipped }),
   }
 }
 
-function unfinishedSentence(name: string, { message }: ObjectStoreFault): string {
+function partialRestoreMessage(name: string, { message }: ObjectStoreFault): string {
   return [
     `Topic ${name} is only partly restored, and does not accept writes yet. Its backup has lost`,
     ...message.split('\n').map((line) => `  ${line}`),
@@ -195,7 +195,7 @@ function unfinishedSentence(name: string, { message }: ObjectStoreFault): string
  * Schemas are restored before records, so that no consumer reads a schema ID that is missing or belongs to another
  * schema.
  */
-async function bringSchemas(
+async function restoreAndReportSchemas(
   shell: Shell,
   ...call: Parameters<typeof restoreSchemas>
 ): Promise<void> {
@@ -233,25 +233,29 @@ function restoreOptionsOf(
   return {
     ...(flags.as !== undefined && { name: flags.as }),
     ...(factor !== undefined && {
-      replicationFactor: wholeNumber(factor, { what: '--replication-factor', min: 1, max: 32_767 }),
+      replicationFactor: parseInteger(factor, {
+        what: '--replication-factor',
+        min: 1,
+        max: 32_767,
+      }),
     }),
-    config: Object.fromEntries((flags.config ?? []).map(pairOf)),
+    config: Object.fromEntries((flags.config ?? []).map(parseKeyValue)),
     timeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
   }
 }
 
 /** Rejects `--set-aside` if it applies to none of the topics. Otherwise names the topics to which it does not apply. */
-function checkSetAside(shell: Shell, wanted: readonly TopicBackup[]): void {
-  const plain = wanted.filter((backup) => !hasSetAside(backup))
+function checkSetAside(shell: Shell, selected: readonly TopicBackup[]): void {
+  const plain = selected.filter((backup) => !hasSetAside(backup))
   if (plain.length === 0) return
   const nothing = `Nothing of ${plain.map(({ facts }) => facts.name).join(', ')} is set aside`
-  if (plain.length === wanted.length)
+  if (plain.length === selected.length)
     throw new CommandError('FAILED', `${nothing}. Omit --set-aside to restore the newest backup.`)
   shell.note(`${nothing}, so the newest backup is restored.`)
 }
 
 /** Says which topic was restored if it was a deleted topic, or one of several with the same name. */
-function remarkOnChoice(shell: Shell, backup: TopicBackup, { topics }: FoundBackups): void {
+function noteChosenBackup(shell: Shell, backup: TopicBackup, { topics }: FoundBackups): void {
   const { facts, topicId, deletedAtMs } = backup
   const which = deletedAtMs === undefined ? topicId : `${topicId}, which was deleted`
   if (topics.filter((other) => other.facts.name === facts.name).length > 1)
@@ -262,7 +266,7 @@ function remarkOnChoice(shell: Shell, backup: TopicBackup, { topics }: FoundBack
     shell.note(`The backup of ${facts.name} is of topic ${which}.`)
 }
 
-function sentenceOn(restored: RestoredTopic): string {
+function describeRestored(restored: RestoredTopic): string {
   const { name, partitions, groups, groupsLeftOut, settingsLeftOut, skipped } = restored
   const count = partitions.reduce((sum, { start, end }) => sum + end - start, 0)
   const lostCount = skipped.reduce(

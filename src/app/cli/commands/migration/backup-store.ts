@@ -52,7 +52,7 @@ export async function findBackups(
   return { backups, topics: topics.filter(isChosen), unreadable: unreadable.filter(isChosen) }
 }
 
-export function lossSentence(name: string, corruption: BackupLoss): string {
+export function describeLoss(name: string, corruption: BackupLoss): string {
   return `The backup of ${name} has lost ${describeDamage(corruption)}.`
 }
 

@@ -7,13 +7,13 @@ import { restoreKey } from '../../../../core/config/remote-settings.ts'
 import { bytesOf, endOf } from '../../../../core/tiered/manifest.ts'
 import { type TopicBackup } from '../../../../engine/backup/backups.ts'
 import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
-import { roughBytes, roughTime } from '../../../doctor/roughly.ts'
+import { formatBytes, formatDuration } from '../../../doctor/roughly.ts'
 import { restore } from './backup-restore.ts'
 import {
   expiredBytes,
   findBackups,
   hasSetAside,
-  lossSentence,
+  describeLoss,
   type StoreOptions,
 } from './backup-store.ts'
 import { CommandError } from '../../../operations/failure.ts'
@@ -79,7 +79,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
     rows.push(summaryOf(backup, topicDefaults))
   }
   const ago = (atMs: number | null): string =>
-    atMs === null ? 'none' : `${roughTime(Math.max(0, Date.now() - atMs))} ago`
+    atMs === null ? 'none' : `${formatDuration(Math.max(0, Date.now() - atMs))} ago`
   await shell.printTable(rows, {
     head: [
       'TOPIC',
@@ -95,26 +95,28 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
     rows: rows.map((row) => [
       ...[row.name, row.id, row.clusterId, String(row.partitions.length)],
       String(row.partitions.reduce((sum, { start, end }) => sum + end - start, 0)),
-      roughBytes(row.bytes),
+      formatBytes(row.bytes),
       ago(row.copiedAtMs),
-      newestRecordsIn(row),
+      newestRecordsText(row),
       [
         ...(row.deletedAtMs === null ? [] : [`deleted ${ago(row.deletedAtMs)}`]),
-        ...(lackingIn(row) === '' ? [] : [`no backup of ${lackingIn(row)}`]),
+        ...(missingPartitionsText(row) === ''
+          ? []
+          : [`no backup of ${missingPartitionsText(row)}`]),
         ...(row.hasSetAside ? ['more with --set-aside'] : []),
         ...((row.newestRecordAtMs ?? 0) > (row.copiedAtMs ?? 0) + skewMsMax
           ? ['has timestamps in the future']
           : []),
         ...(row.expiredBytes === 0
           ? []
-          : [`${roughBytes(row.expiredBytes)} expired: restore with --config retention.ms=-1`]),
+          : [`${formatBytes(row.expiredBytes)} expired: restore with --config retention.ms=-1`]),
         ...(restoreKey in row.config ? ['being restored'] : []),
       ].join(', '),
     ]),
   })
   const problems = [
     ...unreadable.map(describeUnreadable),
-    ...topics.flatMap(({ facts, damaged }) => damaged.map((one) => lossSentence(facts.name, one))),
+    ...topics.flatMap(({ facts, damaged }) => damaged.map((one) => describeLoss(facts.name, one))),
   ]
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
   if (rows.length === 0)
@@ -186,7 +188,7 @@ function latestOf(timesMs: readonly number[]): number | null {
 }
 
 /** Returns a range such as `5 s to 3 hours ago`, so that an up-to-date partition does not hide one that lags. */
-function newestRecordsIn({ partitions }: BackupSummary): string {
+function newestRecordsText({ partitions }: BackupSummary): string {
   const nowMs = Date.now()
   const ages = partitions
     // A record is at least as old as its upload, whatever its timestamp says.
@@ -194,13 +196,13 @@ function newestRecordsIn({ partitions }: BackupSummary): string {
       atMs === null ? [] : [Math.min(atMs, copiedAtMs ?? atMs)],
     )
     .toSorted((one, other) => other - one)
-    .map((atMs) => roughTime(Math.max(0, nowMs - atMs)))
+    .map((atMs) => formatDuration(Math.max(0, nowMs - atMs)))
   return ages.length === 0 ? 'none' : `${[...new Set([ages[0], ages.at(-1)])].join(' to ')} ago`
 }
 
 /** Returns a phrase such as `partitions 1, 4`, or an empty string if every partition has a backup. */
-function lackingIn({ partitionsWithoutCopy: lacking }: BackupSummary): string {
-  return lacking.length === 0
+function missingPartitionsText({ partitionsWithoutCopy: missing }: BackupSummary): string {
+  return missing.length === 0
     ? ''
-    : `partition${lacking.length === 1 ? '' : 's'} ${lacking.join(', ')}`
+    : `partition${missing.length === 1 ? '' : 's'} ${missing.join(', ')}`
 }

@@ -43,7 +43,7 @@ export function statusTable(mirrors: readonly MirrorStatus[], byPartition: boole
 }
 
 /** One note for each condition that needs the operator's attention. */
-export function remarksOn(mirror: MirrorStatus): readonly string[] {
+export function mirrorNotes(mirror: MirrorStatus): readonly string[] {
   const {
     topics,
     missing,
@@ -68,20 +68,20 @@ export function remarksOn(mirror: MirrorStatus): readonly string[] {
     ...(missing.length > 0 ? [`Not created yet, or missing partitions: ${someOf(missing)}.`] : []),
     ...problems,
     ...(isLimited ? [`The mirror is throttled to ${rateText(bytesPerSecondMax)}.`] : []),
-    ...usersRemark(users),
+    ...missingPasswordsNote(users),
   ]
 }
 
 /** `isComplete` is true if no record, topic, partition or committed offset differs from the source. */
 export function promotionLines(result: PromotionResult): {
   readonly lines: readonly string[]
-  readonly isWhole: boolean
+  readonly isComplete: boolean
 } {
   const { topics, differences, problems, usersWithoutPassword } = result
   const differing = differences.map(({ message }) => message)
   const notes = [
     ...problems.filter((problem) => !differing.includes(problem)),
-    ...usersRemark(usersWithoutPassword),
+    ...missingPasswordsNote(usersWithoutPassword),
   ]
   const exceptions = notes.length > 0 ? ', except as noted below' : ''
   const verdict =
@@ -91,11 +91,11 @@ export function promotionLines(result: PromotionResult): {
   const names = topics.map(({ name }) => name).join(', ')
   return {
     lines: [`Promoted: ${names}. ${verdict}`, ...differing, ...notes],
-    isWhole: !differences.some(({ kind }) => dataKinds.includes(kind)),
+    isComplete: !differences.some(({ kind }) => dataKinds.includes(kind)),
   }
 }
 
-function usersRemark(users: readonly string[]): readonly string[] {
+function missingPasswordsNote(users: readonly string[]): readonly string[] {
   const [first] = users
   if (first === undefined) return []
   const name = /^[\w.@-]+$/.test(first) ? first : 'NAME'

@@ -5,11 +5,11 @@
 import { type Command } from 'commander'
 import { literalSecretsOf } from '../../../../core/mirror/secret-references.ts'
 import { type MirrorChoice } from '../../../../engine/client/mirror-admin.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, exitStatus } from '../../../operations/failure.ts'
-import { promotionLines, remarksOn, statusTable } from './mirror-report.ts'
+import { promotionLines, mirrorNotes, statusTable } from './mirror-report.ts'
 import { throttleRate } from '../cluster/reassign-throttle.ts'
 import { durationMs, Shell } from '../../shell.ts'
 import {
@@ -33,7 +33,7 @@ Examples:
   sluice mirror restart --topics orders
   sluice mirror stop`
 
-const whichOption = ['--from <host:port>', 'source of the mirror, if there are several'] as const
+const mirrorOption = ['--from <host:port>', 'source of the mirror, if there are several'] as const
 
 interface StartOptions extends SourceOptions {
   readonly topics: string
@@ -71,27 +71,27 @@ export function addCommand(program: Command): void {
   mirror
     .command('status')
     .description('Show the state and lag of each mirror topic; exit status 1 if one has stopped')
-    .option(...whichOption)
+    .option(...mirrorOption)
     .option('--partitions', 'print one row per partition')
     .action(status)
   mirror
     .command('promote')
     .description('Wait until the mirror topics have caught up, then make them writable')
-    .option(...whichOption)
+    .option(...mirrorOption)
     .option('--topics <pattern>', 'only these topics (default: all, which ends the mirror)')
     .option('--now', 'do not wait: abort open transactions, and report missing or partial data')
     .action(promote)
   mirror
     .command('restart')
     .description('Delete mirror topics and mirror them again from the source')
-    .option(...whichOption)
+    .option(...mirrorOption)
     .requiredOption('--topics <pattern>', 'mirror topics to delete')
     .option('--yes', 'do not ask for confirmation')
     .action(restart)
   mirror
     .command('stop')
     .description('Stop a mirror and discard its credentials; its topics stay read-only')
-    .option(...whichOption)
+    .option(...mirrorOption)
     .action(stop)
 }
 
@@ -126,14 +126,14 @@ async function status(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const mirrors = await withState(shell, async ({ admin }) =>
+  const mirrors = await withClientWarnIfStale(shell, async ({ admin }) =>
     options.from === undefined
       ? admin.mirrors.list()
       : [await admin.mirrors.describe(choiceOf(options))],
   )
   if (mirrors.length === 0) shell.printResult(mirrors, 'There is no mirror.')
   else await shell.printTable(mirrors, statusTable(mirrors, options.partitions === true))
-  for (const remark of mirrors.flatMap(remarksOn)) shell.note(remark)
+  for (const note of mirrors.flatMap(mirrorNotes)) shell.note(note)
   const partitions = mirrors.flatMap(({ topics }) => topics.flatMap((topic) => topic.partitions))
   if (partitions.some(({ state }) => state === 'stopped')) process.exitCode = exitStatus.failed
 }
@@ -158,9 +158,9 @@ async function promote(
       ...(timeoutMs !== undefined && { timeoutMs }),
     }),
   )
-  const { lines, isWhole } = promotionLines(promoted)
+  const { lines, isComplete } = promotionLines(promoted)
   shell.printResult(promoted, lines.join('\n'))
-  if (!isWhole && options.now !== true) process.exitCode = exitStatus.failed
+  if (!isComplete && options.now !== true) process.exitCode = exitStatus.failed
 }
 
 async function restart(
@@ -169,17 +169,17 @@ async function restart(
 ): Promise<void> {
   const shell = Shell.of(command)
   const { topics } = options
-  const isSure =
+  const isConfirmed =
     options.yes ??
     (await confirm(
       `Delete the mirror topics ${topics}, including records that the source no longer has?`,
     ))
-  if (isSure === undefined)
+  if (isConfirmed === undefined)
     throw new CommandError(
       'USAGE',
       'This deletes records that the source may no longer have: add --yes.',
     )
-  if (!isSure) throw new CommandError('FAILED', 'Nothing was deleted.')
+  if (!isConfirmed) throw new CommandError('FAILED', 'Nothing was deleted.')
   const names = await withClient(shell, async ({ admin }) =>
     admin.mirrors.restart(topics, choiceOf(options)),
   )

@@ -8,14 +8,14 @@ import { CommandError } from '../../../operations/failure.ts'
  * Creates the credential records of a cluster's initial users from arguments such as
  * `SCRAM-SHA-256=[name=admin,password=secret,iterations=4096]`.
  */
-export async function firstUsers(
+export async function initialUsers(
   texts: readonly string[],
   note: (text: string) => void,
 ): Promise<readonly UserScramCredentialRecord[]> {
   const { systemPasswords } = await import('../../../../edge/system/system-passwords.ts')
   return Promise.all(
     texts.map(async (text): Promise<UserScramCredentialRecord> => {
-      const { mechanism, name, password, iterations } = firstUserIn(text, note)
+      const { mechanism, name, password, iterations } = parseScramUser(text, note)
       const credential = await newCredential(systemPasswords, mechanism, { password, iterations })
       return { type: 'user-scram-credential', name, mechanism, ...credential }
     }),
@@ -23,7 +23,7 @@ export async function firstUsers(
 }
 
 /** Parses one `--add-scram` argument. As in Kafka, quotes around a value are stripped. */
-export function firstUserIn(
+export function parseScramUser(
   text: string,
   note: (text: string) => void,
 ): {
@@ -41,8 +41,8 @@ export function firstUserIn(
   const password = valueAt(/(?:^|,)password=(.+?)(?:,(?:name|iterations|salt)=.*)?$/) ?? ''
   const count = valueAt(/(?:^|,)iterations=([^,]*)/) ?? `${iterationsMin}`
   const iterations = Number(/^\d+/.exec(count)?.[0] ?? iterationsMin)
-  const isBounded = iterations >= iterationsMin && iterations <= iterationsMax
-  if (mechanism === undefined || name === '' || password === '' || !isBounded)
+  const isInRange = iterations >= iterationsMin && iterations <= iterationsMax
+  if (mechanism === undefined || name === '' || password === '' || !isInRange)
     throw new CommandError(
       'USAGE',
       "--add-scram takes 'SCRAM-SHA-256=[name=admin,password=…]', with optional iterations=4096 to 16384.",

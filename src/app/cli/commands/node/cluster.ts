@@ -9,7 +9,7 @@ import { type Readiness, readinessOf } from '../../../local-cluster/readiness.ts
 import { confirm } from '../../confirm.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface ClusterOptions {
   readonly dir: string
@@ -48,7 +48,11 @@ export function addCommand(program: Command): void {
     .command('cluster')
     .description('Run a local cluster of background processes.')
     .addHelpText('after', help)
-  sub(cluster, 'up', 'Start all nodes, formatting them if new, and wait until they are ready')
+  addSubcommand(
+    cluster,
+    'up',
+    'Start all nodes, formatting them if new, and wait until they are ready',
+  )
     .option('--nodes <n>', 'number of brokers (default: 3, or the size of the existing cluster)')
     .option('--processes <n>', 'broker processes per node of a new cluster, on free ports')
     .option('--split-roles', 'run three dedicated controllers in addition to the brokers')
@@ -59,42 +63,46 @@ export function addCommand(program: Command): void {
     )
     .option('--set <key=value>', 'setting for every node of a new cluster (repeatable)', collect)
     .action(up)
-  sub(cluster, 'status', 'Show the ports, process and readiness of each node').action(status)
-  sub(cluster, 'down', 'Stop all nodes and keep their data').action(down)
-  sub(cluster, 'wipe', 'Kill all nodes and delete the cluster directory')
+  addSubcommand(cluster, 'status', 'Show the ports, process and readiness of each node').action(
+    status,
+  )
+  addSubcommand(cluster, 'down', 'Stop all nodes and keep their data').action(down)
+  addSubcommand(cluster, 'wipe', 'Kill all nodes and delete the cluster directory')
     .option('--yes', 'do not ask for confirmation')
     .action(wipe)
-  sub(cluster, 'logs <id>', 'Print the log of a node').action(logs)
-  onNode(cluster, 'start', 'Start a node', async (local, id) => local.start(id))
-  onNode(cluster, 'stop', 'Stop a node with a controlled shutdown', async (local, id) =>
+  addSubcommand(cluster, 'logs <id>', 'Print the log of a node').action(logs)
+  addNodeCommand(cluster, 'start', 'Start a node', async (local, id) => local.start(id))
+  addNodeCommand(cluster, 'stop', 'Stop a node with a controlled shutdown', async (local, id) =>
     local.stop(id),
   )
-  onNode(cluster, 'kill', 'Kill a node (SIGKILL)', async (local, id) => local.kill(id))
-  onNode(cluster, 'pause', 'Pause a node (SIGSTOP)', async (local, id) => local.pause(id))
-  onNode(cluster, 'resume', 'Resume a paused node (SIGCONT)', async (local, id) => local.resume(id))
-  onNode(cluster, 'restart', 'Stop and start a node', async (local, id) => {
+  addNodeCommand(cluster, 'kill', 'Kill a node (SIGKILL)', async (local, id) => local.kill(id))
+  addNodeCommand(cluster, 'pause', 'Pause a node (SIGSTOP)', async (local, id) => local.pause(id))
+  addNodeCommand(cluster, 'resume', 'Resume a paused node (SIGCONT)', async (local, id) =>
+    local.resume(id),
+  )
+  addNodeCommand(cluster, 'restart', 'Stop and start a node', async (local, id) => {
     await local.stop(id)
     return local.start(id)
   })
 }
 
-function sub(cluster: Command, name: string, summary: string): Command {
+function addSubcommand(cluster: Command, name: string, summary: string): Command {
   return cluster
     .command(name)
     .description(summary)
     .option('--dir <dir>', 'directory of the cluster', defaultDir)
 }
 
-function onNode(
+function addNodeCommand(
   cluster: Command,
   name: string,
   summary: string,
   act: (local: LocalCluster, id: number) => Promise<unknown>,
 ): void {
-  sub(cluster, `${name} <id>`, summary).action(
+  addSubcommand(cluster, `${name} <id>`, summary).action(
     async (id: string, { dir }: ClusterOptions, command: Command) => {
       const local = new LocalCluster(dir)
-      const node = wholeNumber(id, { what: `sluice cluster ${name}`, min: 1 })
+      const node = parseInteger(id, { what: `sluice cluster ${name}`, min: 1 })
       const isReady = await act(local, node)
       const state = await local.status()
       const now = state.nodes.find((one) => one.id === node)
@@ -118,7 +126,7 @@ async function up(options: UpOptions, command: Command): Promise<void> {
     nodeCount:
       options.nodes === undefined
         ? undefined
-        : wholeNumber(options.nodes, { what: '--nodes', min: 1, max: 99 }),
+        : parseInteger(options.nodes, { what: '--nodes', min: 1, max: 99 }),
     isSplit: options.splitRoles === true,
     ports: options.ports,
     set: [...processesOf(options), ...(options.set ?? [])],
@@ -133,7 +141,7 @@ async function up(options: UpOptions, command: Command): Promise<void> {
  */
 function processesOf({ processes }: UpOptions): readonly string[] {
   if (processes === undefined) return []
-  const count = wholeNumber(processes, { what: '--processes', min: 1 })
+  const count = parseInteger(processes, { what: '--processes', min: 1 })
   return [`broker.processes=${count}`, 'broker.processes.port.step=0']
 }
 
@@ -178,7 +186,7 @@ async function wipe(options: ClusterOptions & { yes?: boolean }, command: Comman
 }
 
 async function logs(id: string, { dir }: ClusterOptions): Promise<void> {
-  const node = wholeNumber(id, { what: 'sluice cluster logs', min: 1 })
+  const node = parseInteger(id, { what: 'sluice cluster logs', min: 1 })
   const { nodes } = await new LocalCluster(dir).status()
   const found = nodes.find((one) => one.id === node)
   if (found === undefined)

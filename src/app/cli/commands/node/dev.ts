@@ -16,7 +16,7 @@ import { type HttpPort } from '../../../server/http-port.ts'
 import { prepareProcess } from '../../../server/prepare-process.ts'
 import { CommandError, exitStatus } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface DevOptions {
   readonly brokers: string
@@ -107,7 +107,7 @@ async function create(dir: string, options: DevOptions): Promise<LocalClusterSta
   if (options.ports !== 'default' && options.ports !== 'auto')
     throw new CommandError('USAGE', `--ports takes default or auto, not '${options.ports}'.`)
   const nodes = await planNodes({
-    nodeCount: wholeNumber(options.brokers, { what: '--brokers', min: 1, max: 9 }),
+    nodeCount: parseInteger(options.brokers, { what: '--brokers', min: 1, max: 9 }),
     isSplit: false,
     ports: options.ports,
   })
@@ -129,9 +129,9 @@ async function startNode(dir: string, signal: AbortSignal, ports: HttpPort[]): P
   const { configFileOf } = await import('../../../local-cluster/node-process.ts')
   const { startSystemNode } = await import('../../../server/system-node.ts')
   const { settings, sourced } = await readConfig({ file: configFileOf(dir) })
-  const isChosen = sourced.some(({ key, source }) => key === 'log.level' && source !== 'default')
+  const hasLogLevel = sourced.some(({ key, source }) => key === 'log.level' && source !== 'default')
   // Log only warnings to the terminal, unless the user has set a log level.
-  const quiet = isChosen ? settings : { ...settings, 'log.level': 'warn' as const }
+  const quiet = hasLogLevel ? settings : { ...settings, 'log.level': 'warn' as const }
   const http = await HttpPort.open(quiet)
   if (http !== undefined) ports.push(http)
   const started = await startSystemNode(quiet, {

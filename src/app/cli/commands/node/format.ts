@@ -7,12 +7,12 @@ import { clusterId, directoryId, isUuid, nodeId } from '../../../../base/id.ts'
 import { type Settings } from '../../../../core/config/settings.ts'
 import { type FormattedNode, type InitialController } from '../../../../engine/node/format-node.ts'
 import { readConfig } from '../../../config/read-config.ts'
-import { firstUsers } from './add-scram.ts'
+import { initialUsers } from './add-scram.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
 
 /** The options that bootstrap a node: its cluster ID, and the cluster's initial voters and users. */
-export interface FirstQuorum {
+export interface BootstrapOptions {
   readonly clusterId?: string
   /** False for a controller that joins a running quorum. */
   readonly initialControllers?: string | false
@@ -21,7 +21,7 @@ export interface FirstQuorum {
   readonly addScram?: readonly string[]
 }
 
-interface FormatOptions extends FirstQuorum {
+interface FormatOptions extends BootstrapOptions {
   readonly config?: string
   readonly set?: readonly string[]
   readonly ignoreFormatted?: boolean
@@ -38,7 +38,7 @@ Examples:
   sluice format --config node-3.properties --cluster-id ID --no-initial-controllers   # new controller or empty disk`
 
 /** Adds the bootstrap options to `sluice format` or `sluice start`. */
-export function addFirstQuorum(command: Command): Command {
+export function addBootstrapOptions(command: Command): Command {
   return command
     .option('--cluster-id <id>', 'cluster ID, the same on every node (default: a random ID)')
     .option('--initial-controllers <id@host:port:dirid,…>', 'initial voters of the metadata quorum')
@@ -55,7 +55,7 @@ export function addFirstQuorum(command: Command): Command {
 }
 
 export function addCommand(program: Command): void {
-  addFirstQuorum(
+  addBootstrapOptions(
     program
       .command('format')
       .description(
@@ -91,23 +91,23 @@ async function format(options: FormatOptions, shell: Shell): Promise<void> {
  */
 export async function formatIfNew(
   settings: Settings,
-  quorum: FirstQuorum,
+  quorum: BootstrapOptions,
   shell: Shell,
 ): Promise<void> {
-  if ((await clusterOf(settings)) !== undefined) return
+  if ((await formattedClusterId(settings)) !== undefined) return
   const { cluster, formatted } = await formatWith(settings, quorum, shell)
   shell.note(`Formatted. ${describe(settings, cluster, formatted)}`)
 }
 
 async function formatWith(
   settings: Settings,
-  options: FirstQuorum & Pick<FormatOptions, 'ignoreFormatted'>,
+  options: BootstrapOptions & Pick<FormatOptions, 'ignoreFormatted'>,
   shell: Shell,
 ): Promise<{ readonly cluster: string; readonly formatted: FormattedNode }> {
   const { systemEntropy } = await import('../../../../edge/system/system-entropy.ts')
   const entropy = systemEntropy()
   const isAdding = options.ignoreFormatted === true
-  const known = isAdding ? await clusterOf(settings) : undefined
+  const known = isAdding ? await formattedClusterId(settings) : undefined
   const cluster = options.clusterId ?? known ?? entropy.uuid()
   if (!isUuid(cluster))
     throw new CommandError(
@@ -135,7 +135,7 @@ async function formatWith(
       'USAGE',
       'A controller needs --initial-controllers, --standalone for a single-node quorum, or --no-initial-controllers to join a running cluster.',
     )
-  const formatted = await formatHere(settings, {
+  const formatted = await formatDirectories(settings, {
     cluster,
     initialControllers,
     ignoreFormatted: isAdding,
@@ -146,7 +146,7 @@ async function formatWith(
 }
 
 /** The cluster ID of the node's metadata directory, or undefined if the directory is not formatted. */
-async function clusterOf(settings: Settings): Promise<string | undefined> {
+async function formattedClusterId(settings: Settings): Promise<string | undefined> {
   const [{ clusterAt, pathsOf }, { storagePorts }] = await Promise.all([
     import('../../../../engine/node/directories.ts'),
     import('../../../server/storage-ports.ts'),
@@ -154,9 +154,9 @@ async function clusterOf(settings: Settings): Promise<string | undefined> {
   return clusterAt(storagePorts().files, pathsOf(settings).metadata)
 }
 
-async function formatHere(
+async function formatDirectories(
   settings: Settings,
-  of: {
+  options: {
     readonly cluster: string
     readonly initialControllers: readonly InitialController[]
     readonly ignoreFormatted: boolean
@@ -171,11 +171,11 @@ async function formatHere(
   return formatNode({
     ports: storagePorts(),
     settings,
-    clusterId: clusterId(of.cluster),
+    clusterId: clusterId(options.cluster),
     nodeId: nodeId(settings['node.id']),
-    initialControllers: of.initialControllers,
-    ignoreFormatted: of.ignoreFormatted,
-    firstUsers: await firstUsers(of.users, of.note),
+    initialControllers: options.initialControllers,
+    ignoreFormatted: options.ignoreFormatted,
+    firstUsers: await initialUsers(options.users, options.note),
   })
 }
 

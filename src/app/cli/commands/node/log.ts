@@ -3,7 +3,7 @@ import { type Command } from 'commander'
 import { type DumpedRow } from '../../../inspect/dump-log-directory.ts'
 import { exitStatus } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 const metadataOption = [
   '--metadata <path>',
@@ -58,7 +58,7 @@ async function dumpRows(shell: Shell, path: string, options: DumpOptions): Promi
     import('../../../inspect/topic-names.ts'),
   ])
   const metadata = options.metadata ?? metadataBeside(path)
-  const rows = await chosenRows(path, await dumpLogDirectory(path), { ...options, metadata })
+  const rows = await selectRows(path, await dumpLogDirectory(path), { ...options, metadata })
   const names = await topicNamesIn(metadata).catch(() => new Map<string, string>()) // fall back to topic IDs
   for (const { row, ...rest } of rows) {
     const topic = names.get(String(rest['topicId']))
@@ -71,15 +71,15 @@ async function dumpRows(shell: Shell, path: string, options: DumpOptions): Promi
 }
 
 /** The rows of the logs that --topic and --partition select, or all rows. */
-async function chosenRows(
+async function selectRows(
   path: string,
   rows: readonly DumpedRow[],
   { topic, partition, metadata }: DumpOptions & { readonly metadata: string },
 ): Promise<readonly DumpedRow[]> {
   if (topic === undefined && partition === undefined) return rows
-  const { chooseLogs } = await import('../../../inspect/choose-logs.ts')
+  const { selectLogs: chooseLogs } = await import('../../../inspect/choose-logs.ts')
   const index =
-    partition === undefined ? undefined : wholeNumber(partition, { what: '--partition' })
+    partition === undefined ? undefined : parseInteger(partition, { what: '--partition' })
   const logs = await chooseLogs(metadata, rows, { topic, partition: index })
   if (logs.length === 0)
     throw new Error(`${path} has no such log. To list its logs: sluice log dump ${path}`)
@@ -104,9 +104,10 @@ async function verify(shell: Shell, path: string, metadata?: string): Promise<vo
   } = verified
   const lines = findings.map(({ what, name, problem }) => `${what} ${name}: ${problem}`)
   const outcome = findings.length === 0 ? 'no problems found' : `problems found: ${findings.length}`
-  const looked = `${logCount} logs, ${extentCount} extents, ${bytes} bytes, ${journalGroupCount} groups in the journal`
-  const further = furtherDirectories.length === 0 ? '' : `, with ${furtherDirectories.join(', ')}`
-  const sum = `${looked}${further}: ${outcome}`
+  const counts = `${logCount} logs, ${extentCount} extents, ${bytes} bytes, ${journalGroupCount} groups in the journal`
+  const additional =
+    furtherDirectories.length === 0 ? '' : `, with ${furtherDirectories.join(', ')}`
+  const sum = `${counts}${additional}: ${outcome}`
   shell.printResult(verified, [...lines, sum].join('\n'))
   if (findings.length > 0) process.exitCode = exitStatus.failed
 }
@@ -124,7 +125,7 @@ async function dumpSegment(
     metadata: options.metadata,
     ...(topic !== undefined && { topic }),
     ...(partition !== undefined && {
-      partition: wholeNumber(partition, { what: '--partition' }),
+      partition: parseInteger(partition, { what: '--partition' }),
     }),
   })
   const { file, startOffset, endOffset, batches, bytes } = written

@@ -2,10 +2,10 @@
 import { type Command } from 'commander'
 import { shellWord } from '../../../../core/web/command-line.ts'
 import { prepareProcess } from '../../../server/prepare-process.ts'
-import { addFirstQuorum, type FirstQuorum, formatIfNew } from './format.ts'
+import { addBootstrapOptions, type BootstrapOptions, formatIfNew } from './format.ts'
 import { collect, Shell } from '../../shell.ts'
 
-interface StartOptions extends FirstQuorum {
+interface StartOptions extends BootstrapOptions {
   readonly config?: string
   readonly set?: readonly string[]
   readonly formatIfNew?: boolean
@@ -27,7 +27,7 @@ export function addCommand(program: Command): void {
       '--format-if-new',
       'format the node first if it is unformatted, using the options below',
     )
-  addFirstQuorum(start)
+  addBootstrapOptions(start)
     .addHelpText(
       'after',
       '\nExamples:\n  sluice start --config cluster/three-node/node-1.properties' +
@@ -43,7 +43,7 @@ export function addCommand(program: Command): void {
       const read = await readConfig({ file: config, set: set ?? [] })
       if (options.formatIfNew === true) await formatIfNew(read.settings, options, shell)
       await serve(read, timeoutMs).catch((cause: unknown) => {
-        throw withSettingsNamed(cause, options)
+        throw withConfigOptions(cause, options)
       })
     })
 }
@@ -52,7 +52,7 @@ export function addCommand(program: Command): void {
  * If an error ends with a suggested `sluice format` command, appends this command's configuration options, without
  * which it would format the default directories. `--set` values may be secret, so only a placeholder is added.
  */
-function withSettingsNamed(cause: unknown, { config, set }: StartOptions): unknown {
+function withConfigOptions(cause: unknown, { config, set }: StartOptions): unknown {
   if (!(cause instanceof Error) || !cause.message.endsWith(' --ignore-formatted')) return cause
   if (config !== undefined) cause.message += ` --config ${shellWord(config)}`
   if (set !== undefined) cause.message += ' --set KEY=VALUE'

@@ -30,8 +30,8 @@ export async function suggest(
     const suggestions = new Suggestions(await client.admin.acls.list(), principal)
     const topic = await auditTopic(client)
     if (!(await exists(client, topic))) return []
-    const lines = client.consumer().subscribe(topic, { from: { timestampMs }, until: 'end' })
-    for await (const { value } of lines) if (value !== undefined) suggestions.add(textOf(value))
+    const records = client.consumer().subscribe(topic, { from: { timestampMs }, until: 'end' })
+    for await (const { value } of records) if (value !== undefined) suggestions.add(textOf(value))
     return suggestions.all()
   })
   const commands = found.map(({ command: text, isDenied }) =>

@@ -89,7 +89,7 @@ async function add(options: AclOptions, command: Command): Promise<void> {
   const { principal, host = '*', deny } = options
   if (principal === undefined)
     throw new CommandError('USAGE', 'Specify the principal: --principal User:NAME.')
-  const entries = wantedOf(options).map(([resource, operation]): Acl => ({
+  const entries = bindingsOf(options).map(([resource, operation]): Acl => ({
     ...resource,
     patternType: patternOf(options),
     principal,
@@ -151,8 +151,8 @@ function resourcesOf({
 function operationsOf({ operation = [] }: AclOptions): readonly AclOperation[] {
   return operation.map((text) => {
     // Also accept Kafka's spellings, DescribeConfigs and DESCRIBE_CONFIGS.
-    const plain = (word: string): string => word.toLowerCase().replaceAll(/[-_]/g, '')
-    const known = operationNames.find((name) => plain(name) === plain(text))
+    const normalize = (word: string): string => word.toLowerCase().replaceAll(/[-_]/g, '')
+    const known = operationNames.find((name) => normalize(name) === normalize(text))
     if (known !== undefined) return known
     const all = operationNames.join(', ')
     throw new CommandError('USAGE', `Unknown operation ${text}. Valid operations: ${all}.`)
@@ -160,10 +160,10 @@ function operationsOf({ operation = [] }: AclOptions): readonly AclOperation[] {
 }
 
 /** The resource and operation of each ACL to add. */
-function wantedOf(options: AclOptions): readonly (readonly [AclResource, AclOperation])[] {
+function bindingsOf(options: AclOptions): readonly (readonly [AclResource, AclOperation])[] {
   const resources = resourcesOf(options)
   const { producer, consumer } = options
-  const ready = [
+  const presets = [
     ...(producer === true
       ? ([
           ['topic', 'write'],
@@ -182,13 +182,13 @@ function wantedOf(options: AclOptions): readonly (readonly [AclResource, AclOper
       .map((resource) => [resource, operation] as const),
   )
   const operations = operationsOf(options)
-  const wanted = [
-    ...ready,
+  const bindings = [
+    ...presets,
     ...resources.flatMap((resource) =>
       operations.map((operation) => [resource, operation] as const),
     ),
   ]
-  if (wanted.length > 0) return wanted
+  if (bindings.length > 0) return bindings
   throw new CommandError(
     'USAGE',
     'Specify an operation and a resource, such as --operation read --topic orders, or --producer --topic orders.',

@@ -11,7 +11,7 @@ import { type IssuedCertificate, createCa, issueCertificate } from '../../../../
 import { CertificateError } from '../../../../edge/tls/store.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 interface CertOptions {
   readonly dir: string
@@ -50,18 +50,18 @@ export function addCommand(program: Command): void {
 }
 
 function authority(options: CertOptions & { readonly name: string }, command: Command): void {
-  const [file, keyFile] = authorityFiles(options)
+  const [file, keyFile] = caFiles(options)
   const taken = [file, keyFile].find((path) => existsSync(path))
   if (taken !== undefined)
     throw new CommandError(
       'FAILED',
       `${taken} already exists, and certificates may depend on it. Use another --dir.`,
     )
-  const made = asUsage(() => createCa({ name: options.name, ...timesOf(options) }))
+  const issued = withUsageError(() => createCa({ name: options.name, ...validityOf(options) }))
   mkdirSync(options.dir, { recursive: true })
-  writeFileSync(keyFile, made.key, { mode: 0o600, flag: 'wx' })
-  writeFileSync(file, made.certificate, { flag: 'wx' })
-  const { until } = describe(made)
+  writeFileSync(keyFile, issued.key, { mode: 0o600, flag: 'wx' })
+  writeFileSync(file, issued.certificate, { flag: 'wx' })
+  const { until } = describe(issued)
   const text = `The CA is valid until ${until}. Distribute ${file} to nodes and clients, and keep ${keyFile} private.`
   Shell.of(command).printResult({ file, keyFile, until }, text)
 }
@@ -76,21 +76,23 @@ function issue(
       'USAGE',
       `Invalid certificate name '${name}'. It is also a file name: use letters, digits and _ . @ -, and do not use ca.`,
     )
-  const [trusted, keyFile] = authorityFiles(options)
+  const [trusted, keyFile] = caFiles(options)
   if (!existsSync(trusted) || !existsSync(keyFile))
     throw new CommandError(
       'FAILED',
       `${resolve(options.dir)} has no ca.pem and ca.key. Specify their directory with --dir, or create them: ${commandLine('cert authority', [], { dir: options.dir })}`,
     )
-  const by = { certificate: readFileSync(trusted, 'utf8'), key: readFileSync(keyFile, 'utf8') }
+  const issuer = { certificate: readFileSync(trusted, 'utf8'), key: readFileSync(keyFile, 'utf8') }
   const file = resolve(options.dir, `${name}.pem`)
   const hosts = options.host ?? hostsIn(file)
-  const made = asUsage(() => issueCertificate(by, { name, hosts, ...timesOf(options) }))
+  const issued = withUsageError(() =>
+    issueCertificate(issuer, { name, hosts, ...validityOf(options) }),
+  )
   // Replace the file atomically, because a running node may read it at any time.
   rmSync(`${file}.new`, { force: true })
-  writeFileSync(`${file}.new`, made.certificate + made.key, { mode: 0o600 })
+  writeFileSync(`${file}.new`, issued.certificate + issued.key, { mode: 0o600 })
   renameSync(`${file}.new`, file)
-  const { principal, until } = describe(made)
+  const { principal, until } = describe(issued)
   const use =
     hosts.length === 0
       ? 'It has no host names, so it is a client certificate.'
@@ -99,7 +101,7 @@ function issue(
   Shell.of(command).printResult({ file, principal, hosts, until }, text)
 }
 
-function authorityFiles({ dir }: CertOptions): readonly [certificate: string, key: string] {
+function caFiles({ dir }: CertOptions): readonly [certificate: string, key: string] {
   return [resolve(dir, 'ca.pem'), resolve(dir, 'ca.key')]
 }
 
@@ -113,10 +115,10 @@ function hostsIn(file: string): readonly string[] {
   }
 }
 
-function timesOf({ days }: CertOptions): { readonly nowMs: number; readonly validMs: number } {
+function validityOf({ days }: CertOptions): { readonly nowMs: number; readonly validMs: number } {
   return {
     nowMs: Date.now(),
-    validMs: dayMs * wholeNumber(days, { what: '--days', min: 1, max: 36_500 }),
+    validMs: dayMs * parseInteger(days, { what: '--days', min: 1, max: 36_500 }),
   }
 }
 
@@ -128,7 +130,7 @@ function describe({ certificate }: IssuedCertificate): {
   return { principal: `User:${subjectOf(raw)}`, until: validToDate.toISOString() }
 }
 
-function asUsage(make: () => IssuedCertificate): IssuedCertificate {
+function withUsageError(make: () => IssuedCertificate): IssuedCertificate {
   try {
     return make()
   } catch (cause) {

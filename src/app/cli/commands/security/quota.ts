@@ -1,8 +1,8 @@
 /** `sluice quota …`: manages the per-broker quotas of users, client IDs and IP addresses, using Kafka's quota names. */
 import { type Command } from 'commander'
 import { type OwnedQuotas, type QuotaOwner } from '../../../../engine/client/quota-admin.ts'
-import { pairOf } from '../../../config/read-config.ts'
-import { withState } from '../../unavailable-nodes.ts'
+import { parseKeyValue } from '../../../config/read-config.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
@@ -36,18 +36,25 @@ export function addCommand(program: Command): void {
     .command('list [owner...]')
     .description('List all quotas, or those of user NAME, client ID or ip ADDRESS')
     .action(list)
-  quota.command('set <words...>').description(`Set key=value quotas for ${owners}`).action(set)
-  quota.command('unset <words...>').description(`Unset quota keys for ${owners}`).action(unset)
+  quota
+    .command('set <words...>')
+    .description(`Set key=value quotas for ${entitiesHelp}`)
+    .action(set)
+  quota
+    .command('unset <words...>')
+    .description(`Unset quota keys for ${entitiesHelp}`)
+    .action(unset)
 }
 
-const owners = 'user NAME, client ID, both, or ip ADDRESS (users, clients or ips for defaults)'
+const entitiesHelp =
+  'user NAME, client ID, both, or ip ADDRESS (users, clients or ips for defaults)'
 
 async function list(words: readonly string[], _: object, command: Command): Promise<void> {
-  const { owner, rest } = ownerIn(words)
+  const { owner, rest } = parseEntity(words)
   if (rest.length > 0)
-    throw new CommandError('USAGE', `Specify ${owners}, not '${rest.join(' ')}'.`)
+    throw new CommandError('USAGE', `Specify ${entitiesHelp}, not '${rest.join(' ')}'.`)
   const shell = Shell.of(command)
-  const all = await withState(shell, async ({ admin }) => admin.quotas.list())
+  const all = await withClientWarnIfStale(shell, async ({ admin }) => admin.quotas.list())
   const found = all.filter((each) =>
     Object.entries(owner).every(([type, name]) => each[type as keyof QuotaOwner] === name),
   )
@@ -64,8 +71,8 @@ function columnsOf({ user, clientId, ip }: OwnedQuotas): readonly string[] {
 }
 
 async function set(words: readonly string[], _: object, command: Command): Promise<void> {
-  const { owner, rest } = ownerIn(words)
-  const quotas = rest.map(pairOf).map(([key, text]) => {
+  const { owner, rest } = parseEntity(words)
+  const quotas = rest.map(parseKeyValue).map(([key, text]) => {
     const value = text.trim() === '' ? NaN : Number(text)
     if (Number.isFinite(value)) return [key, value] as const
     throw new CommandError('USAGE', `${key} takes a number, not '${text}'.`)
@@ -74,7 +81,7 @@ async function set(words: readonly string[], _: object, command: Command): Promi
 }
 
 async function unset(words: readonly string[], _: object, command: Command): Promise<void> {
-  const { owner, rest } = ownerIn(words)
+  const { owner, rest } = parseEntity(words)
   await alter(owner, Object.fromEntries(rest.map((key) => [key, undefined])), command)
 }
 
@@ -85,7 +92,7 @@ async function alter(
 ): Promise<void> {
   const changed = Object.keys(quotas)
   if (Object.keys(owner).length === 0)
-    throw new CommandError('USAGE', `Specify the quota entity: ${owners}.`)
+    throw new CommandError('USAGE', `Specify the quota entity: ${entitiesHelp}.`)
   if (changed.length === 0) throw new CommandError('USAGE', 'Specify at least one quota.')
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.quotas.set(owner, quotas))
@@ -95,7 +102,7 @@ async function alter(
 const fields = { user: 'user', client: 'clientId', ip: 'ip' } as const
 
 /** Parses the quota entity from the leading words, and returns the remaining words. */
-function ownerIn(words: readonly string[]): {
+function parseEntity(words: readonly string[]): {
   readonly owner: QuotaOwner
   readonly rest: readonly string[]
 } {

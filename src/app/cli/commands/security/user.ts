@@ -3,9 +3,9 @@ import { type Command } from 'commander'
 import { commandLine } from '../../../../core/web/command-line.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
-import { newPassword, passwordIn } from '../../credentials.ts'
+import { readNewPassword, readPassword } from '../../credentials.ts'
 import { Shell } from '../../shell.ts'
-import { wholeNumber } from '../../../operations/integers.ts'
+import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
 Users authenticate on SASL_PLAINTEXT and SASL_SSL listeners. Grant them permissions with sluice acl.
@@ -58,18 +58,18 @@ async function set(
       'Do not pass a password as an argument, where other users of this host could read it. The command prompts for it, or reads standard input.',
     )
   const { newPasswordFile, iterations } = options
-  const how =
+  const scramOptions =
     iterations === undefined
       ? {}
       : {
-          iterations: wholeNumber(iterations, { what: '--iterations', min: 4096, max: 16_384 }),
+          iterations: parseInteger(iterations, { what: '--iterations', min: 4096, max: 16_384 }),
         }
   const note = shell.note.bind(shell)
   const password =
     newPasswordFile === undefined
-      ? await newPassword(name, note)
-      : passwordIn(newPasswordFile, note)
-  await withClient(shell, async ({ admin }) => admin.users.set(name, password, how))
+      ? await readNewPassword(name, note)
+      : readPassword(newPasswordFile, note)
+  await withClient(shell, async ({ admin }) => admin.users.set(name, password, scramOptions))
   shell.printResult(
     { user: name },
     `User ${name} can now authenticate. To grant permissions: sluice acl add --help`,

@@ -1,6 +1,6 @@
 /** Tests the schema registry's REST API, request by request, on a testkit cluster. */
 import { expect, test } from 'vitest'
-import { registry, type RegistryReach } from '../../../../../src/app/web/registry/routes.ts'
+import { registry, type RegistryAccess } from '../../../../../src/app/web/registry/routes.ts'
 import { present } from '../../../../../src/base/assert.ts'
 import { matchPath } from '../../../../../src/core/web/path-pattern.ts'
 import { HttpError } from '../../../../../src/edge/http/routes.ts'
@@ -24,7 +24,7 @@ async function runSteps(
   await using client = cluster.client()
   await (isOn ? client.admin.schemas.takeOver() : client.admin.listTopics())
   const view = client.connection()
-  const reach: Pick<RegistryReach, 'request'> = {
+  const reach: Pick<RegistryAccess, 'request'> = {
     request: async (api, request) =>
       view.requestAt(present(view.candidates()[0], 'a broker'), api, request, { timeoutMs: 5000 }),
   }
