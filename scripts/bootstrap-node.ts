@@ -26,7 +26,7 @@ import { type Settings } from '../src/core/config/settings.ts'
 import { nodeAuthenticator } from '../src/edge/grpc/login/node-caller.ts'
 import { GrpcTransport } from '../src/edge/grpc/transport.ts'
 import { openNodeTls } from '../src/edge/tls/node-tls.ts'
-import { clusterAt } from '../src/engine/node/directories.ts'
+import { readClusterId } from '../src/engine/node/directories.ts'
 import { formatNode } from '../src/engine/node/format-node.ts'
 
 const help = `Sets up a node on this host and starts it in the background.
@@ -153,7 +153,7 @@ async function prepare(wanted: Wanted): Promise<void> {
   const ports = storagePorts()
   // Formatted directories without a configuration file come from an interrupted run. Reuse their cluster ID to resume
   // it.
-  const known = await clusterAt(ports.files, join(data, 'metadata'))
+  const known = await readClusterId(ports.files, join(data, 'metadata'))
   const cluster = known ?? found?.clusterId ?? ports.entropy.uuid()
   if (found !== undefined && found.clusterId !== cluster)
     throw new Error(

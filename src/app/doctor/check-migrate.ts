@@ -3,7 +3,7 @@
  * Sluice, or would not be migrated.
  */
 import { extensionsLevel } from '../../core/metadata/features.ts'
-import { someOf } from '../../core/mirror/names.ts'
+import { summarizeNames } from '../../core/mirror/names.ts'
 import { type SourcePartition } from '../../engine/mirror/source-cluster.ts'
 import { type SourceScan } from '../../engine/mirror/survey.ts'
 import { bad, type Finding, ok } from './finding.ts'
@@ -121,7 +121,7 @@ function checkTopics(
     const names = [...topicConfigs]
       .filter(([name, configs]) => holds(configs, name))
       .map(([name]) => name)
-    return names.length === 0 ? [] : [bad(check, `${someOf(names.toSorted())}: ${what}`)]
+    return names.length === 0 ? [] : [bad(check, `${summarizeNames(names.toSorted())}: ${what}`)]
   }
   const findings = [
     ...surveyed.problems.map((problem) => bad('settings', problem)),
@@ -212,7 +212,7 @@ function checkGroupsAndSecurity(
     ...when(
       shared.length > 0,
       'share-groups',
-      `Share group offsets are not migrated: let ${someOf(shared)} finish before the cutover.`,
+      `Share group offsets are not migrated: let ${summarizeNames(shared)} finish before the cutover.`,
     ),
     ...(aclCount > 0 && hasAuthorizer ? [ok('acls', `${aclCount} ACLs will be migrated.`)] : []),
     ...when(
@@ -228,7 +228,7 @@ function checkGroupsAndSecurity(
     ...when(
       missingUsers.length > 0,
       'users',
-      `Kafka does not export passwords. Set a password in this cluster for: ${someOf(missingUsers, 20)}.`,
+      `Kafka does not export passwords. Set a password in this cluster for: ${summarizeNames(missingUsers, 20)}.`,
     ),
     ...quotaProblems.map((problem) => bad('quotas', problem)),
   ]

@@ -1,6 +1,6 @@
 /** Collects the input of `check-migrate.ts` from the source and target clusters. It modifies neither. */
 import { type SourceAccess } from '../../core/api/mirrors.ts'
-import { type Chosen } from '../../core/mirror/names.ts'
+import { type MirrorSelection } from '../../core/mirror/names.ts'
 import { planAcls } from '../../core/mirror/rights.ts'
 import { describeLogDirsApi } from '../../core/wire/schemas/topics.ts'
 import { kafkaConnector } from '../../edge/kafka/lines.ts'
@@ -9,7 +9,11 @@ import { systemPasswords } from '../../edge/system/system-passwords.ts'
 import { systemSecrets } from '../../edge/system/system-secrets.ts'
 import { type Admin } from '../../engine/client/admin.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
-import { nameOf, SourceCluster, type SourceLayout } from '../../engine/mirror/source-cluster.ts'
+import {
+  partitionName,
+  SourceCluster,
+  type SourceMetadata,
+} from '../../engine/mirror/source-cluster.ts'
 import { orFault, type SourceLink } from '../../engine/mirror/source-link.ts'
 import {
   describeConfigs,
@@ -24,7 +28,7 @@ import { type SourceInfo, type TargetInfo } from './check-migrate.ts'
 /** Returns the source's state, or the fault that prevented the query. */
 export async function gatherSource(
   access: SourceAccess,
-  chosen: Chosen,
+  chosen: MirrorSelection,
 ): Promise<SourceInfo | TransportFault> {
   const clock = systemClock()
   // The command runs with its user's own permissions, so references need no allowlist here.
@@ -81,8 +85,8 @@ export async function gatherTarget(admin: Admin): Promise<TargetInfo> {
   }
 }
 
-async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<SourceInfo> {
-  const layout = await source.layout()
+async function inspectSource(source: SourceCluster, chosen: MirrorSelection): Promise<SourceInfo> {
+  const layout = await source.fetchMetadata()
   const names = [...layout.topics.keys()].filter(chosen.topics)
   const surveyed = await scanSource(layout, chosen, true)
   const responses = await Promise.all(
@@ -105,7 +109,7 @@ async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<Sou
       response instanceof TransportFault ? response.message : [],
     ),
     bytes: brokers.every((broker) => broker.sizes !== undefined)
-      ? partitions.reduce((sum, partition) => sum + (sizes.get(nameOf(partition)) ?? 0), 0)
+      ? partitions.reduce((sum, partition) => sum + (sizes.get(partitionName(partition)) ?? 0), 0)
       : undefined,
     topicConfigs: new Map(
       described.map(({ resourceName, configs }) => [resourceName, valuesOf(configs)]),
@@ -115,12 +119,12 @@ async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<Sou
     leftOutAclCount:
       typeof acls === 'string'
         ? 0
-        : planAcls(acls, { topics: names, groups: chosen.groups }).leftOutCount,
+        : planAcls(acls, { topics: names, groups: chosen.groups }).skippedCount,
     quotaProblems: (await describeQuotas(layout.link)).problems,
   }
 }
 
-async function inspectBroker(link: SourceLink, id: number, layout: SourceLayout) {
+async function inspectBroker(link: SourceLink, id: number, layout: SourceMetadata) {
   const groups = await listGroups(link)
   const [own] = await describeConfigs(link, 'broker', [String(id)])
   const { errorCode, results } = await link.request(
@@ -138,7 +142,7 @@ async function inspectBroker(link: SourceLink, id: number, layout: SourceLayout)
         )
         .map(
           ({ partitionIndex: partition, partitionSize }) =>
-            [nameOf({ topic, partition }), partitionSize] as const,
+            [partitionName({ topic, partition }), partitionSize] as const,
         ),
     )
   const hasSizes = errorCode === 0 && results.length > 0

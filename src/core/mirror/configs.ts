@@ -13,21 +13,21 @@ export interface SourceConfig {
 export interface PlannedConfigs {
   readonly configs: ScannedTopic['configs']
   /** The configs that do not get the source's value in this cluster. */
-  readonly leftOut: readonly { readonly key: string; readonly message: string }[]
+  readonly skipped: readonly { readonly key: string; readonly message: string }[]
   /** The keys of the topic's throttle and tiered storage overrides, which are never copied. */
-  readonly ofSourceAlone: readonly string[]
+  readonly sourceOnlyKeys: readonly string[]
   /** False when a skipped config controls retention. The mirror topic is then not created. */
   readonly isSafe: boolean
 }
 
 /** Kafka's `ConfigSource` codes. */
-const origins = { topic: 1, default: 5 }
+const configSources = { topic: 1, default: 5 }
 
 /**
  * These configs decide which records are accepted and retained. They are copied even at their default values, because
  * this cluster's defaults may differ.
  */
-const decisive: readonly string[] = [
+const alwaysCopiedKeys: readonly string[] = [
   'cleanup.policy',
   'retention.ms',
   'retention.bytes',
@@ -39,7 +39,7 @@ const decisive: readonly string[] = [
  * These configs depend on the cluster's topology. A topic override is copied, but a value inherited from the source's
  * brokers is not.
  */
-const ofClusterShape: readonly string[] = [
+const clusterSpecificKeys: readonly string[] = [
   'min.insync.replicas',
   'unclean.leader.election.enable',
   'flush',
@@ -47,14 +47,14 @@ const ofClusterShape: readonly string[] = [
 ]
 
 /** These configs refer to the source's brokers or to its object store. */
-const ofSourceAlone = /\.throttled\.replicas$|^remote\.|^local\.retention\./
+const sourceOnlyPattern = /\.throttled\.replicas$|^remote\.|^local\.retention\./
 
 export function planConfigs(topic: string, described: readonly SourceConfig[]): PlannedConfigs {
   const configs: { readonly key: string; readonly value: string }[] = []
-  const leftOut: PlannedConfigs['leftOut'][number][] = []
+  const skipped: PlannedConfigs['skipped'][number][] = []
   let isSafe = true
   for (const { name: key, value, configSource } of described) {
-    if (value === null || !isWanted(key, configSource)) continue
+    if (value === null || !shouldCopy(key, configSource)) continue
     const checked = checkConfig({ type: 'topic', name: topic }, key, value)
     if (checked.ok) {
       configs.push({ key, value: checked.value })
@@ -64,19 +64,20 @@ export function planConfigs(topic: string, described: readonly SourceConfig[]): 
     const nearest = decidesRetention ? undefined : nearestValid(topic, key, value)
     if (decidesRetention) isSafe = false
     if (nearest !== undefined) configs.push({ key, value: nearest })
-    const instead =
+    const fallback =
       nearest === undefined ? 'The default of this cluster' : `The nearest valid value, ${nearest},`
-    const why = isTopicSettingKey(key)
-      ? `${checked.message}${decidesRetention ? '' : ` ${instead} applies instead.`}`
+    const reason = isTopicSettingKey(key)
+      ? `${checked.message}${decidesRetention ? '' : ` ${fallback} applies instead.`}`
       : 'there is no such setting here.'
-    leftOut.push({ key, message: `${key}=${value} of ${topic} is not copied: ${why}` })
+    skipped.push({ key, message: `${key}=${value} of ${topic} is not copied: ${reason}` })
   }
   return {
     configs: configs.toSorted((one, other) => (one.key < other.key ? -1 : 1)),
-    leftOut,
-    ofSourceAlone: described
+    skipped,
+    sourceOnlyKeys: described
       .filter(
-        ({ name, configSource }) => configSource === origins.topic && ofSourceAlone.test(name),
+        ({ name, configSource }) =>
+          configSource === configSources.topic && sourceOnlyPattern.test(name),
       )
       .map(({ name }) => name),
     isSafe,
@@ -94,8 +95,12 @@ function nearestValid(topic: string, key: string, value: string): string | undef
   return String(Math.min(max, Math.max(min, Number(value))))
 }
 
-function isWanted(key: string, origin: number): boolean {
-  if (ofSourceAlone.test(key)) return false
-  if (origin === origins.topic || decisive.includes(key)) return true
-  return origin !== origins.default && isTopicSettingKey(key) && !ofClusterShape.includes(key)
+function shouldCopy(key: string, configSource: number): boolean {
+  if (sourceOnlyPattern.test(key)) return false
+  if (configSource === configSources.topic || alwaysCopiedKeys.includes(key)) return true
+  return (
+    configSource !== configSources.default &&
+    isTopicSettingKey(key) &&
+    !clusterSpecificKeys.includes(key)
+  )
 }

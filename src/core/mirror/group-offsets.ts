@@ -28,13 +28,13 @@ export function planCommit(
   refreshes: boolean,
 ): CommitOffsetsRequest['partitions'][number] | undefined {
   // An offset beyond the log end would trigger the consumer's offset reset.
-  const wanted = source && offset(Math.min(source.offset, endOffset))
-  if (!acceptsMirroredOffset(local, wanted)) return undefined
+  const target = source && offset(Math.min(source.offset, endOffset))
+  if (!acceptsMirroredOffset(local, target)) return undefined
   const metadata = source?.metadata ?? ''
-  if (wanted === undefined) return { topicId, partition, metadata }
+  if (target === undefined) return { topicId, partition, metadata }
   const isCurrent =
-    local?.offset === wanted && local.mirroredOffset === wanted && local.metadata === metadata
-  return isCurrent && !refreshes ? undefined : { topicId, partition, offset: wanted, metadata }
+    local?.offset === target && local.mirroredOffset === target && local.metadata === metadata
+  return isCurrent && !refreshes ? undefined : { topicId, partition, offset: target, metadata }
 }
 
 /**
@@ -45,17 +45,20 @@ export function offsetDifference(
   { groupId: group, topic, partition, endOffset, source, local }: OffsetPair,
   rejection: string | undefined,
 ): MirrorDifference | undefined {
-  const about = { kind: 'offset', topic, partition, group } as const
+  const location = { kind: 'offset', topic, partition, group } as const
   const subject = `committed offset of group ${group} for ${topic}-${partition}`
   const reason = rejection === undefined ? '' : ` ${rejection}`
   if (local?.offset === source?.offset) {
     if (local?.metadata === source?.metadata) return undefined
-    return { ...about, message: `The metadata of the ${subject} differs from the source.${reason}` }
+    return {
+      ...location,
+      message: `The metadata of the ${subject} differs from the source.${reason}`,
+    }
   }
   const isCapped = local?.offset === endOffset && (source?.offset ?? 0) > endOffset
   const advice = isCapped
     ? ' The mirrored records end there.'
     : `${reason} To change it, see: sluice group reset-offsets --help`
   const message = `The ${subject} is ${local?.offset ?? 'not set'} here and ${source?.offset ?? 'not set'} at the source.${advice}`
-  return { ...about, message }
+  return { ...location, message }
 }

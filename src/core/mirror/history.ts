@@ -78,9 +78,9 @@ export function checkHistory(
   const next = nextOffsetOf(copy, end.endOffset)
   const lost = copy.stretches.find(({ sourceEpoch }) => sourceEpoch > source.epoch)
   const isEpochLost = (lastSourceEpoch(copy, end) ?? -1) > source.epoch
-  const agreedTo = Math.min(source.epochEndOffset, isEpochLost ? (lost?.startOffset ?? 0) : next)
-  if (agreedTo < next) {
-    const message = `the source has lost records that were already mirrored: the logs diverge at offset ${agreedTo}, and the mirror topic ends at ${next}`
+  const matchingEnd = Math.min(source.epochEndOffset, isEpochLost ? (lost?.startOffset ?? 0) : next)
+  if (matchingEnd < next) {
+    const message = `the source has lost records that were already mirrored: the logs diverge at offset ${matchingEnd}, and the mirror topic ends at ${next}`
     return { reason: 'diverged', message }
   }
   if (copy.beginsAt === undefined || source.startOffset <= next) return undefined

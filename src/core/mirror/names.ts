@@ -5,13 +5,13 @@ import { parseTopicPattern } from '../../base/topic-pattern.ts'
 
 export type Matches = (name: string) => boolean
 
-export interface Chosen {
+export interface MirrorSelection {
   readonly ok: true
   readonly topics: Matches
   readonly groups: Matches
 }
 
-type TopicChoice = Pick<MirrorSettings, 'topics' | 'except'>
+type TopicPatterns = Pick<MirrorSettings, 'topics' | 'except'>
 
 const topicNameCharacters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-'
 
@@ -35,9 +35,9 @@ export function parseNames(
 }
 
 /** Topics whose names begin with two underscores are internal to the source, and are never selected. */
-export function parseChoice(
+export function parseSelection(
   settings: Pick<MirrorSettings, 'topics' | 'except' | 'groups'>,
-): Chosen | Rejection {
+): MirrorSelection | Rejection {
   const topics = parseNames(settings.topics)
   if (!topics.ok) return topics
   const except = parseNames(settings.except ?? '')
@@ -57,25 +57,27 @@ export function parseChoice(
  * keeps running.
  */
 export function rejectUnmatchable(
-  choice: TopicChoice & Partial<Pick<MirrorSettings, 'groups'>>,
+  selection: TopicPatterns & Partial<Pick<MirrorSettings, 'groups'>>,
 ): Rejection | undefined {
-  const ofGroups = splitPatterns(choice.groups ?? '').find((pattern) => {
+  const groupPattern = splitPatterns(selection.groups ?? '').find((pattern) => {
     const parsed = parseTopicPattern(pattern)
     return parsed.ok && !parsed.canMatch(alphabetFor(pattern))
   })
-  if (ofGroups !== undefined)
+  if (groupPattern !== undefined)
     return reject(
       'INVALID_REGULAR_EXPRESSION',
-      `No group can match ${ofGroups}: patterns are separated by commas, and each must match a whole name. An empty string selects no groups.`,
+      `No group can match ${groupPattern}: patterns are separated by commas, and each must match a whole name. An empty string selects no groups.`,
     )
-  const wrong = splitPatterns(`${choice.topics},${choice.except ?? ''}`).find((pattern) => {
-    const parsed = parseTopicPattern(pattern)
-    return parsed.ok && !parsed.canMatch(topicNameCharacters)
-  })
-  if (wrong === undefined) return undefined
+  const topicPattern = splitPatterns(`${selection.topics},${selection.except ?? ''}`).find(
+    (pattern) => {
+      const parsed = parseTopicPattern(pattern)
+      return parsed.ok && !parsed.canMatch(topicNameCharacters)
+    },
+  )
+  if (topicPattern === undefined) return undefined
   return reject(
     'INVALID_REGULAR_EXPRESSION',
-    `No topic can match ${wrong}: topic names contain only letters, digits, '.', '_' and '-', and patterns are separated by commas.`,
+    `No topic can match ${topicPattern}: topic names contain only letters, digits, '.', '_' and '-', and patterns are separated by commas.`,
   )
 }
 
@@ -94,19 +96,29 @@ function alphabetFor(pattern: string): string {
  * Returns a warning for each pattern that matches none of these topics. This is not an error, because a matching topic
  * may be created later.
  */
-export function idlePatterns(choice: TopicChoice, names: readonly string[]): readonly string[] {
+export function unmatchedTopicWarnings(
+  selection: TopicPatterns,
+  names: readonly string[],
+): readonly string[] {
   return [
-    ...idleAmong(names, choice.topics, 'matches no topic'),
-    ...idleAmong(names, choice.except ?? '', 'excludes no topic'),
+    ...unmatchedWarnings(names, selection.topics, 'matches no topic'),
+    ...unmatchedWarnings(names, selection.except ?? '', 'excludes no topic'),
   ]
 }
 
 /** Returns a warning for each pattern that matches none of these groups. */
-export function idleGroupPatterns(patterns: string, names: readonly string[]): readonly string[] {
-  return idleAmong(names, patterns, 'matches no group')
+export function unmatchedGroupWarnings(
+  patterns: string,
+  names: readonly string[],
+): readonly string[] {
+  return unmatchedWarnings(names, patterns, 'matches no group')
 }
 
-function idleAmong(names: readonly string[], patterns: string, what: string): readonly string[] {
+function unmatchedWarnings(
+  names: readonly string[],
+  patterns: string,
+  what: string,
+): readonly string[] {
   return splitPatterns(patterns).flatMap((pattern) => {
     const parsed = parseTopicPattern(pattern)
     if (!parsed.ok || names.some(parsed.matches)) return []
@@ -122,7 +134,7 @@ function splitPatterns(patterns: string): readonly string[] {
 }
 
 /** Lists the first few names and counts the rest, for use in a message. */
-export function someOf(names: readonly string[], countMax = 5): string {
+export function summarizeNames(names: readonly string[], countMax = 5): string {
   const more = names.length > countMax ? ` and ${names.length - countMax} more` : ''
   return `${names.slice(0, countMax).join(', ')}${more}`
 }

@@ -17,7 +17,7 @@ import { firstGap } from '../record/copied-batches.ts'
  * The stored timestamp is refreshed when it is stale by this fraction of `delete.retention.ms`, and at most once a
  * minute.
  */
-const staleShare = 0.1
+const staleFraction = 0.1
 const staleMsMin = 60_000
 
 /** The source's end offset, according to the response to a fetch that was sent at `at`. */
@@ -31,13 +31,13 @@ interface SourceEnd {
  * metadata.
  */
 export class MirrorProgress {
-  readonly #noteAge = new Ages()
+  readonly #storedAge = new Ages()
   #currentAt: Moment | undefined
   #goal: SourceEnd | undefined
   #sourceEndOffset: number | undefined
 
   /** Call this for each fetch response, before its batches are appended. */
-  heard(
+  onFetchResponse(
     source: SourceEnd,
     copy: { readonly highWatermark: Offset; readonly endOffset: Offset },
   ): void {
@@ -60,16 +60,17 @@ export class MirrorProgress {
    * can be missing from them.
    */
   checkCompaction(
-    noted: MirrorPartitionState,
+    stored: MirrorPartitionState,
     config: TopicConfig,
     fetched: { readonly batches: Uint8Array; readonly endOffset: Offset; readonly now: Moment },
   ): Halt | undefined {
-    const keptMs = config['delete.retention.ms']
-    const behindMs = this.#behindMs(noted, fetched.now)
-    if (!isCompacted(config) || fetched.endOffset === 0 || behindMs <= keptMs) return undefined
+    const deleteRetentionMs = config['delete.retention.ms']
+    const behindMs = this.#behindMs(stored, fetched.now)
+    if (!isCompacted(config) || fetched.endOffset === 0 || behindMs <= deleteRetentionMs)
+      return undefined
     const gap = firstGap(fetched.batches, fetched.endOffset)
     if (gap === undefined) return undefined
-    const message = `the source compacted offset ${gap} or later ones while the mirror was ${Math.round(behindMs)} ms behind, and its delete.retention.ms is ${keptMs}: tombstones and transaction markers may be missing. Raise that setting at the source`
+    const message = `the source compacted offset ${gap} or later ones while the mirror was ${Math.round(behindMs)} ms behind, and its delete.retention.ms is ${deleteRetentionMs}: tombstones and transaction markers may be missing. Raise that setting at the source`
     return { reason: 'dropped', message }
   }
 
@@ -77,12 +78,12 @@ export class MirrorProgress {
    * Returns the metadata that tells later leaders of a compacted topic when it was last caught up. Returns `stored`
    * itself if it needs no update.
    */
-  planNote(noted: MirrorPartitionState, config: TopicConfig, now: Moment): MirrorPartitionState {
-    const currentAtMs = Math.floor(now.wallMs - this.#behindMs(noted, now))
-    const staleMs = Math.max(staleMsMin, staleShare * config['delete.retention.ms'])
+  planUpdate(stored: MirrorPartitionState, config: TopicConfig, now: Moment): MirrorPartitionState {
+    const currentAtMs = Math.floor(now.wallMs - this.#behindMs(stored, now))
+    const staleMs = Math.max(staleMsMin, staleFraction * config['delete.retention.ms'])
     // After the clock is set back, the stored time is in the future and would let a later leader miss tombstones.
-    const isStale = Math.abs(currentAtMs - (noted.currentAtMs ?? -Infinity)) > staleMs
-    return isCompacted(config) && isStale ? { ...noted, currentAtMs } : noted
+    const isStale = Math.abs(currentAtMs - (stored.currentAtMs ?? -Infinity)) > staleMs
+    return isCompacted(config) && isStale ? { ...stored, currentAtMs } : stored
   }
 
   /**
@@ -92,6 +93,6 @@ export class MirrorProgress {
   #behindMs({ currentAtMs }: MirrorPartitionState, now: Moment): number {
     const at = this.#currentAt
     if (at !== undefined) return Math.max(now.nowMs - at.nowMs, now.wallMs - at.wallMs)
-    return currentAtMs === undefined ? 0 : this.#noteAge.at(now)('note', currentAtMs)
+    return currentAtMs === undefined ? 0 : this.#storedAge.at(now)('note', currentAtMs)
   }
 }

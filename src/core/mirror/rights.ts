@@ -16,9 +16,9 @@ export interface PlannedAcls {
   /**
    * The number of ACLs on the cluster resource, or on resource types that do not exist here, such as delegation tokens.
    */
-  readonly leftOutCount: number
+  readonly skippedCount: number
   /** The resource name of the first skipped ACL. */
-  readonly firstLeftOut: string | undefined
+  readonly firstSkipped: string | undefined
 }
 
 /**
@@ -27,27 +27,28 @@ export interface PlannedAcls {
  */
 export function planAcls(
   resources: Read<typeof describeAclsApi.response>['resources'],
-  taken: { readonly topics: readonly string[]; readonly groups: Matches },
+  selected: { readonly topics: readonly string[]; readonly groups: Matches },
 ): PlannedAcls {
   const acls: Acl[] = []
-  const leftOut: string[] = []
+  const skipped: string[] = []
   for (const { resourceName: name, acls: entries, ...resource } of resources) {
     const resourceType = wordOf(resourceTypeNumbers, resource.resourceType)
     const patternType = wordOf(patternTypeNumbers, resource.patternType)
     if (resourceType === undefined || resourceType === 'cluster' || patternType === undefined) {
-      leftOut.push(...entries.map(() => name))
+      skipped.push(...entries.map(() => name))
       continue
     }
     const isLiteral = patternType === 'literal'
     const isCovered: Matches = (topic) => covers({ patternType, name }, topic)
-    if (resourceType === 'topic' && !taken.topics.some(isCovered)) continue
-    if (resourceType === 'group' && isLiteral && name !== wildcard && !taken.groups(name)) continue
+    if (resourceType === 'topic' && !selected.topics.some(isCovered)) continue
+    if (resourceType === 'group' && isLiteral && name !== wildcard && !selected.groups(name))
+      continue
     for (const { principal, host, ...entry } of entries) {
       const operation = wordOf(operationNumbers, entry.operation)
       const permission = wordOf(permissionNumbers, entry.permissionType)
-      if (operation === undefined || permission === undefined) leftOut.push(name)
+      if (operation === undefined || permission === undefined) skipped.push(name)
       else acls.push({ resourceType, patternType, name, principal, host, operation, permission })
     }
   }
-  return { acls, leftOutCount: leftOut.length, firstLeftOut: leftOut[0] }
+  return { acls, skippedCount: skipped.length, firstSkipped: skipped[0] }
 }

@@ -23,7 +23,7 @@ export interface SourceEnds {
   readonly partitions: readonly { readonly leaderEpoch: number; readonly endOffset?: number }[]
 }
 
-export interface StatusFacts {
+export interface StatusContext {
   readonly image: MetadataImage
   readonly viewer: ConfigViewer
   readonly mirror: MirrorRecord
@@ -46,12 +46,12 @@ export function partitionKey({ topicId, partition }: TopicIdPartition): string {
   return `${topicId}/${partition}`
 }
 
-export function mirrorStatus(facts: StatusFacts): MirrorStatus {
-  const { image, mirror, source } = facts
+export function mirrorStatus(context: StatusContext): MirrorStatus {
+  const { image, mirror, source } = context
   const { sourceId, phase, settings, promotedNames, users } = mirror
   const { from, bytesPerSecondMax } = settings
   const topics = topicsOfMirror(image.mirrors, sourceId)
-    .map((topic) => topicStatus(facts, topic))
+    .map((topic) => topicStatus(context, topic))
     .toSorted((one, other) => (one.name < other.name ? -1 : 1))
   const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
   const missing = [...(source ?? [])]
@@ -70,16 +70,16 @@ export function mirrorStatus(facts: StatusFacts): MirrorStatus {
     ...(bytesPerSecondMax !== undefined && { bytesPerSecondMax }),
     topics,
     missing: [...missing, ...stored.map(({ name }) => name)],
-    problems: [...new Set([...facts.problems, ...stored.map(({ reason }) => reason)])],
+    problems: [...new Set([...context.problems, ...stored.map(({ reason }) => reason)])],
     usersWithoutPassword: users.filter((name) => !image.users.has(name)),
-    torn: tornOf(facts),
+    torn: tornTransactionsOf(context),
   }
 }
 
 /**
  * Lists the transactions that promotions of the mirror's topics aborted. The order is deterministic for a given image.
  */
-export function abortedOf(
+export function abortedTransactionsOf(
   image: MetadataImage,
   sourceId: string,
 ): readonly (TopicIdPartition & { readonly cut: UnfinishedTransaction })[] {
@@ -90,8 +90,8 @@ export function abortedOf(
   )
 }
 
-function tornOf({ image, mirror, reports }: StatusFacts): readonly TornTransaction[] {
-  const aborted = abortedOf(image, mirror.sourceId)
+function tornTransactionsOf({ image, mirror, reports }: StatusContext): readonly TornTransaction[] {
+  const aborted = abortedTransactionsOf(image, mirror.sourceId)
   const nameOf = ({ topicId, partition }: TopicIdPartition): string =>
     `${image.topics.get(topicId)?.name ?? topicId}-${partition}`
   return [...reports.values()].flatMap((report) =>
@@ -105,57 +105,58 @@ function tornOf({ image, mirror, reports }: StatusFacts): readonly TornTransacti
   )
 }
 
-function topicStatus(facts: StatusFacts, mirrored: MirroredTopicRecord): MirroredTopicStatus {
-  const { name = '', partitions = [] } = facts.image.topics.get(mirrored.topicId) ?? {}
-  const report = promotionReportOf(facts.image, mirrored)
+function topicStatus(context: StatusContext, mirrored: MirroredTopicRecord): MirroredTopicStatus {
+  const { name = '', partitions = [] } = context.image.topics.get(mirrored.topicId) ?? {}
+  const report = promotionReportOf(context.image, mirrored)
   return {
     ...(report !== undefined && { report }),
     name,
     phase: mirrored.phase,
-    isCompacted: isCompacted(topicConfig(facts.image, facts.viewer, name)),
+    isCompacted: isCompacted(topicConfig(context.image, context.viewer, name)),
     areGroupsBehind: mirrored.areGroupsBehind,
     partitions: partitions.map((_, index) =>
-      partitionStatus(facts, mirrored, { name, partition: partitionIndex(index) }),
+      partitionStatus(context, mirrored, { name, partition: partitionIndex(index) }),
     ),
   }
 }
 
 function partitionStatus(
-  { image, mirror, reports, source }: StatusFacts,
+  { image, mirror, reports, source }: StatusContext,
   { topicId, phase, sourceEnds, sourceTopicId }: MirroredTopicRecord,
   { name, partition }: { readonly name: string; readonly partition: PartitionIndex },
 ): MirrorPartitionStatus {
   const { halt, cut } = mirrorStateAt(image.mirrors, { topicId, partition })
   const report = reports.get(partitionKey({ topicId, partition }))
-  const ofSource = source?.get(name)
-  const there = ofSource?.id === sourceTopicId ? ofSource?.partitions[partition] : undefined
-  const sourceEnd = phase === 'promoted' ? sourceEnds[partition] : there?.endOffset
+  const sourceTopic = source?.get(name)
+  const sourcePartition =
+    sourceTopic?.id === sourceTopicId ? sourceTopic?.partitions[partition] : undefined
+  const sourceEnd = phase === 'promoted' ? sourceEnds[partition] : sourcePartition?.endOffset
   const endOffset = cut?.endOffset ?? report?.highWatermark
-  const known = {
+  const common = {
     partition,
     ...(endOffset !== undefined && { endOffset }),
     ...(sourceEnd !== undefined && { sourceEndOffset: offset(sourceEnd) }),
     openTransactionCount: cut?.aborted.length ?? report?.openTransactionCount ?? 0,
   }
   const waiting = (message: string): MirrorPartitionStatus => ({
-    ...known,
+    ...common,
     state: 'waiting',
     message,
   })
   if (phase !== 'copying') {
     const problem = report === undefined ? noLeader : report.problem
     const message = phase === 'promoted' ? halt?.message : problem
-    return { ...known, state: phase, ...(message !== undefined && { message }) }
+    return { ...common, state: phase, ...(message !== undefined && { message }) }
   }
-  if (halt !== undefined) return { ...known, state: 'stopped', message: halt.message }
+  if (halt !== undefined) return { ...common, state: 'stopped', message: halt.message }
   if (mirror.phase === 'stopped') return waiting('the mirror is stopped')
   if (report === undefined) return waiting(noLeader)
   if (report.problem !== undefined) return waiting(report.problem)
   if (sourceEnd === undefined) return waiting('the end offset of the source is unknown')
   // Equal end offsets prove nothing if the source's leader has changed since the histories were compared.
-  const isCompared = report.sourceEpoch === there?.leaderEpoch
+  const isCompared = report.sourceEpoch === sourcePartition?.leaderEpoch
   return {
-    ...known,
+    ...common,
     state: isCompared && report.highWatermark >= sourceEnd ? 'caught-up' : 'behind',
   }
 }

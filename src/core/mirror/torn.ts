@@ -18,7 +18,7 @@ export class CommitSearch {
     this.#aborted = aborted
   }
 
-  take(batches: Uint8Array): void {
+  scan(batches: Uint8Array): void {
     forEachBatch(batches, (at) => {
       if (markerKind(batches, at) !== 'commit') return
       const [id, epoch] = [producerId(batches, at), producerEpoch(batches, at)]

@@ -6,10 +6,10 @@
 import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
 import * as kinds from '../api/shape.ts'
 import { type Inventory } from './inventory.ts'
-import { type Manifest, type StoredObject, type TopicFacts, unpaged } from './manifest.ts'
+import { type Manifest, type StoredObject, type TopicSpec, unpaged } from './manifest.ts'
 
 /** The committed offset of a group in one partition. */
-export interface StoredPosition {
+export interface StoredOffset {
   readonly group: string
   readonly partition: number
   readonly committed: number
@@ -35,8 +35,8 @@ export function decodeManifest(bytes: Uint8Array): Manifest {
     startOffset: kinds.readNumber(kinds.offset, numberAt(entry, 'startOffset')),
   }))
   const isOrdered = epochs.every((entry, index) => {
-    const before = epochs[index - 1] ?? { epoch: -1, startOffset: -1 }
-    return before.epoch < entry.epoch && before.startOffset < entry.startOffset
+    const previous = epochs[index - 1] ?? { epoch: -1, startOffset: -1 }
+    return previous.epoch < entry.epoch && previous.startOffset < entry.startOffset
   })
   if (!isOrdered) throw new MalformedBytesError('its epochs are out of order')
   return {
@@ -65,9 +65,10 @@ export function decodeManifest(bytes: Uint8Array): Manifest {
 export function withPages(manifest: Manifest, paged: readonly StoredObject[]): Manifest {
   const objects = [...paged, ...manifest.objects].filter(({ next }) => next > manifest.start)
   objects.forEach(({ name, base, next }, index) => {
-    const before = objects[index - 1]
-    const goesOn = before === undefined ? base <= manifest.start : base === before.next
-    if (!goesOn || next <= base) throw new MalformedBytesError(`offsets before ${name} are missing`)
+    const previous = objects[index - 1]
+    const isContiguous = previous === undefined ? base <= manifest.start : base === previous.next
+    if (!isContiguous || next <= base)
+      throw new MalformedBytesError(`offsets before ${name} are missing`)
   })
   return { ...manifest, objects }
 }
@@ -80,7 +81,7 @@ export function decodePage(bytes: Uint8Array): readonly StoredObject[] {
   return listAt(decode(bytes), 'objects').map(storedObjectOf)
 }
 
-export function encodePositions(positions: readonly StoredPosition[]): Uint8Array {
+export function encodeGroupOffsets(positions: readonly StoredOffset[]): Uint8Array {
   const stored = positions.map(({ group, partition, committed, metadata, isFromStart }) => ({
     group,
     partition,
@@ -91,12 +92,12 @@ export function encodePositions(positions: readonly StoredPosition[]): Uint8Arra
   return encode({ positions: stored })
 }
 
-export function decodePositions(bytes: Uint8Array): readonly StoredPosition[] {
+export function decodeGroupOffsets(bytes: Uint8Array): readonly StoredOffset[] {
   return listAt(decode(bytes), 'positions').map((position) => ({
-    group: textAt(position, 'group'),
+    group: stringAt(position, 'group'),
     partition: kinds.readNumber(kinds.partition, numberAt(position, 'partition')),
     committed: kinds.readNumber(kinds.whole, numberAt(position, 'committed')),
-    ...('metadata' in position && { metadata: textAt(position, 'metadata') }),
+    ...('metadata' in position && { metadata: stringAt(position, 'metadata') }),
     ...(position['isFromStart'] === true && { isFromStart: true as const }),
   }))
 }
@@ -119,8 +120,8 @@ export function decodeInventory(bytes: Uint8Array): Inventory {
   const counts = objectOf(fields['counts'])
   return {
     topics: listAt(fields, 'topics').map((topic) => ({
-      name: textAt(topic, 'name'),
-      id: textAt(topic, 'id'),
+      name: stringAt(topic, 'name'),
+      id: stringAt(topic, 'id'),
       isCompacted: topic['isCompacted'] === true,
     })),
     topicDefaults: stringsAt(fields, 'topicDefaults'),
@@ -143,9 +144,9 @@ export function decodeShareGroups(bytes: Uint8Array): readonly string[] {
   return Object.values(stringsAt(decode(bytes), 'groups'))
 }
 
-function topicOf(fields: JsonObject): TopicFacts {
+function topicOf(fields: JsonObject): TopicSpec {
   return {
-    name: textAt(fields, 'name'),
+    name: stringAt(fields, 'name'),
     partitionCount: kinds.readNumber(kinds.partition, numberAt(fields, 'partitionCount')),
     replicationFactor: numberAt(fields, 'replicationFactor'),
     configs: stringsAt(fields, 'configs'),
@@ -169,7 +170,7 @@ function storedObjectOf(fields: JsonObject): StoredObject {
  * prefix.
  */
 function nameIn(fields: JsonObject): string {
-  const name = textAt(fields, 'name')
+  const name = stringAt(fields, 'name')
   if (/^\w[\w.-]*$/.test(name)) return name
   throw new MalformedBytesError('it refers to an object outside its directory')
 }
@@ -205,7 +206,7 @@ function listAt(fields: JsonObject, key: string): readonly JsonObject[] {
 /** Reads an object or array whose values are all strings. */
 function stringsAt(fields: JsonObject, key: string): Readonly<Record<string, string>> {
   const strings = objectOf(fields[key])
-  return Object.fromEntries(Object.keys(strings).map((name) => [name, textAt(strings, name)]))
+  return Object.fromEntries(Object.keys(strings).map((name) => [name, stringAt(strings, name)]))
 }
 
 function numberAt(fields: JsonObject, key: string): number {
@@ -214,7 +215,7 @@ function numberAt(fields: JsonObject, key: string): number {
   throw new MalformedBytesError(`its ${key} is not a number`)
 }
 
-function textAt(fields: JsonObject, key: string): string {
+function stringAt(fields: JsonObject, key: string): string {
   const value = fields[key]
   if (typeof value === 'string') return value
   throw new MalformedBytesError(`its ${key} is not a string`)

@@ -20,8 +20,8 @@ export interface TopicLocation {
 }
 
 export const manifestName = 'manifest.json'
-export const beginAnewName = 'begin-anew'
-export const deletedName = 'deleted.json'
+export const resetMarkerName = 'begin-anew'
+export const deletionMarkerName = 'deleted.json'
 export const groupsDirectory = 'groups/'
 
 export function topicPrefix({ clusterId, topicId }: TopicLocation): string {

@@ -37,13 +37,13 @@ export interface ManifestPage {
  * A copy of the manifest from before a leader with missing records truncated it. No object is deleted while such a copy
  * exists.
  */
-export interface SetAside {
+export interface PreservedManifest {
   readonly name: string
   readonly atMs: number
 }
 
 /** The information that a restore needs to recreate a topic. */
-export interface TopicFacts {
+export interface TopicSpec {
   readonly name: string
   readonly partitionCount: number
   readonly replicationFactor: number
@@ -55,14 +55,14 @@ export interface TopicFacts {
 export interface Manifest {
   readonly leaderEpoch: Epoch
   readonly revision: number
-  readonly topic: TopicFacts
+  readonly topic: TopicSpec
   /** The partition's log start offset. */
   readonly start: Offset
   /** All objects, oldest first, including those listed in pages. */
   readonly objects: readonly StoredObject[]
   readonly pages: readonly ManifestPage[]
   readonly epochs: readonly EpochEntry[]
-  readonly setAside: readonly SetAside[]
+  readonly setAside: readonly PreservedManifest[]
   /** Wall-clock time of the last upload, or -1 before the first. */
   readonly copiedAtMs: number
   /** The topic's `storeGeneration` at the last write. Absent if the last writer was an older release. */
@@ -70,13 +70,13 @@ export interface Manifest {
 }
 
 /** The log state of a leader that takes ownership of a manifest. */
-export interface ClaimingLog {
+export interface LeaderLogState {
   readonly leaderEpoch: Epoch
   readonly localStart: Offset
   /** The log end offset at the start of this leader's epoch. */
   readonly epochStart: Offset
   readonly epochs: EpochHistory
-  readonly topic: TopicFacts
+  readonly topic: TopicSpec
 }
 
 /** Returns the offset at which the next object must begin. */
@@ -100,29 +100,32 @@ export function objectIndexAt({ objects }: Manifest, at: Offset): number {
  * below the manifest's end or diverge from it. The affected objects are then removed from the manifest, and `isLoss` is
  * true.
  */
-export function planClaim(
+export function planTakeover(
   found: Manifest | undefined,
-  log: ClaimingLog,
+  log: LeaderLogState,
 ): { readonly manifest: Manifest; readonly isLoss: boolean } {
   const { leaderEpoch, topic, localStart } = log
   if (found === undefined) {
-    const none = { objects: [], pages: [], epochs: [], setAside: [], copiedAtMs: -1 }
+    const empty = { objects: [], pages: [], epochs: [], setAside: [], copiedAtMs: -1 }
     return {
-      manifest: { ...none, leaderEpoch, revision: 0, topic, start: localStart },
+      manifest: { ...empty, leaderEpoch, revision: 0, topic, start: localStart },
       isLoss: false,
     }
   }
-  const agreed = found.leaderEpoch === leaderEpoch ? found : agreedPart(found, log)
-  const hasGap = endOf(agreed) < localStart
-  const manifest = { ...(hasGap ? withStart(agreed, localStart) : agreed), leaderEpoch, topic }
-  return { manifest, isLoss: found.objects.length > 0 && (hasGap || agreed !== found) }
+  const matching = found.leaderEpoch === leaderEpoch ? found : matchingPrefix(found, log)
+  const hasGap = endOf(matching) < localStart
+  const manifest = { ...(hasGap ? withStart(matching, localStart) : matching), leaderEpoch, topic }
+  return { manifest, isLoss: found.objects.length > 0 && (hasGap || matching !== found) }
 }
 
 /**
  * Returns the part of the manifest that matches the leader's log. Two logs with the same epoch at an offset are
  * identical up to that offset (KIP-101).
  */
-function agreedPart(found: Manifest, { localStart, epochStart, epochs }: ClaimingLog): Manifest {
+function matchingPrefix(
+  found: Manifest,
+  { localStart, epochStart, epochs }: LeaderLogState,
+): Manifest {
   const stored = new EpochHistory(found.epochs)
   const index = found.objects.findIndex(({ next }) => {
     if (next <= localStart) return false
@@ -224,14 +227,14 @@ export function emptied(manifest: Manifest, localStart: Offset): Manifest {
 }
 
 /** Updates the topic spec. Returns the same manifest if only `asOf` differs. */
-export function withTopic(manifest: Manifest, topic: TopicFacts): Manifest {
-  const textOf = (facts: TopicFacts): string =>
+export function withTopic(manifest: Manifest, topic: TopicSpec): Manifest {
+  const fingerprint = (spec: TopicSpec): string =>
     JSON.stringify([
-      facts.partitionCount,
-      facts.replicationFactor,
-      Object.entries(facts.configs).toSorted(),
+      spec.partitionCount,
+      spec.replicationFactor,
+      Object.entries(spec.configs).toSorted(),
     ])
-  return textOf(topic) === textOf(manifest.topic) ? manifest : { ...manifest, topic }
+  return fingerprint(topic) === fingerprint(manifest.topic) ? manifest : { ...manifest, topic }
 }
 
 /** The objects that no page lists. */
@@ -241,7 +244,7 @@ export function unpaged(manifest: Manifest): readonly StoredObject[] {
 }
 
 /** Returns the names of all objects that the manifest references. */
-export function namesIn({ objects, pages, setAside }: Manifest): ReadonlySet<string> {
+export function referencedNames({ objects, pages, setAside }: Manifest): ReadonlySet<string> {
   return new Set([...objects, ...pages, ...setAside].map(({ name }) => name))
 }
 
@@ -256,8 +259,8 @@ export function notUploaded(
   const end = endOf(manifest)
   const [first, ...later] = segments.filter(({ next }) => next > end)
   if (first === undefined) return []
-  const copied = manifest.objects.slice(objectIndexAt(manifest, first.base))
-  return [{ ...first, bytes: Math.max(0, first.bytes - bytesOf(copied)) }, ...later]
+  const uploaded = manifest.objects.slice(objectIndexAt(manifest, first.base))
+  return [{ ...first, bytes: Math.max(0, first.bytes - bytesOf(uploaded)) }, ...later]
 }
 
 export function bytesOf(parts: readonly { readonly bytes: number }[]): number {

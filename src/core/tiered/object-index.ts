@@ -56,16 +56,16 @@ export function describeBlocks(
   for (const run of runs) {
     const start = nextBlockStart(blocks, base)
     let next = start.base
-    let greatestMs = -1
+    let maxMs = -1
     forEachBatch(run, (at) => {
       if (epochs.at(-1)?.epoch !== leaderEpoch(run, at))
         epochs.push({ epoch: leaderEpoch(run, at), startOffset: baseOffset(run, at) })
-      greatestMs = Math.max(greatestMs, maxTimestampMs(run, at))
+      maxMs = Math.max(maxMs, maxTimestampMs(run, at))
       next = nextOffset(run, at)
     })
     // A producer can set any timestamp, but the index only stores integers up to 2^53.
-    const claimedMs = Math.min(greatestMs, Number.MAX_SAFE_INTEGER)
-    blocks.push({ ...start, next, bytes: run.length, maxTimestampMs: claimedMs, crc: crc32c(run) })
+    const clampedMs = Math.min(maxMs, Number.MAX_SAFE_INTEGER)
+    blocks.push({ ...start, next, bytes: run.length, maxTimestampMs: clampedMs, crc: crc32c(run) })
   }
   return { blocks, epochs }
 }

@@ -12,7 +12,7 @@ import { supportsExtensions } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 
 /** Retention by time and by size. -1 means unlimited. */
-export interface Kept {
+export interface RetentionLimits {
   readonly retentionMs: number
   readonly retentionBytes: number
 }
@@ -24,13 +24,13 @@ export interface TierPolicy {
    */
   readonly mode: 'copying' | 'keeping' | 'emptying'
   /** Retention on brokers. */
-  readonly local: Kept
+  readonly local: RetentionLimits
   /** Retention on brokers and in the bucket combined. Unlimited if `cleanup.policy` is empty. */
-  readonly total: Kept
+  readonly total: RetentionLimits
 }
 
 /** The value of `local.retention.*` that means "same as the total retention". */
-const asTotal = -2
+const inheritTotalRetention = -2
 
 /** Whether the topic sets `remote.storage.enable`. The topic may still be ineligible: see `tierPolicy`. */
 export function isRemoteStorageEnabled(image: MetadataImage, topicName: string): boolean {
@@ -50,7 +50,7 @@ export function storeGeneration(image: MetadataImage, topicId: string): number {
 }
 
 /** Whether the cluster metadata records that the topic disabled tiered storage. */
-function hasLeftStore(image: MetadataImage, topicName: string): boolean {
+function wasRemoteStorageDisabled(image: MetadataImage, topicName: string): boolean {
   const id = image.topicIds.get(topicName)
   return (
     id !== undefined && image.configs.get(clusterResource)?.[deletedTopicPrefix + id] !== undefined
@@ -63,23 +63,24 @@ export function tierPolicy(
   viewer: ConfigViewer,
   { name, config }: { readonly name: string; readonly config: TopicConfig },
 ): TierPolicy | undefined {
-  const own = image.configs.get(topicResource(name)) ?? {}
+  const overrides = image.configs.get(topicResource(name)) ?? {}
   if (isInternalTopic(name) || !supportsExtensions(image)) return undefined
   const total = config['cleanup.policy'].includes('delete')
     ? { retentionMs: config['retention.ms'], retentionBytes: config['retention.bytes'] }
     : { retentionMs: -1, retentionBytes: -1 }
   if (!isRemoteStorageEnabled(image, name)) {
-    const isEmptied = own['remote.log.delete.on.disable'] === 'true' || hasLeftStore(image, name)
+    const isEmptied =
+      overrides['remote.log.delete.on.disable'] === 'true' || wasRemoteStorageDisabled(image, name)
     return isEmptied ? { mode: 'emptying', local: total, total } : undefined
   }
   if (isCompacted(config)) return undefined
   const localOf = (unit: 'ms' | 'bytes'): number => {
-    const ofNode = dynamicSetting(image, viewer, `log.local.retention.${unit}`)
-    const value = Number(own[`local.retention.${unit}`] ?? ofNode)
-    return value === asTotal ? config[`retention.${unit}`] : value
+    const nodeDefault = dynamicSetting(image, viewer, `log.local.retention.${unit}`)
+    const value = Number(overrides[`local.retention.${unit}`] ?? nodeDefault)
+    return value === inheritTotalRetention ? config[`retention.${unit}`] : value
   }
   return {
-    mode: own['remote.log.copy.disable'] === 'true' ? 'keeping' : 'copying',
+    mode: overrides['remote.log.copy.disable'] === 'true' ? 'keeping' : 'copying',
     local: { retentionMs: localOf('ms'), retentionBytes: localOf('bytes') },
     total,
   }

@@ -9,14 +9,14 @@ import { decodeRegistrySnapshot, type RegistrySnapshot } from '../../core/schema
 import {
   decodeDeletion,
   decodeInventory,
-  decodePositions,
+  decodeGroupOffsets,
   decodeShareGroups,
-  type StoredPosition,
+  type StoredOffset,
 } from '../../core/tiered/documents.ts'
 import { type BeforeGap, fillGap } from '../../core/tiered/fill-gap.ts'
 import { type Inventory } from '../../core/tiered/inventory.ts'
 import {
-  deletedName,
+  deletionMarkerName,
   groupsDirectory,
   inventoryKey,
   manifestName,
@@ -32,7 +32,7 @@ import {
   type Manifest,
   objectIndexAt,
   type StoredObject,
-  type TopicFacts,
+  type TopicSpec,
 } from '../../core/tiered/manifest.ts'
 import { type Clock } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -44,7 +44,7 @@ import { type StoredManifest, StoredPartition } from '../tiered/stored-partition
 
 /** The backup of one topic. */
 export interface TopicBackup extends TopicLocation {
-  readonly facts: TopicFacts
+  readonly spec: TopicSpec
   /** Keyed by partition. A partition whose leader never reached the store has no manifest. */
   readonly manifests: ReadonlyMap<number, Manifest>
   /** Absent unless the topic was deleted in its cluster. */
@@ -69,14 +69,14 @@ export interface BackupRun {
 }
 
 /** A block of an object, or the reason why the offsets up to `next` cannot be read. */
-type Piece =
+type BlockResult =
   | ({ readonly type: 'sound'; readonly bytes: Uint8Array; readonly next: Offset } & Omit<
       BeforeGap,
       'open'
     >)
   | { readonly type: 'lost'; readonly next: Offset; readonly reason: string }
 
-export interface FoundBackups {
+export interface BackupListing {
   /** Sorted by name, then by cluster and ID. */
   readonly topics: readonly TopicBackup[]
   readonly unreadable: readonly UnreadableTopic[]
@@ -89,11 +89,11 @@ export interface UnreadableTopic extends TopicLocation {
   readonly reason: string
 }
 
-const togetherMax = 8
-const tryCountMax = 5
-const firstPauseMs = 100
+const concurrencyMax = 8
+const attemptCountMax = 5
+const initialBackoffMs = 100
 
-export class Backups {
+export class BackupReader {
   readonly #bucket: Bucket
   readonly #clock: Clock
   readonly #inventories = new Map<string, Promise<Inventory | undefined>>()
@@ -104,13 +104,13 @@ export class Backups {
   }
 
   /** Lists all topics of all clusters. A corrupt topic does not hide the others. */
-  async list(): Promise<FoundBackups> {
+  async list(): Promise<BackupListing> {
     const locations: TopicLocation[] = []
     for (const clusterId of await this.#idsBelow(''))
       for (const topicId of await this.#idsBelow(`${clusterId}/`))
         locations.push({ clusterId, topicId })
     const unreadable: UnreadableTopic[] = []
-    const found = await mapBounded(togetherMax, locations, async (location) =>
+    const found = await mapBounded(concurrencyMax, locations, async (location) =>
       this.#topic(location).catch(async (cause: unknown) => {
         if (!(cause instanceof ObjectStoreFault)) throw cause
         const known = (await this.inventory(location.clusterId))?.topics.find(
@@ -120,7 +120,7 @@ export class Backups {
       }),
     )
     const topics = found.flatMap((topic) => topic ?? [])
-    const byName = ({ facts: one }: TopicBackup, { facts: other }: TopicBackup): number =>
+    const byName = ({ spec: one }: TopicBackup, { spec: other }: TopicBackup): number =>
       Number(one.name > other.name) - Number(one.name < other.name)
     return { topics: topics.toSorted(byName), unreadable }
   }
@@ -129,12 +129,12 @@ export class Backups {
    * Returns the topic as it was before leaders with missing records truncated its manifests. If a partition has several
    * preserved manifests, the longest is used.
    */
-  async setAside(backup: TopicBackup): Promise<TopicBackup> {
+  async withPreservedManifests(backup: TopicBackup): Promise<TopicBackup> {
     const manifests = new Map(backup.manifests)
     for (const [partition, { setAside }] of backup.manifests) {
       const stored = this.#partition(backup, partition)
       const found = await mapBounded(1, setAside, async ({ name }) =>
-        this.#persistently(async () => stored.load(name)),
+        this.#withRetries(async () => stored.load(name)),
       )
       const copies = found.flatMap((one) => one?.manifest ?? [])
       const [longest] = copies.toSorted((one, other) => endOf(other) - endOf(one))
@@ -154,38 +154,40 @@ export class Backups {
     const producers = await this.#producersAfter(stored, manifest.objects[first - 1])
     let known: Omit<BeforeGap, 'open'> = { aborted: [], timestampMs: -1 }
     let at = objects[0]?.base ?? from
-    for await (const piece of this.#pieces(stored, objects)) {
-      const { next } = piece
-      const open = piece.type === 'lost' ? producers.transactions.open() : []
+    for await (const result of this.#readBlocks(stored, objects)) {
+      const { next } = result
+      const open = result.type === 'lost' ? producers.transactions.open() : []
       const aborted = [...known.aborted, ...(await this.#abortsOf(stored, manifest, open))]
       const before = { ...known, open, aborted }
-      const bytes = piece.type === 'lost' ? fillGap({ from: at, to: next }, before) : piece.bytes
-      if (piece.type === 'sound') known = piece
+      const bytes = result.type === 'lost' ? fillGap({ from: at, to: next }, before) : result.bytes
+      if (result.type === 'sound') known = result
       producers.replayBatches(bytes, 0)
       // Both calls make the producer state drop completed transactions.
       producers.transactions.lastStableOffset(next)
       producers.transactions.startMoved(next)
       const sliced = sliceRun(bytes, from, { upTo: next, bytesMax: Infinity, atLeastOne: true })
       const offsets = { from: maxOffset(at, from), to: next }
-      const lost = piece.type === 'lost' && { damage: { partition, offsets, reason: piece.reason } }
+      const lost = result.type === 'lost' && {
+        damage: { partition, offsets, reason: result.reason },
+      }
       if (sliced !== undefined) yield { bytes: sliced.slice, ...lost }
       at = next
     }
   }
 
-  async positions(backup: TopicBackup): Promise<{
-    readonly positions: readonly StoredPosition[]
+  async groupOffsets(backup: TopicBackup): Promise<{
+    readonly groupOffsets: readonly StoredOffset[]
     readonly damaged: readonly BackupLoss[]
   }> {
     const prefix = topicPrefix(backup) + groupsDirectory
-    const names = await this.#persistently(async () => this.#bucket.list(prefix))
+    const names = await this.#withRetries(async () => this.#bucket.list(prefix))
     // A directory that was browsed or copied may also contain unrelated files.
-    const own = names.filter((name) => /^\d+\.json$/.test(name))
-    const found = await mapBounded(togetherMax, own, async (name) =>
-      this.#orCorruption(async () => this.#bucket.get(prefix + name, decodePositions)),
+    const files = names.filter((name) => /^\d+\.json$/.test(name))
+    const found = await mapBounded(concurrencyMax, files, async (name) =>
+      this.#orCorruption(async () => this.#bucket.get(prefix + name, decodeGroupOffsets)),
     )
     return {
-      positions: found.flatMap((one) => (typeof one === 'string' ? [] : (one?.value ?? []))),
+      groupOffsets: found.flatMap((one) => (typeof one === 'string' ? [] : (one?.value ?? []))),
       damaged: found.flatMap((one) => (typeof one === 'string' ? [{ reason: one }] : [])),
     }
   }
@@ -204,7 +206,7 @@ export class Backups {
   async inventory(clusterId: string): Promise<Inventory | undefined> {
     const reading =
       this.#inventories.get(clusterId) ??
-      this.#persistently(async () =>
+      this.#withRetries(async () =>
         this.#bucket.get(inventoryKey(clusterId), decodeInventory),
       ).then(
         (found) => found?.value,
@@ -219,10 +221,10 @@ export class Backups {
 
   async shareGroups(clusterId: string): Promise<readonly string[]> {
     const prefix = shareGroupsPrefix(clusterId)
-    const names = await this.#persistently(async () => this.#bucket.list(prefix))
-    const own = names.filter((name) => /^\d+\.json$/.test(name))
-    const found = await mapBounded(togetherMax, own, async (name) =>
-      this.#persistently(async () => this.#bucket.get(prefix + name, decodeShareGroups)),
+    const names = await this.#withRetries(async () => this.#bucket.list(prefix))
+    const files = names.filter((name) => /^\d+\.json$/.test(name))
+    const found = await mapBounded(concurrencyMax, files, async (name) =>
+      this.#withRetries(async () => this.#bucket.get(prefix + name, decodeShareGroups)),
     )
     return [...new Set(found.flatMap((one) => one?.value ?? []))].toSorted()
   }
@@ -232,16 +234,19 @@ export class Backups {
    * recreated.
    */
   async registryIds(clusterId: string): Promise<readonly string[]> {
-    const names = await this.#persistently(async () => this.#bucket.list(schemasPrefix(clusterId)))
+    const names = await this.#withRetries(async () => this.#bucket.list(schemasPrefix(clusterId)))
     return names.map((name) => name.replace(/\.jsonl$/, '')).filter(isUuid)
   }
 
   async registry({ clusterId, topicId }: TopicLocation): Promise<RegistrySnapshot> {
     const key = `${schemasPrefix(clusterId)}${topicId}.jsonl`
-    return this.#persistently(async () => this.#bucket.read(key, decodeRegistrySnapshot))
+    return this.#withRetries(async () => this.#bucket.read(key, decodeRegistrySnapshot))
   }
 
-  async *#pieces(stored: StoredPartition, objects: readonly StoredObject[]): AsyncGenerator<Piece> {
+  async *#readBlocks(
+    stored: StoredPartition,
+    objects: readonly StoredObject[],
+  ): AsyncGenerator<BlockResult> {
     for (const object of objects) {
       const index = await this.#orCorruption(async () => stored.index(object))
       if (typeof index === 'string') {
@@ -255,11 +260,11 @@ export class Backups {
           yield { type: 'lost', next, reason: bytes }
           continue
         }
-        const named = bytes.subarray(0, indexOfBatch(bytes, next))
+        const referenced = bytes.subarray(0, indexOfBatch(bytes, next))
         yield {
           type: 'sound',
           next,
-          bytes: named,
+          bytes: referenced,
           aborted: index.aborted,
           timestampMs: block.maxTimestampMs,
         }
@@ -279,7 +284,7 @@ export class Backups {
     const objects = open.flatMap(
       ({ first }) => manifest.objects[objectIndexAt(manifest, first)] ?? [],
     )
-    const indexes = await mapBounded(togetherMax, [...new Set(objects)], async (object) =>
+    const indexes = await mapBounded(concurrencyMax, [...new Set(objects)], async (object) =>
       this.#orCorruption(async () => stored.index(object)),
     )
     return indexes.flatMap((index) => (typeof index === 'string' ? [] : index.aborted))
@@ -299,42 +304,48 @@ export class Backups {
    */
   async #topic(location: TopicLocation): Promise<TopicBackup | undefined> {
     const prefix = topicPrefix(location)
-    const names = await this.#persistently(async () => this.#bucket.list(prefix))
+    const names = await this.#withRetries(async () => this.#bucket.list(prefix))
     const partitions = names
       .filter((name) => /^\d{1,9}\/$/.test(name))
       .map((name) => parseInt(name))
     const damaged: BackupLoss[] = []
-    let goneCount = 0
-    const loaded = await mapBounded(togetherMax, partitions, async (partition) => {
+    let missingCount = 0
+    const loaded = await mapBounded(concurrencyMax, partitions, async (partition) => {
       const stored = this.#partition(location, partition)
       const found = await this.#orCorruption(async () => this.#manifestOf(stored))
       if (found === undefined) return []
       if (typeof found === 'string') damaged.push({ partition, reason: found })
       else if ('manifest' in found) return [[partition, found.manifest] as const]
       else {
-        goneCount += 1
-        damaged.push({ partition, reason: found.lack })
+        missingCount += 1
+        damaged.push({ partition, reason: found.missingReason })
       }
       return []
     })
     const manifests = new Map(loaded.flat())
     // When a cluster purges a deleted topic, it deletes the manifests first.
-    if (manifests.size === 0 && goneCount === damaged.length && names.includes(deletedName))
+    if (
+      manifests.size === 0 &&
+      missingCount === damaged.length &&
+      names.includes(deletionMarkerName)
+    )
       return undefined
     if (manifests.size === 0 && damaged[0] !== undefined)
       throw new ObjectStoreFault(damaged[0].reason, 'damaged')
     const all = [...manifests.values()].map(({ topic }) => topic)
-    const [facts] = all.toSorted((one, other) => other.asOf - one.asOf)
-    if (facts?.configs['remote.storage.enable'] !== 'true') return undefined
-    const deletion = names.includes(deletedName)
-      ? await this.#orCorruption(async () => this.#bucket.get(prefix + deletedName, decodeDeletion))
+    const [spec] = all.toSorted((one, other) => other.asOf - one.asOf)
+    if (spec?.configs['remote.storage.enable'] !== 'true') return undefined
+    const deletion = names.includes(deletionMarkerName)
+      ? await this.#orCorruption(async () =>
+          this.#bucket.get(prefix + deletionMarkerName, decodeDeletion),
+        )
       : undefined
     // A corrupt deletion marker still proves that the topic was deleted, at some time after its last upload.
     const copiedAtMs = [...manifests.values()].reduce((ms, one) => Math.max(ms, one.copiedAtMs), 0)
     const deletedAtMs = typeof deletion === 'string' ? copiedAtMs : deletion?.value
     return {
       ...location,
-      facts,
+      spec,
       manifests,
       damaged,
       ...(deletedAtMs !== undefined && { deletedAtMs }),
@@ -344,18 +355,18 @@ export class Backups {
   /** A leader writes its manifest before any object, so objects without a manifest mean that the store lost it. */
   async #manifestOf(
     stored: StoredPartition,
-  ): Promise<StoredManifest | { readonly lack: string } | undefined> {
+  ): Promise<StoredManifest | { readonly missingReason: string } | undefined> {
     const found = await stored.load()
     if (found !== undefined) return found
     const names = await this.#bucket.list(stored.prefix)
     if (names.every((name) => writerEpoch(name) === undefined)) return undefined
-    const lack = `${this.#bucket.url} has objects in ${stored.prefix}, and no ${manifestName}`
+    const missingReason = `${this.#bucket.url} has objects in ${stored.prefix}, and no ${manifestName}`
     // The first leader may have written both since the first read.
-    return (await stored.load()) ?? { lack }
+    return (await stored.load()) ?? { missingReason }
   }
 
   async #idsBelow(prefix: string): Promise<readonly string[]> {
-    const names = await this.#persistently(async () => this.#bucket.list(prefix))
+    const names = await this.#withRetries(async () => this.#bucket.list(prefix))
     return names.map((name) => name.slice(0, -1)).filter(isUuid)
   }
 
@@ -366,21 +377,21 @@ export class Backups {
   /** Returns the result of `work`, or an error message that names the corrupt object if it hits one. */
   async #orCorruption<T extends object | undefined>(work: () => Promise<T>): Promise<T | string> {
     try {
-      return await this.#persistently(work)
+      return await this.#withRetries(work)
     } catch (cause) {
       if (cause instanceof ObjectStoreFault && cause.code === 'damaged') return cause.message
       throw cause
     }
   }
 
-  async #persistently<T>(work: () => Promise<T>): Promise<T> {
+  async #withRetries<T>(work: () => Promise<T>): Promise<T> {
     for (let count = 1; ; count++)
       try {
         return await work()
       } catch (cause) {
-        const mayPass = cause instanceof ObjectStoreFault && cause.code === 'failed'
-        if (!mayPass || count === tryCountMax) throw cause
-        await sleep(this.#clock, firstPauseMs * 2 ** (count - 1))
+        const isTransient = cause instanceof ObjectStoreFault && cause.code === 'failed'
+        if (!isTransient || count === attemptCountMax) throw cause
+        await sleep(this.#clock, initialBackoffMs * 2 ** (count - 1))
       }
   }
 }

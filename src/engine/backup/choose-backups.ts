@@ -1,9 +1,9 @@
 /** Resolves the topic names given to a restore to backups. It never guesses between topics with the same name. */
 import { restoreKey } from '../../core/config/remote-settings.ts'
-import { type FoundBackups, type TopicBackup, type UnreadableTopic } from './backups.ts'
+import { type BackupListing, type TopicBackup, type UnreadableTopic } from './backups.ts'
 
 /** `ambiguous` means that the user must specify the topic by ID. */
-export interface NoChoice {
+export interface SelectionFailure {
   readonly why: 'unavailable' | 'ambiguous'
   readonly message: string
 }
@@ -14,33 +14,41 @@ export interface NoChoice {
  * store itself.
  */
 export function chooseBackups(
-  { topics, unreadable }: FoundBackups,
+  { topics, unreadable }: BackupListing,
   { names, liveIds }: { readonly names: readonly string[]; readonly liveIds: ReadonlySet<string> },
-): readonly TopicBackup[] | NoChoice {
-  const isForeign = ({ topicId, facts }: TopicBackup): boolean =>
-    !liveIds.has(topicId) && !(restoreKey in facts.configs)
+): readonly TopicBackup[] | SelectionFailure {
+  const isForeign = ({ topicId, spec }: TopicBackup): boolean =>
+    !liveIds.has(topicId) && !(restoreKey in spec.configs)
   const isAll = names.length === 0
-  const among = topics.filter((one) => !isAll || (isForeign(one) && one.deletedAtMs === undefined))
-  const lacks = (what: string): NoChoice => ({
+  const candidates = topics.filter(
+    (one) => !isAll || (isForeign(one) && one.deletedAtMs === undefined),
+  )
+  const notFound = (what: string): SelectionFailure => ({
     why: 'unavailable',
     message: [`The store has no topic ${what}.`, ...unreadable.map(describeUnreadable)].join('\n'),
   })
-  if (isAll && among.length === 0) return lacks('that was not deleted and that this cluster lacks')
+  if (isAll && candidates.length === 0)
+    return notFound('that was not deleted and that this cluster lacks')
   const chosen = new Set<TopicBackup>()
-  for (const name of new Set(isAll ? among.map(({ facts }) => facts.name) : names)) {
-    const named = among.filter(({ facts, topicId }) => facts.name === name || topicId === name)
+  for (const name of new Set(isAll ? candidates.map(({ spec }) => spec.name) : names)) {
+    const named = candidates.filter(({ spec, topicId }) => spec.name === name || topicId === name)
     const [first, ...others] = named.some(isForeign) ? named.filter(isForeign) : named
-    if (first === undefined) return lacks(name)
+    if (first === undefined) return notFound(name)
     if (others.length > 0) {
       const ids = [first, ...others].map((one) => `${one.topicId} of cluster ${one.clusterId}`)
       const message = `The store has ${ids.length} topics named ${name}: ${ids.join(', ')}. Specify one by its ID, or pass --cluster.`
       return { why: 'ambiguous', message }
     }
-    const rivals = unreadable.filter((one) => !liveIds.has(one.topicId) && mayBeMeant(one, first))
-    if (!isAll && first.topicId !== name && rivals.length > 0) {
+    const unreadableMatches = unreadable.filter(
+      (one) => !liveIds.has(one.topicId) && mayBeIntended(one, first),
+    )
+    if (!isAll && first.topicId !== name && unreadableMatches.length > 0) {
       const which = first.deletedAtMs === undefined ? 'another topic' : 'a deleted topic'
       const advice = `The only readable backup named ${name} is of ${which}. To restore it, specify its ID: ${first.topicId}`
-      return { why: 'unavailable', message: [...rivals.map(describeUnreadable), advice].join('\n') }
+      return {
+        why: 'unavailable',
+        message: [...unreadableMatches.map(describeUnreadable), advice].join('\n'),
+      }
     }
     chosen.add(first)
   }
@@ -48,8 +56,8 @@ export function chooseBackups(
 }
 
 /** An unreadable topic whose name is unknown may be the successor of any deleted one. */
-function mayBeMeant({ name }: UnreadableTopic, readable: TopicBackup): boolean {
-  return name === undefined ? readable.deletedAtMs !== undefined : name === readable.facts.name
+function mayBeIntended({ name }: UnreadableTopic, readable: TopicBackup): boolean {
+  return name === undefined ? readable.deletedAtMs !== undefined : name === readable.spec.name
 }
 
 export function describeUnreadable({ name, topicId, clusterId, reason }: UnreadableTopic): string {

@@ -9,7 +9,7 @@ import { idsOverlap, ownTopics } from '../../core/client/own-topics.ts'
 import { type Admin } from '../client/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
-import { type Backups, type TopicBackup } from './backups.ts'
+import { type BackupReader, type TopicBackup } from './backups.ts'
 import { type RestoredTopic } from './restore.ts'
 
 export interface NotRestored {
@@ -36,9 +36,9 @@ export interface NotRestored {
   readonly message: string
 }
 
-interface Sides {
+interface ComparisonDeps {
   readonly admin: Admin
-  readonly backups: Backups
+  readonly backups: BackupReader
 }
 
 /** A topic's backup and the result of restoring it. */
@@ -52,11 +52,11 @@ const countedNames = { users: 'Users', acls: 'ACLs', quotas: 'Quotas', mirrors: 
 /** Returns one entry that lists `names` after `prefix`, or no entry if there are no names. */
 function listing(
   kind: NotRestored['kind'],
-  lead: string,
+  prefix: string,
   names: readonly string[],
   advice = '',
 ): readonly NotRestored[] {
-  const message = `${lead}: ${names.join(', ')}. ${advice}`.trimEnd()
+  const message = `${prefix}: ${names.join(', ')}. ${advice}`.trimEnd()
   return names.length === 0 ? [] : [{ kind, names, message }]
 }
 
@@ -75,20 +75,20 @@ async function orUnchecked(
 
 /** Lists how a restored topic differs from the original. */
 export async function topicDifferences(
-  sides: Sides,
+  deps: ComparisonDeps,
   done: RestoredBackup,
 ): Promise<readonly NotRestored[]> {
   const { name } = done.restored
   return [
-    ...(await orUnchecked(`what topic ${name} lacks`, async () => dataDifferences(sides, done))),
+    ...(await orUnchecked(`what topic ${name} lacks`, async () => dataDifferences(deps, done))),
     ...(await orUnchecked(`the configuration of topic ${name}`, async () =>
-      configDifferences(sides, done),
+      configDifferences(deps, done),
     )),
   ]
 }
 
 async function dataDifferences(
-  { backups }: Sides,
+  { backups }: ComparisonDeps,
   { backup, restored }: RestoredBackup,
 ): Promise<readonly NotRestored[]> {
   const { name, partitions } = restored
@@ -96,8 +96,8 @@ async function dataDifferences(
   const named = (some: readonly number[]): readonly string[] => some.map((at) => `${name}-${at}`)
   const aborted: number[] = []
   for (const at of indexes) if (await backups.endsInTransaction(backup, at)) aborted.push(at)
-  const { positions } = await backups.positions(backup)
-  const ahead = positions.filter(
+  const { groupOffsets } = await backups.groupOffsets(backup)
+  const ahead = groupOffsets.filter(
     ({ group, partition, committed }) =>
       committed > (partitions[partition]?.end ?? -1) && restored.groups.includes(group),
   )
@@ -121,8 +121,8 @@ async function dataDifferences(
 }
 
 async function configDifferences(
-  { admin, backups }: Sides,
-  { backup: { clusterId, facts }, restored: { name } }: RestoredBackup,
+  { admin, backups }: ComparisonDeps,
+  { backup: { clusterId, spec }, restored: { name } }: RestoredBackup,
 ): Promise<readonly NotRestored[]> {
   const { topicDefaults = {} } = (await backups.inventory(clusterId)) ?? {}
   const found: NotRestored[] = []
@@ -133,8 +133,8 @@ async function configDifferences(
     found.push({ kind: 'topic-config', names: [key], message })
   }
   const factor = (await admin.describeTopic(name)).partitions[0]?.replicas.length ?? 0
-  if (factor >= facts.replicationFactor) return found
-  const message = `Topic ${name} has replication factor ${factor} instead of ${facts.replicationFactor}.`
+  if (factor >= spec.replicationFactor) return found
+  const message = `Topic ${name} has replication factor ${factor} instead of ${spec.replicationFactor}.`
   return [...found, { kind: 'replication-factor', names: [name], message }]
 }
 
@@ -147,32 +147,32 @@ interface RestoredSource {
 
 /** Lists what the source cluster had, apart from the restored topics, that the target lacks. */
 export async function clusterDifferences(
-  sides: Sides,
+  deps: ComparisonDeps,
   source: RestoredSource,
 ): Promise<readonly NotRestored[]> {
   const queues = async (): Promise<readonly NotRestored[]> =>
     listing(
       'queue-state',
       'The state of queues (share groups) is not backed up',
-      await sides.backups.shareGroups(source.clusterId),
+      await deps.backups.shareGroups(source.clusterId),
       'In a restored topic, client.queue handles every record again, and Kafka share consumers start at share.auto.offset.reset.',
     )
   const message =
     'Records and commits after the last upload are not in the backup. To see the time of that upload: sluice backup list'
   return [
     ...(await orUnchecked('what else the source cluster had', async () =>
-      inventoryDifferences(sides, source),
+      inventoryDifferences(deps, source),
     )),
     ...(await orUnchecked('which queues have lost their state', queues)),
     ...(await orUnchecked('whether this cluster has an object store', async () =>
-      storeDifference(sides.admin),
+      storeDifference(deps.admin),
     )),
     { kind: 'unchecked', names: [], message },
   ]
 }
 
 async function inventoryDifferences(
-  { admin, backups }: Sides,
+  { admin, backups }: ComparisonDeps,
   { clusterId, done, hasSchemas }: RestoredSource,
 ): Promise<readonly NotRestored[]> {
   const inventory = await backups.inventory(clusterId)
@@ -204,12 +204,12 @@ function absentTopics(
   },
 ): readonly NotRestored[] {
   const allNames = topics.map(({ name }) => name)
-  const left = new Map(absent.map((topic) => [topic.name, topic]))
+  const remaining = new Map(absent.map((topic) => [topic.name, topic]))
   const found: NotRestored[] = []
   for (const group of groups) {
     const others = [...groups].filter((id) => idsOverlap(id, group)).map((id) => ({ id }))
-    const own = ownTopics({ id: group }, others, allNames).filter((name) => left.has(name))
-    for (const name of own) left.delete(name)
+    const own = ownTopics({ id: group }, others, allNames).filter((name) => remaining.has(name))
+    for (const name of own) remaining.delete(name)
     found.push(
       ...listing(
         'streams-state',
@@ -219,18 +219,18 @@ function absentTopics(
       ),
     )
   }
-  if (left.has(scheduledTopic)) {
+  if (remaining.has(scheduledTopic)) {
     const message = 'Scheduled records that were not yet due are not backed up.'
     found.push({ kind: 'scheduled-records', names: [scheduledTopic], message })
   }
-  if (left.delete(schemasTopic) && !hasSchemas)
+  if (remaining.delete(schemasTopic) && !hasSchemas)
     found.push({
       kind: 'schemas',
       names: [schemasTopic],
       message: 'The schema registry is not restored.',
     })
   const namesOf = (isCompacted: boolean): readonly string[] =>
-    [...left.values()]
+    [...remaining.values()]
       .filter((topic) => topic.isCompacted === isCompacted && !isInternalTopic(topic.name))
       .map(({ name }) => name)
   return [
@@ -264,16 +264,16 @@ function clusterState({
 }
 
 async function storeDifference(admin: Admin): Promise<readonly NotRestored[]> {
-  const without: string[] = []
+  const brokersWithoutStore: string[] = []
   const { brokers } = await admin.describeCluster()
   for (const { id } of brokers.filter(({ isFenced }) => !isFenced)) {
     const directories = await admin.describeLogDirs(id, { topics: [] })
     if (directories.every(({ objectStore }) => (objectStore?.url ?? '') === ''))
-      without.push(String(id))
+      brokersWithoutStore.push(String(id))
   }
   return listing(
     'tiered-storage',
     'The restored topics have no backup from now on, because remote.log.storage.url is not set on brokers',
-    without,
+    brokersWithoutStore,
   )
 }

@@ -15,7 +15,7 @@ import { Registry } from '../../core/schema/registry/registry.ts'
 import { type ClusterClient } from '../client/client.ts'
 import { SluiceError } from '../client/errors.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type Backups } from './backups.ts'
+import { type BackupReader } from './backups.ts'
 
 type Client = Pick<ClusterClient, 'admin' | 'connection' | 'producer' | 'consumer'>
 
@@ -29,8 +29,8 @@ export interface RestoredSchemas {
 /** A schema of 1,000,000 bytes grows when it is escaped as a JSON string. */
 const recordBytesMax = 8 * 1024 * 1024
 const conflictsShownMax = 3
-const tryCountMax = 20
-const pauseMs = 250
+const attemptCountMax = 20
+const retryBackoffMs = 250
 
 /**
  * Returns undefined if the store has no schemas of that cluster, or the target registry already has them all. Rejects
@@ -39,15 +39,19 @@ const pauseMs = 250
  */
 export async function restoreSchemas(
   client: Client,
-  from: { readonly backups: Backups; readonly clusterId: string },
+  from: { readonly backups: BackupReader; readonly clusterId: string },
 ): Promise<RestoredSchemas | undefined> {
   let restored: RestoredSchemas | undefined
   for (const topicId of await from.backups.registryIds(from.clusterId)) {
-    const own = (await client.admin.listTopics()).find(({ name }) => name === schemasTopic)
-    if (own?.id === topicId) continue
+    const existing = (await client.admin.listTopics()).find(({ name }) => name === schemasTopic)
+    if (existing?.id === topicId) continue
     const copy = await from.backups.registry({ clusterId: from.clusterId, topicId })
     const incarnation = `restored from ${from.clusterId}/${topicId}`
-    const one = await restoreCopy(client, { copy, life: incarnation, hasTopic: own !== undefined })
+    const one = await restoreCopy(client, {
+      copy,
+      life: incarnation,
+      hasTopic: existing !== undefined,
+    })
     if (one !== undefined)
       restored = { ...one, versionCount: one.versionCount + (restored?.versionCount ?? 0) }
   }
@@ -65,13 +69,13 @@ async function restoreCopy(
   const { schemas } = client.admin
   // The takeover creates `_schemas` with the replication factor that the registry needs.
   if (!hasTopic) await schemas.takeOver()
-  const here = await readRegistry(client)
-  const { records } = checked(planRestore(here, copy, incarnation))
-  const wasOn = await isOn(client)
+  const current = await readRegistry(client)
+  const { records } = requireNoConflicts(planRestore(current, copy, incarnation))
+  const wasEnabled = await isRegistryEnabled(client)
   // A restore that was interrupted while the registry was disabled left its incarnation in the log.
-  const isResumed = !wasOn && here.lastId().life === incarnation
+  const isResumed = !wasEnabled && current.lastId().life === incarnation
   if (records.length === 0 && !isResumed) return undefined
-  if (!wasOn && !isResumed)
+  if (!wasEnabled && !isResumed)
     throw notPermitted(
       `another registry may be writing ${schemasTopic}. Stop it, and run: sluice schema takeover`,
     )
@@ -79,7 +83,7 @@ async function restoreCopy(
   let plan: RestorePlan
   try {
     // Read again, because a schema may have been registered before the registry was disabled.
-    plan = checked(planRestore(await readRegistry(client), copy, incarnation))
+    plan = requireNoConflicts(planRestore(await readRegistry(client), copy, incarnation))
     await write(client, plan.records)
   } finally {
     await schemas.takeOver()
@@ -87,7 +91,7 @@ async function restoreCopy(
   return { versionCount: plan.versionCount, findings: (await schemas.describe()).findings }
 }
 
-function checked(plan: RestorePlan): RestorePlan {
+function requireNoConflicts(plan: RestorePlan): RestorePlan {
   const { conflicts } = plan
   if (conflicts.length === 0) return plan
   const more = conflicts.length - conflictsShownMax
@@ -96,11 +100,11 @@ function checked(plan: RestorePlan): RestorePlan {
   )
 }
 
-function notPermitted(why: string): SluiceError {
-  return new SluiceError('SCHEMA_OPERATION_NOT_PERMITTED', why)
+function notPermitted(reason: string): SluiceError {
+  return new SluiceError('SCHEMA_OPERATION_NOT_PERMITTED', reason)
 }
 
-async function isOn({ admin }: Client): Promise<boolean> {
+async function isRegistryEnabled({ admin }: Client): Promise<boolean> {
   try {
     await admin.schemas.describe()
     return true
@@ -143,11 +147,11 @@ async function write(client: Client, records: readonly RegistryRecord[]): Promis
     } catch (cause) {
       // The leader may learn slightly later than this client that the registry is disabled, or that the size limit was
       // raised.
-      const isEarly =
+      const isStaleMetadata =
         cause instanceof SluiceError &&
         ['INVALID_TOPIC_EXCEPTION', 'MESSAGE_TOO_LARGE'].includes(cause.code)
-      if (!isEarly || count === tryCountMax) throw cause
-      await sleep(client.connection().ports.clock, pauseMs)
+      if (!isStaleMetadata || count === attemptCountMax) throw cause
+      await sleep(client.connection().ports.clock, retryBackoffMs)
     } finally {
       await producer.close()
     }

@@ -15,7 +15,7 @@ import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
 import { restoreKey } from '../../core/config/remote-settings.ts'
 import { countHosts } from '../../core/metadata/machines.ts'
 import { encodeGap } from '../../core/record/producer-reset.ts'
-import { type StoredPosition } from '../../core/tiered/documents.ts'
+import { type StoredOffset } from '../../core/tiered/documents.ts'
 import { endOf } from '../../core/tiered/manifest.ts'
 import { type Admin } from '../client/admin.ts'
 import { requestLeaders, retryUntilDone } from '../client/ask-leaders.ts'
@@ -26,7 +26,7 @@ import { type Deadline } from '../client/waiting.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type Backups, type BackupLoss, type TopicBackup } from './backups.ts'
+import { type BackupReader, type BackupLoss, type TopicBackup } from './backups.ts'
 
 export interface RestoreOptions {
   /** Defaults to the original name. */
@@ -64,11 +64,11 @@ export interface RestoringClient {
   readonly connection: () => ClusterView
 }
 
-const partitionsTogetherMax = 4
+const partitionConcurrencyMax = 4
 const attemptMsMax = 10_000
-const unknownPauseMs = 100
+const unknownTopicBackoffMs = 100
 /** Configs that refer to brokers of the source cluster. */
-const leftBehind = /\.throttled\.replicas$/
+const sourceOnlyPattern = /\.throttled\.replicas$/
 
 /**
  * Rejects with `SluiceError` or `ObjectStoreFault`. The code is `TOPIC_ALREADY_EXISTS` if a topic with this name exists
@@ -77,11 +77,11 @@ const leftBehind = /\.throttled\.replicas$/
  */
 export async function restoreTopic(
   client: RestoringClient,
-  from: { readonly backups: Backups; readonly backup: TopicBackup },
+  from: { readonly backups: BackupReader; readonly backup: TopicBackup },
   options: RestoreOptions,
 ): Promise<RestoredTopic> {
   const cluster = client.connection()
-  const name = options.name ?? from.backup.facts.name
+  const name = options.name ?? from.backup.spec.name
   cluster.use(name)
   try {
     return await new Restore({ ...from, admin: client.admin, cluster, name, options }).run()
@@ -99,7 +99,7 @@ export function describeDamage({ partition, offsets, reason }: BackupLoss): stri
 }
 
 interface RestoreDeps {
-  readonly backups: Backups
+  readonly backups: BackupReader
   readonly backup: TopicBackup
   readonly admin: Admin
   readonly cluster: ClusterView
@@ -122,44 +122,46 @@ class Restore {
     const resource = { type: 'topic', name } as const
     const copied = `${this.#source}/copied`
     // Read the committed offsets first, because later commits may point beyond the copied records.
-    const { positions, damaged } = await backups.positions(backup)
+    const { groupOffsets, damaged } = await backups.groupOffsets(backup)
     await this.#create()
-    const config = await this.#onceKnown(async () => admin.describeConfig(resource))
-    const mark = config.find(({ key }) => key === restoreKey)?.value
-    if (mark !== this.#source && mark !== copied)
+    const config = await this.#retryUnknownTopic(async () => admin.describeConfig(resource))
+    const progress = config.find(({ key }) => key === restoreKey)?.value
+    if (progress !== this.#source && progress !== copied)
       throw new SluiceError(
         'TOPIC_ALREADY_EXISTS',
         `Topic ${name} exists, and a restore never overwrites a topic: delete it, or restore under another name with --as`,
       )
     await this.#configure(config)
-    const { id, partitions: described } = await this.#onceKnown(async () =>
+    const { id, partitions: described } = await this.#retryUnknownTopic(async () =>
       admin.describeTopic(name),
     )
     const indexes = described.map(({ partition }) => partition)
-    for (const damage of [...backup.damaged, ...damaged]) this.#skips(damage)
-    if (mark !== copied)
-      await mapBounded(partitionsTogetherMax, indexes, async (index) => this.#copy(index))
+    for (const damage of [...backup.damaged, ...damaged]) this.#recordLoss(damage)
+    if (progress !== copied)
+      await mapBounded(partitionConcurrencyMax, indexes, async (index) => this.#copy(index))
     const skipped = this.#losses.toSorted(
       (one, other) => (one.partition ?? -1) - (other.partition ?? -1),
     )
     if (skipped.length > 0 && this.#deps.options.onSkipped === undefined)
       throw new ObjectStoreFault(skipped.map(describeDamage).join('\n'), 'damaged')
-    if (mark !== copied) await admin.alterConfig(resource, { [restoreKey]: copied })
-    const partitions = await mapBounded(partitionsTogetherMax, indexes, async (index) =>
-      this.#end(index),
+    if (progress !== copied) await admin.alterConfig(resource, { [restoreKey]: copied })
+    const partitions = await mapBounded(partitionConcurrencyMax, indexes, async (index) =>
+      this.#finalize(index),
     )
-    const groups = await this.#commitAll(id, positions, partitions)
+    const groups = await this.#commitAll(id, groupOffsets, partitions)
     await admin.alterConfig(resource, { [restoreKey]: undefined })
     const { config: given = {} } = this.#deps.options
-    const settingsLeftOut = Object.entries(backup.facts.configs)
-      .filter(([key, value]) => leftBehind.test(key) && value !== '' && given[key] === undefined)
+    const settingsLeftOut = Object.entries(backup.spec.configs)
+      .filter(
+        ([key, value]) => sourceOnlyPattern.test(key) && value !== '' && given[key] === undefined,
+      )
       .map(([key]) => key)
       .toSorted()
     return { name, partitions, ...groups, settingsLeftOut, skipped }
   }
 
   /** Records a loss. Returns true if the restore skips it and continues. */
-  #skips(damage: BackupLoss): boolean {
+  #recordLoss(damage: BackupLoss): boolean {
     const { onSkipped } = this.#deps.options
     this.#losses.push(damage)
     onSkipped?.(damage)
@@ -168,13 +170,13 @@ class Restore {
 
   async #create(): Promise<void> {
     const { admin, backup, name, options } = this.#deps
-    const { facts } = backup
+    const { spec } = backup
     const { brokers } = await admin.describeCluster()
-    const kept = Object.entries(facts.configs).filter(([key]) => !leftBehind.test(key))
+    const kept = Object.entries(spec.configs).filter(([key]) => !sourceOnlyPattern.test(key))
     await admin.createTopic(name, {
-      partitions: facts.partitionCount,
+      partitions: spec.partitionCount,
       replicationFactor:
-        options.replicationFactor ?? Math.min(facts.replicationFactor, countHosts(brokers)),
+        options.replicationFactor ?? Math.min(spec.replicationFactor, countHosts(brokers)),
       config: { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source },
       ifNotExists: true,
     })
@@ -205,7 +207,7 @@ class Restore {
   }
 
   /** A broker that has not yet replayed the topic's creation reports it as unknown. */
-  async #onceKnown<T>(describe: () => Promise<T>): Promise<T> {
+  async #retryUnknownTopic<T>(describe: () => Promise<T>): Promise<T> {
     const { clock } = this.#deps.cluster.ports
     const { atMs } = this.#deadline()
     for (;;)
@@ -215,7 +217,7 @@ class Restore {
         const isUnknown =
           cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION'
         if (!isUnknown || clock.nowMs() >= atMs) throw cause
-        await sleep(clock, unknownPauseMs)
+        await sleep(clock, unknownTopicBackoffMs)
       }
   }
 
@@ -225,7 +227,7 @@ class Restore {
     let reached = await this.#send(partition, { reached: offset(0), records: [] })
     const from = offset(Math.max(start, reached))
     for await (const { bytes, damage } of backups.batches(backup, partition, from)) {
-      if (damage !== undefined && !this.#skips(damage)) return
+      if (damage !== undefined && !this.#recordLoss(damage)) return
       reached = await this.#send(partition, { reached, records: [bytes] })
       options.onCopied?.(bytes.length)
     }
@@ -233,7 +235,7 @@ class Restore {
     if (reached < start) await this.#send(partition, { reached, records: [encodeGap(start)] })
   }
 
-  async #end(partition: number): Promise<RestoredTopic['partitions'][number]> {
+  async #finalize(partition: number): Promise<RestoredTopic['partitions'][number]> {
     const manifest = this.#deps.backup.manifests.get(partition)
     const start = manifest?.start ?? offset(0)
     const logEnd = await this.#send(partition, {
@@ -250,21 +252,23 @@ class Restore {
     request: Omit<RestoreRecordsRequest, 'topicId' | 'partition'>,
   ): Promise<Offset> {
     const { cluster, name: topic, options } = this.#deps
-    const inquiry = { topic, partition }
+    const target = { topic, partition }
     const timeoutMs = Math.min(attemptMsMax, options.timeoutMs)
-    const responses = await retryUntilDone(cluster, [inquiry], this.#deadline(), async (open) => {
-      const outcomes = await requestLeaders(cluster, open, {
+    const responses = await retryUntilDone(cluster, [target], this.#deadline(), async (pending) => {
+      const outcomes = await requestLeaders(cluster, pending, {
         onFault: 'BROKER_NOT_AVAILABLE',
         send: async (leader, [located]) => {
           if (located === undefined) return { ok: true, value: [] }
-          const whole = { ...located.place, ...request }
-          const outcome = await cluster.request(leader, 'restore-records', whole, { timeoutMs })
+          const fullRequest = { ...located.place, ...request }
+          const outcome = await cluster.request(leader, 'restore-records', fullRequest, {
+            timeoutMs,
+          })
           return { ok: true, value: [outcome] }
         },
       })
-      return outcomes.map(passing)
+      return outcomes.map(asRetriable)
     })
-    return responses.get(inquiry)?.endOffset ?? request.reached
+    return responses.get(target)?.endOffset ?? request.reached
   }
 
   /**
@@ -273,7 +277,7 @@ class Restore {
    */
   async #commitAll(
     topicId: TopicId,
-    positions: readonly StoredPosition[],
+    positions: readonly StoredOffset[],
     ranges: RestoredTopic['partitions'],
   ): Promise<Pick<RestoredTopic, 'groups' | 'groupsLeftOut'>> {
     const groups: string[] = []
@@ -314,8 +318,8 @@ class Restore {
  * Makes two more errors retriable: an unknown outcome, because the request is idempotent, and a full disk, because
  * uploads free space.
  */
-function passing<T>(outcome: Outcome<T>): Outcome<T> {
+function asRetriable<T>(outcome: Outcome<T>): Outcome<T> {
   if (outcome.ok || isRetriable(outcome.code)) return outcome
-  const passes = outcome.code === 'UNKNOWN_OUTCOME' || outcome.code === 'STORAGE_FULL'
-  return passes ? { ...outcome, code: 'NOT_READY' } : outcome
+  const isTransient = outcome.code === 'UNKNOWN_OUTCOME' || outcome.code === 'STORAGE_FULL'
+  return isTransient ? { ...outcome, code: 'NOT_READY' } : outcome
 }

@@ -31,7 +31,7 @@ import { type AddPartitionsToTransaction } from '../term/enlist.ts'
 import { LeaderCalls } from '../term/leader-calls.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
 import { MissingStore } from '../tiered/missing-store.ts'
-import { type Tiers } from '../tiered/tiers.ts'
+import { type RemoteLogManager } from '../tiered/tiers.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
 import { NodeConnection } from './controller-link.ts'
 import { ReplicationQuotaManager } from './copy-throttle.ts'
@@ -124,7 +124,7 @@ interface ReplicationDeps {
   readonly moves: LogMoveManager
   readonly replicas: ReplicaManager
   /** Undefined if no object store is configured. */
-  readonly tiers: Tiers | undefined
+  readonly tiers: RemoteLogManager | undefined
 }
 
 const purgatoryCountMax = 100_000

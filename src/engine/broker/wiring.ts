@@ -7,7 +7,7 @@ import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { ownNode } from '../../core/api/request-context.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { type MirrorDeps } from '../mirror/mirror-parts.ts'
-import { Mirrors } from '../mirror/mirrors.ts'
+import { MirrorManager } from '../mirror/mirrors.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { stateMachineLog, type StateMachineLogDeps } from '../partitions/machine-log.ts'
 import { type Partitions } from '../partitions/partitions.ts'
@@ -23,8 +23,8 @@ import { SchemaRegistry } from '../schemas/schema-registry.ts'
 import { CoordinatorRuntime } from '../term/coordinator.ts'
 import { type LeaderCalls } from '../term/leader-calls.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
-import { type TierSurroundings } from '../tiered/tier-parts.ts'
-import { type TierChores, Tiers } from '../tiered/tiers.ts'
+import { type TierBrokerDeps } from '../tiered/tier-parts.ts'
+import { type BrokerTaskDeps, RemoteLogManager } from '../tiered/tiers.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
 import { type NodeConnection } from './controller-link.ts'
 import { type PeerConnections } from './peer-links.ts'
@@ -35,7 +35,7 @@ import { type RegistrationState } from './standing.ts'
 const timeoutMs = 10_000
 
 interface TieredStorageDeps extends Pick<
-  TierSurroundings,
+  TierBrokerDeps,
   'ports' | 'time' | 'viewer' | 'background' | 'storage'
 > {
   readonly identity: BrokerIdentity
@@ -45,9 +45,9 @@ interface TieredStorageDeps extends Pick<
   readonly announcer: Announcer
 }
 
-export function createTiers(deps: TieredStorageDeps, check: StoreCheck): Tiers {
+export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteLogManager {
   const { ports, time, viewer, background, storage, announcer } = deps
-  const context: TierSurroundings = {
+  const context: TierBrokerDeps = {
     ports,
     time,
     viewer,
@@ -57,12 +57,12 @@ export function createTiers(deps: TieredStorageDeps, check: StoreCheck): Tiers {
     image: () => deps.metadata.current(),
     hosted: () => deps.partitions.all(),
     isServing: () => deps.registrationState.isServing(),
-    moved: (hosted) => {
+    onPartitionChanged: (hosted) => {
       announcer.partitionChanged(hosted)
       announcer.flush()
     },
   }
-  return new Tiers(context, check)
+  return new RemoteLogManager(context, check)
 }
 
 export function createTierTasks(
@@ -70,9 +70,9 @@ export function createTierTasks(
   connection: NodeConnection,
   registry: SchemaRegistry,
   clock: Clock,
-): TierChores {
+): BrokerTaskDeps {
   return {
-    positions: async () => groups.positionsBySeat(Infinity, timeoutMs),
+    groupOffsets: async () => groups.positionsBySeat(Infinity, timeoutMs),
     schemas: async (known) => registry.changedSince(known, timeoutMs),
     shareGroups: async () => {
       const deadlineAtMs = clock.nowMs() + timeoutMs
@@ -168,9 +168,9 @@ export function createMirrors(
   deps: MirroringDeps,
   groups: GroupCoordinator,
   callController: MirrorDeps['callController'],
-): Mirrors {
+): MirrorManager {
   const { signal } = deps.background
-  return new Mirrors({
+  return new MirrorManager({
     ...deps,
     fenceOffsets: async (sourceId, deadlineAtMs) => groups.fenceMirror(sourceId, deadlineAtMs),
     applied: deps.replicas.applied,

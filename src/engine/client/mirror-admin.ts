@@ -7,7 +7,7 @@ import {
   type SourceTls,
   type StartMirrorResponse,
 } from '../../core/api/mirrors.ts'
-import { parseNames, someOf } from '../../core/mirror/names.ts'
+import { parseNames, summarizeNames } from '../../core/mirror/names.ts'
 import { promotionResult, type PromotionResult } from '../../core/mirror/promotion-result.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { requestAnyBroker } from './ask-any-broker.ts'
@@ -243,7 +243,7 @@ function filterTopics(mirror: MirrorStatus, pattern: string | undefined): Mirror
   const topics = mirror.topics.filter(({ name }) => parsed.matches(name))
   if (topics.length > 0)
     return { ...mirror, topics, missing: mirror.missing.filter(parsed.matches) }
-  const names = someOf(mirror.topics.map(({ name }) => name))
+  const names = summarizeNames(mirror.topics.map(({ name }) => name))
   throw new SluiceError(
     'RESOURCE_NOT_FOUND',
     `No mirror topic matches ${pattern}. The mirror has ${names}.`,
@@ -276,11 +276,11 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
       topics.some((topic) => topic.name === name && topic.phase !== 'copying')
     const awaited = phase === 'running' ? missing.filter((name) => !isSealed(name)) : []
     if (awaited.length > 0)
-      return `topics or partitions of ${someOf(awaited)} are still missing. If this persists, see: sluice mirror status`
+      return `topics or partitions of ${summarizeNames(awaited)} are still missing. If this persists, see: sluice mirror status`
     const behind = mirrored.filter(({ state }) => state === 'behind').map(({ name }) => name)
-    if (behind.length > 0) return `not all records of ${someOf(behind)} are mirrored yet.`
+    if (behind.length > 0) return `not all records of ${summarizeNames(behind)} are mirrored yet.`
     const open = mirrored.filter((one) => one.openTransactionCount > 0).map(({ name }) => name)
-    if (open.length > 0) return `transactions are open in ${someOf(open)}.`
+    if (open.length > 0) return `transactions are open in ${summarizeNames(open)}.`
     return isStable ? undefined : 'the source may still be receiving writes.'
   }
 }

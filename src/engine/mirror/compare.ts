@@ -6,14 +6,19 @@ import { offset } from '../../base/id.ts'
 import { checkHistory, lastSourceEpoch } from '../../core/mirror/history.ts'
 import { errorName } from '../../core/wire/as-client.ts'
 import { offsetForLeaderEpochApi } from '../../core/wire/schemas/log.ts'
-import { haltNote, type MirrorPartition, type Note, storeNotes } from './led-copy.ts'
+import { haltUpdate, type MirrorPartition, type MirrorUpdate, storeUpdates } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
-import { byTopic, listEnds, nameOf, type SourcePartition } from './source-cluster.ts'
+import {
+  byTopic,
+  listLeaderOffsets,
+  partitionName,
+  type SourcePartition,
+} from './source-cluster.ts'
 import { type SourceLink } from './source-link.ts'
 
 /** A mirror partition, with its location at the source as known when the request was built. */
 export interface LocatedPartition extends SourcePartition {
-  readonly led: MirrorPartition
+  readonly mirror: MirrorPartition
 }
 
 /**
@@ -22,39 +27,39 @@ export interface LocatedPartition extends SourcePartition {
  */
 export async function compareHistories(
   deps: MirrorDeps,
-  over: { readonly link: SourceLink; readonly connection: string },
+  via: { readonly link: SourceLink; readonly connection: string },
   mirrored: readonly LocatedPartition[],
 ): Promise<boolean> {
   const requested = mirrored.map((copy) => {
-    const end = copy.led.end()
+    const end = copy.mirror.end()
     // An empty log has no epoch to query, so use the current epoch, which ends at the source's log end.
-    return { ...copy, end, epoch: lastSourceEpoch(copy.led.noted(), end) ?? copy.leaderEpoch }
+    return { ...copy, end, epoch: lastSourceEpoch(copy.mirror.stored(), end) ?? copy.leaderEpoch }
   })
-  const ends = await fetchEpochEndOffsets(over.link, requested)
-  const starts = await listEnds(over.link, requested, 'earliest')
-  const notes: Note[] = []
+  const ends = await fetchEpochEndOffsets(via.link, requested)
+  const starts = await listLeaderOffsets(via.link, requested, 'earliest')
+  const updates: MirrorUpdate[] = []
   let isCurrent = true
-  for (const { led, end, epoch, ...source } of requested) {
-    if (!led.isCopying() || led.end().endOffset !== end.endOffset) continue
-    const [epochEnd, start] = [ends.get(nameOf(source)), starts.get(nameOf(source))]
+  for (const { mirror, end, epoch, ...source } of requested) {
+    if (!mirror.isCopying() || mirror.end().endOffset !== end.endOffset) continue
+    const [epochEnd, start] = [ends.get(partitionName(source)), starts.get(partitionName(source))]
     const errorCode = [epochEnd, start].find((one) => one?.errorCode !== 0)?.errorCode ?? 0
     const startOffset = start?.offset ?? -1
     if (errorCode !== 0 || epochEnd === undefined || epochEnd.endOffset < 0 || startOffset < 0) {
-      led.rest(errorCode === 0 ? unknownEpoch(epoch, source) : sourceErrorMessage(errorCode))
+      mirror.backOff(errorCode === 0 ? unknownEpoch(epoch, source) : sourceErrorMessage(errorCode))
       isCurrent = false
       continue
     }
-    const copy = led.noted()
+    const copy = mirror.stored()
     const history = { startOffset, epoch: epochEnd.leaderEpoch, epochEndOffset: epochEnd.endOffset }
     const halt = checkHistory(copy, end, history)
-    if (halt !== undefined) notes.push(haltNote(led, halt))
+    if (halt !== undefined) updates.push(haltUpdate(mirror, halt))
     else {
-      led.compared = { sourceEpoch: source.leaderEpoch, connection: over.connection }
+      mirror.compared = { sourceEpoch: source.leaderEpoch, connection: via.connection }
       if (copy.beginsAt === undefined)
-        notes.push({ led, copy: { ...led.planNote(), beginsAt: offset(startOffset) } })
+        updates.push({ mirror, copy: { ...mirror.planUpdate(), beginsAt: offset(startOffset) } })
     }
   }
-  await storeNotes(deps, notes)
+  await storeUpdates(deps, updates)
   return isCurrent
 }
 
@@ -87,7 +92,7 @@ async function fetchEpochEndOffsets(
   const response = await link.request(offsetForLeaderEpochApi, request, { min: 2, max: 4 })
   return new Map(
     response.topics.flatMap(({ topic, partitions }) =>
-      partitions.map((one) => [nameOf({ topic, partition: one.partition }), one] as const),
+      partitions.map((one) => [partitionName({ topic, partition: one.partition }), one] as const),
     ),
   )
 }

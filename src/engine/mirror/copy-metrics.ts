@@ -11,27 +11,28 @@ export function mirrorMetrics(
   all: readonly MirrorPartition[],
   { sources }: MirrorsImage,
 ): readonly Metric[] {
-  const mirroring = all.filter((led) => led.topic()?.phase === 'copying')
+  const mirroring = all.filter((mirror) => mirror.topic()?.phase === 'copying')
   if (mirroring.length === 0) return []
   const gauge = (
     name: Metric['name'],
-    of: (led: MirrorPartition) => number | undefined,
+    of: (mirror: MirrorPartition) => number | undefined,
   ): Metric => ({
     name,
-    samples: mirroring.flatMap((led) => {
-      const value = of(led)
-      const labels = { topic: led.hosted.topicName, partition: String(led.hosted.partition) }
+    samples: mirroring.flatMap((mirror) => {
+      const value = of(mirror)
+      const labels = { topic: mirror.hosted.topicName, partition: String(mirror.hosted.partition) }
       return value === undefined ? [] : [{ labels, value }]
     }),
   })
-  const isWaiting = (led: MirrorPartition): boolean =>
-    led.problem() !== undefined || sources.get(led.topic()?.sourceId ?? '')?.phase === 'stopped'
+  const isWaiting = (mirror: MirrorPartition): boolean =>
+    mirror.problem() !== undefined ||
+    sources.get(mirror.topic()?.sourceId ?? '')?.phase === 'stopped'
   return [
     gauge('sluice_mirror_behind_offsets', ({ progress, hosted }) => {
       const end = progress.sourceEndOffset()
       return end === undefined ? undefined : Math.max(0, end - hosted.state.highWatermark())
     }),
-    gauge('sluice_mirror_waiting', (led) => Number(led.isCopying() && isWaiting(led))),
-    gauge('sluice_mirror_stopped', (led) => Number(!led.isCopying())),
+    gauge('sluice_mirror_waiting', (mirror) => Number(mirror.isCopying() && isWaiting(mirror))),
+    gauge('sluice_mirror_stopped', (mirror) => Number(!mirror.isCopying())),
   ]
 }

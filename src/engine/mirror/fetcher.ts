@@ -27,9 +27,15 @@ import { StorageFault, TransportFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { compareHistories, type LocatedPartition, sourceErrorMessage } from './compare.ts'
-import { haltNote, type MirrorPartition, type Note, progressTime, storeNotes } from './led-copy.ts'
+import {
+  haltUpdate,
+  type MirrorPartition,
+  type MirrorUpdate,
+  progressTime,
+  storeUpdates,
+} from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
-import { byTopic, nameOf } from './source-cluster.ts'
+import { byTopic, partitionName } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
 
 /** The dependencies shared by all fetchers of one mirror on one broker. */
@@ -38,7 +44,7 @@ export interface FetcherDeps extends MirrorDeps {
   /** This broker's share of the mirror's bandwidth limit, or `Infinity` if there is none. */
   readonly bytesPerSecond: () => number
   /** Called when the source's metadata appears to be stale. */
-  readonly doubt: () => void
+  readonly refreshMetadata: () => void
 }
 
 type Fetched = Read<typeof fetchApi.response>['responses'][number]['partitions'][number]
@@ -56,7 +62,7 @@ interface FetchResult {
   readonly throttleMs: number
 }
 
-interface Arrived {
+interface ValidatedFetch {
   readonly requested: RequestedPartition
   readonly checked: ImportedBatches
 }
@@ -64,23 +70,23 @@ interface Arrived {
 const responseBytesMax = 16 * 1024 * 1024
 const partitionBytesMax = 4 * 1024 * 1024
 /** No fetch is sent while this many bytes are waiting for replication. */
-const waitingBytesMax = 2 * responseBytesMax
+const uncommittedBytesMax = 2 * responseBytesMax
 /** After this time, an uncommitted append holds back only its own partition. */
 const commitMsMax = 5000
 const waitMsMax = 500
 /** The maximum wait of a fetch while other partitions are about to become fetchable. */
 const shortWaitMs = 10
-const silenceMsMax = 15_000
+const idleTimeoutMs = 15_000
 /** From this version on, Fetch identifies topics by ID (KIP-516). */
-const idsVersion = 13
-const nothing = new Uint8Array(0)
+const topicIdVersionMin = 13
+const noBytes = new Uint8Array(0)
 
-export class Fetcher {
+export class MirrorFetcher {
   readonly #deps: FetcherDeps
   readonly #link: SourceLink
   readonly #changed = new Notifier()
   #partitions: readonly MirrorPartition[] = []
-  #waitingBytes = 0
+  #uncommittedBytes = 0
   #roundCount = 0
 
   constructor(deps: FetcherDeps, link: SourceLink) {
@@ -99,56 +105,64 @@ export class Fetcher {
     const { ports, budget } = this.#deps
     const { clock } = ports
     while (!signal.aborted) {
-      const due = this.#due()
+      const fetchable = this.#fetchable()
       const waitMs = budget.waitMs(clock.nowMs())
       if (waitMs > 0) await sleep(clock, Math.min(waitMs, waitMsMax), signal)
-      else if (!due.some(hasCapacity) || this.#waitingBytes >= waitingBytesMax) {
+      else if (!fetchable.some(hasCapacity) || this.#uncommittedBytes >= uncommittedBytesMax) {
         const timeout = this.#partitions.length > 0 && { timeout: { clock, ms: waitMsMax / 2 } }
         await this.#changed.wait({ signal, ...timeout })
-      } else await this.#tryRound(due, signal)
+      } else await this.#tryRound(fetchable, signal)
     }
   }
 
-  #due(): readonly LocatedPartition[] {
-    return this.#partitions.flatMap((led) => {
-      const isDue = led.isCopying() && !led.isResting() && led.hindrance() === undefined
-      return isDue && led.source !== undefined ? [{ ...led.source, led }] : []
+  #fetchable(): readonly LocatedPartition[] {
+    return this.#partitions.flatMap((mirror) => {
+      const isFetchable =
+        mirror.isCopying() && !mirror.isBackingOff() && mirror.appendBlocker() === undefined
+      return isFetchable && mirror.source !== undefined ? [{ ...mirror.source, mirror }] : []
     })
   }
 
-  async #tryRound(due: readonly LocatedPartition[], signal: AbortSignal): Promise<void> {
-    const fault = await orFault(this.#round(due, signal))
+  async #tryRound(fetchable: readonly LocatedPartition[], signal: AbortSignal): Promise<void> {
+    const fault = await orFault(this.#round(fetchable, signal))
     if (!(fault instanceof TransportFault) || signal.aborted) return
-    for (const { led } of due) if (this.#partitions.includes(led)) led.rest(fault.message)
-    this.#deps.doubt()
+    for (const { mirror } of fetchable)
+      if (this.#partitions.includes(mirror)) mirror.backOff(fault.message)
+    this.#deps.refreshMetadata()
   }
 
-  async #round(due: readonly LocatedPartition[], signal: AbortSignal): Promise<void> {
+  async #round(fetchable: readonly LocatedPartition[], signal: AbortSignal): Promise<void> {
     const link = this.#link
     await link.open()
     const connection = this.#connection()
-    const isCompared = ({ led: { compared }, leaderEpoch }: LocatedPartition): boolean =>
+    const isCompared = ({ mirror: { compared }, leaderEpoch }: LocatedPartition): boolean =>
       compared?.connection === this.#connection() && compared.sourceEpoch === leaderEpoch
-    const unsure = due.filter((copy) => !isCompared(copy))
-    if (unsure.length > 0 && !(await compareHistories(this.#deps, { link, connection }, unsure)))
-      this.#deps.doubt()
-    const ready = due.filter(
-      (copy) => isCompared(copy) && hasCapacity(copy) && copy.led.isCopying(),
+    const uncompared = fetchable.filter((copy) => !isCompared(copy))
+    if (
+      uncompared.length > 0 &&
+      !(await compareHistories(this.#deps, { link, connection }, uncompared))
+    )
+      this.#deps.refreshMetadata()
+    const ready = fetchable.filter(
+      (copy) => isCompared(copy) && hasCapacity(copy) && copy.mirror.isCopying(),
     )
     if (ready.length === 0) return
     const mayAppend = (copy: RequestedPartition): boolean =>
       !signal.aborted &&
       isCompared(copy) &&
-      copy.led.isCopying() &&
-      copy.led.hindrance() === undefined &&
-      copy.led.hosted.log.endOffset() === copy.endOffset
-    const requested = this.#inTurn(ready, this.#roundCount++, ({ led }) =>
-      led.hosted.log.endOffset(),
+      copy.mirror.isCopying() &&
+      copy.mirror.appendBlocker() === undefined &&
+      copy.mirror.hosted.log.endOffset() === copy.endOffset
+    const requested = this.#rotated(ready, this.#roundCount++, ({ mirror }) =>
+      mirror.hosted.log.endOffset(),
     )
-    const result = await this.#fetch(requested, due.every(hasCapacity) ? waitMsMax : shortWaitMs)
-    const { throttleMs } = await this.#takeRow(result, mayAppend)
+    const result = await this.#fetch(
+      requested,
+      fetchable.every(hasCapacity) ? waitMsMax : shortWaitMs,
+    )
+    const { throttleMs } = await this.#processPipelined(result, mayAppend)
     const { clock } = this.#deps.ports
-    if (throttleMs > 0) await sleep(clock, Math.min(throttleMs, silenceMsMax), signal)
+    if (throttleMs > 0) await sleep(clock, Math.min(throttleMs, idleTimeoutMs), signal)
   }
 
   /**
@@ -156,15 +170,15 @@ export class Fetcher {
    * the next response while this one is validated and appended. If a log then does not end where the batch headers
    * claimed, `mayAppend` drops the prefetched data for it.
    */
-  async #takeRow(
+  async #processPipelined(
     first: FetchResult,
     mayAppend: (copy: RequestedPartition) => boolean,
   ): Promise<FetchResult> {
     for (let result = first; ;) {
-      const following = result.requested.every(mayAppend) ? this.#planAhead(result) : undefined
-      const coming = following && orFault(this.#fetch(following, shortWaitMs))
-      if (coming !== undefined) await sleep(this.#deps.ports.clock, 0) // lets the request go out first
-      const [next] = await Promise.all([coming, this.#take(result, mayAppend)])
+      const following = result.requested.every(mayAppend) ? this.#planPrefetch(result) : undefined
+      const prefetch = following && orFault(this.#fetch(following, shortWaitMs))
+      if (prefetch !== undefined) await sleep(this.#deps.ports.clock, 0) // lets the request go out first
+      const [next] = await Promise.all([prefetch, this.#process(result, mayAppend)])
       if (next === undefined) return result
       if (next instanceof TransportFault) throw next
       result = next
@@ -175,21 +189,26 @@ export class Fetcher {
    * Plans the fetch that follows a response that is not processed yet. Returns undefined if `run` must decide on the
    * next fetch.
    */
-  #planAhead({
+  #planPrefetch({
     requested,
     partitions,
     bytes,
     throttleMs,
   }: FetchResult): readonly RequestedPartition[] | undefined {
     const isLimited = throttleMs > 0 || this.#deps.bytesPerSecond() < Infinity
-    const isFull = this.#waitingBytes + bytes >= waitingBytesMax || !requested.every(hasCapacity)
+    const isFull =
+      this.#uncommittedBytes + bytes >= uncommittedBytesMax || !requested.every(hasCapacity)
     if (isLimited || isFull || bytes === 0) return undefined
-    const due = new Set(this.#due().map(({ led }) => led))
-    if (due.size !== requested.length || !requested.every(({ led }) => due.has(led)))
+    const fetchable = new Set(this.#fetchable().map(({ mirror }) => mirror))
+    if (
+      fetchable.size !== requested.length ||
+      !requested.every(({ mirror }) => fetchable.has(mirror))
+    )
       return undefined
-    const fetchedOf = (copy: LocatedPartition): Fetched | undefined => partitions.get(nameOf(copy))
-    const following = this.#inTurn(requested, 1, (copy) =>
-      declaredEndOffset(fetchedOf(copy)?.records ?? nothing, copy.endOffset),
+    const fetchedOf = (copy: LocatedPartition): Fetched | undefined =>
+      partitions.get(partitionName(copy))
+    const following = this.#rotated(requested, 1, (copy) =>
+      declaredEndOffset(fetchedOf(copy)?.records ?? noBytes, copy.endOffset),
     )
     const isBehind = following.some(
       (copy) => copy.endOffset < (fetchedOf(copy)?.highWatermark ?? 0),
@@ -201,15 +220,15 @@ export class Fetcher {
    * Orders the partitions of one fetch. The source fills its response in request order, so the partitions take turns
    * being first.
    */
-  #inTurn<C extends LocatedPartition>(
+  #rotated<C extends LocatedPartition>(
     mirrored: readonly C[],
-    turnCount: number,
+    rotation: number,
     endOf: (copy: C) => Offset,
   ): RequestedPartition[] {
     const requestedAt = progressTime(this.#deps)
-    const first = turnCount % mirrored.length
-    const turned = [...mirrored.slice(first), ...mirrored.slice(0, first)]
-    return turned.map((copy) => ({ ...copy, endOffset: endOf(copy), requestedAt }))
+    const first = rotation % mirrored.length
+    const rotated = [...mirrored.slice(first), ...mirrored.slice(0, first)]
+    return rotated.map((copy) => ({ ...copy, endOffset: endOf(copy), requestedAt }))
   }
 
   #connection(): string {
@@ -222,10 +241,10 @@ export class Fetcher {
     const topics = byTopic(requested).map(([topic, mirrored]) => ({
       topic,
       topicId: mirrored[0]?.topicId ?? noTopicId,
-      partitions: mirrored.map(({ partition, leaderEpoch, led, endOffset }) => ({
+      partitions: mirrored.map(({ partition, leaderEpoch, mirror, endOffset }) => ({
         partition,
         currentLeaderEpoch: leaderEpoch,
-        fetchOffset: nextOffsetOf(led.noted(), endOffset),
+        fetchOffset: nextOffsetOf(mirror.stored(), endOffset),
         partitionMaxBytes: Math.min(partitionBytesMax, maxBytes),
       })),
     }))
@@ -233,7 +252,7 @@ export class Fetcher {
     const result = await this.#link.request(
       fetchApi,
       { maxWaitMs, minBytes: 1, maxBytes, topics, forgottenTopicsData: [] },
-      { min: 10, max: hasIds ? idsVersion : idsVersion - 1, silenceMsMax },
+      { min: 10, max: hasIds ? topicIdVersionMin : topicIdVersionMin - 1, idleTimeoutMs },
     )
     if (result.errorCode !== 0)
       throw new TransportFault('rejected', sourceErrorMessage(result.errorCode))
@@ -244,7 +263,7 @@ export class Fetcher {
       const topic = named === '' ? (names.get(topicId) ?? '') : named
       for (const fetched of responses) {
         bytes += fetched.records?.length ?? 0
-        partitions.set(nameOf({ topic, partition: fetched.partitionIndex }), fetched)
+        partitions.set(partitionName({ topic, partition: fetched.partitionIndex }), fetched)
       }
     }
     budget.spend(bytes, ports.clock.nowMs())
@@ -252,28 +271,32 @@ export class Fetcher {
   }
 
   /** Appends the batches that need no metadata update immediately, and the rest once their updates are stored. */
-  async #take(
+  async #process(
     { requested: all, partitions: responses }: FetchResult,
     mayAppend: (copy: RequestedPartition) => boolean,
   ): Promise<void> {
-    const notes: Note[] = []
-    const deferred: Arrived[] = []
+    const updates: MirrorUpdate[] = []
+    const deferred: ValidatedFetch[] = []
     for (const requested of all.filter(mayAppend)) {
-      const { led } = requested
+      const { mirror } = requested
       // A source that throttles the client responds without any partitions.
-      const fetched = responses.get(nameOf(requested))
+      const fetched = responses.get(partitionName(requested))
       const checked = fetched && this.#check(requested, fetched)
       if (fetched === undefined || checked === undefined) continue
-      if ('led' in checked) notes.push(checked)
-      else if (this.#append({ requested, checked })) this.#followStart(led, fetched.logStartOffset)
+      if ('mirror' in checked) updates.push(checked)
+      else if (this.#append({ requested, checked }))
+        this.#followLogStart(mirror, fetched.logStartOffset)
       else {
-        notes.push({ led, copy: withEpochRanges(led.noted(), checked.stretches, led.leaderEpoch) })
+        updates.push({
+          mirror,
+          copy: withEpochRanges(mirror.stored(), checked.stretches, mirror.leaderEpoch),
+        })
         deferred.push({ requested, checked })
       }
     }
     this.#deps.announcer.flush()
-    await storeNotes(this.#deps, notes)
-    for (const arrived of deferred) if (mayAppend(arrived.requested)) this.#append(arrived)
+    await storeUpdates(this.#deps, updates)
+    for (const validated of deferred) if (mayAppend(validated.requested)) this.#append(validated)
     this.#deps.announcer.flush()
   }
 
@@ -281,23 +304,26 @@ export class Fetcher {
    * Returns the batches to append, or the metadata update that stops the partition. Returns undefined if the partition
    * backs off.
    */
-  #check(requested: RequestedPartition, fetched: Fetched): ImportedBatches | Note | undefined {
-    const { led, endOffset, requestedAt } = requested
-    const { hosted, progress } = led
+  #check(
+    requested: RequestedPartition,
+    fetched: Fetched,
+  ): ImportedBatches | MirrorUpdate | undefined {
+    const { mirror, endOffset, requestedAt } = requested
+    const { hosted, progress } = mirror
     if (fetched.errorCode !== 0) {
-      led.rest(sourceErrorMessage(fetched.errorCode))
-      this.#deps.doubt()
+      mirror.backOff(sourceErrorMessage(fetched.errorCode))
+      this.#deps.refreshMetadata()
       return undefined
     }
-    const checked = validateImported(fetched.records ?? nothing, endOffset)
+    const checked = validateImported(fetched.records ?? noBytes, endOffset)
     if (checked.ok) {
-      led.goOn()
+      mirror.clearProblem()
       const source = { endOffset: fetched.highWatermark, at: requestedAt }
-      progress.heard(source, { highWatermark: hosted.state.highWatermark(), endOffset })
-      const arrived = { ...checked, endOffset, now: progressTime(this.#deps) }
-      const halt = progress.checkCompaction(led.noted(), hosted.config(), arrived)
-      if (halt !== undefined) return haltNote(led, halt)
-      const next = led.nextOffset()
+      progress.onFetchResponse(source, { highWatermark: hosted.state.highWatermark(), endOffset })
+      const validated = { ...checked, endOffset, now: progressTime(this.#deps) }
+      const halt = progress.checkCompaction(mirror.stored(), hosted.config(), validated)
+      if (halt !== undefined) return haltUpdate(mirror, halt)
+      const next = mirror.nextOffset()
       // A source whose records were all deleted still has an end offset, and the next record belongs there.
       const isEmptied = endOffset < next && fetched.highWatermark === next
       return isEmptied && checked.batches.length === 0
@@ -306,37 +332,37 @@ export class Fetcher {
     }
     const { why, message } = checked
     if (why !== 'damaged')
-      return haltNote(led, { reason: why === 'unusable' ? why : 'diverged', message })
-    led.rest(message)
+      return haltUpdate(mirror, { reason: why === 'unusable' ? why : 'diverged', message })
+    mirror.backOff(message)
     return undefined
   }
 
   /** Returns false if the source epochs of the batches are not stored yet. */
-  #append({ requested, checked: { batches, stretches: ranges } }: Arrived): boolean {
-    const { led } = requested
+  #append({ requested, checked: { batches, stretches: ranges } }: ValidatedFetch): boolean {
+    const { mirror } = requested
     const { appender, announcer, background, ports } = this.#deps
     const bytes = batches.length
     if (bytes === 0) return true
-    const noted = led.noted()
-    if (withEpochRanges(noted, ranges, led.leaderEpoch) !== noted) return false
-    assert(led.isCopying(), 'batches are appended only to a partition that is being mirrored')
+    const stored = mirror.stored()
+    if (withEpochRanges(stored, ranges, mirror.leaderEpoch) !== stored) return false
+    assert(mirror.isCopying(), 'batches are appended only to a partition that is being mirrored')
     assert(
-      led.compared?.connection === this.#connection() &&
-        led.compared.sourceEpoch === requested.leaderEpoch,
+      mirror.compared?.connection === this.#connection() &&
+        mirror.compared.sourceEpoch === requested.leaderEpoch,
       'batches come from the connection and leader epoch under which the histories were compared',
     )
     assert(
-      led.hosted.log.endOffset() === requested.endOffset,
+      mirror.hosted.log.endOffset() === requested.endOffset,
       'batches are appended where they were requested',
     )
-    const landed = appender.appendImported(led.hosted, led.leader, batches)
-    announcer.partitionChanged(led.hosted)
-    led.commitsFirst = landed.baseOffset
-    this.#waitingBytes += bytes
+    const appended = appender.appendImported(mirror.hosted, mirror.leader, batches)
+    announcer.partitionChanged(mirror.hosted)
+    mirror.requiredHighWatermark = appended.baseOffset
+    this.#uncommittedBytes += bytes
     background.spawn('mirror-commit', async () => {
-      await appender.awaitCommit(led.hosted, landed, ports.clock.nowMs() + commitMsMax)
-      this.#waitingBytes -= bytes
-      assert(this.#waitingBytes >= 0, 'each append is counted as uncommitted once')
+      await appender.awaitCommit(mirror.hosted, appended, ports.clock.nowMs() + commitMsMax)
+      this.#uncommittedBytes -= bytes
+      assert(this.#uncommittedBytes >= 0, 'each append is counted as uncommitted once')
       this.#changed.notify()
     })
     return true
@@ -346,7 +372,7 @@ export class Fetcher {
    * Deletes the records that the source has deleted. Nothing else would delete them from a topic that its consumers
    * purge.
    */
-  #followStart({ hosted }: MirrorPartition, sourceStart: number): void {
+  #followLogStart({ hosted }: MirrorPartition, sourceStart: number): void {
     const { background, announcer } = this.#deps
     const start = Math.min(sourceStart, hosted.state.highWatermark())
     // With tiered storage, the local start offset may advance only over uploaded records.
@@ -364,6 +390,6 @@ export class Fetcher {
   }
 }
 
-function hasCapacity({ led }: LocatedPartition): boolean {
-  return led.hosted.state.highWatermark() >= led.commitsFirst
+function hasCapacity({ mirror }: LocatedPartition): boolean {
+  return mirror.hosted.state.highWatermark() >= mirror.requiredHighWatermark
 }

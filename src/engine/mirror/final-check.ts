@@ -10,35 +10,36 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { limitedReport } from '../../core/metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
 import { partitionKey, type SourceEnds } from '../../core/mirror/status.ts'
-import { type GroupsSynced } from './group-sync.ts'
+import { type GroupSyncResult } from './group-sync.ts'
 import { type SourceScan } from './survey.ts'
 
-export interface FinalFacts {
+export interface FinalCheckInput {
   readonly image: MetadataImage
   /** Undefined if the scan of the source did not complete. */
   readonly survey: SourceScan | undefined
-  readonly groups: GroupsSynced
+  readonly groups: GroupSyncResult
   readonly starts: ReadonlyMap<string, SourceEnds>
   readonly ends: ReadonlyMap<string, SourceEnds>
 }
 
-type Finished = NoteCopiesRequest['promoted'][number]
+type FinishedPromotion = NoteCopiesRequest['promoted'][number]
 
 /** Returns undefined while the promotion must wait for an unavailable part of either cluster. */
 export function finishPromotion(
   mirrored: MirroredTopicRecord,
-  facts: FinalFacts,
-): Finished | undefined {
+  input: FinalCheckInput,
+): FinishedPromotion | undefined {
   const { topicId, sourceTopicId, isNow, phase } = mirrored
-  const { image, survey, groups } = facts
+  const { image, survey, groups } = input
   assert(phase === 'promoting', 'only a topic that is being promoted is finished')
   const topic = image.topics.get(topicId)?.name
   if (topic === undefined) return undefined
-  const there = facts.ends.get(topic)
-  const isGone = there === undefined || (there.id !== undefined && there.id !== sourceTopicId)
-  const sourceEnds = isGone ? undefined : offsetsOf(there)
-  const bounds = sourceEnds && boundDifferences(mirrored, topic, facts)
-  const areGroupsBehind = !groups.isWhole(topic)
+  const sourceTopic = input.ends.get(topic)
+  const isGone =
+    sourceTopic === undefined || (sourceTopic.id !== undefined && sourceTopic.id !== sourceTopicId)
+  const sourceEnds = isGone ? undefined : offsetsOf(sourceTopic)
+  const bounds = sourceEnds && boundDifferences(mirrored, topic, input)
+  const areGroupsBehind = !groups.isComplete(topic)
   const isCompared = bounds !== undefined && !areGroupsBehind
   if (!isNow && (survey === undefined || !(isCompared || isGone))) return undefined
   const finished = { topicId, sourceEnds: sourceEnds?.map(offset) ?? [], areGroupsBehind }
@@ -76,7 +77,7 @@ function offsetsOf(listed: SourceEnds | undefined): readonly number[] | undefine
 function boundDifferences(
   { topicId }: MirroredTopicRecord,
   topic: string,
-  { image, starts, groups }: FinalFacts,
+  { image, starts, groups }: FinalCheckInput,
 ): readonly MirrorDifference[] | undefined {
   const sourceStarts = offsetsOf(starts.get(topic))
   if (sourceStarts === undefined) return undefined

@@ -12,42 +12,42 @@ import { type LocalOffset, type MirrorDifference } from '../../core/api/mirrors.
 import { mirrorStateAt, topicsOfMirror } from '../../core/metadata/image/mirrors.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
 import { offsetDifference, type OffsetPair, planCommit } from '../../core/mirror/group-offsets.ts'
-import { type Matches, someOf } from '../../core/mirror/names.ts'
+import { type Matches, summarizeNames } from '../../core/mirror/names.ts'
 import { partitionKey } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { createOffsetsTopic, LocalOffsets, noCoordinator } from './local-offsets.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
-import { type Reports } from './reports.ts'
-import { nameOf, type SourceCluster, type SourceLayout } from './source-cluster.ts'
+import { type MirrorReports } from './reports.ts'
+import { partitionName, type SourceCluster, type SourceMetadata } from './source-cluster.ts'
 import { orFault } from './source-link.ts'
 import { readSourceGroups, type SourceGroups } from './source-offsets.ts'
 import { type SourceOffset } from './survey.ts'
 
-export interface GroupsSynced {
+export interface GroupSyncResult {
   readonly problems: readonly string[]
   /**
    * Whether all offsets of a topic were read in both clusters, and were either copied or permanently rejected by the
    * coordinator.
    */
-  readonly isWhole: (topic: string) => boolean
+  readonly isComplete: (topic: string) => boolean
   /** Differences for the sealed topics. A difference without a topic applies to all of them. */
   readonly differences: readonly MirrorDifference[]
-  readonly reports: Reports['reports']
+  readonly reports: MirrorReports['reports']
 }
 
 export interface SyncRequest {
   readonly source: SourceCluster
-  readonly layout: SourceLayout
-  readonly takes: Matches
+  readonly layout: SourceMetadata
+  readonly matches: Matches
   /** The names of the topics whose promotion this round completes. */
   readonly sealed: ReadonlySet<string>
 }
 
-const groupsAtOnceMax = 16
+const groupConcurrencyMax = 16
 const reportedCountMax = 10
 /** The errors with which a group that has members rejects an admin commit. */
-const ofMembers: readonly ErrorCode[] = [
+const activeGroupErrors: readonly ErrorCode[] = [
   'UNKNOWN_MEMBER_ID',
   'ILLEGAL_GENERATION',
   'REBALANCE_IN_PROGRESS',
@@ -75,7 +75,7 @@ export class GroupSyncRound {
   }
 
   /** An unresponsive broker in either cluster delays only the groups that it coordinates. */
-  async run(): Promise<GroupsSynced> {
+  async run(): Promise<GroupSyncResult> {
     let [local, groups] = await this.#readBoth()
     const hasOffsets = [...groups.offsets.values()].some((offsets) => offsets.length > 0)
     if (hasOffsets && !local.hasOffsetsTopic()) {
@@ -93,12 +93,12 @@ export class GroupSyncRound {
       local = await LocalOffsets.read(this.#deps, this.#sourceId)
       differences.push(...(await this.#compare(groups, local)))
     }
-    const shares = `Share groups commit no offsets, so their positions are not copied: ${someOf(groups.shareGroups)}.`
+    const shares = `Share groups commit no offsets, so their positions are not copied: ${summarizeNames(groups.shareGroups)}.`
     const unreadable = [...this.#unreadable]
     if (groups.shareGroups.length > 0) unreadable.push({ kind: 'share-group', message: shares })
     return {
       problems: [...this.#problems(), ...unreadable.map(({ message }) => message)],
-      isWhole: (topic) =>
+      isComplete: (topic) =>
         this.#failures.length === 0 && this.#followed.has(topic) && !this.#pendingTopics.has(topic),
       differences: [...differences, ...unreadable],
       reports: local.reports,
@@ -106,9 +106,12 @@ export class GroupSyncRound {
   }
 
   async #readBoth(): Promise<readonly [LocalOffsets, SourceGroups]> {
-    const { source, layout, takes } = this.#request
+    const { source, layout, matches } = this.#request
     const local = await LocalOffsets.read(this.#deps, this.#sourceId)
-    return [local, await readSourceGroups(source, layout, { takes, known: local.mirroredGroups() })]
+    return [
+      local,
+      await readSourceGroups(source, layout, { takes: matches, known: local.mirroredGroups() }),
+    ]
   }
 
   /**
@@ -116,7 +119,7 @@ export class GroupSyncRound {
    * must keep them here.
    */
   async #findFollowed(): Promise<void> {
-    const layout = await orFault(this.#request.source.layout())
+    const layout = await orFault(this.#request.source.fetchMetadata())
     if (layout instanceof TransportFault) {
       this.#failures.push(`Offsets are not copied: ${layout.message}.`)
       return
@@ -124,11 +127,11 @@ export class GroupSyncRound {
     const { mirrors, topics } = this.#deps.metadata.current()
     for (const mirrored of topicsOfMirror(mirrors, this.#sourceId)) {
       const name = topics.get(mirrored.topicId)?.name ?? ''
-      const there = layout.topics.get(name)
+      const atSource = layout.topics.get(name)
       if (
         mirrored.phase !== 'promoted' &&
-        there !== undefined &&
-        there.id === mirrored.sourceTopicId
+        atSource !== undefined &&
+        atSource.id === mirrored.sourceTopicId
       )
         this.#followed.set(name, mirrored)
     }
@@ -139,14 +142,14 @@ export class GroupSyncRound {
     local: LocalOffsets,
     visit: (groupId: string, pairs: readonly OffsetPair[]) => Promise<void> | void,
   ): Promise<void> {
-    await mapBounded(groupsAtOnceMax, [...groups.offsets], async ([groupId, offsets]) => {
+    await mapBounded(groupConcurrencyMax, [...groups.offsets], async ([groupId, offsets]) => {
       if (typeof offsets === 'string') {
-        this.#noteUnreadable(groupId, offsets)
+        this.#recordUnreadable(groupId, offsets)
         return
       }
-      const own = await local.of(groupId)
-      if (own === undefined) this.#fail(groupId, noCoordinator.message)
-      else await visit(groupId, this.#pairs(groupId, offsets, own, local.reports))
+      const localOffsets = await local.of(groupId)
+      if (localOffsets === undefined) this.#fail(groupId, noCoordinator.message)
+      else await visit(groupId, this.#pairs(groupId, offsets, localOffsets, local.reports))
     })
   }
 
@@ -154,12 +157,12 @@ export class GroupSyncRound {
     groupId: string,
     source: readonly SourceOffset[],
     local: readonly LocalOffset[],
-    reports: Reports['reports'],
+    reports: MirrorReports['reports'],
   ): readonly OffsetPair[] {
     const { mirrors, topics } = this.#deps.metadata.current()
     const named = local.map((one) => ({ ...one, topic: topics.get(one.topicId)?.name ?? '' }))
-    const localByName = new Map(named.map((one) => [nameOf(one), one]))
-    const sourceByName = new Map(source.map((one) => [nameOf(one), one]))
+    const localByName = new Map(named.map((one) => [partitionName(one), one]))
+    const sourceByName = new Map(source.map((one) => [partitionName(one), one]))
     const all = new Map<string, SourceOffset | (typeof named)[number]>([
       ...localByName,
       ...sourceByName,
@@ -177,7 +180,7 @@ export class GroupSyncRound {
         this.#pendingTopics.add(topic)
         return []
       }
-      const there = offset === undefined ? undefined : { offset, metadata: metadata ?? '' }
+      const atSource = offset === undefined ? undefined : { offset, metadata: metadata ?? '' }
       return [
         {
           groupId,
@@ -185,7 +188,7 @@ export class GroupSyncRound {
           topicId,
           partition,
           endOffset,
-          source: there,
+          source: atSource,
           local: localByName.get(name),
         },
       ]
@@ -203,7 +206,7 @@ export class GroupSyncRound {
     })
     const error = partitions.length === 0 ? undefined : await local.commit(groupId, partitions)
     if (error === undefined) return
-    if (isRetriable(error.code) && !ofMembers.includes(error.code))
+    if (isRetriable(error.code) && !activeGroupErrors.includes(error.code))
       this.#fail(groupId, error.message)
     else this.#rejections.set(groupId, error)
   }
@@ -215,7 +218,7 @@ export class GroupSyncRound {
     const differences: MirrorDifference[] = []
     await this.#forEachGroup(groups, local, (groupId, pairs) => {
       const rejection = this.#rejections.get(groupId)
-      const hasMembers = rejection !== undefined && ofMembers.includes(rejection.code)
+      const hasMembers = rejection !== undefined && activeGroupErrors.includes(rejection.code)
       const reason = hasMembers ? 'The group has members here.' : rejection?.message
       for (const pair of pairs) {
         const difference = this.#request.sealed.has(pair.topic) && offsetDifference(pair, reason)
@@ -225,7 +228,7 @@ export class GroupSyncRound {
     return differences.toSorted((one, other) => (one.message < other.message ? -1 : 1))
   }
 
-  #noteUnreadable(group: string, error: string): void {
+  #recordUnreadable(group: string, error: string): void {
     if (error !== 'GROUP_AUTHORIZATION_FAILED') this.#fail(group, `the source returned ${error}.`)
     else if (!this.#unreadable.some((one) => one.group === group)) {
       const message = `The offsets of group ${group} cannot be read at the source: ${error}. The mirror needs the Describe permission on the group.`
@@ -241,10 +244,10 @@ export class GroupSyncRound {
     const active: string[] = []
     const failed = [...this.#failures]
     for (const [groupId, { code, message }] of this.#rejections)
-      if (ofMembers.includes(code)) active.push(groupId)
+      if (activeGroupErrors.includes(code)) active.push(groupId)
       else failed.push(`Offsets of ${groupId} are not copied: ${message}`)
     const moreCount = failed.length - reportedCountMax
-    const members = `Offsets are not copied for groups that have members here: ${someOf(active.toSorted())}.`
+    const members = `Offsets are not copied for groups that have members here: ${summarizeNames(active.toSorted())}.`
     return [
       ...failed.slice(0, reportedCountMax),
       ...(moreCount > 0 ? [`Offsets of ${moreCount} more groups are not copied.`] : []),

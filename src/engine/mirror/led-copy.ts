@@ -14,11 +14,11 @@ import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 import { type SourcePartition } from './source-cluster.ts'
 
-const noteTimeoutMs = 3000
+const updateTimeoutMs = 3000
 /** How long a partition that cannot make progress waits before it is retried. */
-const restMs = 500
+const backoffMs = 500
 /** The largest forward jump of the wall clock that mirroring ignores. */
-const jumpMsMax = 61 * 60_000
+const clockJumpMsMax = 61 * 60_000
 
 /**
  * An instance lives for one leader epoch. Everything that the next leader needs is in the partition's log and in the
@@ -37,13 +37,13 @@ export class MirrorPartition {
    * Nothing is fetched until the high watermark reaches this offset, so at most three responses are waiting for
    * replication.
    */
-  commitsFirst = offset(0)
+  requiredHighWatermark = offset(0)
   /** Whether the batches that end the mirrored data are in the log. */
   isTakenOver = false
   readonly #deps: MirrorDeps
   #problem: string | undefined
-  #restsUntilMs = 0
-  #restCount = 0
+  #backoffUntilMs = 0
+  #backoffCount = 0
 
   constructor(deps: MirrorDeps, hosted: HostedPartition, leader: Leader) {
     this.#deps = deps
@@ -52,26 +52,26 @@ export class MirrorPartition {
     this.leaderEpoch = leader.registration().leaderEpoch
   }
 
-  noted(): MirrorPartitionState {
+  stored(): MirrorPartitionState {
     return mirrorStateAt(this.#deps.metadata.current().mirrors, this.hosted)
   }
 
   /** Returns `stored()`, or an update of it with a newer caught-up time. */
-  planNote(): MirrorPartitionState {
-    return this.progress.planNote(this.noted(), this.hosted.config(), progressTime(this.#deps))
+  planUpdate(): MirrorPartitionState {
+    return this.progress.planUpdate(this.stored(), this.hosted.config(), progressTime(this.#deps))
   }
 
   topic(): MirroredTopicRecord | undefined {
     return this.#deps.metadata.current().mirrors.topics.get(this.hosted.topicId)
   }
 
-  isLed(): boolean {
+  isLeader(): boolean {
     return this.hosted.state.leader() === this.leader
   }
 
   /** Whether records from the source should still be appended. */
   isCopying(): boolean {
-    return this.isLed() && this.topic()?.phase === 'copying' && this.noted().halt === undefined
+    return this.isLeader() && this.topic()?.phase === 'copying' && this.stored().halt === undefined
   }
 
   end(): MirrorLogEnd {
@@ -80,11 +80,11 @@ export class MirrorPartition {
   }
 
   nextOffset(): Offset {
-    return nextOffsetOf(this.noted(), this.hosted.log.endOffset())
+    return nextOffsetOf(this.stored(), this.hosted.log.endOffset())
   }
 
   /** Returns the reason why this broker cannot append to the partition right now, if any. */
-  hindrance(): string | undefined {
+  appendBlocker(): string | undefined {
     const rejected = this.#deps.appender.checkImport(this.hosted)
     if (rejected !== undefined || this.leader.hasEnoughInSync()) return rejected?.message
     return `only ${this.leader.registration().isr.length} of its replicas here are in sync`
@@ -92,30 +92,30 @@ export class MirrorPartition {
 
   /** Returns a human-readable reason why mirroring is not making progress, if any. */
   problem(): string | undefined {
-    return this.hindrance() ?? this.#problem
+    return this.appendBlocker() ?? this.#problem
   }
 
-  isResting(): boolean {
-    return this.#deps.ports.clock.nowMs() < this.#restsUntilMs
+  isBackingOff(): boolean {
+    return this.#deps.ports.clock.nowMs() < this.#backoffUntilMs
   }
 
   /** Pauses the partition after a problem. Its history is compared with the source's again before it resumes. */
-  rest(problem: string): void {
+  backOff(problem: string): void {
     const { clock, telemetry } = this.#deps.ports
     // Every leader change causes one backoff, so only the second in a row is logged.
-    if (++this.#restCount === 2)
-      telemetry.log('warn', 'mirror-waits', { ...this.where(), reason: problem })
+    if (++this.#backoffCount === 2)
+      telemetry.log('warn', 'mirror-waits', { ...this.topicPartition(), reason: problem })
     this.#problem = problem
-    this.#restsUntilMs = clock.nowMs() + restMs
+    this.#backoffUntilMs = clock.nowMs() + backoffMs
     this.compared = undefined
   }
 
-  goOn(): void {
+  clearProblem(): void {
     this.#problem = undefined
-    this.#restCount = 0
+    this.#backoffCount = 0
   }
 
-  where(): { readonly topic: string; readonly partition: number } {
+  topicPartition(): { readonly topic: string; readonly partition: number } {
     return { topic: this.hosted.topicName, partition: this.hosted.partition }
   }
 }
@@ -128,48 +128,56 @@ export class MirrorPartition {
 export function progressTime({ time, ports }: MirrorDeps): Moment {
   const steady = time.now()
   const wallMs = ports.clock.wallMs()
-  return wallMs - steady.wallMs > jumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady
+  return wallMs - steady.wallMs > clockJumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady
 }
 
 /** A change to the stored metadata of a mirror partition. */
-export interface Note {
-  readonly led: MirrorPartition
+export interface MirrorUpdate {
+  readonly mirror: MirrorPartition
   /** Derived from `mirror.stored()`, and still carries that version. */
   readonly copy: MirrorPartitionState
 }
 
-export function haltNote(led: MirrorPartition, halt: Halt): Note {
-  return { led, copy: { ...led.noted(), halt } }
+export function haltUpdate(mirror: MirrorPartition, halt: Halt): MirrorUpdate {
+  return { mirror, copy: { ...mirror.stored(), halt } }
 }
 
 /**
  * Sends updates to the controller and waits until they are in this broker's metadata image. Only the image shows
  * whether an update was stored, so callers must read `stored()` again.
  */
-export async function storeNotes(deps: MirrorDeps, notes: readonly Note[]): Promise<void> {
-  if (notes.length === 0) return
+export async function storeUpdates(
+  deps: MirrorDeps,
+  updates: readonly MirrorUpdate[],
+): Promise<void> {
+  if (updates.length === 0) return
   const { clock, telemetry } = deps.ports
-  const partitions = notes.map(({ led: { hosted, leaderEpoch }, copy }) => ({
+  const partitions = updates.map(({ mirror: { hosted, leaderEpoch }, copy }) => ({
     topicId: hosted.topicId,
     partition: hosted.partition,
     leaderEpoch,
     copy: { ...copy, version: copy.version + 1 },
   }))
-  const deadlineAtMs = clock.nowMs() + noteTimeoutMs
+  const deadlineAtMs = clock.nowMs() + updateTimeoutMs
   const outcome = await deps.callController(
     'note-copies',
     { partitions, promoted: [] },
     deadlineAtMs,
   )
-  const isStored = ({ led, copy }: Note): boolean => led.noted().version > copy.version
-  const isOver = (): boolean => notes.every((note) => isStored(note) || !note.led.isLed())
-  const wait = { signal: deps.background.signal, timeout: { clock, ms: noteTimeoutMs } }
-  if (outcome.ok) await deps.applied.until(isOver, wait)
-  for (const note of notes) {
-    const { led, copy } = note
-    if (!isStored(note))
-      led.rest(outcome.ok ? 'the controller did not record the change' : outcome.message)
+  const isStored = ({ mirror, copy }: MirrorUpdate): boolean =>
+    mirror.stored().version > copy.version
+  const isDone = (): boolean =>
+    updates.every((update) => isStored(update) || !update.mirror.isLeader())
+  const wait = { signal: deps.background.signal, timeout: { clock, ms: updateTimeoutMs } }
+  if (outcome.ok) await deps.applied.until(isDone, wait)
+  for (const update of updates) {
+    const { mirror, copy } = update
+    if (!isStored(update))
+      mirror.backOff(outcome.ok ? 'the controller did not record the change' : outcome.message)
     else if (copy.halt !== undefined && copy.cut === undefined)
-      telemetry.log('error', 'mirror-stopped', { ...led.where(), reason: copy.halt.message })
+      telemetry.log('error', 'mirror-stopped', {
+        ...mirror.topicPartition(),
+        reason: copy.halt.message,
+      })
   }
 }

@@ -10,7 +10,7 @@ import { type LocalOffset } from '../../core/api/mirrors.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { type TopicImage } from '../../core/metadata/image/image.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
-import { gatherReports, type Reports } from './reports.ts'
+import { gatherReports, type MirrorReports } from './reports.ts'
 
 const timeoutMs = 3000
 
@@ -27,14 +27,14 @@ interface Coordinator {
 
 export class LocalOffsets {
   /** The leaders' reports, which arrive in the same responses. */
-  readonly reports: Reports['reports']
+  readonly reports: MirrorReports['reports']
   readonly #deps: MirrorDeps
   readonly #sourceId: string
   readonly #shardCount: number
   readonly #coordinators = new Map<number, Coordinator>()
   readonly #byGroup = new Map<string, LocalOffset[]>()
 
-  private constructor(deps: MirrorDeps, sourceId: string, { reports, shards }: Reports) {
+  private constructor(deps: MirrorDeps, sourceId: string, { reports, shards }: MirrorReports) {
     this.#deps = deps
     this.#sourceId = sourceId
     this.reports = reports
@@ -105,9 +105,9 @@ export class LocalOffsets {
         ? { onlyForward: true as const }
         : { mirror: { sourceId: this.#sourceId, fence } }
     const request = { groupId, partitions, ...guard }
-    const done = await callBroker(nodeId, { api: 'commit-offsets', request }, timeoutMs)
-    if (done?.ok !== true) return done ?? noCoordinator
-    return done.value.partitions.find(({ error }) => error !== undefined)?.error
+    const outcome = await callBroker(nodeId, { api: 'commit-offsets', request }, timeoutMs)
+    if (outcome?.ok !== true) return outcome ?? noCoordinator
+    return outcome.value.partitions.find(({ error }) => error !== undefined)?.error
   }
 
   #coordinatorOf(groupId: string): Coordinator | undefined {

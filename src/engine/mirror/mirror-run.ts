@@ -12,32 +12,32 @@ import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { Fetcher, type FetcherDeps } from './fetcher.ts'
-import { haltNote, MirrorPartition, type Note, storeNotes } from './led-copy.ts'
+import { MirrorFetcher, type FetcherDeps } from './fetcher.ts'
+import { haltUpdate, MirrorPartition, type MirrorUpdate, storeUpdates } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
-import { sealSome } from './seal.ts'
-import { SourceCluster, type SourceLayout } from './source-cluster.ts'
+import { advanceSealing } from './seal.ts'
+import { SourceCluster, type SourceMetadata } from './source-cluster.ts'
 import { orFault } from './source-link.ts'
 import { MirrorCoordinator } from './steward.ts'
 
 /** The source's metadata is refreshed at least this often, and never more often than `refreshMsMin`. */
-const layoutMsMax = 5000
-const layoutMsMin = 200
+const metadataMaxAgeMs = 5000
+const refreshMsMin = 200
 const sealPauseMs = 20
 
-export class MirrorRun {
+export class MirrorRunner {
   readonly coordinator: MirrorCoordinator
   readonly #deps: FetcherDeps
   readonly #mirror: MirrorRecord
   readonly #source: SourceCluster
   /** Fetch requests long-poll at the source, so they use separate connections. */
-  readonly #fetching: SourceCluster
-  readonly #fetchers = new Map<string, Fetcher>()
+  readonly #fetchSource: SourceCluster
+  readonly #fetchers = new Map<string, MirrorFetcher>()
   readonly #abort = new AbortController()
   /** Notified after each `reconcile`, and when a fetcher requests a metadata refresh. */
   readonly #changed = new Notifier()
   #partitions = new Map<string, MirrorPartition>()
-  #isInDoubt = false
+  #isMetadataStale = false
   #bytesPerSecond = Infinity
 
   constructor(deps: MirrorDeps, mirror: MirrorRecord) {
@@ -45,21 +45,21 @@ export class MirrorRun {
     const { settings, sourceId } = mirror
     this.#mirror = mirror
     this.#source = new SourceCluster(ports, settings, sourceId)
-    this.#fetching = new SourceCluster(ports, settings, sourceId)
+    this.#fetchSource = new SourceCluster(ports, settings, sourceId)
     this.coordinator = new MirrorCoordinator(deps, mirror)
     this.#deps = {
       ...deps,
       budget: new Budget({ spareMs: 250, waitMsMax: 600_000 }),
       bytesPerSecond: () => this.#bytesPerSecond,
-      doubt: () => {
-        this.#isInDoubt = true
+      refreshMetadata: () => {
+        this.#isMetadataStale = true
         this.#changed.notify()
       },
     }
   }
 
   /** Whether this runner was created with the settings and the stopped state of this record. */
-  isFor({ settings, phase }: MirrorRecord): boolean {
+  matches({ settings, phase }: MirrorRecord): boolean {
     const isStopped = this.#mirror.phase === 'stopped'
     return isStopped === (phase === 'stopped') && isSame(settings, this.#mirror.settings)
   }
@@ -70,35 +70,36 @@ export class MirrorRun {
     background.spawn('mirror-seals', async () => this.#seal(signal))
     background.spawn('mirror-steward', async () => this.coordinator.run(signal))
     if (this.#mirror.phase === 'stopped') return
-    background.spawn('mirror-layout', async () => this.#follow(signal))
+    background.spawn('mirror-layout', async () => this.#refreshLoop(signal))
   }
 
   close(): void {
     this.#abort.abort()
     this.#source.close()
-    this.#fetching.close()
+    this.#fetchSource.close()
     this.coordinator.close()
   }
 
   /** The mirror partitions that this broker leads, including promoted ones. */
   partitions(): readonly MirrorPartition[] {
-    return [...this.#partitions.values()].filter((led) => led.isLed())
+    return [...this.#partitions.values()].filter((mirrored) => mirrored.isLeader())
   }
 
   /** Must be called whenever partition leadership may have changed. */
-  look(): void {
+  reconcile(): void {
     const { metadata, partitions, budget } = this.#deps
     const { mirrors, topics } = metadata.current()
     const { sourceId, settings } = this.#mirror
-    const before = this.#partitions
+    const previous = this.#partitions
     this.#partitions = new Map()
     for (const hosted of partitions.all()) {
       const leader = hosted.state.leader()
       if (leader === undefined || mirrors.topics.get(hosted.topicId)?.sourceId !== sourceId)
         continue
-      const known = before.get(hosted.key)
-      const led = known?.leader === leader ? known : new MirrorPartition(this.#deps, hosted, leader)
-      this.#partitions.set(hosted.key, led)
+      const known = previous.get(hosted.key)
+      const mirrored =
+        known?.leader === leader ? known : new MirrorPartition(this.#deps, hosted, leader)
+      this.#partitions.set(hosted.key, mirrored)
     }
     this.#changed.notify()
     if (settings.bytesPerSecondMax === undefined) return
@@ -110,18 +111,19 @@ export class MirrorRun {
     budget.limit(this.#bytesPerSecond)
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
+  async #refreshLoop(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps.ports
     const isDue = (): boolean =>
-      this.#isInDoubt ||
-      this.partitions().some((led) => led.source === undefined && led.isCopying())
+      this.#isMetadataStale ||
+      this.partitions().some((mirrored) => mirrored.source === undefined && mirrored.isCopying())
     while (!signal.aborted) {
-      if (this.#isInDoubt) this.#source.doubt()
-      this.#isInDoubt = false
-      const copying = this.partitions().filter((led) => led.isCopying())
+      if (this.#isMetadataStale) this.#source.rotateBroker()
+      this.#isMetadataStale = false
+      const copying = this.partitions().filter((mirrored) => mirrored.isCopying())
       const areLocated = await this.#assignFetchers(copying, signal)
-      if (copying.length > 0) await sleep(clock, areLocated ? layoutMsMin : 5 * layoutMsMin, signal)
-      await this.#changed.until(isDue, { signal, timeout: { clock, ms: layoutMsMax } })
+      if (copying.length > 0)
+        await sleep(clock, areLocated ? refreshMsMin : 5 * refreshMsMin, signal)
+      await this.#changed.until(isDue, { signal, timeout: { clock, ms: metadataMaxAgeMs } })
     }
   }
 
@@ -131,34 +133,37 @@ export class MirrorRun {
     signal: AbortSignal,
   ): Promise<boolean> {
     const names = [...new Set(partitions.map(({ hosted }) => hosted.topicName))]
-    const layout = names.length === 0 ? undefined : await orFault(this.#source.layout(names))
+    const sourceMetadata =
+      names.length === 0 ? undefined : await orFault(this.#source.fetchMetadata(names))
     if (signal.aborted) return false
-    if (layout instanceof TransportFault) {
-      for (const led of partitions) if (led.compared === undefined) led.rest(layout.message)
+    if (sourceMetadata instanceof TransportFault) {
+      for (const mirrored of partitions)
+        if (mirrored.compared === undefined) mirrored.backOff(sourceMetadata.message)
       return false
     }
-    const notes: Note[] = []
-    const assigned = new Map<Fetcher, MirrorPartition[]>()
-    for (const led of partitions) {
-      const address = layout && locatePartition(led, layout, notes)
+    const updates: MirrorUpdate[] = []
+    const assigned = new Map<MirrorFetcher, MirrorPartition[]>()
+    for (const mirrored of partitions) {
+      const address = sourceMetadata && locatePartition(mirrored, sourceMetadata, updates)
       if (address === undefined) continue
-      const copy = led.planNote()
+      const copy = mirrored.planUpdate()
       // The fetcher stores the first update, which already includes the caught-up time.
-      if (copy.beginsAt !== undefined && copy !== led.noted()) notes.push({ led, copy })
+      if (copy.beginsAt !== undefined && copy !== mirrored.stored())
+        updates.push({ mirror: mirrored, copy })
       const fetcher = this.#fetcherFor(address)
-      if (assigned.get(fetcher)?.push(led) === undefined) assigned.set(fetcher, [led])
+      if (assigned.get(fetcher)?.push(mirrored) === undefined) assigned.set(fetcher, [mirrored])
     }
     for (const fetcher of this.#fetchers.values()) fetcher.assign(assigned.get(fetcher) ?? [])
-    await storeNotes(this.#deps, notes)
+    await storeUpdates(this.#deps, updates)
     const areLocated = partitions.every(({ source }) => source !== undefined)
-    this.#isInDoubt ||= !areLocated
+    this.#isMetadataStale ||= !areLocated
     return areLocated
   }
 
-  #fetcherFor(address: Address): Fetcher {
+  #fetcherFor(address: Address): MirrorFetcher {
     const known = this.#fetchers.get(addressText(address))
     if (known !== undefined) return known
-    const fetcher = new Fetcher(this.#deps, this.#fetching.link(address))
+    const fetcher = new MirrorFetcher(this.#deps, this.#fetchSource.link(address))
     this.#fetchers.set(addressText(address), fetcher)
     this.#deps.background.spawn('mirror-fetch', async () => fetcher.run(this.#abort.signal))
     return fetcher
@@ -166,10 +171,12 @@ export class MirrorRun {
 
   async #seal(signal: AbortSignal): Promise<void> {
     const due = (): readonly MirrorPartition[] =>
-      this.partitions().filter((led) => led.topic()?.phase === 'promoting' && !led.noted().isSealed)
+      this.partitions().filter(
+        (mirrored) => mirrored.topic()?.phase === 'promoting' && !mirrored.stored().isSealed,
+      )
     while (await this.#changed.until(() => due().length > 0, { signal })) {
       if (signal.aborted) return
-      await sealSome(this.#deps, due())
+      await advanceSealing(this.#deps, due())
       await sleep(this.#deps.ports.clock, sealPauseMs, signal)
     }
   }
@@ -180,26 +187,26 @@ export class MirrorRun {
  * off, or an update that stops it is added to `updates`.
  */
 function locatePartition(
-  led: MirrorPartition,
-  layout: SourceLayout,
-  notes: Note[],
+  mirrored: MirrorPartition,
+  sourceMetadata: SourceMetadata,
+  updates: MirrorUpdate[],
 ): Address | undefined {
-  const { topicName, partition } = led.hosted
-  const { id, error, partitions = [] } = layout.topics.get(topicName) ?? {}
+  const { topicName, partition } = mirrored.hosted
+  const { id, error, partitions = [] } = sourceMetadata.topics.get(topicName) ?? {}
   const source = partitions[partition]
-  const address = layout.brokers.get(source?.leaderId ?? -1)
-  const knownId = led.topic()?.sourceTopicId
-  led.source = undefined
+  const address = sourceMetadata.brokers.get(source?.leaderId ?? -1)
+  const knownId = mirrored.topic()?.sourceTopicId
+  mirrored.source = undefined
   if (id !== undefined && knownId !== undefined && id !== knownId) {
     const message = `the source topic was deleted and recreated: its ID is ${id}, but the mirrored ID is ${knownId}`
-    notes.push(haltNote(led, { reason: 'recreated', message }))
+    updates.push(haltUpdate(mirrored, { reason: 'recreated', message }))
   } else if (error === 'UNKNOWN_TOPIC_OR_PARTITION')
-    led.rest('the topic no longer exists at the source')
-  else if (error !== undefined) led.rest(`the source returned ${error}`)
-  else if (source === undefined) led.rest('the partition no longer exists at the source')
-  else if (address === undefined) led.rest('it has no leader at the source')
-  else led.source = source
-  return led.source && address
+    mirrored.backOff('the topic no longer exists at the source')
+  else if (error !== undefined) mirrored.backOff(`the source returned ${error}`)
+  else if (source === undefined) mirrored.backOff('the partition no longer exists at the source')
+  else if (address === undefined) mirrored.backOff('it has no leader at the source')
+  else mirrored.source = source
+  return mirrored.source && address
 }
 
 function isSame(one: MirrorSettings, other: MirrorSettings): boolean {

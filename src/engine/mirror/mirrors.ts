@@ -17,38 +17,38 @@ import { findMirrorTopic } from '../../core/controller/mirrors/sync.ts'
 import { requireExtensions } from '../../core/metadata/features.ts'
 import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import {
-  type Chosen,
-  idleGroupPatterns,
-  idlePatterns,
-  parseChoice,
+  type MirrorSelection,
+  unmatchedGroupWarnings,
+  unmatchedTopicWarnings,
+  parseSelection,
   rejectUnmatchable,
-  someOf,
+  summarizeNames,
 } from '../../core/mirror/names.ts'
 import { rejectMisplacedReference } from '../../core/mirror/secret-references.ts'
-import { abortedOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
+import { abortedTransactionsOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Metric } from '../ports/telemetry.ts'
 import { mirrorMetrics } from './copy-metrics.ts'
 import { type MirrorPartition } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
-import { MirrorRun } from './mirror-run.ts'
+import { MirrorRunner } from './mirror-run.ts'
 import { gatherReports } from './reports.ts'
 import { findCommits } from './seal.ts'
-import { nameOf, SourceCluster, type SourceLayout } from './source-cluster.ts'
-import { orFault, unreachedSentence } from './source-link.ts'
+import { partitionName, SourceCluster, type SourceMetadata } from './source-cluster.ts'
+import { orFault, unreachableMessage } from './source-link.ts'
 import { listGroups, describeQuotas, type SourceScan, scanSource, syncRequestOf } from './survey.ts'
 
 /** How long a describe request waits for the source and for other brokers. */
-const lookMsMax = 4000
+const describeTimeoutMs = 4000
 /** The fraction of a request's remaining time that may be spent waiting for other brokers or the source. */
 const deadlineFraction = 0.7
-const rolesMs = 250
+const rolePollMs = 250
 const syncMsMin = 100
 const syncMsMax = 3_600_000
 
-export class Mirrors {
+export class MirrorManager {
   readonly #deps: MirrorDeps
-  readonly #runs = new Map<string, MirrorRun>()
+  readonly #runners = new Map<string, MirrorRunner>()
   /** The source clients opened on behalf of requests in flight. */
   readonly #requestClients = new Set<SourceCluster>()
 
@@ -60,14 +60,14 @@ export class Mirrors {
   async run(signal: AbortSignal): Promise<void> {
     const { metadata, applied, ports } = this.#deps
     while (!signal.aborted) {
-      this.#look()
+      this.#reconcile()
       // A replica whose log is being opened or truncated takes its role some time after the image, so poll for it.
       const topics = [...metadata.current().mirrors.topics.values()]
       const isBusy = topics.some(({ phase }) => phase !== 'promoted')
-      const timeout = isBusy && { timeout: { clock: ports.clock, ms: rolesMs } }
+      const timeout = isBusy && { timeout: { clock: ports.clock, ms: rolePollMs } }
       await applied.wait({ signal, ...timeout })
     }
-    for (const each of [...this.#runs.values(), ...this.#requestClients]) each.close()
+    for (const each of [...this.#runners.values(), ...this.#requestClients]) each.close()
   }
 
   /**
@@ -78,18 +78,18 @@ export class Mirrors {
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<StartMirrorResponse>> {
     const { metadata, ports, callController } = this.#deps
-    const chosen =
+    const selection =
       requireExtensions(metadata.current(), 'A mirror') ??
       rejectOutOfRange(settings) ??
       rejectMisplacedReference(settings) ??
       rejectUnmatchable(settings) ??
-      parseChoice(settings)
-    if (!chosen.ok) return chosen
+      parseSelection(settings)
+    if (!selection.ok) return selection
     const source = new SourceCluster(ports, settings)
-    const scan = await this.#withClient(source, this.#shareOf(deadlineAtMs), async () =>
-      this.#scan(source, settings, chosen),
+    const scan = await this.#withClient(source, this.#timeBudgetMs(deadlineAtMs), async () =>
+      this.#scan(source, settings, selection),
     )
-    if (scan instanceof TransportFault) return reject('INVALID_CONFIG', unreachedSentence(scan))
+    if (scan instanceof TransportFault) return reject('INVALID_CONFIG', unreachableMessage(scan))
     if ('ok' in scan) return scan
     const [{ problems }, request] = [scan, syncRequestOf(scan)]
     const outcome = await callController('sync-mirror', { ...request, settings }, deadlineAtMs)
@@ -101,7 +101,7 @@ export class Mirrors {
     const isKnown = (): boolean =>
       metadata.current().mirrors.sources.get(sourceId)?.phase === 'running' &&
       names.every((name) => phaseOf(name) !== undefined)
-    const ms = Math.min(lookMsMax / 2, this.#shareOf(deadlineAtMs))
+    const ms = Math.min(describeTimeoutMs / 2, this.#timeBudgetMs(deadlineAtMs))
     await metadata.published.until(isKnown, { timeout: { clock: ports.clock, ms } })
     const topics = names.filter((name) => phaseOf(name) === 'copying')
     return {
@@ -115,7 +115,7 @@ export class Mirrors {
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<DescribeMirrorsResponse>> {
     const all = [...this.#deps.metadata.current().mirrors.sources.values()]
-    const msMax = this.#shareOf(deadlineAtMs)
+    const msMax = this.#timeBudgetMs(deadlineAtMs)
     const mirrors = await Promise.all(all.map(async (one) => this.#status(one, findsTorn, msMax)))
     const sorted = mirrors.toSorted((one, other) => (one.sourceId < other.sourceId ? -1 : 1))
     return { ok: true, value: { mirrors: sorted } }
@@ -126,108 +126,118 @@ export class Mirrors {
     context: RequestContext,
   ): Promise<Outcome<ReportMirrorResponse>> {
     const { clock } = this.#deps.ports
-    const run = this.#runs.get(sourceId)
-    const until = { clock, deadlineAtMs: clock.nowMs() + this.#shareOf(context.deadlineAtMs) }
+    const runner = this.#runners.get(sourceId)
+    const until = { clock, deadlineAtMs: clock.nowMs() + this.#timeBudgetMs(context.deadlineAtMs) }
     const shards = fencesOffsets && (await this.#deps.fenceOffsets(sourceId, until.deadlineAtMs))
     const copies: MirrorPartitionReport[] = []
     const unread: string[] = []
-    for (const led of run?.partitions() ?? []) {
-      const commits = aborted.length === 0 ? [] : await findCommits(led, aborted, until)
-      if (commits === undefined) unread.push(nameOf(led.where()))
-      copies.push(reportOf(led, commits ?? []))
+    for (const mirrored of runner?.partitions() ?? []) {
+      const commits = aborted.length === 0 ? [] : await findCommits(mirrored, aborted, until)
+      if (commits === undefined) unread.push(partitionName(mirrored.topicPartition()))
+      copies.push(reportOf(mirrored, commits ?? []))
     }
-    const partly = `More transactions may be torn: ${someOf(unread)} could not be read in time.`
+    const incomplete = `More transactions may be torn: ${summarizeNames(unread)} could not be read in time.`
     const problems = [
-      ...(run?.coordinator.problems() ?? []),
-      ...(unread.length > 0 ? [partly] : []),
+      ...(runner?.coordinator.problems() ?? []),
+      ...(unread.length > 0 ? [incomplete] : []),
     ]
     return { ok: true, value: { copies, problems, ...(shards && { coordinator: { shards } }) } }
   }
 
   metrics(): readonly Metric[] {
-    const copies = [...this.#runs.values()].flatMap((run) => run.partitions())
+    const copies = [...this.#runners.values()].flatMap((runner) => runner.partitions())
     return mirrorMetrics(copies, this.#deps.metadata.current().mirrors)
   }
 
-  #look(): void {
+  #reconcile(): void {
     const { sources } = this.#deps.metadata.current().mirrors
-    for (const [sourceId, run] of this.#runs) {
+    for (const [sourceId, runner] of this.#runners) {
       const mirror = sources.get(sourceId)
-      if (mirror !== undefined && run.isFor(mirror)) continue
-      run.close()
-      this.#runs.delete(sourceId)
+      if (mirror !== undefined && runner.matches(mirror)) continue
+      runner.close()
+      this.#runners.delete(sourceId)
     }
     for (const mirror of sources.values()) {
-      const known = this.#runs.get(mirror.sourceId)
-      const run = known ?? new MirrorRun(this.#deps, mirror)
-      this.#runs.set(mirror.sourceId, run)
-      run.look()
-      if (known === undefined) run.start()
+      const known = this.#runners.get(mirror.sourceId)
+      const runner = known ?? new MirrorRunner(this.#deps, mirror)
+      this.#runners.set(mirror.sourceId, runner)
+      runner.reconcile()
+      if (known === undefined) runner.start()
     }
   }
 
   async #scan(
     source: SourceCluster,
     settings: MirrorSettings,
-    chosen: Chosen,
+    selection: MirrorSelection,
   ): Promise<SourceScan | Rejection> {
-    const layout = await source.layout()
-    if (layout.clusterId === this.#deps.identity.clusterId)
+    const sourceMetadata = await source.fetchMetadata()
+    if (sourceMetadata.clusterId === this.#deps.identity.clusterId)
       return reject(
         'INVALID_CONFIG',
         `${settings.from} is this cluster itself: specify the address of the source cluster.`,
       )
-    const names = [...layout.topics.keys()].filter((name) => !name.startsWith('__')).toSorted()
-    if (!names.some(chosen.topics)) {
-      const seen = names.length === 0 ? 'It lists no topics.' : `It has ${someOf(names)}.`
+    const names = [...sourceMetadata.topics.keys()]
+      .filter((name) => !name.startsWith('__'))
+      .toSorted()
+    if (!names.some(selection.topics)) {
+      const seen = names.length === 0 ? 'It lists no topics.' : `It has ${summarizeNames(names)}.`
       const message = `No topic at ${settings.from} matches ${settings.topics} (the pattern must match the whole name). ${seen}`
       return reject('INVALID_CONFIG', message)
     }
     // Brokers are reached at their advertised addresses, which may differ from the bootstrap address.
     const opened = await Promise.all(
-      [...layout.brokers.values()].map(async (address) => orFault(source.link(address).open())),
+      [...sourceMetadata.brokers.values()].map(async (address) =>
+        orFault(source.link(address).open()),
+      ),
     )
-    const away = opened
+    const unreachable = opened
       .filter((one) => one instanceof TransportFault)
       .map(
         ({ message }) =>
           `The source advertises a broker that is unreachable from this cluster: ${message}.`,
       )
-    if (away.length === opened.length)
-      return reject('INVALID_CONFIG', `${away[0] ?? ''} Check advertised.listeners at the source.`)
-    const scan = await scanSource(layout, chosen, settings.copiesAcls)
+    if (unreachable.length === opened.length)
+      return reject(
+        'INVALID_CONFIG',
+        `${unreachable[0] ?? ''} Check advertised.listeners at the source.`,
+      )
+    const scan = await scanSource(sourceMetadata, selection, settings.copiesAcls)
     if (scan.topics.length === 0) return reject('INVALID_CONFIG', scan.problems.join(' '))
-    const idle = [
-      ...idlePatterns(settings, names),
-      ...(await idleOfGroups(source, layout, settings)),
+    const unmatched = [
+      ...unmatchedTopicWarnings(settings, names),
+      ...(await checkGroupPatterns(source, sourceMetadata, settings)),
     ]
-    const quotas = await describeQuotas(layout.link)
-    return { ...scan, problems: [...away, ...idle, ...scan.problems, ...quotas.problems] }
+    const quotas = await describeQuotas(sourceMetadata.link)
+    return {
+      ...scan,
+      problems: [...unreachable, ...unmatched, ...scan.problems, ...quotas.problems],
+    }
   }
 
   async #status(mirror: MirrorRecord, findsTorn: boolean, msMax: number): Promise<MirrorStatus> {
     const { metadata, viewer, ports } = this.#deps
     const { sourceId, settings, phase } = mirror
     const image = metadata.current()
-    const aborted = findsTorn ? abortedOf(image, sourceId).map(({ cut }) => cut) : []
-    const lookMs = Math.min(msMax, lookMsMax)
-    const chosen = parseChoice(settings)
-    const takes = (name: string): boolean =>
+    const aborted = findsTorn ? abortedTransactionsOf(image, sourceId).map(({ cut }) => cut) : []
+    const timeoutMs = Math.min(msMax, describeTimeoutMs)
+    const selection = parseSelection(settings)
+    const matches = (name: string): boolean =>
       findMirrorTopic(image, name)?.sourceId === sourceId ||
-      (phase === 'running' && chosen.ok && chosen.topics(name))
+      (phase === 'running' && selection.ok && selection.topics(name))
     const client = new SourceCluster(ports, settings, sourceId)
     const ends = async (): Promise<ReadonlyMap<string, SourceEnds>> =>
-      client.ends(await client.layout(), takes, lookMs / 2)
+      client.listOffsets(await client.fetchMetadata(), matches, timeoutMs / 2)
     const [{ reports, problems }, source] = await Promise.all([
-      gatherReports(this.#deps, { sourceId, aborted }, aborted.length > 0 ? msMax : lookMs),
-      phase === 'stopped' ? undefined : this.#withClient(client, lookMs, ends),
+      gatherReports(this.#deps, { sourceId, aborted }, aborted.length > 0 ? msMax : timeoutMs),
+      phase === 'stopped' ? undefined : this.#withClient(client, timeoutMs, ends),
     ])
-    const facts = { image, viewer, mirror, reports }
-    if (!(source instanceof TransportFault)) return mirrorStatus({ ...facts, source, problems })
+    const context = { image, viewer, mirror, reports }
+    if (!(source instanceof TransportFault)) return mirrorStatus({ ...context, source, problems })
     return mirrorStatus({
-      ...facts,
+      ...context,
       source: undefined,
-      problems: [unreachedSentence(source), ...problems],
+      problems: [unreachableMessage(source), ...problems],
     })
   }
 
@@ -237,15 +247,18 @@ export class Mirrors {
     msMax: number,
     work: () => Promise<T>,
   ): Promise<T | TransportFault> {
-    let late: TransportFault | undefined
+    let timeoutFault: TransportFault | undefined
     const timer = this.#deps.ports.clock.after(msMax, () => {
-      late = new TransportFault('timeout', `it did not respond within ${Math.round(msMax)} ms`)
+      timeoutFault = new TransportFault(
+        'timeout',
+        `it did not respond within ${Math.round(msMax)} ms`,
+      )
       source.close()
     })
     this.#requestClients.add(source)
     try {
       const result = await orFault(work())
-      return result instanceof TransportFault ? (late ?? result) : result
+      return result instanceof TransportFault ? (timeoutFault ?? result) : result
     } finally {
       timer.cancel()
       source.close()
@@ -253,7 +266,7 @@ export class Mirrors {
     }
   }
 
-  #shareOf(deadlineAtMs: number): number {
+  #timeBudgetMs(deadlineAtMs: number): number {
     return Math.max(
       1,
       Math.floor(deadlineFraction * (deadlineAtMs - this.#deps.ports.clock.nowMs())),
@@ -262,11 +275,11 @@ export class Mirrors {
 }
 
 function reportOf(
-  led: MirrorPartition,
+  mirrored: MirrorPartition,
   commits: MirrorPartitionReport['commits'],
 ): MirrorPartitionReport {
-  const { hosted, leaderEpoch, compared } = led
-  const problem = led.problem()
+  const { hosted, leaderEpoch, compared } = mirrored
+  const problem = mirrored.problem()
   return {
     topicId: hosted.topicId,
     partition: hosted.partition,
@@ -296,9 +309,9 @@ function rejectOutOfRange({ bytesPerSecondMax, syncMs }: MirrorSettings): Reject
 /**
  * Returns a warning for each pattern that matches no source group. Returns none if any broker fails to list its groups.
  */
-async function idleOfGroups(
+async function checkGroupPatterns(
   source: SourceCluster,
-  { brokers }: SourceLayout,
+  { brokers }: SourceMetadata,
   { groups: patterns }: MirrorSettings,
 ): Promise<readonly string[]> {
   if (patterns === '.*' || patterns === '') return []
@@ -310,5 +323,5 @@ async function idleOfGroups(
     if (groups instanceof TransportFault) return []
     for (const { groupId } of groups) names.push(groupId)
   }
-  return idleGroupPatterns(patterns, names)
+  return unmatchedGroupWarnings(patterns, names)
 }

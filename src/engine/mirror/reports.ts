@@ -9,7 +9,7 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { partitionKey } from '../../core/mirror/status.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 
-export interface Reports {
+export interface MirrorReports {
   /** Keyed by `partitionKey`. Includes only reports whose leader epoch matches this broker's metadata image. */
   readonly reports: ReadonlyMap<string, MirrorPartitionReport>
   readonly problems: readonly string[]
@@ -30,7 +30,7 @@ export async function gatherReports(
   { metadata, callBroker }: MirrorDeps,
   request: ReportMirrorRequest,
   timeoutMs: number,
-): Promise<Reports> {
+): Promise<MirrorReports> {
   const ids = liveBrokers(metadata.current())
   const call = { api: 'report-mirror', request } as const
   const outcomes = await Promise.all(ids.map(async (id) => callBroker(id, call, timeoutMs)))

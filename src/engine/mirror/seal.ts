@@ -12,7 +12,7 @@ import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type MirrorPartition, type Note, storeNotes } from './led-copy.ts'
+import { type MirrorPartition, type MirrorUpdate, storeUpdates } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 
 const readBytesMax = 1024 * 1024
@@ -20,32 +20,33 @@ const readBytesMax = 1024 * 1024
 const downloadPauseMs = 10
 
 /** Performs the next sealing step for each partition that is ready for one. */
-export async function sealSome(
+export async function advanceSealing(
   deps: MirrorDeps,
   partitions: readonly MirrorPartition[],
 ): Promise<void> {
-  const notes: Note[] = []
-  for (const led of partitions) {
-    if (!led.isLed() || led.isResting() || led.hindrance() !== undefined) continue
-    led.goOn()
-    const { hosted } = led
-    const copy = led.noted()
+  const updates: MirrorUpdate[] = []
+  for (const mirror of partitions) {
+    if (!mirror.isLeader() || mirror.isBackingOff() || mirror.appendBlocker() !== undefined)
+      continue
+    mirror.clearProblem()
+    const { hosted } = mirror
+    const copy = mirror.stored()
     const endOffset = hosted.log.endOffset()
     if (hosted.state.highWatermark() < endOffset || copy.isSealed) continue
     if (copy.cut === undefined) {
       const aborted: UnfinishedTransaction[] = []
       for (const open of hosted.producers.openTransactions())
-        aborted.push({ ...open, sinceMs: await timeAt(hosted, open.first) })
-      notes.push({ led, copy: { ...copy, cut: { endOffset, aborted } } })
-    } else if (led.isTakenOver) notes.push({ led, copy: { ...copy, isSealed: true } })
+        aborted.push({ ...open, sinceMs: await timestampAt(hosted, open.first) })
+      updates.push({ mirror, copy: { ...copy, cut: { endOffset, aborted } } })
+    } else if (mirror.isTakenOver) updates.push({ mirror, copy: { ...copy, isSealed: true } })
     else {
-      led.isTakenOver = true
-      deps.appender.finishImport(hosted, led.leader)
+      mirror.isTakenOver = true
+      deps.appender.finishImport(hosted, mirror.leader)
       deps.announcer.partitionChanged(hosted)
       deps.announcer.flush()
     }
   }
-  await storeNotes(deps, notes)
+  await storeUpdates(deps, updates)
 }
 
 /**
@@ -53,13 +54,13 @@ export async function sealSome(
  * not all records could be read in time.
  */
 export async function findCommits(
-  led: MirrorPartition,
+  mirror: MirrorPartition,
   aborted: readonly UnfinishedTransaction[],
   until: { readonly clock: Clock; readonly deadlineAtMs: number },
 ): Promise<MirrorPartitionReport['commits'] | undefined> {
-  const { hosted } = led
+  const { hosted } = mirror
   const search = new CommitSearch(aborted)
-  const upTo = led.noted().cut?.endOffset ?? hosted.state.highWatermark()
+  const upTo = mirror.stored().cut?.endOffset ?? hosted.state.highWatermark()
   const timestampMs = aborted.reduce((least, { sinceMs }) => Math.min(least, sinceMs), Infinity)
   try {
     const times = hosted.remote()?.times(until.deadlineAtMs) ?? hosted.log
@@ -69,12 +70,12 @@ export async function findCommits(
       first === undefined ? upTo : offset(Math.max(baseOffset(first, 0), times.startOffset()))
     while (from < upTo) {
       const query = { from, upTo, bytesMax: readBytesMax, verifiesBodies: true }
-      const old = from < hosted.log.startOffset() ? hosted.remote()?.read(query) : undefined
-      const read = old ?? (await hosted.log.read(query))
-      if (old?.fault !== undefined || until.clock.nowMs() > until.deadlineAtMs) return undefined
-      if (old?.slices.length === 0) await sleep(until.clock, downloadPauseMs)
+      const remote = from < hosted.log.startOffset() ? hosted.remote()?.read(query) : undefined
+      const read = remote ?? (await hosted.log.read(query))
+      if (remote?.fault !== undefined || until.clock.nowMs() > until.deadlineAtMs) return undefined
+      if (remote?.slices.length === 0) await sleep(until.clock, downloadPauseMs)
       else if (read.nextOffset <= from) break
-      for (const slice of read.slices) search.take(slice)
+      for (const slice of read.slices) search.scan(slice)
       from = read.nextOffset
     }
     return search.found()
@@ -85,7 +86,7 @@ export async function findCommits(
 }
 
 /** Returns the timestamp of the batch at an offset, or 0 if the batch cannot be read. */
-async function timeAt({ log }: HostedPartition, at: Offset): Promise<number> {
+async function timestampAt({ log }: HostedPartition, at: Offset): Promise<number> {
   try {
     const [batch] = (await log.read({ from: at, bytesMax: 1 })).slices
     return batch === undefined ? 0 : Math.max(0, maxTimestampMs(batch, 0))

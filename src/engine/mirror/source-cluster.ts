@@ -32,7 +32,7 @@ interface SourceTopic {
 }
 
 /** The source's brokers and topics, from one broker's Metadata response. */
-export interface SourceLayout {
+export interface SourceMetadata {
   readonly clusterId: string
   readonly brokers: ReadonlyMap<number, Address>
   readonly topics: ReadonlyMap<string, SourceTopic>
@@ -66,30 +66,30 @@ export class SourceCluster {
    * Requests metadata for the named topics, or for all, from one broker after another until one responds. Rejects with
    * `TransportFault`.
    */
-  async layout(names?: readonly string[]): Promise<SourceLayout> {
+  async fetchMetadata(names?: readonly string[]): Promise<SourceMetadata> {
     const given = parseAddresses(this.#access.from)
     if (!given.ok) throw new TransportFault('unresolved', given.message)
     const faults: TransportFault[] = []
     for (const address of distinct([...this.#addresses, ...given.addresses])) {
-      const layout = await orFault(this.#layoutAt(this.link(address), names))
-      if (layout instanceof TransportFault) faults.push(layout)
+      const metadata = await orFault(this.#metadataFrom(this.link(address), names))
+      if (metadata instanceof TransportFault) faults.push(metadata)
       else {
-        const brokers = [...layout.brokers.values()]
-        const isNamed = (one: Address): boolean =>
+        const brokers = [...metadata.brokers.values()]
+        const isAdvertised = (one: Address): boolean =>
           brokers.map(addressText).includes(addressText(one))
-        this.#addresses = distinct([address, ...this.#addresses.filter(isNamed), ...brokers])
-        return layout
+        this.#addresses = distinct([address, ...this.#addresses.filter(isAdvertised), ...brokers])
+        return metadata
       }
     }
-    const sentences = [...new Set(faults.map(({ message }) => message))].slice(0, 3)
-    throw new TransportFault(faults[0]?.code ?? 'refused', sentences.join('; '))
+    const messages = [...new Set(faults.map(({ message }) => message))].slice(0, 3)
+    throw new TransportFault(faults[0]?.code ?? 'refused', messages.join('; '))
   }
 
   /**
    * Makes the next metadata request go to another broker. The last one may be partitioned from its cluster and have
    * stale metadata.
    */
-  doubt(): void {
+  rotateBroker(): void {
     this.#addresses = [...this.#addresses.slice(1), ...this.#addresses.slice(0, 1)]
   }
 
@@ -105,25 +105,27 @@ export class SourceCluster {
    * Lists the end or start offsets of the matching topics. An offset is absent if its leader does not respond within
    * `idleTimeoutMs`.
    */
-  async ends(
-    layout: SourceLayout,
-    takes: (name: string) => boolean,
-    silenceMsMax: number,
+  async listOffsets(
+    metadata: SourceMetadata,
+    matches: (name: string) => boolean,
+    idleTimeoutMs: number,
     which: keyof typeof timestamps = 'latest',
   ): Promise<ReadonlyMap<string, SourceEnds>> {
-    const topics = [...layout.topics].filter(([name]) => takes(name))
+    const topics = [...metadata.topics].filter(([name]) => matches(name))
     const all = topics.flatMap(([, { partitions }]) => partitions)
     const responses = await Promise.all(
-      [...layout.brokers].map(async ([id, address]) => {
+      [...metadata.brokers].map(async ([id, address]) => {
         const led = all.filter(({ leaderId }) => leaderId === id)
         if (led.length === 0) return []
-        const listed = await orFault(listEnds(this.link(address), led, which, silenceMsMax))
+        const listed = await orFault(
+          listLeaderOffsets(this.link(address), led, which, idleTimeoutMs),
+        )
         return listed instanceof TransportFault ? [] : [...listed]
       }),
     )
     const found = new Map(responses.flat())
     const endOf = (source: SourcePartition): SourceEnds['partitions'][number] => {
-      const { errorCode, offset = -1 } = found.get(nameOf(source)) ?? {}
+      const { errorCode, offset = -1 } = found.get(partitionName(source)) ?? {}
       const { leaderEpoch } = source
       return errorCode === 0 && offset >= 0 ? { leaderEpoch, endOffset: offset } : { leaderEpoch }
     }
@@ -137,7 +139,10 @@ export class SourceCluster {
     for (const link of this.#links.values()) link.close()
   }
 
-  async #layoutAt(link: SourceLink, names: readonly string[] | undefined): Promise<SourceLayout> {
+  async #metadataFrom(
+    link: SourceLink,
+    names: readonly string[] | undefined,
+  ): Promise<SourceMetadata> {
     const request = {
       topics: names?.map((name) => ({ name, topicId: noTopicId })) ?? null,
       allowAutoTopicCreation: false,
@@ -178,7 +183,10 @@ export class SourceCluster {
 }
 
 /** Formats a topic-partition, for example `orders-3`. */
-export function nameOf(source: { readonly topic: string; readonly partition: number }): string {
+export function partitionName(source: {
+  readonly topic: string
+  readonly partition: number
+}): string {
   return `${source.topic}-${source.partition}`
 }
 
@@ -199,11 +207,11 @@ export function byTopic<T extends { readonly topic: string }>(
  * Requests the start offsets or high watermarks of a leader's partitions, keyed by `partitionName`. Rejects with
  * `TransportFault`.
  */
-export async function listEnds(
+export async function listLeaderOffsets(
   link: SourceLink,
   sources: readonly SourcePartition[],
   which: keyof typeof timestamps,
-  silenceMsMax?: number,
+  idleTimeoutMs?: number,
 ): Promise<ReadonlyMap<string, { readonly errorCode: number; readonly offset: number }>> {
   const topics = byTopic(sources).map(([name, partitions]) => ({
     name,
@@ -214,11 +222,13 @@ export async function listEnds(
     })),
   }))
   const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 }
-  const options = { min: 4, max: 7, ...(silenceMsMax !== undefined && { silenceMsMax }) }
+  const options = { min: 4, max: 7, ...(idleTimeoutMs !== undefined && { idleTimeoutMs }) }
   const response = await link.request(listOffsetsApi, request, options)
   return new Map(
     response.topics.flatMap(({ name: topic, partitions }) =>
-      partitions.map((one) => [nameOf({ topic, partition: one.partitionIndex }), one] as const),
+      partitions.map(
+        (one) => [partitionName({ topic, partition: one.partitionIndex }), one] as const,
+      ),
     ),
   )
 }

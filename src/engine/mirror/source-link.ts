@@ -29,13 +29,13 @@ export interface RequestOptions {
   readonly min: number
   readonly max: number
   /** Defaults to 5 s. */
-  readonly silenceMsMax?: number
+  readonly idleTimeoutMs?: number
 }
 
 const clientId = 'sluice-mirror'
-const silenceMsMax = 5000
+const idleTimeoutMs = 5000
 /** The connection re-authenticates after this fraction of the session lifetime. */
-const renewalShare = 0.8
+const reauthFraction = 0.8
 const nonceBytes = 24
 
 export class SourceLink {
@@ -43,10 +43,10 @@ export class SourceLink {
   readonly #ports: SourcePorts
   readonly #access: SourceAccess
   /** The queue needs no limit, because each loop that uses a connection sends one request at a time. */
-  readonly #turns = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
-  #line: KafkaConnection | undefined
-  #served: readonly ServedVersions[] = []
-  #renewAtMs = Infinity
+  readonly #mutex = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
+  #connection: KafkaConnection | undefined
+  #apiVersions: readonly ServedVersions[] = []
+  #reauthAtMs = Infinity
   #requestCount = 0
   #connectCount = 0
   #isClosed = false
@@ -64,15 +64,15 @@ export class SourceLink {
 
   /** Connects unless already connected. Rejects with `TransportFault`. */
   async open(): Promise<void> {
-    await this.#turns.run(async () => this.#ready())
+    await this.#mutex.run(async () => this.#ensureConnected())
   }
 
   /**
    * Returns the highest version of an API that the broker supported at connect time, or -1 if it does not support the
    * API.
    */
-  newestVersion({ key }: Api): number {
-    return this.#served.find(({ apiKey }) => apiKey === key)?.maxVersion ?? -1
+  maxVersion({ key }: Api): number {
+    return this.#apiVersions.find(({ apiKey }) => apiKey === key)?.maxVersion ?? -1
   }
 
   /** Sends a request in the highest version that both sides support. Rejects with `TransportFault`. */
@@ -81,33 +81,35 @@ export class SourceLink {
     request: Written<A['request']>,
     options: RequestOptions,
   ): Promise<Read<A['response']>> {
-    return this.#turns.run(async () => this.#exchange(await this.#ready(), api, request, options))
+    return this.#mutex.run(async () =>
+      this.#exchange(await this.#ensureConnected(), api, request, options),
+    )
   }
 
   /** Fails the request in flight and all later ones. */
   close(): void {
     this.#isClosed = true
-    this.#line?.close()
+    this.#connection?.close()
   }
 
-  async #ready(): Promise<KafkaConnection> {
+  async #ensureConnected(): Promise<KafkaConnection> {
     const { kafka, clock, secrets } = this.#ports
     this.#throwIfClosed()
     if (kafka === undefined) throw this.#fault('refused', 'is outside of this cluster’s network')
-    const known = this.#line?.isOpen() === true ? this.#line : undefined
-    if (known !== undefined && clock.nowMs() < this.#renewAtMs) return known
+    const known = this.#connection?.isOpen() === true ? this.#connection : undefined
+    if (known !== undefined && clock.nowMs() < this.#reauthAtMs) return known
     const credentials =
       this.#access.login && (await resolveCredentials(this.#access.login, secrets))
     const tls = this.#access.tls && (await resolveTls(this.#access.tls, secrets))
     this.#throwIfClosed()
-    const line = known ?? kafka.open({ ...this.address, tls })
-    this.#line = line
+    const connection = known ?? kafka.open({ ...this.address, tls })
+    this.#connection = connection
     try {
-      if (known === undefined) await this.#greet(line)
-      if (credentials !== undefined) await this.#authenticate(line, credentials)
-      return line
+      if (known === undefined) await this.#negotiateVersions(connection)
+      if (credentials !== undefined) await this.#authenticate(connection, credentials)
+      return connection
     } catch (cause) {
-      line.close()
+      connection.close()
       throw cause
     }
   }
@@ -116,19 +118,21 @@ export class SourceLink {
     if (this.#isClosed) throw this.#fault('closed', 'was closed')
   }
 
-  async #greet(line: KafkaConnection): Promise<void> {
+  async #negotiateVersions(connection: KafkaConnection): Promise<void> {
     this.#connectCount += 1
-    this.#served = [{ apiKey: apiVersionsApi.key, minVersion: 0, maxVersion: 0 }]
+    this.#apiVersions = [{ apiKey: apiVersionsApi.key, minVersion: 0, maxVersion: 0 }]
     const request = { clientSoftwareName: '', clientSoftwareVersion: '' }
-    this.#served = (await this.#exchange(line, apiVersionsApi, request, { min: 0, max: 0 })).apiKeys
+    this.#apiVersions = (
+      await this.#exchange(connection, apiVersionsApi, request, { min: 0, max: 0 })
+    ).apiKeys
   }
 
-  async #authenticate(line: KafkaConnection, credentials: SourceCredentials): Promise<void> {
+  async #authenticate(connection: KafkaConnection, credentials: SourceCredentials): Promise<void> {
     const { mechanism, username, password } = credentials
     const startedAtMs = this.#ports.clock.nowMs()
-    const isOffered = this.newestVersion(saslHandshakeApi) >= 1
+    const isOffered = this.maxVersion(saslHandshakeApi) >= 1
     const offered = isOffered
-      ? await this.#exchange(line, saslHandshakeApi, { mechanism }, { min: 1, max: 1 })
+      ? await this.#exchange(connection, saslHandshakeApi, { mechanism }, { min: 1, max: 1 })
       : undefined
     if (offered?.errorCode !== 0) {
       const others = offered?.mechanisms.join(', ') ?? ''
@@ -137,10 +141,15 @@ export class SourceLink {
     }
     const send = async (authBytes: Uint8Array): Promise<Uint8Array> => {
       const versions = { min: 0, max: 2 }
-      const response = await this.#exchange(line, saslAuthenticateApi, { authBytes }, versions)
+      const response = await this.#exchange(
+        connection,
+        saslAuthenticateApi,
+        { authBytes },
+        versions,
+      )
       if (response.errorCode !== 0) throw this.#authenticationFault(credentials)
       const { sessionLifetimeMs: lifetimeMs } = response
-      this.#renewAtMs = lifetimeMs > 0 ? startedAtMs + renewalShare * lifetimeMs : Infinity
+      this.#reauthAtMs = lifetimeMs > 0 ? startedAtMs + reauthFraction * lifetimeMs : Infinity
       return response.authBytes
     }
     if (mechanism === 'PLAIN') await send(utf8(`\0${username}\0${password}`))
@@ -171,13 +180,13 @@ export class SourceLink {
   }
 
   async #exchange<A extends Api>(
-    line: KafkaConnection,
+    connection: KafkaConnection,
     api: A,
     request: Written<A['request']>,
     options: RequestOptions,
   ): Promise<Read<A['response']>> {
-    const version = Math.min(options.max, this.newestVersion(api))
-    const oldest = this.#served.find(({ apiKey }) => apiKey === api.key)?.minVersion ?? 0
+    const version = Math.min(options.max, this.maxVersion(api))
+    const oldest = this.#apiVersions.find(({ apiKey }) => apiKey === api.key)?.minVersion ?? 0
     if (version < Math.max(options.min, oldest)) {
       const what = `does not support ${api.name} versions ${options.min} to ${options.max}`
       throw this.#fault('rejected', `${what}: the source must be Kafka 2.1 or newer`)
@@ -185,12 +194,12 @@ export class SourceLink {
     this.#requestCount = (this.#requestCount + 1) % 0x7fffffff
     const call = { api, version, correlationId: this.#requestCount }
     const frame = writeRequest({ ...call, clientId }, request)
-    const response = await line.exchange(frame, options.silenceMsMax ?? silenceMsMax)
+    const response = await connection.exchange(frame, options.idleTimeoutMs ?? idleTimeoutMs)
     try {
       return readResponse(call, response)
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      line.close()
+      connection.close()
       throw this.#fault('rejected', `sent a malformed response to ${api.name}: ${cause.message}`)
     }
   }
@@ -214,6 +223,6 @@ export async function orFault<T>(work: Promise<T>): Promise<T | TransportFault> 
   }
 }
 
-export function unreachedSentence({ message }: TransportFault): string {
+export function unreachableMessage({ message }: TransportFault): string {
   return `Cannot query the source: ${message}.`
 }

@@ -1,7 +1,7 @@
 /** Reads the committed offsets of the source's groups from all its brokers. */
 import { type Matches } from '../../core/mirror/names.ts'
 import { TransportFault } from '../ports/fault.ts'
-import { type SourceCluster, type SourceLayout } from './source-cluster.ts'
+import { type SourceCluster, type SourceMetadata } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
 import { fetchListedOffsets, fetchOffsets, type SourceOffsets } from './survey.ts'
 
@@ -19,21 +19,21 @@ export interface SourceGroups {
  */
 export async function readSourceGroups(
   source: SourceCluster,
-  layout: SourceLayout,
-  { takes, known }: { readonly takes: Matches; readonly known: readonly string[] },
+  metadata: SourceMetadata,
+  { takes: matches, known }: { readonly takes: Matches; readonly known: readonly string[] },
 ): Promise<SourceGroups> {
   const faults: TransportFault[] = []
   const queryAll = async <T>(query: (link: SourceLink) => Promise<T>): Promise<readonly T[]> => {
-    const links = [...layout.brokers.values()].map((address) => source.link(address))
+    const links = [...metadata.brokers.values()].map((address) => source.link(address))
     const results: T[] = []
     for (const result of await Promise.all(links.map(async (link) => orFault(query(link)))))
       if (result instanceof TransportFault) faults.push(result)
       else results.push(result)
     return results
   }
-  const listed = await queryAll(async (link) => fetchListedOffsets(link, takes))
+  const listed = await queryAll(async (link) => fetchListedOffsets(link, matches))
   const offsets = new Map(listed.flatMap((one) => [...one.offsets]))
-  const unlisted = known.filter((group) => takes(group) && !offsets.has(group))
+  const unlisted = known.filter((group) => matches(group) && !offsets.has(group))
   if (faults.length === 0 && unlisted.length > 0) {
     const responses = await queryAll(async (link) => fetchOffsets(link, unlisted))
     for (const group of unlisted) {

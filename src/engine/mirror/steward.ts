@@ -10,15 +10,15 @@ import { isSealed } from '../../core/controller/mirrors/alter.ts'
 import { decideSyncMirror, findMirrorTopic } from '../../core/controller/mirrors/sync.ts'
 import { topicsOfMirror } from '../../core/metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../core/metadata/records/mirror.ts'
-import { type Chosen, parseChoice } from '../../core/mirror/names.ts'
+import { type MirrorSelection, parseSelection } from '../../core/mirror/names.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { finishPromotion } from './final-check.ts'
-import { type GroupsSynced, GroupSyncRound } from './group-sync.ts'
+import { type GroupSyncResult, GroupSyncRound } from './group-sync.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 import { liveBrokers } from './reports.ts'
-import { SourceCluster, type SourceLayout } from './source-cluster.ts'
-import { orFault, unreachedSentence } from './source-link.ts'
+import { SourceCluster, type SourceMetadata } from './source-cluster.ts'
+import { orFault, unreachableMessage } from './source-link.ts'
 import {
   checkHiddenGroups,
   describeQuotas,
@@ -31,7 +31,7 @@ import {
 const timeoutMs = 5000
 const retryMs = 500
 /** Limits the size of one controller decision, which stores a report for each topic. */
-const promotedAtOnceMax = 20
+const promotionBatchMax = 20
 
 export class MirrorCoordinator {
   readonly #deps: MirrorDeps
@@ -48,7 +48,7 @@ export class MirrorCoordinator {
 
   /** Returns a message for each item that the last round could not copy. */
   problems(): readonly string[] {
-    return this.#isInCharge() ? this.#problems : []
+    return this.#isActive() ? this.#problems : []
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -58,7 +58,7 @@ export class MirrorCoordinator {
     const timeout = phase !== 'stopped' && { timeout: { clock, ms: settings.syncMs } }
     while (!signal.aborted) {
       const sealed = this.#sealed()
-      if (this.#isInCharge()) await this.#look(sealed, signal)
+      if (this.#isActive()) await this.#syncOnce(sealed, signal)
       if (sealed.length > 0) await sleep(clock, retryMs, signal)
       await metadata.published.until(() => this.#sealed().length > 0, { signal, ...timeout })
     }
@@ -76,7 +76,7 @@ export class MirrorCoordinator {
     this.#problems = problems
   }
 
-  #isInCharge(): boolean {
+  #isActive(): boolean {
     const { metadata, identity, registrationState } = this.#deps
     return registrationState.isServing() && liveBrokers(metadata.current())[0] === identity.nodeId
   }
@@ -92,18 +92,18 @@ export class MirrorCoordinator {
    * `sealed` must be determined before the call, so that a promotion acts on source state that was read after the
    * cutover.
    */
-  async #look(sealed: readonly MirroredTopicRecord[], signal: AbortSignal): Promise<void> {
+  async #syncOnce(sealed: readonly MirroredTopicRecord[], signal: AbortSignal): Promise<void> {
     const { settings, phase, sourceId } = this.#mirror
-    const chosen = parseChoice(settings)
+    const selection = parseSelection(settings)
     const isStopped = phase === 'stopped'
-    const layout = isStopped ? undefined : await orFault(this.#source.layout())
-    if (layout === undefined || layout instanceof TransportFault || !chosen.ok) {
+    const sourceMetadata = isStopped ? undefined : await orFault(this.#source.fetchMetadata())
+    if (sourceMetadata === undefined || sourceMetadata instanceof TransportFault || !selection.ok) {
       this.#reportProblems(
-        layout instanceof TransportFault ? [unreachedSentence(layout)] : [],
+        sourceMetadata instanceof TransportFault ? [unreachableMessage(sourceMetadata)] : [],
         signal,
       )
-      const left = sealed.filter(({ isNow }) => isNow || isStopped)
-      const promoted = left.map(({ topicId }) => ({
+      const forced = sealed.filter(({ isNow }) => isNow || isStopped)
+      const promoted = forced.map(({ topicId }) => ({
         topicId,
         sourceEnds: [],
         areGroupsBehind: true,
@@ -111,34 +111,44 @@ export class MirrorCoordinator {
       await this.#promote({ promoted }, signal)
       return
     }
-    const result = await orFault(this.#scan(layout, chosen, sealed.length > 0))
+    const result = await orFault(this.#scan(sourceMetadata, selection, sealed.length > 0))
     const scan = result instanceof TransportFault ? undefined : result
     const problems =
       result instanceof TransportFault
-        ? [unreachedSentence(result)]
+        ? [unreachableMessage(result)]
         : await this.#syncTopics(result)
     const { topics } = this.#deps.metadata.current()
     const names = new Set(sealed.map(({ topicId }) => topics.get(topicId)?.name ?? ''))
-    const round = { source: this.#source, layout, takes: chosen.groups, sealed: names }
+    const round = {
+      source: this.#source,
+      layout: sourceMetadata,
+      matches: selection.groups,
+      sealed: names,
+    }
     const groups = await new GroupSyncRound(this.#deps, sourceId, round).run()
     // Report before the promotion is stored, so that its caller does not see the problems of an earlier scan.
     this.#reportProblems([...problems, ...groups.problems], signal)
-    if (sealed.length > 0) await this.#finish(sealed, { layout, names, scan, groups }, signal)
-    if (scan === undefined || sealed.length > 0) this.#source.doubt()
+    if (sealed.length > 0)
+      await this.#finish(sealed, { sourceMetadata, names, scan, groups }, signal)
+    if (scan === undefined || sealed.length > 0) this.#source.rotateBroker()
   }
 
-  async #scan(layout: SourceLayout, chosen: Chosen, isFinal: boolean): Promise<SourceScan> {
+  async #scan(
+    sourceMetadata: SourceMetadata,
+    selection: MirrorSelection,
+    isFinal: boolean,
+  ): Promise<SourceScan> {
     const { metadata } = this.#deps
     const { sourceId, settings } = this.#mirror
     // An existing mirror topic stays selected even if a changed pattern no longer matches it.
     const topics = (name: string): boolean =>
-      chosen.topics(name) || findMirrorTopic(metadata.current(), name)?.sourceId === sourceId
-    const scan = await scanSource(layout, { ...chosen, topics }, settings.copiesAcls)
+      selection.topics(name) || findMirrorTopic(metadata.current(), name)?.sourceId === sourceId
+    const scan = await scanSource(sourceMetadata, { ...selection, topics }, settings.copiesAcls)
     // Stop after the first denial. The permission to describe quotas is optional, and each denial would add an entry to
     // the source's audit log.
-    if (this.#quotas?.isReadable !== false) this.#quotas = await describeQuotas(layout.link)
+    if (this.#quotas?.isReadable !== false) this.#quotas = await describeQuotas(sourceMetadata.link)
     const checksGroups = isFinal && !settings.copiesAcls && settings.groups !== ''
-    const hidden = checksGroups ? await checkHiddenGroups(layout.link) : []
+    const hidden = checksGroups ? await checkHiddenGroups(sourceMetadata.link) : []
     const { problems, leftOut } = scan
     return {
       ...scan,
@@ -157,10 +167,10 @@ export class MirrorCoordinator {
     const { metadata, viewer, ports, callController } = this.#deps
     const [{ problems }, request] = [scan, syncRequestOf(scan)]
     const image = metadata.current()
-    const facts = { newTopicId: () => topicId(ports.entropy.uuid()) }
-    const tried = decideSyncMirror({ image, viewer }, request, facts)
-    if (tried.ok && tried.records.length === 0)
-      return [...problems, ...tried.reply(image.offset).problems]
+    const context = { newTopicId: () => topicId(ports.entropy.uuid()) }
+    const dryRun = decideSyncMirror({ image, viewer }, request, context)
+    if (dryRun.ok && dryRun.records.length === 0)
+      return [...problems, ...dryRun.reply(image.offset).problems]
     const outcome = await callController('sync-mirror', request, ports.clock.nowMs() + timeoutMs)
     return [...problems, ...(outcome.ok ? outcome.value.problems : [outcome.message])]
   }
@@ -168,14 +178,19 @@ export class MirrorCoordinator {
   /** Promotes the sealed topics that are ready. */
   async #finish(
     sealed: readonly MirroredTopicRecord[],
-    { layout, names, scan, groups }: FinalRound,
+    { sourceMetadata, names, scan, groups }: FinalRound,
     signal: AbortSignal,
   ): Promise<void> {
     const isSealedName = (name: string): boolean => names.has(name)
-    const starts = await this.#source.ends(layout, isSealedName, timeoutMs, 'earliest')
-    const ends = await this.#source.ends(layout, isSealedName, timeoutMs)
-    const facts = { image: this.#deps.metadata.current(), survey: scan, groups, starts, ends }
-    const promoted = sealed.flatMap((topic) => finishPromotion(topic, facts) ?? [])
+    const starts = await this.#source.listOffsets(
+      sourceMetadata,
+      isSealedName,
+      timeoutMs,
+      'earliest',
+    )
+    const ends = await this.#source.listOffsets(sourceMetadata, isSealedName, timeoutMs)
+    const context = { image: this.#deps.metadata.current(), survey: scan, groups, starts, ends }
+    const promoted = sealed.flatMap((topic) => finishPromotion(topic, context) ?? [])
     await this.#promote({ promoted, ...(scan && { survey: syncRequestOf(scan) }) }, signal)
   }
 
@@ -184,11 +199,11 @@ export class MirrorCoordinator {
     signal: AbortSignal,
   ): Promise<void> {
     const { callController, ports } = this.#deps
-    for (let from = 0; from < all.length && !signal.aborted; from += promotedAtOnceMax) {
+    for (let from = 0; from < all.length && !signal.aborted; from += promotionBatchMax) {
       const request = {
         ...rest,
         partitions: [],
-        promoted: all.slice(from, from + promotedAtOnceMax),
+        promoted: all.slice(from, from + promotionBatchMax),
       }
       const outcome = await callController('note-copies', request, ports.clock.nowMs() + timeoutMs)
       if (!outcome.ok) return
@@ -197,9 +212,9 @@ export class MirrorCoordinator {
 }
 
 interface FinalRound {
-  readonly layout: SourceLayout
+  readonly sourceMetadata: SourceMetadata
   /** The names of the sealed topics. */
   readonly names: ReadonlySet<string>
   readonly scan: SourceScan | undefined
-  readonly groups: GroupsSynced
+  readonly groups: GroupSyncResult
 }

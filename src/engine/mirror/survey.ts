@@ -9,7 +9,7 @@ import {
   type SyncMirrorRequest,
 } from '../../core/api/mirrors.ts'
 import { planConfigs } from '../../core/mirror/configs.ts'
-import { type Chosen, type Matches, someOf } from '../../core/mirror/names.ts'
+import { type MirrorSelection, type Matches, summarizeNames } from '../../core/mirror/names.ts'
 import { planAcls } from '../../core/mirror/rights.ts'
 import { errorName } from '../../core/wire/as-client.ts'
 import { errorNumbers } from '../../core/wire/error-numbers.ts'
@@ -22,7 +22,7 @@ import {
   describeUserScramCredentialsApi,
 } from '../../core/wire/schemas/security.ts'
 import { TransportFault } from '../ports/fault.ts'
-import { type SourceLayout } from './source-cluster.ts'
+import { type SourceMetadata } from './source-cluster.ts'
 import { type SourceLink } from './source-link.ts'
 
 /** The request for the controller, together with what could not be included in it. */
@@ -38,25 +38,27 @@ const chunkSizeMax = 200
 /** Kafka's resource type codes in DescribeConfigs. */
 const resourceTypes = { topic: 2, broker: 4 }
 /** Kafka's `ANY` code in an ACL filter. */
-const any = 1
+const matchAny = 1
 const permissionHint = ' The mirror needs the DescribeConfigs permission on it.'
 
 /** Rejects with `TransportFault`. */
 export async function scanSource(
-  layout: SourceLayout,
-  chosen: Chosen,
+  sourceMetadata: SourceMetadata,
+  selection: MirrorSelection,
   copiesAcls: boolean,
 ): Promise<SourceScan> {
-  const names = [...layout.topics.keys()].filter(chosen.topics).toSorted()
-  const ofTopics = await scanTopics(layout, names)
-  const ofAcls = copiesAcls ? await scanAcls(layout.link, names, chosen.groups) : undefined
-  const { problems: aclProblems = [], differences: aclDifferences = [] } = ofAcls ?? {}
+  const names = [...sourceMetadata.topics.keys()].filter(selection.topics).toSorted()
+  const topicScan = await scanTopics(sourceMetadata, names)
+  const aclScan = copiesAcls
+    ? await scanAcls(sourceMetadata.link, names, selection.groups)
+    : undefined
+  const { problems: aclProblems = [], differences: aclDifferences = [] } = aclScan ?? {}
   return {
-    sourceId: layout.clusterId,
-    ...ofTopics.request,
-    ...ofAcls?.request,
-    problems: [...ofTopics.problems, ...aclProblems],
-    leftOut: { differences: [...ofTopics.differences, ...aclDifferences], problems: aclProblems },
+    sourceId: sourceMetadata.clusterId,
+    ...topicScan.request,
+    ...aclScan?.request,
+    problems: [...topicScan.problems, ...aclProblems],
+    leftOut: { differences: [...topicScan.differences, ...aclDifferences], problems: aclProblems },
   }
 }
 
@@ -79,9 +81,9 @@ async function scanAcls(
   const users = await listUsers(link)
   const problems = [acls, users].filter((one) => typeof one === 'string')
   const planned = typeof acls === 'string' ? undefined : planAcls(acls, { topics, groups })
-  if (planned?.firstLeftOut !== undefined)
+  if (planned?.firstSkipped !== undefined)
     problems.push(
-      `ACLs on the cluster resource, or of an unsupported kind, are not copied: ${planned.leftOutCount}, the first on ${planned.firstLeftOut}.`,
+      `ACLs on the cluster resource, or of an unsupported kind, are not copied: ${planned.skippedCount}, the first on ${planned.firstSkipped}.`,
     )
   return {
     request: {
@@ -114,7 +116,7 @@ export async function checkHiddenGroups(link: SourceLink): Promise<readonly Mirr
  * source keeps.
  */
 async function scanTopics(
-  { topics, link }: SourceLayout,
+  { topics, link }: SourceMetadata,
   names: readonly string[],
 ): Promise<PartialScan<'topics' | 'skipped'>> {
   const scanned: ScannedTopic[] = []
@@ -128,28 +130,28 @@ async function scanTopics(
   )) {
     const { id, partitions = [] } = topics.get(name) ?? {}
     if (errorCode !== 0) {
-      const why = errorCode === errorNumbers.TOPIC_AUTHORIZATION_FAILED ? permissionHint : ''
-      const reason = `Cannot read the configuration of ${name} at the source: ${errorName(errorCode)}.${why}`
+      const hint = errorCode === errorNumbers.TOPIC_AUTHORIZATION_FAILED ? permissionHint : ''
+      const reason = `Cannot read the configuration of ${name} at the source: ${errorName(errorCode)}.${hint}`
       differences.push({ kind: 'unchecked', topic: name, message: reason })
       skipped.push({ name, reason })
       continue
     }
     const planned = planConfigs(name, configs)
-    for (const one of planned.leftOut) differences.push({ kind: 'config', topic: name, ...one })
-    for (const key of planned.ofSourceAlone) sourceOnly.push({ topic: name, key })
+    for (const one of planned.skipped) differences.push({ kind: 'config', topic: name, ...one })
+    for (const key of planned.sourceOnlyKeys) sourceOnly.push({ topic: name, key })
     const topic = { name, partitionCount: partitions.length, configs: planned.configs }
     if (!planned.isSafe)
-      skipped.push({ name, reason: planned.leftOut.map(({ message }) => message).join(' ') })
+      skipped.push({ name, reason: planned.skipped.map(({ message }) => message).join(' ') })
     else if (partitions.length === 0)
       skipped.push({ name, reason: `The source lists no partitions of ${name}.` })
     else scanned.push(id === undefined ? topic : { ...topic, sourceTopicId: id })
   }
   const problems = differences.map(({ message }) => message)
-  const sentenceOf = (all: typeof sourceOnly): string =>
-    `Throttle and tiered storage settings are not copied: ${someOf(all.map(({ topic, key }) => `${key} of ${topic}`).toSorted())}.`
-  if (sourceOnly.length > 0) problems.push(sentenceOf(sourceOnly))
+  const messageOf = (all: typeof sourceOnly): string =>
+    `Throttle and tiered storage settings are not copied: ${summarizeNames(all.map(({ topic, key }) => `${key} of ${topic}`).toSorted())}.`
+  if (sourceOnly.length > 0) problems.push(messageOf(sourceOnly))
   for (const one of sourceOnly)
-    differences.push({ kind: 'config', ...one, message: sentenceOf([one]) })
+    differences.push({ kind: 'config', ...one, message: messageOf([one]) })
   return {
     request: { topics: scanned, ...(skipped.length > 0 && { skipped }) },
     problems,
@@ -166,16 +168,16 @@ export async function describeConfigs(
   names: readonly string[],
 ): Promise<DescribedConfigs> {
   const all: DescribedConfigs[number][] = []
-  for (const some of inChunks(names)) {
+  for (const chunk of inChunks(names)) {
     const resourceType = resourceTypes[of]
-    const resources = some.map((name) => ({
+    const resources = chunk.map((name) => ({
       resourceType,
       resourceName: name,
       configurationKeys: null,
     }))
     const request = { resources, includeSynonyms: false, includeDocumentation: false }
     const { results } = await link.request(describeConfigsApi, request, { min: 1, max: 4 })
-    all.push(...results.filter(({ resourceName }) => some.includes(resourceName)))
+    all.push(...results.filter(({ resourceName }) => chunk.includes(resourceName)))
   }
   return all
 }
@@ -184,15 +186,15 @@ export async function describeConfigs(
 export async function describeAcls(
   link: SourceLink,
 ): Promise<Read<typeof describeAclsApi.response>['resources'] | string> {
-  if (link.newestVersion(describeAclsApi) < 1) return []
+  if (link.maxVersion(describeAclsApi) < 1) return []
   const filter = {
-    resourceTypeFilter: any,
+    resourceTypeFilter: matchAny,
     resourceNameFilter: null,
-    patternTypeFilter: any,
+    patternTypeFilter: matchAny,
     principalFilter: null,
     hostFilter: null,
-    operation: any,
-    permissionType: any,
+    operation: matchAny,
+    permissionType: matchAny,
   }
   const { errorCode, resources } = await link.request(describeAclsApi, filter, { min: 1, max: 3 })
   if (errorCode === 0 || errorCode === errorNumbers.SECURITY_DISABLED) return resources
@@ -201,7 +203,7 @@ export async function describeAcls(
 
 async function listUsers(link: SourceLink): Promise<readonly string[] | string> {
   const api = describeUserScramCredentialsApi
-  if (link.newestVersion(api) < 0) return []
+  if (link.maxVersion(api) < 0) return []
   const { errorCode, results } = await link.request(api, { users: null }, { min: 0, max: 0 })
   if (errorCode === 0) return results.map(({ user }) => user).toSorted()
   return `Cannot list the users of the source: ${errorName(errorCode)}.`
@@ -217,7 +219,7 @@ export interface SourceQuotas {
 /** Rejects with `TransportFault`. */
 export async function describeQuotas(link: SourceLink): Promise<SourceQuotas> {
   const api = describeClientQuotasApi
-  if (link.newestVersion(api) < 0) return { isReadable: true, problems: [] }
+  if (link.maxVersion(api) < 0) return { isReadable: true, problems: [] }
   const all = { components: [], strict: false }
   const { errorCode, entries } = await link.request(api, all, { min: 0, max: 1 })
   if (errorCode !== 0) {
@@ -269,12 +271,15 @@ interface SourceGroups {
 }
 
 /** Rejects with `TransportFault`. */
-export async function fetchListedOffsets(link: SourceLink, takes: Matches): Promise<SourceGroups> {
+export async function fetchListedOffsets(
+  link: SourceLink,
+  matches: Matches,
+): Promise<SourceGroups> {
   const names: string[] = []
   const shareGroups: string[] = []
   for (const { groupId, protocolType } of await listGroups(link)) {
-    const sort = protocolType === 'share' ? shareGroups : names
-    if (takes(groupId)) sort.push(groupId)
+    const bucket = protocolType === 'share' ? shareGroups : names
+    if (matches(groupId)) bucket.push(groupId)
   }
   return { offsets: await fetchOffsets(link, names), shareGroups }
 }
@@ -285,11 +290,11 @@ export async function fetchOffsets(
   names: readonly string[],
 ): Promise<SourceOffsets> {
   await link.open()
-  const isBatched = link.newestVersion(offsetFetchApi) >= 8
+  const isBatched = link.maxVersion(offsetFetchApi) >= 8
   const found = new Map<string, readonly SourceOffset[] | string>()
-  for (const some of inChunks(names, isBatched ? chunkSizeMax : 1)) {
-    const [groupId = ''] = some
-    const groups = some.map((name) => ({ groupId: name, topics: null }))
+  for (const chunk of inChunks(names, isBatched ? chunkSizeMax : 1)) {
+    const [groupId = ''] = chunk
+    const groups = chunk.map((name) => ({ groupId: name, topics: null }))
     const request = { groupId, topics: null, groups, requireStable: true }
     const response = await link.request(offsetFetchApi, request, { min: 2, max: 9 })
     for (const group of isBatched ? response.groups : [{ ...response, groupId }]) {

@@ -15,7 +15,7 @@ import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 
 export type Caller = Pick<RequestContext, 'principal' | 'peer' | 'clientId'>
 
-export interface Authority {
+export interface AuthorizationState {
   readonly authorizer: Authorizer
   /** Whether this node has loaded the current ACLs. */
   readonly isReady: () => boolean
@@ -24,10 +24,10 @@ export interface Authority {
 /** Returns `handler` itself if authorization is disabled. */
 export function authorized(
   handler: RequestHandler,
-  authority: Authority | undefined,
+  authorization: AuthorizationState | undefined,
 ): RequestHandler {
-  if (authority === undefined) return handler
-  const { authorizer, isReady } = authority
+  if (authorization === undefined) return handler
+  const { authorizer, isReady } = authorization
   return {
     // There is no `await` between the check and the call, so requests keep their arrival order.
     // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
@@ -43,10 +43,10 @@ export function authorized(
           reject('NOT_READY', 'This node is starting and has not loaded the ACLs yet.'),
         )
       const guard: Guard<A> = guards[api]
-      const ruling = guard(access, request)
-      if (ruling === undefined) return handler.handle(api, request, context)
-      if ('code' in ruling) return Promise.resolve(ruling)
-      return handleAllowedPart(handler, api, ruling, context)
+      const decision = guard(access, request)
+      if (decision === undefined) return handler.handle(api, request, context)
+      if ('code' in decision) return Promise.resolve(decision)
+      return handleAllowedPart(handler, api, decision, context)
     },
   }
 }
@@ -63,9 +63,9 @@ export function topicNamesOf(images: MetadataPublisher): TopicNames {
  * Returns each caller's view of the topic names. A topic that the caller may not describe is denied by name, whether or
  * not it exists.
  */
-export function topicsSeenBy(
+export function topicsVisibleTo(
   names: TopicNames,
-  { authorizer }: Authority,
+  { authorizer }: AuthorizationState,
   onDenied: (caller: Caller, rejection: ItemError) => void,
 ): (caller: Caller) => TopicNames {
   return (caller) => {

@@ -6,15 +6,16 @@ import { type Ports } from '../ports/ports.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
 
 type QuorumDiagnostics = Pick<Quorum, 'unreachable' | 'trustError' | 'mismatchedEndpoint'>
-type Awaited = QuorumDiagnostics & Pick<Quorum, 'leadership' | 'leadershipChanged' | 'refusal'>
+type AwaitedQuorum = QuorumDiagnostics &
+  Pick<Quorum, 'leadership' | 'leadershipChanged' | 'refusal'>
 
 /** Longer than an election takes. */
 const firstWarningMs = 3000
-const warningMs = 30_000
+const warningIntervalMs = 30_000
 
 /** Resolves when a leader is known, the quorum rejects this node, or `signal` aborts. */
 export async function awaitQuorum(
-  quorum: Awaited,
+  quorum: AwaitedQuorum,
   { clock, telemetry }: Pick<Ports, 'clock' | 'telemetry'>,
   signal: AbortSignal,
 ): Promise<void> {
@@ -25,14 +26,14 @@ export async function awaitQuorum(
     if (signal.aborted) return
     telemetry.log('warn', 'quorum-without-leader', {
       silent: quorum.unreachable(),
-      reason: quorumSentence(quorum),
+      reason: explainNoLeader(quorum),
     })
-    ms = warningMs
+    ms = warningIntervalMs
   }
 }
 
 /** Returns a message that explains why no leader is known and what to check. */
-export function quorumSentence(quorum: QuorumDiagnostics): string {
+export function explainNoLeader(quorum: QuorumDiagnostics): string {
   const distrust = quorum.trustError()
   if (distrust !== undefined) return `No response from the quorum. ${distrust}`
   const recorded = quorum.mismatchedEndpoint()

@@ -24,7 +24,7 @@ import { type StoreCheck } from '../tiered/store-check.ts'
 import { startFailureOf, type NodeIdentity } from './directories.ts'
 import { openStoreCheck } from './open-store-check.ts'
 
-export interface OpenBrokerHost {
+export interface BrokerHostOptions {
   readonly ports: Ports
   readonly settings: Settings
   readonly identity: NodeIdentity
@@ -44,14 +44,14 @@ export interface BrokerHostStatus extends BrokerStatus {
 }
 
 /** The node components that a broker depends on. */
-type Surroundings = Pick<BrokerOptions, 'endpoints' | 'metadata' | 'quorum' | 'authorizer'>
+type NodeServices = Pick<BrokerOptions, 'endpoints' | 'metadata' | 'quorum' | 'authorizer'>
 
 export class BrokerHost {
-  readonly #options: OpenBrokerHost
+  readonly #options: BrokerHostOptions
   readonly #background: Lifecycle
   /** Notified when a broker starts. */
   readonly #started = new Notifier()
-  #surroundings: Surroundings | undefined
+  #services: NodeServices | undefined
   #directories: LogDirectories | undefined
   #unopened: readonly UnopenedDirectory[] = []
   #broker: Broker | undefined
@@ -59,13 +59,13 @@ export class BrokerHost {
   /** Set when the node is shutting down, after which no broker may start. */
   #isStopping = false
 
-  private constructor(options: OpenBrokerHost) {
+  private constructor(options: BrokerHostOptions) {
     this.#options = options
     this.#background = new Lifecycle(options.ports.telemetry, options.onFailure)
   }
 
   /** Opens the directories. Throws `StartFailure`, except for a full disk. */
-  static async open(options: OpenBrokerHost): Promise<BrokerHost> {
+  static async open(options: BrokerHostOptions): Promise<BrokerHost> {
     const host = new BrokerHost(options)
     const { ports, settings, identity } = options
     if (settings['remote.log.storage.url'] !== '')
@@ -75,10 +75,12 @@ export class BrokerHost {
   }
 
   /** Starts the broker now, or as soon as a directory has free space. */
-  start(surroundings: Surroundings): void {
-    this.#surroundings = surroundings
+  start(services: NodeServices): void {
+    this.#services = services
     this.#startBroker()
-    this.#background.spawn('full-directories', async (signal) => this.#joinFull(signal))
+    this.#background.spawn('full-directories', async (signal) =>
+      this.#restartWhenSpaceFrees(signal),
+    )
   }
 
   /** The running broker, if any. */
@@ -97,17 +99,17 @@ export class BrokerHost {
   }
 
   /** Explains why no broker is serving, if the reason is known here. */
-  whyNot(): string | undefined {
+  whyNotReady(): string | undefined {
     if (this.#broker !== undefined) return this.#broker.pendingReason()
     const paths = this.#unopened.map(({ path }) => path).join(', ')
     return `The disk of ${paths} is full: the broker starts when there is free space.`
   }
 
   status(): BrokerHostStatus {
-    const none = { state: 'starting' as const, replicaCount: 0, leaderCount: 0 }
+    const notStarted = { state: 'starting' as const, replicaCount: 0, leaderCount: 0 }
     const opened = this.#directories?.all() ?? []
     return {
-      ...(this.#broker?.status() ?? none),
+      ...(this.#broker?.status() ?? notStarted),
       directories: [
         ...opened.map((one) => ({
           directoryId: one.directoryId,
@@ -165,9 +167,9 @@ export class BrokerHost {
   #startBroker(): void {
     const { ports, settings, identity, onFailure } = this.#options
     const directories = this.#directories
-    if (directories === undefined || this.#surroundings === undefined || this.#isStopping) return
+    if (directories === undefined || this.#services === undefined || this.#isStopping) return
     this.#background.spawn('log-directories', async (signal) =>
-      this.#failWithout(directories, signal),
+      this.#failWhenAllOffline(directories, signal),
     )
     this.#broker = new Broker({
       ports,
@@ -175,7 +177,7 @@ export class BrokerHost {
       directories,
       onFailure,
       storeCheck: this.#storeCheck,
-      ...this.#surroundings,
+      ...this.#services,
       identity: { ...identity, incarnationId: incarnationId(ports.entropy.uuid()) },
     })
     this.#broker.start()
@@ -183,7 +185,7 @@ export class BrokerHost {
   }
 
   /** Restarts the broker to include the directories that were full, once they have free space. */
-  async #joinFull(signal: AbortSignal): Promise<void> {
+  async #restartWhenSpaceFrees(signal: AbortSignal): Promise<void> {
     for (;;) {
       const full = this.#unopened.filter(({ state }) => state === 'full').map(({ path }) => path)
       if (!(await awaitFreeSpace(this.#storageOf(full), signal)) || this.#isStopping) return
@@ -204,7 +206,7 @@ export class BrokerHost {
   }
 
   /** Fails the node when all directories are offline. The broker keeps running while at least one is not. */
-  async #failWithout(directories: LogDirectories, signal: AbortSignal): Promise<void> {
+  async #failWhenAllOffline(directories: LogDirectories, signal: AbortSignal): Promise<void> {
     const { stateChanged } = directories
     if (!(await stateChanged.until(() => directories.areAllOffline(), { signal }))) return
     if (this.#directories !== directories) return

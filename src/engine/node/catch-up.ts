@@ -9,10 +9,10 @@ import { type Clock } from '../ports/clock.ts'
 /** A replica that has not caught up after this time may never do so, and no longer delays readiness. */
 const catchUpMsMax = 10 * 60_000
 
-export class CatchUp {
+export class CatchUpTracker {
   readonly #clock: Clock
   #sinceMs: number | undefined
-  #isOver = false
+  #isDone = false
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -21,16 +21,16 @@ export class CatchUp {
   /** Call this while the broker is not serving. It must catch up again once it serves. */
   reset(): void {
     this.#sinceMs = undefined
-    this.#isOver = false
+    this.#isDone = false
   }
 
   /** Explains why a serving broker is not ready yet. Once it has caught up, returns undefined until `reset`. */
-  whyNot(image: MetadataImage, broker: NodeId): string | undefined {
-    if (this.#isOver) return undefined
+  whyNotCaughtUp(image: MetadataImage, broker: NodeId): string | undefined {
+    if (this.#isDone) return undefined
     this.#sinceMs ??= this.#clock.nowMs()
     const count = countBehind(image, broker)
-    this.#isOver = count === 0 || this.#clock.nowMs() - this.#sinceMs >= catchUpMsMax
-    if (this.#isOver) return undefined
+    this.#isDone = count === 0 || this.#clock.nowMs() - this.#sinceMs >= catchUpMsMax
+    if (this.#isDone) return undefined
     return `This broker is still catching up with the leaders of ${count} partitions.`
   }
 }

@@ -41,7 +41,7 @@ const callerCountMax = 10_000
  * Burst and throttle limits of the budgets. A muted connection holds on to the memory of a client that has
  * disconnected, and a client throttled for request time must not miss its heartbeats.
  */
-const bounds: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof Budget>[0]>> = {
+const budgetLimits: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof Budget>[0]>> = {
   producer_byte_rate: { spareMs: 1000, waitMsMax: 600_000 },
   consumer_byte_rate: { spareMs: 1000, waitMsMax: 600_000 },
   request_percentage: { spareMs: 1000, waitMsMax: 1000 },
@@ -52,14 +52,14 @@ const bounds: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof Budge
  * A response is delayed by at most half the usual timeout, and a client that is told to pause for longer may simply
  * reconnect.
  */
-const owedMsMax = 15_000
+const debtMsMax = 15_000
 
-const connectionBounds = { spareMs: 10_000, waitMsMax: 600_000 }
+const connectionBudgetLimits = { spareMs: 10_000, waitMsMax: 600_000 }
 
 /**
  * The amount per second that a quota of 1 allows, in the unit in which it is charged. Request time is charged in ms.
  */
-const unit: Readonly<Record<ClientQuotaKey, number>> = {
+const unitsPerSecond: Readonly<Record<ClientQuotaKey, number>> = {
   producer_byte_rate: 1,
   consumer_byte_rate: 1,
   request_percentage: 10,
@@ -95,7 +95,7 @@ export class ClientQuotas {
   }
 
   /** Returns a handler that forwards each request synchronously and throttles clients that exceed their quota. */
-  limiting(handler: RequestHandler): RequestHandler {
+  wrap(handler: RequestHandler): RequestHandler {
     return {
       // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
       handle: <A extends ApiName>(
@@ -124,7 +124,7 @@ export class ClientQuotas {
     const { clock } = this.#options
     const { api, context } = call
     const startMs = clock.nowMs()
-    const pending = this.#begin(handler, call, budgets) as ReturnType<typeof handler.handle<A>>
+    const pending = this.#dispatch(handler, call, budgets) as ReturnType<typeof handler.handle<A>>
     const time = budgets.request_percentage
     time?.spend(clock.nowMs() - startMs, clock.nowMs())
     const bytes = bytesBudget(api, budgets)
@@ -138,7 +138,7 @@ export class ClientQuotas {
   }
 
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
-  #begin(
+  #dispatch(
     handler: RequestHandler,
     call: LimitedCall<ApiName>,
     budgets: Budgets,
@@ -146,7 +146,7 @@ export class ClientQuotas {
     const { api, request, context } = call
     const [changes, bytes] = [budgets.controller_mutation_rate, bytesBudget(api, budgets)]
     if (changes !== undefined && isMutation(api))
-      return this.#change(handler, call as LimitedCall<MutationName>, changes)
+      return this.#mutate(handler, call as LimitedCall<MutationName>, changes)
     if (bytes !== undefined && api === 'fetch')
       return this.#fetch(handler, call as LimitedCall<'fetch'>, bytes)
     if (bytes !== undefined && api === 'share-fetch')
@@ -166,9 +166,9 @@ export class ClientQuotas {
     budget: Budget,
   ): Rejection | undefined {
     const nowMs = this.#options.clock.nowMs()
-    const owedMs = budget.waitMs(nowMs)
-    if (owedMs > owedMsMax && context.pause === undefined) {
-      const message = `The produce quota (producer_byte_rate) is exceeded, and nothing was appended: retry in ${owedMs - owedMsMax} ms.`
+    const debtMs = budget.waitMs(nowMs)
+    if (debtMs > debtMsMax && context.pause === undefined) {
+      const message = `The produce quota (producer_byte_rate) is exceeded, and nothing was appended: retry in ${debtMs - debtMsMax} ms.`
       return reject('THROTTLED', message)
     }
     budget.spend(bytesWritten(api, request), nowMs)
@@ -182,8 +182,8 @@ export class ClientQuotas {
     budget: Budget,
   ): Promise<Outcome<ShareFetchResponse>> {
     const bytesMax = Math.min(request.bytesMax, Math.ceil(budget.perSecond()))
-    const owesTooMuch = budget.waitMs(this.#options.clock.nowMs()) > owedMsMax
-    const recordCountMax = owesTooMuch ? 0 : request.recordCountMax
+    const isOverDebtLimit = budget.waitMs(this.#options.clock.nowMs()) > debtMsMax
+    const recordCountMax = isOverDebtLimit ? 0 : request.recordCountMax
     return handler.handle('share-fetch', { ...request, bytesMax, recordCountMax }, context)
   }
 
@@ -196,14 +196,14 @@ export class ClientQuotas {
     { request, context }: LimitedCall<'fetch'>,
     budget: Budget,
   ): Promise<Outcome<FetchResponse>> {
-    const owedMs = budget.waitMs(this.#options.clock.nowMs())
-    if (owedMs <= owedMsMax) {
+    const debtMs = budget.waitMs(this.#options.clock.nowMs())
+    if (debtMs <= debtMsMax) {
       const bytesMax = Math.min(request.bytesMax, Math.ceil(budget.perSecond()))
       return handler.handle('fetch', { ...request, bytesMax }, context)
     }
     if (context.pause !== undefined) return { ok: true, value: { partitions: [] } }
     // The SDK would mistake an empty response for the end of its partitions.
-    const message = `The fetch quota (consumer_byte_rate) is exceeded: throttled for ${owedMs} ms.`
+    const message = `The fetch quota (consumer_byte_rate) is exceeded: throttled for ${debtMs} ms.`
     return reject('THROTTLED', message)
   }
 
@@ -211,7 +211,7 @@ export class ClientQuotas {
    * Applies the topic mutations that fit in the quota (KIP-599). If the client cannot be told about a partial
    * rejection, the entire request is rejected.
    */
-  async #change(
+  async #mutate(
     handler: RequestHandler,
     { api, request, context }: LimitedCall<MutationName>,
     budget: Budget,
@@ -226,8 +226,8 @@ export class ClientQuotas {
     for (const [name, count] of mutationsIn(view, request)) {
       const ms = budget.waitMs(nowMs)
       if (ms === 0 || request.pausesAfterwards === true) budget.spend(count, nowMs)
-      else if (context.pause === undefined) return reject('THROTTLED', sentence(ms))
-      else rejections.set(name, reject('THROTTLING_QUOTA_EXCEEDED', sentence(ms)))
+      else if (context.pause === undefined) return reject('THROTTLED', mutationThrottleMessage(ms))
+      else rejections.set(name, reject('THROTTLING_QUOTA_EXCEEDED', mutationThrottleMessage(ms)))
     }
     if (rejections.size > 0 || request.pausesAfterwards === true)
       context.pause?.(budget.waitMs(nowMs))
@@ -242,20 +242,20 @@ export class ClientQuotas {
    * Charges a new connection to its address's quota and returns 0. If the quota is exhausted, returns the time to wait
    * in ms instead.
    */
-  earlyMs(address: string): number {
+  connectionDelayMs(address: string): number {
     const { image, clock } = this.#options
     const { quotas } = image()
     if (quotas.size === 0) return 0
     const plain = plainAddress(address) ?? address
     const rate = connectionQuota({ quotas }, plain)
     if (rate === undefined) return 0
-    const budget = this.#addresses.get(plain) ?? new Budget(connectionBounds)
+    const budget = this.#addresses.get(plain) ?? new Budget(connectionBudgetLimits)
     this.#addresses.set(plain, budget)
     budget.limit(rate)
     const nowMs = clock.nowMs()
-    const earlyMs = budget.waitMs(nowMs)
-    if (earlyMs === 0) budget.spend(1, nowMs)
-    return earlyMs
+    const delayMs = budget.waitMs(nowMs)
+    if (delayMs === 0) budget.spend(1, nowMs)
+    return delayMs
   }
 
   /** Returns undefined for a caller without quotas. */
@@ -271,20 +271,20 @@ export class ClientQuotas {
     }
     const key = `${principal.length} ${principal} ${clientId}`
     const known = this.#callers.get(key)
-    if (known !== undefined) return known === none ? undefined : known
+    if (known !== undefined) return known === noBudgets ? undefined : known
     const caller = { user: principal.replace(/^User:/, ''), clientId }
     const found = clientQuotaKeys.flatMap((each) => {
       const quota = quotaInForce({ quotas }, caller, each)
       if (quota === undefined) return []
       const name = `${each} ${quota.sharedBy}`
-      const budget = this.#shared.get(name) ?? new Budget(bounds[each])
-      budget.limit(quota.value * unit[each])
+      const budget = this.#shared.get(name) ?? new Budget(budgetLimits[each])
+      budget.limit(quota.value * unitsPerSecond[each])
       this.#shared.set(name, budget)
       return [[each, budget] as const]
     })
-    const budgets: Budgets = found.length === 0 ? none : Object.fromEntries(found)
+    const budgets: Budgets = found.length === 0 ? noBudgets : Object.fromEntries(found)
     this.#callers.set(key, budgets)
-    return budgets === none ? undefined : budgets
+    return budgets === noBudgets ? undefined : budgets
   }
 
   async #pause({ pause, deadlineAtMs, signal }: RequestContext, ms: number): Promise<void> {
@@ -292,17 +292,17 @@ export class ClientQuotas {
     const { clock } = this.#options
     // A client that opens a connection per request never feels a pause, so its debt beyond the limit delays the
     // response instead.
-    const heldMs = pause === undefined ? ms : ms - owedMsMax
-    const lateMs = Math.max(0, Math.min(heldMs, (deadlineAtMs - clock.nowMs()) / 2))
-    if (heldMs > 0) await sleep(clock, lateMs, signal)
-    pause?.(Math.ceil(ms - lateMs))
+    const heldMs = pause === undefined ? ms : ms - debtMsMax
+    const delayMs = Math.max(0, Math.min(heldMs, (deadlineAtMs - clock.nowMs()) / 2))
+    if (heldMs > 0) await sleep(clock, delayMs, signal)
+    pause?.(Math.ceil(ms - delayMs))
   }
 }
 
 /** The budgets of callers without quotas. */
-const none: Budgets = {}
+const noBudgets: Budgets = {}
 
-function sentence(waitMs: number): string {
+function mutationThrottleMessage(waitMs: number): string {
   return `The quota for topic changes (controller_mutation_rate) is exceeded: retry in ${waitMs} ms.`
 }
 

@@ -26,22 +26,22 @@ export interface NodeIdentity {
 }
 
 export function pathsOf(settings: Settings): NodePaths {
-  const data = settings['log.dirs'].map(withoutEndSlash)
+  const data = settings['log.dirs'].map(withoutTrailingSlash)
   const [first] = data
   if (first === undefined) {
     throw new StartFailure('INVALID_CONFIG', 'log.dirs is empty: specify at least one directory.')
   }
   const given = settings['metadata.log.dir']
-  const metadata = given === '' ? beside(first) : withoutEndSlash(given)
-  const twice = [...data, metadata].find((path, index, all) => all.indexOf(path) < index)
-  if (twice !== undefined) {
-    const message = `${twice} is listed twice: log.dirs and metadata.log.dir must be separate directories.`
+  const metadata = given === '' ? defaultMetadataPath(first) : withoutTrailingSlash(given)
+  const duplicate = [...data, metadata].find((path, index, all) => all.indexOf(path) < index)
+  if (duplicate !== undefined) {
+    const message = `${duplicate} is listed twice: log.dirs and metadata.log.dir must be separate directories.`
     throw new StartFailure('INVALID_CONFIG', message)
   }
   return { data, metadata }
 }
 
-function withoutEndSlash(path: string): string {
+function withoutTrailingSlash(path: string): string {
   return path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path
 }
 
@@ -83,7 +83,7 @@ export async function protectMetadata(
 }
 
 /** Returns the cluster ID that a directory is formatted with, or undefined if it is not formatted. */
-export async function clusterAt(
+export async function readClusterId(
   files: Ports['files'],
   path: string,
 ): Promise<ClusterId | undefined> {
@@ -155,7 +155,7 @@ export async function faultsAsFailures<T>(path: string, work: () => Promise<T>):
 /** The `StartFailure` for a fault in the directory at `path`. */
 export function startFailureOf(path: string, cause: StorageFault): StartFailure {
   const code = failureCodes[cause.code]
-  return new StartFailure(code, sentence(code, path, cause), { cause })
+  return new StartFailure(code, failureMessage(code, path, cause), { cause })
 }
 
 const failureCodes: Readonly<Record<StorageFault['code'], StartFailureCode>> = {
@@ -172,7 +172,7 @@ const failureCodes: Readonly<Record<StorageFault['code'], StartFailureCode>> = {
   closed: 'STORAGE_FAILED',
 }
 
-function sentence(code: StartFailureCode, path: string, cause: StorageFault): string {
+function failureMessage(code: StartFailureCode, path: string, cause: StorageFault): string {
   if (code === 'NOT_FORMATTED')
     return `${path} is not formatted. Format it first: sluice format --ignore-formatted`
   if (code === 'DIRECTORY_IN_USE') return `${path} is in use by another process.`
@@ -180,7 +180,7 @@ function sentence(code: StartFailureCode, path: string, cause: StorageFault): st
   return cause.message.includes(path) ? cause.message : `${path}: ${cause.message}`
 }
 
-function beside(data: string): string {
+function defaultMetadataPath(data: string): string {
   const slash = data.lastIndexOf('/')
   return slash < 0 ? 'metadata' : `${data.slice(0, slash)}/metadata`
 }

@@ -12,7 +12,7 @@ import { type FileStore } from '../ports/file-store.ts'
 const fileName = 'first-records'
 
 /** The records are durable when this resolves. */
-export async function writeFirstRecords(
+export async function writeBootstrapRecords(
   files: FileStore,
   directory: string,
   records: readonly MetadataRecord[],
@@ -30,7 +30,7 @@ export async function writeFirstRecords(
 }
 
 /** Returns no records if the file does not exist. */
-export async function readFirstRecords(
+export async function readBootstrapRecords(
   files: FileStore,
   directory: string,
 ): Promise<readonly MetadataRecord[]> {

@@ -15,7 +15,7 @@ import { LogDirectory } from '../storage/log-directory.ts'
 import { metadataPolicy, metadataStorageSettings } from '../storage/storage-settings.ts'
 import { markerName } from '../storage/directory/marker.ts'
 import { checkDirectory, faultsAsFailures, pathsOf } from './directories.ts'
-import { writeFirstRecords } from './first-records.ts'
+import { writeBootstrapRecords } from './first-records.ts'
 import { rolesOf } from './listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
 
@@ -27,7 +27,7 @@ export interface InitialController {
   readonly endpoint: Endpoint
 }
 
-export interface FormatNode {
+export interface FormatNodeOptions {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
   readonly settings: Settings
   readonly clusterId: ClusterId
@@ -59,28 +59,29 @@ export interface FormattedNode {
 }
 
 /** Formats the directories. Never changes existing data. Throws `StartFailure`. */
-export async function formatNode(options: FormatNode): Promise<FormattedNode> {
+export async function formatNode(options: FormatNodeOptions): Promise<FormattedNode> {
   const { ports, settings, clusterId, nodeId, initialControllers } = options
   const roles = rolesOf(settings)
   const paths = pathsOf(settings)
   const self = initialControllers.find((controller) => controller.nodeId === nodeId)
   const isController = roles.includes('controller')
   const data = roles.includes('broker') ? paths.data : []
-  const kept = await keptDirectories(options, [paths.metadata, ...data])
-  const isFirst = isController && initialControllers.length > 0 && !kept.has(paths.metadata)
-  if (isFirst && self === undefined) {
+  const existing = await findFormatted(options, [paths.metadata, ...data])
+  const isInitialVoter =
+    isController && initialControllers.length > 0 && !existing.has(paths.metadata)
+  if (isInitialVoter && self === undefined) {
     const message = `Node ${nodeId} has the controller role but is not an initial controller.`
     throw new StartFailure('INVALID_CONFIG', message)
   }
-  const inexact = initialControllers.find(({ directoryId }) => !isExact(directoryId))
-  if (inexact !== undefined) {
-    const message = `${inexact.directoryId} is not a valid ID: its last character must be A, Q, g or w.`
+  const nonCanonical = initialControllers.find(({ directoryId }) => !isCanonicalId(directoryId))
+  if (nonCanonical !== undefined) {
+    const message = `${nonCanonical.directoryId} is not a valid ID: its last character must be A, Q, g or w.`
     throw new StartFailure('INVALID_CONFIG', message)
   }
   const { files, stores, entropy } = ports
   const format = async (path: string, as?: DirectoryId): Promise<FormattedDirectory> => {
-    const before = kept.get(path)
-    if (before !== undefined) return { path, directoryId: before }
+    const existingId = existing.get(path)
+    if (existingId !== undefined) return { path, directoryId: existingId }
     const directoryId = await faultsAsFailures(path, async () =>
       LogDirectory.format({
         files,
@@ -98,11 +99,11 @@ export async function formatNode(options: FormatNode): Promise<FormattedNode> {
   // Restrict access before the initial users are written, and again afterwards for the files that LevelDB creates
   // itself.
   await files.makePrivate?.(paths.metadata)
-  if (isFirst) await writeVoters(options, paths.metadata)
+  if (isInitialVoter) await writeVoters(options, paths.metadata)
   const { firstUsers = [] } = options
-  if (isFirst && firstUsers.length > 0) {
+  if (isInitialVoter && firstUsers.length > 0) {
     await faultsAsFailures(paths.metadata, async () =>
-      writeFirstRecords(files, paths.metadata, firstUsers),
+      writeBootstrapRecords(files, paths.metadata, firstUsers),
     )
   }
   await files.makePrivate?.(paths.metadata)
@@ -115,31 +116,31 @@ export async function formatNode(options: FormatNode): Promise<FormattedNode> {
  * Checks all directories before anything is written. Returns the IDs of the directories to skip, by path. Throws if any
  * other directory is not empty.
  */
-async function keptDirectories(
-  options: FormatNode,
+async function findFormatted(
+  options: FormatNodeOptions,
   paths: readonly string[],
 ): Promise<ReadonlyMap<string, DirectoryId>> {
   const { files } = options.ports
   const { clusterId, nodeId } = options
-  const kept = new Map<string, DirectoryId>()
+  const existing = new Map<string, DirectoryId>()
   for (const path of paths) {
     if (options.ignoreFormatted === true && (await files.exists(`${path}/${markerName}`))) {
       const { directoryId } = await checkDirectory(files, path, { clusterId, nodeId })
-      kept.set(path, directoryId)
+      existing.set(path, directoryId)
     } else await faultsAsFailures(path, async () => LogDirectory.assertEmpty(files, path))
   }
-  return kept
+  return existing
 }
 
 /**
  * The log stores IDs as 16 bytes. Only two bits of the last of the 22 characters are significant, and the other four
  * must be zero.
  */
-function isExact(id: string): boolean {
+function isCanonicalId(id: string): boolean {
   return uuidFromBytes(uuidToBytes(id)) === id
 }
 
-async function writeVoters(options: FormatNode, path: string): Promise<void> {
+async function writeVoters(options: FormatNodeOptions, path: string): Promise<void> {
   const { ports, settings, clusterId, nodeId, initialControllers } = options
   await faultsAsFailures(path, async () => {
     const directory = await LogDirectory.open({

@@ -10,12 +10,12 @@ import { StartFailure } from './start-failure.ts'
  * Throws `StartFailure` once the level is too high. Images from before the node has caught up are ignored, because the
  * level may have been lowered since.
  */
-export async function watchLevel(
+export async function watchMetadataVersion(
   images: MetadataPublisher,
-  { isPresent, signal }: { readonly isPresent: () => boolean; readonly signal: AbortSignal },
+  { isCaughtUp, signal }: { readonly isCaughtUp: () => boolean; readonly signal: AbortSignal },
 ): Promise<void> {
   const level = (): number => images.current().features.get(metadataVersionFeature) ?? 0
-  const isTooHigh = (): boolean => level() > metadataVersionMax && isPresent()
+  const isTooHigh = (): boolean => level() > metadataVersionMax && isCaughtUp()
   if (!(await images.published.until(isTooHigh, { signal }))) return
   throw new StartFailure(
     'INVALID_CONFIG',

@@ -51,16 +51,19 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
   const names = new Set(planned.map(({ endpoint }) => endpoint.listener))
   if (names.size !== planned.length)
     throw invalid('listeners contains the same listener name twice')
-  const wrong = wrongProtocolMap(settings, [...names])
-  if (wrong !== undefined) throw invalid(wrong)
+  const problem = wrongProtocolMap(settings, [...names])
+  if (problem !== undefined) throw invalid(problem)
   const opened = planned.filter(({ role }) => roles.includes(role))
   for (const role of roles) {
     if (opened.some((listener) => listener.role === role)) continue
     throw invalid(`listeners has no listener for the ${role} role (see controller.listener.names)`)
   }
-  const between = settings['inter.broker.listener.name']
-  if (roles.includes('broker') && !opened.some(({ endpoint }) => endpoint.listener === between)) {
-    throw invalid(`inter.broker.listener.name is ${between}, which is not among listeners`)
+  const interBroker = settings['inter.broker.listener.name']
+  if (
+    roles.includes('broker') &&
+    !opened.some(({ endpoint }) => endpoint.listener === interBroker)
+  ) {
+    throw invalid(`inter.broker.listener.name is ${interBroker}, which is not among listeners`)
   }
   for (const { endpoint, advertised: announced } of opened) {
     if (announced !== undefined || !wildcards.includes(endpoint.host)) continue

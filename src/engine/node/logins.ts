@@ -39,7 +39,7 @@ export interface AuthenticatorOptions {
   /** Looks up a user's credentials in the latest metadata image. */
   readonly user: (name: string) => UserCredentials | undefined
   /** Resolves to true once this node's metadata is current, or to false if that takes too long. */
-  readonly hasUsers: () => Promise<boolean>
+  readonly awaitUsers: () => Promise<boolean>
 }
 
 /** A user and the credentials that its password is checked against. They all have the same salt. */
@@ -48,7 +48,7 @@ interface KnownUser {
   readonly credentials: readonly [ScramCredential, ...ScramCredential[]]
 }
 
-interface OwnCredential {
+interface NodeCredential {
   readonly salting: Salting
   readonly credential: Promise<ScramCredential>
 }
@@ -57,7 +57,7 @@ interface OwnCredential {
  * The delay before a failed authentication is reported, to slow down password guessing (Kafka's
  * `connection.failed.authentication.delay.ms`).
  */
-const failurePauseMs = 100
+const failureDelayMs = 100
 const saltBytes = 16
 /** Limits the memory that one message of an unauthenticated caller can hold. */
 const messageBytesMax = 8192
@@ -67,21 +67,21 @@ const nonceBytes = 24
 const noBytes = new Uint8Array(0)
 
 /** Password hashing shares its threads with disk I/O, so one hash runs at a time and the queue is limited. */
-const hashingCountMax = 1000
+const hashQueueMax = 1000
 
 export class NodeAuthenticator implements Authenticator {
   readonly mechanisms: readonly string[]
   readonly #options: AuthenticatorOptions
   /** False if the settings allow only access tokens. The inter-node password is then the only one accepted. */
-  readonly #takesPasswords: boolean
-  readonly #hashing = new Semaphore({ concurrencyMax: 1, queueCountMax: hashingCountMax })
+  readonly #acceptsPasswords: boolean
+  readonly #hashing = new Semaphore({ concurrencyMax: 1, queueCountMax: hashQueueMax })
   /** Used for the inter-node user while the metadata has no user with that name. */
-  readonly #ownSalting: Salting
+  readonly #nodeSalting: Salting
   /**
    * The inter-node password is hashed once per salt. Otherwise any client could starve the nodes by authenticating
    * under their name.
    */
-  readonly #own = new Map<ScramMechanism, OwnCredential>()
+  readonly #nodeCredentials = new Map<ScramMechanism, NodeCredential>()
   readonly #secret: Uint8Array
   /** A keyed hash of the last verified password, so that clients that send it with every call are cheap to check. */
   readonly #verified = new WeakMap<ScramCredential, Uint8Array>()
@@ -90,26 +90,26 @@ export class NodeAuthenticator implements Authenticator {
     const { passwords, mechanisms } = options
     this.#options = options
     this.mechanisms = mechanisms
-    this.#takesPasswords =
+    this.#acceptsPasswords =
       mechanisms.length === 0 || mechanisms.some((one) => one !== 'OAUTHBEARER')
-    this.#ownSalting = { salt: passwords.random(saltBytes), iterations: iterationsMin }
+    this.#nodeSalting = { salt: passwords.random(saltBytes), iterations: iterationsMin }
     this.#secret = passwords.random(saltBytes)
   }
 
   begin(mechanism: string): SaslExchange | undefined {
     const login = this.#beginMechanism(mechanism)
-    return login && this.#bounded(login, mechanism)
+    return login && this.#withSizeLimit(login, mechanism)
   }
 
   beginByPassword(): SaslExchange {
-    return this.#bounded({ evaluate: async (bytes) => this.#checkPlain(bytes) }, 'PLAIN')
+    return this.#withSizeLimit({ evaluate: async (bytes) => this.#checkPlain(bytes) }, 'PLAIN')
   }
 
-  #bounded(login: SaslExchange, mechanism: string): SaslExchange {
+  #withSizeLimit(login: SaslExchange, mechanism: string): SaslExchange {
     return {
       evaluate: async (bytes) =>
         bytes.length > (mechanism === 'OAUTHBEARER' ? tokenBytesMax : messageBytesMax)
-          ? this.#nonsense(mechanism)
+          ? this.#rejectMalformed(mechanism)
           : login.evaluate(bytes),
     }
   }
@@ -128,15 +128,15 @@ export class NodeAuthenticator implements Authenticator {
 
   async #checkToken(tokens: TokenValidator, bytes: Uint8Array): Promise<Outcome<SaslStep>> {
     const login = readBearer(bytes)
-    if (login === undefined) return this.#nonsense('OAUTHBEARER')
+    if (login === undefined) return this.#rejectMalformed('OAUTHBEARER')
     const outcome = await tokens.check(login.token)
     if (outcome.ok) {
       const { name, validMs } = outcome.value
-      if ((login.actsAs ?? name) !== name) return this.#nonsense('OAUTHBEARER')
+      if ((login.actsAs ?? name) !== name) return this.#rejectMalformed('OAUTHBEARER')
       return { ok: true, value: { bytes: noBytes, principal: `User:${name}`, validMs } }
     }
     if (outcome.code === 'SASL_AUTHENTICATION_FAILED')
-      await sleep(this.#options.clock, failurePauseMs)
+      await sleep(this.#options.clock, failureDelayMs)
     return outcome
   }
 
@@ -147,11 +147,13 @@ export class NodeAuthenticator implements Authenticator {
         if (session !== undefined) {
           const { server, known } = session
           const response = server.finish(bytes, known.credentials)
-          return response === undefined ? this.#wrong(known.name) : done(known.name, response)
+          return response === undefined
+            ? this.#rejectCredentials(known.name)
+            : authenticated(known.name, response)
         }
         const first = readClientFirst(bytes)
-        if (first === undefined) return this.#nonsense(mechanism)
-        const known = await this.#known(first.username, mechanism)
+        if (first === undefined) return this.#rejectMalformed(mechanism)
+        const known = await this.#findUser(first.username, mechanism)
         if (!('credentials' in known)) return known
         const { passwords } = this.#options
         // Base64 contains no comma, which would terminate the nonce.
@@ -164,51 +166,58 @@ export class NodeAuthenticator implements Authenticator {
     }
   }
 
-  async #known(name: string, mechanism: ScramMechanism): Promise<KnownUser | Rejection> {
-    const { nodes, user, hasUsers } = this.#options
+  async #findUser(name: string, mechanism: ScramMechanism): Promise<KnownUser | Rejection> {
+    const { nodes, user, awaitUsers } = this.#options
     if (name === nodes?.username) {
       const stored = user(name)?.[mechanism]
-      const own = await this.#ownCredential(mechanism, nodes.password, stored ?? this.#ownSalting)
-      return { name, credentials: stored === undefined ? [own] : [own, stored] }
+      const nodeCredential = await this.#nodeCredential(
+        mechanism,
+        nodes.password,
+        stored ?? this.#nodeSalting,
+      )
+      return {
+        name,
+        credentials: stored === undefined ? [nodeCredential] : [nodeCredential, stored],
+      }
     }
-    if (!this.#takesPasswords) return noPasswords()
-    if (!(await hasUsers())) return notReady()
+    if (!this.#acceptsPasswords) return passwordsDisabled()
+    if (!(await awaitUsers())) return notReady()
     const stored = user(name)?.[mechanism]
-    return stored === undefined ? this.#wrong(name) : { name, credentials: [stored] }
+    return stored === undefined ? this.#rejectCredentials(name) : { name, credentials: [stored] }
   }
 
-  async #ownCredential(
+  async #nodeCredential(
     mechanism: ScramMechanism,
     password: string,
     salting: Salting,
   ): Promise<ScramCredential> {
-    const known = this.#own.get(mechanism)
+    const known = this.#nodeCredentials.get(mechanism)
     if (known?.salting === salting) return known.credential
     const credential = this.#hash(mechanism, password, salting)
-    this.#own.set(mechanism, { salting, credential })
-    credential.catch(() => this.#own.delete(mechanism))
+    this.#nodeCredentials.set(mechanism, { salting, credential })
+    credential.catch(() => this.#nodeCredentials.delete(mechanism))
     return credential
   }
 
   async #checkPlain(bytes: Uint8Array): Promise<Outcome<SaslStep>> {
     const login = readPlain(bytes)
-    if (login === undefined) return this.#nonsense('PLAIN')
+    if (login === undefined) return this.#rejectMalformed('PLAIN')
     const { username, password } = login
-    const { nodes, user, hasUsers } = this.#options
+    const { nodes, user, awaitUsers } = this.#options
     if (
       username === nodes?.username &&
-      equalBytes(this.#mark(password), this.#mark(nodes.password))
+      equalBytes(this.#fingerprint(password), this.#fingerprint(nodes.password))
     )
-      return done(username, noBytes)
-    if (!this.#takesPasswords) return noPasswords()
-    if (!(await hasUsers())) return notReady()
+      return authenticated(username, noBytes)
+    if (!this.#acceptsPasswords) return passwordsDisabled()
+    if (!(await awaitUsers())) return notReady()
     const credentials = user(username) ?? {}
     for (const mechanism of scramMechanisms) {
       const stored = credentials[mechanism]
       if (stored !== undefined && (await this.#verifyPassword(mechanism, password, stored)))
-        return done(username, noBytes)
+        return authenticated(username, noBytes)
     }
-    return this.#wrong(username)
+    return this.#rejectCredentials(username)
   }
 
   async #verifyPassword(
@@ -216,19 +225,19 @@ export class NodeAuthenticator implements Authenticator {
     password: string,
     stored: ScramCredential,
   ): Promise<boolean> {
-    const mark = this.#mark(password)
+    const fingerprint = this.#fingerprint(password)
     const verified = this.#verified.get(stored)
-    if (verified !== undefined && equalBytes(verified, mark)) return true
+    if (verified !== undefined && equalBytes(verified, fingerprint)) return true
     const { storedKey } = await this.#hash(mechanism, password, stored)
     if (!equalBytes(storedKey, stored.storedKey)) return false
-    this.#verified.set(stored, mark)
+    this.#verified.set(stored, fingerprint)
     return true
   }
 
   /**
    * Equal passwords have equal fingerprints. Only this process knows the key, so comparing fingerprints leaks nothing.
    */
-  #mark(password: string): Uint8Array {
+  #fingerprint(password: string): Uint8Array {
     return this.#options.passwords.hmac('SCRAM-SHA-256', this.#secret, utf8(password))
   }
 
@@ -244,26 +253,26 @@ export class NodeAuthenticator implements Authenticator {
     return credentialOf(passwords, mechanism, { saltedPassword, salt, iterations })
   }
 
-  async #wrong(name: string): Promise<Rejection> {
-    await sleep(this.#options.clock, failurePauseMs)
-    const who = JSON.stringify(name.slice(0, 100))
+  async #rejectCredentials(name: string): Promise<Rejection> {
+    await sleep(this.#options.clock, failureDelayMs)
+    const quotedName = JSON.stringify(name.slice(0, 100))
     return reject(
       'SASL_AUTHENTICATION_FAILED',
-      `The user ${who} does not exist, or the password is wrong.`,
+      `The user ${quotedName} does not exist, or the password is wrong.`,
     )
   }
 
-  async #nonsense(mechanism: string): Promise<Rejection> {
-    await sleep(this.#options.clock, failurePauseMs)
+  async #rejectMalformed(mechanism: string): Promise<Rejection> {
+    await sleep(this.#options.clock, failureDelayMs)
     return reject('SASL_AUTHENTICATION_FAILED', `Invalid ${mechanism} authentication message.`)
   }
 }
 
-function done(name: string, bytes: Uint8Array): Outcome<SaslStep> {
+function authenticated(name: string, bytes: Uint8Array): Outcome<SaslStep> {
   return { ok: true, value: { bytes, principal: `User:${name}` } }
 }
 
-function noPasswords(): Rejection {
+function passwordsDisabled(): Rejection {
   return reject(
     'SASL_AUTHENTICATION_FAILED',
     'This node accepts only access tokens, not passwords (sasl.enabled.mechanisms).',

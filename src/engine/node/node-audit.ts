@@ -15,12 +15,12 @@ import { type SaslExchange, type Authenticator } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { type ListenOptions } from '../ports/transport.ts'
-import { type Authority, type Caller } from './authorized-handler.ts'
+import { type AuthorizationState, type Caller } from './authorized-handler.ts'
 
 type AuditPorts = Pick<Ports, 'clock' | 'openAudit' | 'telemetry'>
 
 /** Operations that auto-create the topics that they name. Their responses do not show whether they did. */
-const makingTopics: ReadonlySet<ApiName> = new Set(['metadata', 'streams-group-heartbeat'])
+const autoCreatingApis: ReadonlySet<ApiName> = new Set(['metadata', 'streams-group-heartbeat'])
 
 /**
  * An unauthenticated HTTP request costs its sender nothing, so its denials must not be able to flood the audit topic.
@@ -31,8 +31,8 @@ const denialBurstMs = 60_000
 export class NodeAudit {
   readonly #ports: AuditPorts
   readonly #nodeId: NodeId
-  readonly #authority: Authority | undefined
-  readonly #makesTopicsByUse: () => boolean
+  readonly #authorization: AuthorizationState | undefined
+  readonly #isAutoCreateEnabled: () => boolean
   readonly #anonymousDenials = new Budget({ spareMs: denialBurstMs, waitMsMax: 1000 })
   #skippedDenialCount = 0
   #audit: Audit | undefined
@@ -42,18 +42,18 @@ export class NodeAudit {
   constructor(
     ports: AuditPorts,
     nodeId: NodeId,
-    authority: Authority | undefined,
-    makesTopicsByUse: () => boolean,
+    authorization: AuthorizationState | undefined,
+    isAutoCreateEnabled: () => boolean,
   ) {
     this.#ports = ports
     this.#nodeId = nodeId
-    this.#authority = authority
-    this.#makesTopicsByUse = makesTopicsByUse
+    this.#authorization = authorization
+    this.#isAutoCreateEnabled = isAutoCreateEnabled
     this.#anonymousDenials.limit(anonymousDenialsPerSecond)
   }
 
   /** Opens the audit log once the inter-broker listener is open. */
-  listening(listen: ListenOptions): void {
+  onListenerOpened(listen: ListenOptions): void {
     if (listen.endpoint.listener !== listen.interBrokerListener) return
     this.#topics = listen.topics
     this.#audit = this.#ports.openAudit?.(listen)
@@ -64,7 +64,7 @@ export class NodeAudit {
   }
 
   /** Wraps a handler to audit its requests. Returns `handler` itself if auditing is disabled. */
-  watching(handler: RequestHandler): RequestHandler {
+  wrap(handler: RequestHandler): RequestHandler {
     if (this.#ports.openAudit === undefined) return handler
     return {
       // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
@@ -74,8 +74,8 @@ export class NodeAudit {
         context: RequestContext,
       ): Promise<Outcome<Apis[A]['response']>> => {
         if (this.#isNode(context)) return handler.handle(api, request, context)
-        const watched = makingTopics.has(api) ? this.#withCreationAudit(api, context) : context
-        return handler.handle(api, request, watched).then((outcome) => {
+        const audited = autoCreatingApis.has(api) ? this.#withCreationAudit(api, context) : context
+        return handler.handle(api, request, audited).then((outcome) => {
           this.#auditOutcome({ api, request, outcome }, context)
           if (api === 'metadata') this.#auditDeniedCreations(request as MetadataRequest, context)
           return outcome
@@ -154,14 +154,15 @@ export class NodeAudit {
   #isNode({ principal, peer, broker }: RequestContext): boolean {
     if (principal === ownNode) return true
     return (
-      broker !== undefined && this.#authority?.authorizer.accessOf(principal, peer) === undefined
+      broker !== undefined &&
+      this.#authorization?.authorizer.accessOf(principal, peer) === undefined
     )
   }
 
   #withCreationAudit(api: ApiName, context: RequestContext): RequestContext {
     const { principal, peer: host, clientId: client } = context
     const onTopicMade = (name: string): void => {
-      const event = topicMade(name, context, this.#authority?.authorizer)
+      const event = topicMade(name, context, this.#authorization?.authorizer)
       this.#write({ principal, host, client, request: api, ...event })
     }
     // In a listener's context these two are getters, which a spread does not copy.
@@ -174,11 +175,11 @@ export class NodeAudit {
    * the topic is unknown.
    */
   #auditDeniedCreations({ topics, createsNothing }: MetadataRequest, caller: Caller): void {
-    const access = this.#authority?.authorizer.accessOf(caller.principal, caller.peer)
+    const access = this.#authorization?.authorizer.accessOf(caller.principal, caller.peer)
     if (access === undefined || typeof topics === 'string' || createsNothing === true) return
     for (const name of topics) {
       const rejection = access.denialToCreate(name)
-      if (rejection === undefined || !this.#makesTopicsByUse()) continue
+      if (rejection === undefined || !this.#isAutoCreateEnabled()) continue
       if (access.denial('describe', { type: 'topic', name }) === undefined)
         this.lookupDenied(caller, rejection)
     }
@@ -194,7 +195,7 @@ export class NodeAudit {
   ): void {
     const nameOf = (id: TopicId): string | undefined => this.#topics?.nameOf(id)
     const requested = { ...completed, principal, peer, nameOf }
-    const events = auditEvents(requested, this.#authority?.authorizer)
+    const events = auditEvents(requested, this.#authorization?.authorizer)
     for (const event of events)
       this.#write({ principal, host: peer, client: clientId, request: completed.api, ...event })
   }

@@ -11,11 +11,11 @@ import { type RequestHandler } from '../ports/request-handler.ts'
 import { type Metric, metric, type Sample, type Telemetry } from '../ports/telemetry.ts'
 
 /** Upper bounds of the request latency histogram's buckets, in ms. */
-const boundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000] as const
+const bucketBoundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000] as const
 
 interface RequestCounts {
   /** The number of requests in each bucket, not cumulative. The last element counts those above the highest bound. */
-  readonly byBound: number[]
+  readonly byBucket: number[]
   totalMs: number
   count: number
   errorCount: number
@@ -59,7 +59,7 @@ export class NodeCounters {
         response.then(
           (outcome) => {
             this.#recordResponse(api, startMs, outcome.ok)
-            if (api === 'fetch' && outcome.ok) this.#fetched(outcome.value as FetchResponse)
+            if (api === 'fetch' && outcome.ok) this.#recordFetch(outcome.value as FetchResponse)
           },
           () => {
             this.#recordResponse(api, startMs, false)
@@ -99,30 +99,30 @@ export class NodeCounters {
     const ms = this.#clock.nowMs() - startMs
     let counts = this.#requests.get(api)
     if (counts === undefined) {
-      const byBound = Array.from({ length: boundsMs.length + 1 }, () => 0)
-      counts = { byBound, totalMs: 0, count: 0, errorCount: 0 }
+      const byBucket = Array.from({ length: bucketBoundsMs.length + 1 }, () => 0)
+      counts = { byBucket, totalMs: 0, count: 0, errorCount: 0 }
       this.#requests.set(api, counts)
     }
-    const found = boundsMs.findIndex((bound) => ms <= bound)
-    const index = found < 0 ? boundsMs.length : found
-    counts.byBound[index] = (counts.byBound[index] ?? 0) + 1
+    const found = bucketBoundsMs.findIndex((bound) => ms <= bound)
+    const index = found < 0 ? bucketBoundsMs.length : found
+    counts.byBucket[index] = (counts.byBucket[index] ?? 0) + 1
     counts.totalMs += ms
     counts.count += 1
     if (!isOk) counts.errorCount += 1
   }
 
-  #fetched({ partitions }: FetchResponse): void {
+  #recordFetch({ partitions }: FetchResponse): void {
     for (const { records } of partitions)
       for (const slice of records) this.#fetchedBytes += slice.length
   }
 }
 
 function histogram(request: string, counts: RequestCounts): readonly Sample[] {
-  let below = 0
-  const buckets = counts.byBound.map((count, index): Sample => {
-    below += count
-    const le = String(boundsMs[index] ?? '+Inf')
-    return { suffix: '_bucket', labels: { request, le }, value: below }
+  let cumulative = 0
+  const buckets = counts.byBucket.map((count, index): Sample => {
+    cumulative += count
+    const le = String(bucketBoundsMs[index] ?? '+Inf')
+    return { suffix: '_bucket', labels: { request, le }, value: cumulative }
   })
   return [
     ...buckets,

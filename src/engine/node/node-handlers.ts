@@ -62,14 +62,14 @@ interface RequestTarget<A extends ApiName> {
 
 function routeTo<A extends ApiName>(
   apis: readonly A[],
-  part: () => RequestTarget<A> | undefined,
+  target: () => RequestTarget<A> | undefined,
 ): Handlers {
   let handlers: Handlers = {}
   for (const api of apis) {
     const handle = async (
       request: Apis[A]['request'],
       context: RequestContext,
-    ): Promise<Outcome<Apis[A]['response']>> => part()?.handle(api, request, context) ?? notReady
+    ): Promise<Outcome<Apis[A]['response']>> => target()?.handle(api, request, context) ?? notReady
     handlers = { ...handlers, [api]: handle }
   }
   return handlers

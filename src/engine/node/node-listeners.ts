@@ -11,7 +11,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { type Listener } from '../ports/transport.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
-import { authorized, topicNamesOf, topicsSeenBy } from './authorized-handler.ts'
+import { authorized, topicNamesOf, topicsVisibleTo } from './authorized-handler.ts'
 import { ClientQuotas } from './client-quotas.ts'
 import { type NodeIdentity } from './directories.ts'
 import { withRequestLimits } from './limited-handler.ts'
@@ -52,21 +52,21 @@ export class NodeListeners {
       viewer: { nodeId: identity.nodeId, settings },
       // Brokers are super users, so any other caller that claims to be a broker is not trusted.
       isTrusted: ({ principal, peer }) =>
-        security.authority?.authorizer.accessOf(principal, peer) === undefined,
+        security.authorization?.authorizer.accessOf(principal, peer) === undefined,
     })
   }
 
   /** Opens a listener. Throws `StartFailure` if its address cannot be bound. */
   async open(planned: PlannedListener): Promise<void> {
     const { ports, settings, identity, images, security, audit, counters, targets } = this.#deps
-    const isOfBroker = planned.role === 'broker'
-    const service = isOfBroker ? brokerService(targets) : controllerService(targets)
+    const isBrokerListener = planned.role === 'broker'
+    const service = isBrokerListener ? brokerService(targets) : controllerService(targets)
     const { endpoint, protocol } = planned
-    const { authority, authenticator } = security
-    const allowed = withRequestLimits(audit.watching(authorized(service.handler, authority)))
+    const { authorization, authenticator } = security
+    const allowed = withRequestLimits(audit.wrap(authorized(service.handler, authorization)))
     const counted = counters.countingRequests(allowed)
     const limited = (handler: RequestHandler): RequestHandler =>
-      isOfBroker ? this.#quotas.limiting(handler) : handler
+      isBrokerListener ? this.#quotas.wrap(handler) : handler
     const common = {
       endpoint,
       protocol,
@@ -74,7 +74,7 @@ export class NodeListeners {
       ...service,
       handler: limited(counted),
       guard: (other: RequestHandler) =>
-        limited(authority === undefined ? other : audit.watching(authorized(other, authority))),
+        limited(authorization === undefined ? other : audit.wrap(authorized(other, authorization))),
       onHttpDenied: audit.httpDenied,
       interBrokerListener: settings['inter.broker.listener.name'],
       ...(usesSasl(protocol) && {
@@ -84,21 +84,23 @@ export class NodeListeners {
       }),
     }
     const topics = topicNamesOf(images)
-    const named = {
-      earlyMs: (address: string): number => this.#quotas.earlyMs(address),
+    const brokerOptions = {
+      earlyMs: (address: string): number => this.#quotas.connectionDelayMs(address),
       topics,
-      ...(authority && { topicsSeenBy: topicsSeenBy(topics, authority, audit.lookupDenied) }),
+      ...(authorization && {
+        topicsSeenBy: topicsVisibleTo(topics, authorization, audit.lookupDenied),
+      }),
     }
-    const options = isOfBroker ? { ...common, ...named } : common
+    const options = isBrokerListener ? { ...common, ...brokerOptions } : common
     try {
       this.#open.push({ planned, listener: await ports.listeners.listen(options) })
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
-      const where = `${endpoint.host}:${endpoint.port}`
-      const message = `Listener ${endpoint.listener} cannot be opened: ${where} is in use or is not an address of this host.`
+      const address = `${endpoint.host}:${endpoint.port}`
+      const message = `Listener ${endpoint.listener} cannot be opened: ${address} is in use or is not an address of this host.`
       throw new StartFailure('PORT_IN_USE', message, { cause })
     }
-    audit.listening(options)
+    audit.onListenerOpened(options)
   }
 
   /** Returns the advertised addresses with their bound ports, for all listeners or for those of one role. */

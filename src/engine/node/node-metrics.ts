@@ -41,15 +41,15 @@ export function controllerMetrics(image: MetadataImage, isActive: boolean): read
 /** Metrics of the metadata log and its snapshots on this node. */
 export function quorumMetrics(
   quorum: Pick<Quorum, 'leadership' | 'highWatermark' | 'startOffset' | 'endOffset'>,
-  taken: TakenSnapshot | undefined,
+  snapshot: TakenSnapshot | undefined,
   nowMs: number,
 ): readonly Metric[] {
   const { leaderId = -1, isSilent } = quorum.leadership()
-  const ofSnapshot = taken && [
-    metric('kafka_server_snapshotemitter_latestsnapshotgeneratedbytes', taken.bytes),
+  const snapshotMetrics = snapshot && [
+    metric('kafka_server_snapshotemitter_latestsnapshotgeneratedbytes', snapshot.bytes),
     metric(
       'kafka_server_snapshotemitter_latestsnapshotgeneratedagems',
-      Math.round(nowMs - taken.atMs),
+      Math.round(nowMs - snapshot.atMs),
     ),
   ]
   return [
@@ -58,7 +58,7 @@ export function quorumMetrics(
     metric('kafka_server_raftmetrics_current_leader', isSilent === true ? -1 : leaderId),
     metric('kafka_server_raftmetrics_log_end_offset', quorum.endOffset()),
     metric('sluice_metadata_log_start_offset', quorum.startOffset()),
-    ...(ofSnapshot ?? []),
+    ...(snapshotMetrics ?? []),
   ]
 }
 
@@ -83,14 +83,17 @@ function partitionMetrics(hosted: readonly HostedPartition[]): readonly Metric[]
   const leaders = hosted.flatMap(({ state }) => state.leader() ?? [])
   const total = (which: 'isrShrinks' | 'isrExpands'): number =>
     hosted.reduce((sum, { counts }) => sum + counts[which], 0)
-  const isShort = (leader: (typeof leaders)[number]): boolean => {
+  const isUnderReplicated = (leader: (typeof leaders)[number]): boolean => {
     const { isr } = leader.registration()
     return !originalReplicas(leader.registration()).every((id) => isr.includes(id))
   }
   return [
     metric('kafka_server_replicamanager_partitioncount', hosted.length),
     metric('kafka_server_replicamanager_leadercount', leaders.length),
-    metric('kafka_server_replicamanager_underreplicatedpartitions', leaders.filter(isShort).length),
+    metric(
+      'kafka_server_replicamanager_underreplicatedpartitions',
+      leaders.filter(isUnderReplicated).length,
+    ),
     metric(
       'kafka_server_replicamanager_reassigningpartitions',
       leaders.filter((leader) => isReassigning(leader.registration())).length,
@@ -132,7 +135,7 @@ function topicMetrics(hosted: readonly HostedPartition[]): readonly Metric[] {
 
 /** Uses the metric names of `kafka_exporter`, which is commonly run beside Kafka for these metrics. */
 function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
-  const ofEach = (valueOf: (position: GroupPosition) => number | undefined): readonly Sample[] =>
+  const samplesOf = (valueOf: (position: GroupPosition) => number | undefined): readonly Sample[] =>
     positions.flatMap((position) => {
       const { group: consumergroup, topic, partition } = position
       const value = valueOf(position)
@@ -142,11 +145,11 @@ function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
   return [
     metric(
       'kafka_consumergroup_lag',
-      ofEach(({ lag }) => lag),
+      samplesOf(({ lag }) => lag),
     ),
     metric(
       'kafka_consumergroup_current_offset',
-      ofEach(({ committed }) => committed),
+      samplesOf(({ committed }) => committed),
     ),
   ]
 }

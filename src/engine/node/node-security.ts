@@ -13,13 +13,13 @@ import { acceptsAnyAudience, missingAudienceMessage } from '../../core/security/
 import { type Authenticator } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
-import { type Authority } from './authorized-handler.ts'
+import { type AuthorizationState } from './authorized-handler.ts'
 import { NodeAuthenticator } from './logins.ts'
 import { StartFailure } from './start-failure.ts'
 
 export interface NodeSecurity {
   /** Undefined if authorization is disabled. */
-  readonly authority: Authority | undefined
+  readonly authorization: AuthorizationState | undefined
   /** Undefined if the node cannot authenticate clients. */
   readonly authenticator: Authenticator | undefined
 }
@@ -29,32 +29,32 @@ export interface SecurityDeps {
   readonly ports: Pick<Ports, 'clock' | 'passwords' | 'telemetry' | 'tokens'>
   readonly images: MetadataPublisher
   /** Whether the latest metadata image is current. A starting node replays older images first. */
-  readonly isPresent: () => boolean
+  readonly isCaughtUp: () => boolean
 }
 
 /** How long an authentication waits for a starting node to load its metadata. */
-const startMsMax = 10_000
+const startupWaitMsMax = 10_000
 
 /** Throws `StartFailure` when the settings contradict each other. */
-export function nodeSecurity({ settings, ports, images, isPresent }: SecurityDeps): NodeSecurity {
+export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDeps): NodeSecurity {
   const nodes = readJaasCredentials(settings['sasl.jaas.config'])
   checkSaslSettings(settings, nodes)
   const mechanisms = settings['sasl.enabled.mechanisms']
   if (acceptsAnyAudience(mechanisms, settings['sasl.oauthbearer.expected.audience']))
     ports.telemetry.log('warn', 'oauth-audience-not-checked', { reason: missingAudienceMessage })
   const superUsers = superUsersOf(settings['super.users'])
-  const isGuarded = settings['authorizer.class.name'] !== ''
-  if (isGuarded) {
+  const hasAuthorizer = settings['authorizer.class.name'] !== ''
+  if (hasAuthorizer) {
     checkSuperUsers(superUsers)
     for (const { name, reason } of unmatchableSuperUsers(settings['super.users']))
       ports.telemetry.log('warn', 'super-user-is-nobody', { name, reason })
-    checkNodes(settings, nodes, superUsers)
+    checkNodesAreSuperUsers(settings, nodes, superUsers)
   }
   const { clock, passwords, tokens } = ports
   return {
-    authority: isGuarded
+    authorization: hasAuthorizer
       ? {
-          isReady: isPresent,
+          isReady: isCaughtUp,
           authorizer: new Authorizer({
             image: () => images.current(),
             superUsers: new Set([...superUsers, ownNode]),
@@ -71,18 +71,18 @@ export function nodeSecurity({ settings, ports, images, isPresent }: SecurityDep
         nodes,
         mechanisms,
         user: (name) => images.current().users.get(name),
-        hasUsers: async () =>
-          images.published.until(isPresent, { timeout: { clock, ms: startMsMax } }),
+        awaitUsers: async () =>
+          images.published.until(isCaughtUp, { timeout: { clock, ms: startupWaitMsMax } }),
       }),
   }
 }
 
 /** The listeners that nodes use to reach each other. */
-function listenersOfNodes(settings: Settings): readonly string[] {
-  const between = settings['process.roles'].includes('broker')
+function interNodeListeners(settings: Settings): readonly string[] {
+  const interBroker = settings['process.roles'].includes('broker')
     ? [settings['inter.broker.listener.name']]
     : []
-  return [...between, ...settings['controller.listener.names']]
+  return [...interBroker, ...settings['controller.listener.names']]
 }
 
 function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | undefined): void {
@@ -93,8 +93,8 @@ function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | unde
     throw invalid(
       `sasl.enabled.mechanisms supports ${known.join(', ')}, not '${unsupported ?? ''}'`,
     )
-  const keys = settings['sasl.oauthbearer.jwks.endpoint.url']
-  if (mechanisms.includes('OAUTHBEARER') && !/^(?:https?|file):\/\/./.test(keys))
+  const jwksUrl = settings['sasl.oauthbearer.jwks.endpoint.url']
+  if (mechanisms.includes('OAUTHBEARER') && !/^(?:https?|file):\/\/./.test(jwksUrl))
     throw invalid(
       'OAUTHBEARER in sasl.enabled.mechanisms needs sasl.oauthbearer.jwks.endpoint.url: the JWKS URL of the token issuer',
     )
@@ -102,10 +102,12 @@ function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | unde
     throw invalid(
       'sasl.jaas.config has no username and password: end it with username="admin" password="…";',
     )
-  const guarded = listenersOfNodes(settings).find((name) => usesSasl(protocolOf(settings, name)))
-  if (guarded !== undefined && nodes === undefined)
+  const saslListener = interNodeListeners(settings).find((name) =>
+    usesSasl(protocolOf(settings, name)),
+  )
+  if (saslListener !== undefined && nodes === undefined)
     throw invalid(
-      `nodes authenticate to each other on the listener ${guarded}: set their credentials in sasl.jaas.config`,
+      `nodes authenticate to each other on the listener ${saslListener}: set their credentials in sasl.jaas.config`,
     )
 }
 
@@ -121,12 +123,12 @@ function checkSuperUsers(superUsers: ReadonlySet<string>): void {
   }
 }
 
-function checkNodes(
+function checkNodesAreSuperUsers(
   settings: Settings,
   nodes: PasswordCredentials | undefined,
   superUsers: ReadonlySet<string>,
 ): void {
-  for (const listener of listenersOfNodes(settings)) {
+  for (const listener of interNodeListeners(settings)) {
     const protocol = protocolOf(settings, listener)
     // With SSL, a node's principal comes from its certificate.
     if (protocol === 'SSL') continue

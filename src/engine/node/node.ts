@@ -31,7 +31,7 @@ import {
   metadataPolicy,
   metadataStorageSettings,
 } from '../storage/storage-settings.ts'
-import { awaitQuorum, quorumSentence } from './await-quorum.ts'
+import { awaitQuorum, explainNoLeader } from './await-quorum.ts'
 import { BrokerHost, type BrokerHostStatus } from './broker-host.ts'
 import {
   checkDataDirectories,
@@ -43,17 +43,17 @@ import {
   type NodeIdentity,
 } from './directories.ts'
 import { planListeners, type Role, rolesOf } from './listener-plan.ts'
-import { CatchUp } from './catch-up.ts'
+import { CatchUpTracker } from './catch-up.ts'
 import { brokerMetrics, controllerMetrics, quorumMetrics } from './node-metrics.ts'
 import { NodeCounters } from './node-counters.ts'
-import { readFirstRecords } from './first-records.ts'
-import { watchLevel } from './level-watch.ts'
+import { readBootstrapRecords } from './first-records.ts'
+import { watchMetadataVersion } from './level-watch.ts'
 import { NodeAudit } from './node-audit.ts'
 import { NodeListeners } from './node-listeners.ts'
 import { nodeSecurity } from './node-security.ts'
 import { StartFailure } from './start-failure.ts'
 
-export interface StartNode {
+export interface NodeOptions {
   readonly ports: Ports
   readonly settings: Settings
   /** Defaults to the ID in the formatted directory. */
@@ -100,7 +100,7 @@ export interface NodeInternals {
 const closeGraceMs = 500
 
 export class Node {
-  readonly #options: StartNode
+  readonly #options: NodeOptions
   readonly #identity: NodeIdentity
   readonly #roles: readonly Role[]
   readonly #background: Lifecycle
@@ -115,24 +115,24 @@ export class Node {
   #broker: BrokerHost | undefined
   #closing: Promise<void> | undefined
   #hasFailed = false
-  #wasPresent = false
+  #wasCaughtUp = false
   readonly #counters: NodeCounters
-  readonly #catchUp: CatchUp
+  readonly #catchUp: CatchUpTracker
   readonly #audit: NodeAudit
   readonly #authorizer: Authorizer | undefined
 
-  private constructor(options: StartNode, identity: NodeIdentity) {
+  private constructor(options: NodeOptions, identity: NodeIdentity) {
     this.#counters = new NodeCounters(options.ports.clock)
-    this.#catchUp = new CatchUp(options.ports.clock)
+    this.#catchUp = new CatchUpTracker(options.ports.clock)
     const security = nodeSecurity({
       settings: options.settings,
       ports: options.ports,
       images: this.#images,
-      isPresent: () => this.#isPresent(),
+      isCaughtUp: () => this.#isCaughtUp(),
     })
-    this.#authorizer = security.authority?.authorizer
+    this.#authorizer = security.authorization?.authorizer
     const viewer = { nodeId: identity.nodeId, settings: options.settings }
-    this.#audit = new NodeAudit(options.ports, identity.nodeId, security.authority, () =>
+    this.#audit = new NodeAudit(options.ports, identity.nodeId, security.authorization, () =>
       dynamicSetting(this.#images.current(), viewer, 'auto.create.topics.enable'),
     )
     const telemetry = this.#counters.countingEvents(options.ports.telemetry)
@@ -162,7 +162,7 @@ export class Node {
    * Opens the directories, listeners, quorum, controller and broker that `process.roles` requires. On failure it throws
    * `StartFailure` and leaves nothing open.
    */
-  static async start(options: StartNode): Promise<Node> {
+  static async start(options: NodeOptions): Promise<Node> {
     const { ports, settings, nodeId, clusterId: expected } = options
     const planned = planListeners(settings)
     const paths = pathsOf(settings)
@@ -214,11 +214,11 @@ export class Node {
 
   /** Explains what this node is waiting for while it is not ready. */
   whyNotReady(): string {
-    const quorum = this.#quorumOpen()
+    const quorum = this.#requireQuorum()
     const { leaderId, isSilent } = quorum.leadership()
-    if (leaderId === undefined || isSilent === true) return quorumSentence(quorum)
-    const why = this.#broker?.whyNot()
-    if (why !== undefined) return why
+    if (leaderId === undefined || isSilent === true) return explainNoLeader(quorum)
+    const reason = this.#broker?.whyNotReady()
+    if (reason !== undefined) return reason
     return `The quorum is led by node ${leaderId}, and the controller has not unfenced this broker yet.`
   }
 
@@ -230,7 +230,7 @@ export class Node {
     const { broker, quorum } = this.status()
     if (broker === undefined) return quorum.leaderId === undefined ? this.whyNotReady() : undefined
     if (broker.state === 'running')
-      return this.#catchUp.whyNot(this.#images.current(), this.#identity.nodeId)
+      return this.#catchUp.whyNotCaughtUp(this.#images.current(), this.#identity.nodeId)
     this.#catchUp.reset()
     return this.whyNotReady()
   }
@@ -243,7 +243,7 @@ export class Node {
   internals(): NodeInternals {
     const broker = this.#broker
     return {
-      quorum: this.#quorumOpen(),
+      quorum: this.#requireQuorum(),
       metadataLog: present(this.#metadataLog, 'the metadata log of a started node'),
       metadata: this.#images,
       hosted: () => broker?.broker()?.hosted() ?? [],
@@ -252,7 +252,7 @@ export class Node {
   }
 
   status(): NodeStatus {
-    const { epoch, leaderId, isLeader, isSilent } = this.#quorumOpen().leadership()
+    const { epoch, leaderId, isLeader, isSilent } = this.#requireQuorum().leadership()
     const broker = this.#broker?.status()
     return {
       ...this.#identity,
@@ -261,7 +261,7 @@ export class Node {
         epoch,
         ...(leaderId !== undefined && isSilent !== true && { leaderId }),
         isLeader,
-        highWatermark: this.#quorumOpen().highWatermark(),
+        highWatermark: this.#requireQuorum().highWatermark(),
       },
       metadataOffset: this.#images.current().offset,
       isActiveController: this.#controller?.isActive() === true,
@@ -276,7 +276,7 @@ export class Node {
 
   /** Returns the metrics for a scrape: counters since startup, and the node's current state. */
   async metrics(): Promise<readonly Metric[]> {
-    const quorum = this.#quorumOpen()
+    const quorum = this.#requireQuorum()
     return [
       ...this.#counters.metrics(),
       ...controllerMetrics(this.#images.current(), this.#controller?.isActive() === true),
@@ -384,7 +384,7 @@ export class Node {
       await log.configure(policy)
       return SnapshotFiles.open({ clock, files, telemetry }, path)
     })
-    const joining: QuorumOptions = {
+    const quorumOptions: QuorumOptions = {
       ports,
       identity: { ...this.#identity, directoryId: directory.directoryId },
       log,
@@ -397,7 +397,7 @@ export class Node {
         this.#fail('quorum', cause)
       },
     }
-    const quorum = await faultsAsFailures(path, async () => Quorum.open(joining))
+    const quorum = await faultsAsFailures(path, async () => Quorum.open(quorumOptions))
     this.#quorum = quorum
     this.#background.spawn('metadata-loader', async (signal) =>
       loadMetadata(quorum.committed, this.#images, signal, clock),
@@ -416,7 +416,7 @@ export class Node {
     this.#background.spawn('metadata-snapshots', async (signal) => snapshotStore.run(signal))
     if (isController) {
       const read = async (): Promise<readonly MetadataRecord[]> =>
-        readFirstRecords(ports.files, path)
+        readBootstrapRecords(ports.files, path)
       this.#startController(quorum, await faultsAsFailures(path, read))
     }
     this.#broker?.start({
@@ -442,27 +442,27 @@ export class Node {
     })
     this.#controller.start()
     this.#background.spawn('metadata-version', async (signal) =>
-      watchLevel(this.#images, { isPresent: () => this.#isPresent(), signal }),
+      watchMetadataVersion(this.#images, { isCaughtUp: () => this.#isCaughtUp(), signal }),
     )
   }
 
   /** Whether this node's metadata image has been current at any time since startup. */
-  #isPresent(): boolean {
-    if (this.#wasPresent) return true
+  #isCaughtUp(): boolean {
+    if (this.#wasCaughtUp) return true
     const quorum = this.#quorum
     const broker = this.#broker?.broker()
     // The active controller has all committed metadata, and may itself be what keeps this node's broker from serving.
-    this.#wasPresent =
+    this.#wasCaughtUp =
       this.#controller?.isActive() === true ||
       (this.#roles.includes('broker')
         ? broker?.hasUpToDateImage() === true
         : quorum?.leadership().leaderId !== undefined &&
           quorum.highWatermark() > 0 &&
           this.#images.current().offset >= quorum.highWatermark())
-    return this.#wasPresent
+    return this.#wasCaughtUp
   }
 
-  #quorumOpen(): Quorum {
+  #requireQuorum(): Quorum {
     return present(this.#quorum, 'the quorum of a started node')
   }
 

@@ -54,17 +54,17 @@ export interface SurvivingLog extends DataLoss {
   readonly lostBrokers: readonly NodeId[]
 }
 
-export interface RecoverQuorum {
+export interface RecoverQuorumOptions {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
   readonly settings: Settings
   /** The nodes whose log directories are lost. Defaults to the other voters. */
   readonly lostBrokers?: readonly number[]
   /** Decides whether to recover from this log. Nothing has been changed when it is called. */
-  readonly decide: (survivor: SurvivingLog) => Promise<boolean>
+  readonly confirm: (survivor: SurvivingLog) => Promise<boolean>
 }
 
 /** Makes this node the only voter. Returns false if the caller does not confirm. Throws `StartFailure`. */
-export async function recoverQuorum(options: RecoverQuorum): Promise<boolean> {
+export async function recoverQuorum(options: RecoverQuorumOptions): Promise<boolean> {
   const { ports, settings } = options
   const { metadata: path } = pathsOf(settings)
   const endpoint = controllerEndpoint(settings)
@@ -101,7 +101,7 @@ export async function recoverQuorum(options: RecoverQuorum): Promise<boolean> {
 }
 
 /** A stopped controller whose metadata directory is open. */
-interface StoppedNode extends RecoverQuorum {
+interface StoppedNode extends RecoverQuorumOptions {
   readonly path: string
   readonly directory: LogDirectory
   readonly election: ElectionStore
@@ -110,8 +110,8 @@ interface StoppedNode extends RecoverQuorum {
   readonly endpoint: Endpoint
 }
 
-async function takeOver(found: StoppedNode): Promise<boolean> {
-  const { ports, path, directory, election, clusterId, nodeId, endpoint, settings } = found
+async function takeOver(node: StoppedNode): Promise<boolean> {
+  const { ports, path, directory, election, clusterId, nodeId, endpoint, settings } = node
   const log = directory.find(metadataTopicId, metadataPartition)
   const identity = { clusterId, nodeId, directoryId: directory.directoryId }
   const snapshots = await SnapshotFiles.open(ports, path)
@@ -139,13 +139,13 @@ async function takeOver(found: StoppedNode): Promise<boolean> {
   const otherVoters = voters.map((voter) => voter.nodeId).filter((id) => id !== nodeId)
   const lostBrokers = brokersOn(
     known,
-    found.lostBrokers ?? otherVoters,
-    found.lostBrokers !== undefined,
+    node.lostBrokers ?? otherVoters,
+    node.lostBrokers !== undefined,
   )
-  const ownIds = await ownDirectoryIds(found)
+  const ownIds = await ownDirectoryIds(node)
   const isLost = (id: NodeId, directoryId: DirectoryId | undefined): boolean =>
     lostBrokers.includes(id) || (id === nodeId && !ownIds.has(directoryId))
-  const isWanted = await found.decide({
+  const isConfirmed = await node.confirm({
     clusterId,
     nodeId,
     voters: voters.map((voter) => voter.nodeId),
@@ -155,14 +155,14 @@ async function takeOver(found: StoppedNode): Promise<boolean> {
     lostBrokers,
     ...planDataLoss(known, isLost),
   })
-  if (!isWanted) return false
+  if (!isConfirmed) return false
   // With more than three voters a second one may have survived, so partition leader elections wait for all of them
   // unless the caller names the lost brokers.
-  const isKnown = found.lostBrokers !== undefined || voters.length <= 3
-  await continueAlone(found, {
+  const areLossesKnown = node.lostBrokers !== undefined || voters.length <= 3
+  await becomeSoleVoter(node, {
     log,
     snapshots,
-    image: recoveredImage(known, isKnown ? lostBrokers : []),
+    image: recoveredImage(known, areLossesKnown ? lostBrokers : []),
     next: {
       epoch: recoveryEpoch(epoch(Math.max(last, election.load()?.epoch ?? 0))),
       endOffset: recoveryOffset(endOffset),
@@ -172,7 +172,7 @@ async function takeOver(found: StoppedNode): Promise<boolean> {
 }
 
 /** Writes `image` as the newest snapshot, with this node as the only voter. */
-async function continueAlone(
+async function becomeSoleVoter(
   { ports, directory, election, nodeId, endpoint }: StoppedNode,
   plan: {
     readonly log: PartitionLog
@@ -183,12 +183,13 @@ async function continueAlone(
 ): Promise<void> {
   const { log, snapshots, image, next } = plan
   const self = { nodeId, directoryId: directory.directoryId }
-  const alone = new VoterSet([{ ...self, endpoints: [endpoint] }])
+  const soleVoter = new VoterSet([{ ...self, endpoints: [endpoint] }])
   // As in an election, the epoch is persisted before any record of that epoch is written.
   await election.save({ epoch: next.epoch })
   const writer = await snapshots.write(next)
   const state = { ...image, offset: next.endOffset, epoch: next.epoch }
-  for (const bytes of encodeSnapshot({ image: state, voters: alone })) await writer.append(bytes)
+  for (const bytes of encodeSnapshot({ image: state, voters: soleVoter }))
+    await writer.append(bytes)
   // This commits the recovery: at the next start, the newest snapshot replaces a log that ends before it.
   await writer.finish()
   await log.restartAt(next.endOffset)
@@ -222,7 +223,7 @@ function brokersOn(
 async function ownDirectoryIds({
   ports,
   settings,
-}: RecoverQuorum): Promise<ReadonlySet<DirectoryId | undefined>> {
+}: RecoverQuorumOptions): Promise<ReadonlySet<DirectoryId | undefined>> {
   const ids = new Set<DirectoryId>()
   for (const path of pathsOf(settings).data) {
     try {
@@ -245,8 +246,8 @@ async function imageAtEnd(
   const images = new MetadataPublisher()
   const isDone = new AbortController()
   const loading = loadMetadata(committed, images, isDone.signal)
-  const whole = images.published.until(() => images.current().offset >= log.endOffset())
-  await Promise.race([loading, whole])
+  const loaded = images.published.until(() => images.current().offset >= log.endOffset())
+  await Promise.race([loading, loaded])
   isDone.abort()
   await loading
   return images.current()

@@ -22,20 +22,20 @@ type Decode<T> = (bytes: Uint8Array) => T
  * A bit may flip in transit. The object itself counts as corrupt only after this many reads return the same invalid
  * bytes.
  */
-const sameReadCountMin = 3
+const corruptReadCountMin = 3
 
 export class Bucket {
   readonly url: string
   readonly #options: BucketOptions
   readonly #store: ObjectStore
-  readonly #running = new Set<() => void>()
+  readonly #inFlight = new Set<() => void>()
 
   constructor(options: BucketOptions) {
     this.url = options.store.url
     this.#options = options
     this.#store = options.store
     options.signal.addEventListener('abort', () => {
-      for (const giveUp of [...this.#running]) giveUp()
+      for (const cancel of [...this.#inFlight]) cancel()
     })
   }
 
@@ -45,21 +45,23 @@ export class Bucket {
     decode: Decode<T>,
   ): Promise<{ readonly value: T; readonly version: string } | undefined> {
     const found = await this.#call(`reading ${key}`, async (signal) => this.#store.get(key, signal))
-    return found && { value: this.sound(key, () => decode(found.bytes)), version: found.version }
+    return (
+      found && { value: this.decodeOrFault(key, () => decode(found.bytes)), version: found.version }
+    )
   }
 
   /** Reads an object that a manifest references, or a range of it. */
   async read<T>(key: string, decode: Decode<T>, range?: ByteRange): Promise<T> {
-    let before: Uint8Array | undefined
+    let previous: Uint8Array | undefined
     for (let count = 1; ; count++) {
       const bytes = await this.#bytesOf(key, range)
       try {
-        return this.sound(key, () => decode(bytes))
+        return this.decodeOrFault(key, () => decode(bytes))
       } catch (cause) {
         if (!(cause instanceof ObjectStoreFault)) throw cause
-        if (!equalBytes(bytes, before ?? bytes)) throw new ObjectStoreFault(cause.message)
-        if (count === sameReadCountMin) throw cause
-        before = bytes
+        if (!equalBytes(bytes, previous ?? bytes)) throw new ObjectStoreFault(cause.message)
+        if (count === corruptReadCountMin) throw cause
+        previous = bytes
       }
     }
   }
@@ -85,7 +87,7 @@ export class Bucket {
   }
 
   /** Runs `decode` on data that was read from `key`, and turns a `MalformedBytesError` into a `damaged` fault. */
-  sound<T>(key: string, decode: () => T): T {
+  decodeOrFault<T>(key: string, decode: () => T): T {
     try {
       return decode()
     } catch (cause) {
@@ -101,11 +103,11 @@ export class Bucket {
    * Tests whether the store enforces conditional writes, using a unique key under `prefix`. Rejects with the code
    * `unfit` if it does not, because a deposed leader could then overwrite its successor's manifest.
    */
-  async checkConditions(prefix: string, uuid: string): Promise<void> {
+  async checkConditionalWrites(prefix: string, uuid: string): Promise<void> {
     const key = `${prefix}${uuid}`
-    const unfit = (what: string): ObjectStoreFault =>
+    const unfit = (action: string): ObjectStoreFault =>
       new ObjectStoreFault(
-        `${this.url} does not enforce conditional writes: it ${what}. Two leaders could overwrite each other's records: use a store that supports If-Match and If-None-Match`,
+        `${this.url} does not enforce conditional writes: it ${action}. Two leaders could overwrite each other's records: use a store that supports If-Match and If-None-Match`,
         'unfit',
       )
     const first = await this.swap(key, utf8('1'))
@@ -128,32 +130,32 @@ export class Bucket {
         : this.#store.read(key, range, signal),
     )
     if (bytes !== undefined) return bytes
-    const why = 'a bucket lifecycle rule or another client may have deleted it'
+    const reason = 'a bucket lifecycle rule or another client may have deleted it'
     throw new ObjectStoreFault(
-      `${this.url} is missing ${key}, which its manifest lists: ${why}`,
+      `${this.url} is missing ${key}, which its manifest lists: ${reason}`,
       'damaged',
     )
   }
 
-  async #call<T>(what: string, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #call<T>(action: string, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock, timeoutMs, signal } = this.#options
-    if (signal.aborted) throw new ObjectStoreFault(`${what} in ${this.url} was cancelled`)
+    if (signal.aborted) throw new ObjectStoreFault(`${action} in ${this.url} was cancelled`)
     const abort = new AbortController()
-    let giveUp = (): void => undefined
-    const givenUp = new Promise<never>((_, reject) => {
-      giveUp = () => {
-        const why = signal.aborted ? 'was cancelled' : `timed out after ${timeoutMs} ms`
-        reject(new ObjectStoreFault(`${what} in ${this.url} ${why}`))
+    let cancel = (): void => undefined
+    const cancelled = new Promise<never>((_, reject) => {
+      cancel = () => {
+        const reason = signal.aborted ? 'was cancelled' : `timed out after ${timeoutMs} ms`
+        reject(new ObjectStoreFault(`${action} in ${this.url} ${reason}`))
         abort.abort()
       }
     })
-    const timer = clock.after(timeoutMs, giveUp)
-    this.#running.add(giveUp)
+    const timer = clock.after(timeoutMs, cancel)
+    this.#inFlight.add(cancel)
     try {
-      return await Promise.race([givenUp, call(abort.signal)])
+      return await Promise.race([cancelled, call(abort.signal)])
     } finally {
       timer.cancel()
-      this.#running.delete(giveUp)
+      this.#inFlight.delete(cancel)
     }
   }
 }

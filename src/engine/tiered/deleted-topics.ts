@@ -10,28 +10,28 @@ import { isUuid, topicId as topicIdOf } from '../../base/id.ts'
 import { clusterResource, dynamicSetting } from '../../core/config/effective-config.ts'
 import { deletedTopicPrefix } from '../../core/config/remote-settings.ts'
 import { decodeDeletion, encodeDeletion } from '../../core/tiered/documents.ts'
-import { deletedName, manifestName, topicPrefix } from '../../core/tiered/keys.ts'
+import { deletionMarkerName, manifestName, topicPrefix } from '../../core/tiered/keys.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { type TierDeps } from './tier-parts.ts'
 
-const removalsTogetherMax = 8
+const deleteConcurrencyMax = 8
 
-export class DeletedTopics {
+export class DeletedTopicCleaner {
   readonly #deps: TierDeps
-  readonly #forget: (key: string) => Promise<void>
+  readonly #removeConfig: (key: string) => Promise<void>
   readonly #ages = new Ages()
   /** The times in the bucket's deletion markers, by topic ID. */
   readonly #deletedAtMs = new Map<string, number>()
 
   /** `removeConfig` requests that the controller remove a cluster config. */
-  constructor(deps: TierDeps, forget: (key: string) => Promise<void>) {
+  constructor(deps: TierDeps, removeConfig: (key: string) => Promise<void>) {
     this.#deps = deps
-    this.#forget = forget
+    this.#removeConfig = removeConfig
   }
 
   /** Rejects with `ObjectStoreFault`. */
-  async turn(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { viewer, clusterId, time, ports } = this.#deps
     const image = this.#deps.image()
     if (!isLowestBroker(image, viewer.nodeId)) return
@@ -42,13 +42,13 @@ export class DeletedTopics {
       // A topic that disabled tiered storage also has such a config, but its leaders delete its objects.
       if (image.topics.has(topicIdOf(topicId))) continue
       const prefix = topicPrefix({ clusterId, topicId })
-      const atMs = this.#deletedAtMs.get(topicId) ?? (await this.#noted(prefix))
+      const atMs = this.#deletedAtMs.get(topicId) ?? (await this.#ensureDeletionMarker(prefix))
       if (atMs === undefined) continue
       this.#deletedAtMs.set(topicId, atMs)
       if (this.#ages.at(time.now())(topicId, atMs) < keepMs) continue
       await this.#removeAll(prefix)
       ports.telemetry.log('info', 'deleted-topic-removed', { topic, topicId })
-      await this.#forget(key)
+      await this.#removeConfig(key)
     }
     this.#ages.sweep()
   }
@@ -57,12 +57,12 @@ export class DeletedTopics {
    * Returns the time in the topic's deletion marker, and writes the marker if there is none. Returns undefined if
    * another broker wrote it first.
    */
-  async #noted(prefix: string): Promise<number | undefined> {
+  async #ensureDeletionMarker(prefix: string): Promise<number | undefined> {
     const { bucket, ports } = this.#deps
-    const found = await bucket.get(prefix + deletedName, decodeDeletion)
+    const found = await bucket.get(prefix + deletionMarkerName, decodeDeletion)
     if (found !== undefined) return found.value
     const atMs = ports.clock.wallMs()
-    const version = await bucket.swap(prefix + deletedName, encodeDeletion(atMs))
+    const version = await bucket.swap(prefix + deletionMarkerName, encodeDeletion(atMs))
     return version === undefined ? undefined : atMs
   }
 
@@ -72,9 +72,9 @@ export class DeletedTopics {
     const directories = (await bucket.list(prefix)).filter((name) => name.endsWith('/'))
     for (const directory of directories) await bucket.remove(prefix + directory + manifestName)
     for (const directory of directories)
-      await mapBounded(removalsTogetherMax, await bucket.list(prefix + directory), async (name) =>
+      await mapBounded(deleteConcurrencyMax, await bucket.list(prefix + directory), async (name) =>
         bucket.remove(prefix + directory + name),
       )
-    await bucket.remove(prefix + deletedName)
+    await bucket.remove(prefix + deletionMarkerName)
   }
 }

@@ -5,7 +5,7 @@
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { type PartitionIndex, type TopicId } from '../../base/id.ts'
-import { encodePositions, type StoredPosition } from '../../core/tiered/documents.ts'
+import { encodeGroupOffsets, type StoredOffset } from '../../core/tiered/documents.ts'
 import { groupsDirectory, topicPrefix } from '../../core/tiered/keys.ts'
 import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
 import { type TierDeps } from './tier-parts.ts'
@@ -13,45 +13,45 @@ import { type TierDeps } from './tier-parts.ts'
 /** Keyed by `__consumer_offsets` partition. Includes the partitions that this broker coordinates and that responded. */
 export type OffsetsByShard = ReadonlyMap<
   PartitionIndex,
-  readonly (StoredPosition & { readonly topicId: TopicId })[]
+  readonly (StoredOffset & { readonly topicId: TopicId })[]
 >
 
 /** Unchanged offsets are rewritten after this many runs, in case a deposed coordinator's late write replaced them. */
-const refreshTurnCount = 12
+const refreshRunCount = 12
 
 export class GroupBackup {
   readonly #deps: TierDeps
-  readonly #positions: () => Promise<OffsetsByShard>
+  readonly #readOffsets: () => Promise<OffsetsByShard>
   /** The bytes last written, by `__consumer_offsets` partition and topic. */
   readonly #written = new Map<PartitionIndex, Map<TopicId, Uint8Array>>()
-  #turnCount = 0
+  #runCount = 0
 
   constructor(deps: TierDeps, positions: () => Promise<OffsetsByShard>) {
     this.#deps = deps
-    this.#positions = positions
+    this.#readOffsets = positions
   }
 
   /** Rejects with `ObjectStoreFault`. */
-  async turn(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { bucket, clusterId } = this.#deps
-    const byShard = await this.#positions()
-    const isRefreshed = ++this.#turnCount % refreshTurnCount === 0
+    const byShard = await this.#readOffsets()
+    const isRefreshed = ++this.#runCount % refreshRunCount === 0
     for (const shard of this.#written.keys()) if (!byShard.has(shard)) this.#written.delete(shard)
     for (const [shard, positions] of byShard) {
       const written = this.#written.get(shard) ?? new Map<TopicId, Uint8Array>()
       this.#written.set(shard, written)
       // A topic whose groups were all deleted gets an empty list.
-      const byTopic = new Map([...written.keys()].map((id) => [id, [] as StoredPosition[]]))
+      const byTopic = new Map([...written.keys()].map((id) => [id, [] as StoredOffset[]]))
       for (const { topicId, ...position } of positions) {
         if (!byTopic.has(topicId)) byTopic.set(topicId, [])
         byTopic.get(topicId)?.push(position)
       }
-      for (const [topicId, ofTopic] of byTopic) {
+      for (const [topicId, topicOffsets] of byTopic) {
         if (!this.#isBackedUp(topicId)) {
           written.delete(topicId)
           continue
         }
-        const bytes = encodePositions(ofTopic)
+        const bytes = encodeGroupOffsets(topicOffsets)
         if (!isRefreshed && equalBytes(bytes, written.get(topicId) ?? new Uint8Array())) continue
         const key = `${topicPrefix({ clusterId, topicId })}${groupsDirectory}${shard}.json`
         await bucket.put(key, [bytes])

@@ -35,7 +35,7 @@ export class InventoryBackup {
   }
 
   /** Rejects with `ObjectStoreFault`. */
-  async turn(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { viewer, clusterId } = this.#deps
     const image = this.#deps.image()
     if (!isStoreRequired(image)) return

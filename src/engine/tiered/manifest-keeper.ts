@@ -14,13 +14,13 @@ import { topicResource } from '../../core/config/effective-config.ts'
 import { originalReplicas } from '../../core/metadata/image/move.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { encodeManifest } from '../../core/tiered/documents.ts'
-import { beginAnewName, manifestName, objectName, writerEpoch } from '../../core/tiered/keys.ts'
+import { resetMarkerName, manifestName, objectName, writerEpoch } from '../../core/tiered/keys.ts'
 import {
   assertChange,
   endOf,
   type Manifest,
-  planClaim,
-  type TopicFacts,
+  planTakeover,
+  type TopicSpec,
   withGeneration,
 } from '../../core/tiered/manifest.ts'
 import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
@@ -39,7 +39,7 @@ export class ManifestStore {
   readonly #deps: TierDeps
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
-  readonly #changes = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
+  readonly #mutex = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   /** `leader` is the leader that read or wrote the manifest. It is absent if the replica read it as a follower. */
   #cached: { readonly manifest: Manifest; readonly leader?: Leader } | undefined
   /** The last successful write, provided that no other write was attempted since. */
@@ -57,7 +57,7 @@ export class ManifestStore {
   /**
    * Records that the topic has just enabled tiered storage, so no bucket has the records below the local start offset.
    */
-  turnedOn(): void {
+  onEnabled(): void {
     const { state, log } = this.#hosted
     this.#enabledAt = { leader: state.leader(), localStart: log.startOffset() }
   }
@@ -90,9 +90,10 @@ export class ManifestStore {
   }
 
   /** Reads the manifest without taking ownership. Returns undefined if there is none. */
-  async look(): Promise<Manifest | undefined> {
-    return this.#changes.run(async () => {
-      const manifest = (await this.#deps.errands.run(async () => this.#stored.load()))?.manifest
+  async refresh(): Promise<Manifest | undefined> {
+    return this.#mutex.run(async () => {
+      const manifest = (await this.#deps.controlRequests.run(async () => this.#stored.load()))
+        ?.manifest
       if (manifest !== undefined && this.current() === undefined) this.#cached = { manifest }
       if (manifest !== undefined) this.#enabledAt = undefined
       return manifest
@@ -107,11 +108,11 @@ export class ManifestStore {
   async change(
     leader: Leader,
     plan: (manifest: Manifest) => Manifest,
-    onTurn?: () => void,
+    onStart?: () => void,
   ): Promise<Manifest> {
-    return this.#changes.run(async () => {
-      onTurn?.()
-      const { manifest, version } = await this.#claimed(leader)
+    return this.#mutex.run(async () => {
+      onStart?.()
+      const { manifest, version } = await this.#takeOwnership(leader)
       const planned = plan(this.#inGeneration(manifest))
       assertChange(manifest, planned)
       return planned === manifest
@@ -127,7 +128,7 @@ export class ManifestStore {
   }
 
   /** Returns the topic's spec from the latest metadata image. Throws `DeposedError` if the topic was deleted. */
-  topicFacts(leader: Leader): TopicFacts {
+  topicSpec(leader: Leader): TopicSpec {
     const image = this.#deps.image()
     const topic = image.topics.get(this.#hosted.topicId)
     if (topic === undefined) throw new DeposedError()
@@ -141,7 +142,7 @@ export class ManifestStore {
   }
 
   /** Throws `DeposedError` unless this leader still leads. */
-  assertLeads(leader: Leader): void {
+  assertLeader(leader: Leader): void {
     if (this.#hosted.state.leader() !== leader || !this.#deps.isServing()) throw new DeposedError()
   }
 
@@ -158,45 +159,45 @@ export class ManifestStore {
    * Whether the local start offset is still where it was when tiered storage was enabled. If not, another leader has
    * uploaded the records below it.
    */
-  #isNewToStore(leader: Leader): boolean {
+  #isNewlyEnabled(leader: Leader): boolean {
     const at = this.#enabledAt
     if (at === undefined) return false
     return at.leader === leader || this.#hosted.log.startOffset() <= at.localStart
   }
 
-  async #claimed(leader: Leader): Promise<StoredManifest> {
-    this.assertLeads(leader)
+  async #takeOwnership(leader: Leader): Promise<StoredManifest> {
+    this.assertLeader(leader)
     const { log } = this.#hosted
     const written = this.#written
     // The local start offset can be beyond the manifest's end if retention advanced it while tiered storage was
     // disabled.
     if (written?.leader === leader && endOf(written.manifest) >= log.startOffset()) return written
-    const found = await this.#deps.errands.run(async () => this.#stored.load())
+    const found = await this.#deps.controlRequests.run(async () => this.#stored.load())
     await this.#rejectIfDataLost(leader, found && this.#inGeneration(found.manifest))
-    this.assertLeads(leader)
+    this.assertLeader(leader)
     const { leaderEpoch } = leader.registration()
     const foundEpoch = found?.manifest.leaderEpoch ?? leaderEpoch
     if (foundEpoch > leaderEpoch)
       throw new ObjectStoreFault(
         `the manifest in ${this.#stored.prefix} is of leader epoch ${foundEpoch}, and this broker leads epoch ${leaderEpoch}`,
       )
-    const claim = planClaim(found && this.#inGeneration(found.manifest), {
+    const takeover = planTakeover(found && this.#inGeneration(found.manifest), {
       leaderEpoch,
       localStart: log.startOffset(),
       epochStart: leader.epochStartOffset,
       epochs: log.epochs(),
-      topic: this.topicFacts(leader),
+      topic: this.topicSpec(leader),
     })
-    const manifest = this.#inGeneration(claim.manifest)
+    const manifest = this.#inGeneration(takeover.manifest)
     assert(
       endOf(manifest) >= log.startOffset(),
       'after a takeover, the manifest reaches the local start offset',
     )
     // Readers need not wait for the write, because a full or read-only store can still serve their records.
     this.#cached = { manifest, leader }
-    await this.#deps.checked()
+    await this.#deps.ensureChecked()
     const aside =
-      claim.isLoss && found !== undefined ? [await this.#setAside(leader, found.manifest)] : []
+      takeover.isLoss && found !== undefined ? [await this.#preserve(leader, found.manifest)] : []
     const setAside = [...manifest.setAside, ...aside]
     return this.#write(leader, { ...manifest, setAside }, found?.version)
   }
@@ -207,30 +208,30 @@ export class ManifestStore {
    * consumers would skip the older records, and the sweeper would delete them.
    */
   async #rejectIfDataLost(leader: Leader, found: Manifest | undefined): Promise<void> {
-    const { bucket, errands, image, ports } = this.#deps
+    const { bucket, controlRequests, image, ports } = this.#deps
     const { prefix } = this.#stored
     const { log, topicName, partition } = this.#hosted
     const localStart = log.startOffset()
     if (localStart <= (found === undefined ? 0 : endOf(found))) return
-    const isExpected = this.#isNewToStore(leader) || !isRemoteStorageEnabled(image(), topicName)
+    const isExpected = this.#isNewlyEnabled(leader) || !isRemoteStorageEnabled(image(), topicName)
     if (found !== undefined && (isExpected || explainsGap(found))) return
-    const names = await errands.run(async () => bucket.list(prefix))
-    if (names.includes(beginAnewName)) {
-      this.assertLeads(leader)
+    const names = await controlRequests.run(async () => bucket.list(prefix))
+    if (names.includes(resetMarkerName)) {
+      this.assertLeader(leader)
       // Remove the marker before the fencing write, so that it cannot linger and permit a later loss.
-      await errands.run(async () => bucket.remove(prefix + beginAnewName))
-      const reason = `The records of ${topicName}-${partition} below offset ${localStart} are discarded, as requested by ${prefix}${beginAnewName}.`
+      await controlRequests.run(async () => bucket.remove(prefix + resetMarkerName))
+      const reason = `The records of ${topicName}-${partition} below offset ${localStart} are discarded, as requested by ${prefix}${resetMarkerName}.`
       ports.telemetry.log('warn', 'old-records-given-up', { topic: topicName, partition, reason })
       return
     }
     const hasObjects = names.some((name) => writerEpoch(name) !== undefined)
     if (isExpected && !hasObjects && (this.cached()?.objects.length ?? 0) === 0) return
-    const lack =
+    const missing =
       found === undefined
         ? `${prefix}${manifestName}, which lists the remote data of ${topicName}-${partition}: start the brokers with the store that has it, or restore it`
         : `offsets ${endOf(found)} to ${localStart - 1} of ${topicName}-${partition}, which are no longer on the brokers: if they were uploaded to another store, copy ${prefix} from there`
     throw new ObjectStoreFault(
-      `${bucket.url} is missing ${lack}. To discard the records below offset ${localStart}, put an empty object at ${prefix}${beginAnewName}`,
+      `${bucket.url} is missing ${missing}. To discard the records below offset ${localStart}, put an empty object at ${prefix}${resetMarkerName}`,
     )
   }
 
@@ -238,11 +239,11 @@ export class ManifestStore {
    * The bucket may hold the only copy of these records, so they stay restorable for as long as a deleted topic's
    * records do.
    */
-  async #setAside(leader: Leader, found: Manifest): Promise<Manifest['setAside'][number]> {
-    const { bucket, ports, errands } = this.#deps
+  async #preserve(leader: Leader, found: Manifest): Promise<Manifest['setAside'][number]> {
+    const { bucket, ports, controlRequests } = this.#deps
     const name = this.nameFor(leader, 'aside', found.start)
     const bytes = encodeManifest({ ...found, pages: [] })
-    await errands.run(async () => bucket.put(this.#stored.prefix + name, [bytes]))
+    await controlRequests.run(async () => bucket.put(this.#stored.prefix + name, [bytes]))
     const { topicName: topic, partition } = this.#hosted
     const reason = `This leader of ${topic}-${partition} lacks records that the object store has. Offsets ${found.start} to ${endOf(found) - 1} are set aside there: see sluice backup list`
     ports.telemetry.log('warn', 'objects-set-aside', { topic, partition, to: endOf(found), reason })
@@ -258,8 +259,8 @@ export class ManifestStore {
       manifest.leaderEpoch === leader.registration().leaderEpoch,
       'a leader writes only a manifest that it owns',
     )
-    const written = await this.#deps.errands.run(async () => {
-      this.assertLeads(leader)
+    const written = await this.#deps.controlRequests.run(async () => {
+      this.assertLeader(leader)
       this.#written = undefined // the outcome of the write may remain unknown
       return this.#stored.write(manifest, version, (base) => this.nameFor(leader, 'page', base))
     })

@@ -13,7 +13,7 @@ import { type StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-parts.ts'
 
 /** The state of one read as it advances from block to block. */
-interface Walk {
+interface ReadState {
   readonly query: RemoteQuery
   readonly slices: Uint8Array[]
   /** Keyed by marker offset, because a transaction may span several objects. */
@@ -22,62 +22,68 @@ interface Walk {
   bytes: number
   fault?: ObjectStoreFault
   /** Set once the result is complete. Counts what was requested from the cache since then. */
-  ahead?: { count: number; bytes: number }
+  readAhead?: { count: number; bytes: number }
 }
 
-const aheadCountMax = 16
-const aheadBytesMax = 16 * 1024 * 1024
+const readAheadCountMax = 16
+const readAheadBytesMax = 16 * 1024 * 1024
 /** The overhead charged for each cache entry. Without it, a million tiny objects would count as almost nothing. */
-const entryBytes = 4096
+const entryOverheadBytes = 4096
 
-export class OldReader {
+export class RemoteReader {
   readonly #deps: TierDeps
   readonly #stored: StoredPartition
-  readonly #arrived: () => void
+  readonly #onLoaded: () => void
 
   /** `onLoaded` is called when a read may return more than before. */
-  constructor(deps: TierDeps, stored: StoredPartition, arrived: () => void) {
+  constructor(deps: TierDeps, stored: StoredPartition, onLoaded: () => void) {
     this.#deps = deps
     this.#stored = stored
-    this.#arrived = arrived
+    this.#onLoaded = onLoaded
   }
 
   /** Never loads an object or block that begins at or after `localStart`. */
   read(manifest: Manifest, localStart: Offset, query: RemoteQuery): RemoteRead {
-    const walk: Walk = { query, slices: [], aborted: new Map(), nextOffset: query.from, bytes: 0 }
-    for (let at = objectIndexAt(manifest, query.from); !isFarEnough(walk); at++) {
+    const state: ReadState = {
+      query,
+      slices: [],
+      aborted: new Map(),
+      nextOffset: query.from,
+      bytes: 0,
+    }
+    for (let at = objectIndexAt(manifest, query.from); !isReadAheadFull(state); at++) {
       const object = manifest.objects[at]
       if (object === undefined || object.base >= localStart) break
-      const index = this.#index(walk, object)
+      const index = this.#index(state, object)
       for (const block of index?.blocks ?? []) {
-        if (isFarEnough(walk) || block.base >= minOffset(localStart, object.next)) break
+        if (isReadAheadFull(state) || block.base >= minOffset(localStart, object.next)) break
         if (block.next > query.from)
-          this.#block(walk, { object, block, aborted: index?.aborted ?? [] })
+          this.#block(state, { object, block, aborted: index?.aborted ?? [] })
       }
     }
-    const { slices, nextOffset, bytes, fault } = walk
+    const { slices, nextOffset, bytes, fault } = state
     const failed = fault !== undefined && slices.length === 0 && { fault }
-    return { slices, nextOffset, bytes, aborted: [...walk.aborted.values()], ...failed }
+    return { slices, nextOffset, bytes, aborted: [...state.aborted.values()], ...failed }
   }
 
-  #index(walk: Walk, object: StoredObject): ObjectIndex | undefined {
+  #index(state: ReadState, object: StoredObject): ObjectIndex | undefined {
     const { indexes, download } = this.#deps
     const key = this.#stored.prefix + object.name
-    const { value, fault } = indexes.take({
+    const { value, fault } = indexes.get({
       key,
-      bytes: object.indexBytes + entryBytes,
-      isAhead: walk.ahead !== undefined,
+      bytes: object.indexBytes + entryOverheadBytes,
+      isReadAhead: state.readAhead !== undefined,
       load: async () => download(object.indexBytes, async () => this.#stored.index(object)),
-      arrived: this.#arrived,
+      onLoaded: this.#onLoaded,
     })
-    if (fault !== undefined) walk.fault = fault
-    if (value === undefined) goAhead(walk, object.bytes)
-    else if (walk.ahead === undefined) indexes.finished(key)
+    if (fault !== undefined) state.fault = fault
+    if (value === undefined) countReadAhead(state, object.bytes)
+    else if (state.readAhead === undefined) indexes.release(key)
     return value
   }
 
   #block(
-    walk: Walk,
+    state: ReadState,
     located: { readonly object: StoredObject; readonly block: Block } & Pick<
       ObjectIndex,
       'aborted'
@@ -86,40 +92,44 @@ export class OldReader {
     const { blocks, download } = this.#deps
     const { object, block } = located
     const key = `${this.#stored.prefix}${object.name}@${block.position}`
-    const { value, fault } = blocks.take({
+    const { value, fault } = blocks.get({
       key,
-      bytes: block.bytes + entryBytes,
-      isAhead: walk.ahead !== undefined,
+      bytes: block.bytes + entryOverheadBytes,
+      isReadAhead: state.readAhead !== undefined,
       load: async () => download(block.bytes, async () => this.#stored.block(object, block)),
-      arrived: this.#arrived,
+      onLoaded: this.#onLoaded,
     })
-    if (fault !== undefined) walk.fault = fault
-    const from = walk.nextOffset
-    const bound = {
-      upTo: minOffset(walk.query.upTo, object.next),
-      bytesMax: walk.query.bytesMax - walk.bytes,
-      atLeastOne: walk.bytes === 0,
+    if (fault !== undefined) state.fault = fault
+    const from = state.nextOffset
+    const limits = {
+      upTo: minOffset(state.query.upTo, object.next),
+      bytesMax: state.query.bytesMax - state.bytes,
+      atLeastOne: state.bytes === 0,
     }
-    const sliced = value && walk.ahead === undefined ? sliceRun(value, from, bound) : undefined
+    const sliced =
+      value && state.readAhead === undefined ? sliceRun(value, from, limits) : undefined
     if (sliced !== undefined) {
-      walk.slices.push(sliced.slice)
-      walk.bytes += sliced.slice.length
-      walk.nextOffset = sliced.next
+      state.slices.push(sliced.slice)
+      state.bytes += sliced.slice.length
+      state.nextOffset = sliced.next
       for (const range of located.aborted)
-        if (range.last >= from && range.first < sliced.next && !walk.aborted.has(range.last))
-          walk.aborted.set(range.last, range)
+        if (range.last >= from && range.first < sliced.next && !state.aborted.has(range.last))
+          state.aborted.set(range.last, range)
     }
-    if (sliced?.next === block.next) blocks.finished(key)
-    else goAhead(walk, block.bytes)
+    if (sliced?.next === block.next) blocks.release(key)
+    else countReadAhead(state, block.bytes)
   }
 }
 
-function goAhead(walk: Walk, bytes: number): void {
-  walk.ahead ??= { count: 0, bytes: 0 }
-  walk.ahead.count += 1
-  walk.ahead.bytes += bytes
+function countReadAhead(state: ReadState, bytes: number): void {
+  state.readAhead ??= { count: 0, bytes: 0 }
+  state.readAhead.count += 1
+  state.readAhead.bytes += bytes
 }
 
-function isFarEnough({ ahead }: Walk): boolean {
-  return ahead !== undefined && (ahead.count >= aheadCountMax || ahead.bytes >= aheadBytesMax)
+function isReadAheadFull({ readAhead }: ReadState): boolean {
+  return (
+    readAhead !== undefined &&
+    (readAhead.count >= readAheadCountMax || readAhead.bytes >= readAheadBytesMax)
+  )
 }

@@ -19,11 +19,11 @@ import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { minOffset } from '../storage/log/run.ts'
 import { DeposedError, ManifestStore } from './manifest-keeper.ts'
-import { OldReader } from './old-reader.ts'
+import { RemoteReader } from './old-reader.ts'
 import { StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-parts.ts'
 import { TierMaintenance } from './tier-upkeep.ts'
-import { type SearchedManifest, WholeTimes } from './whole-times.ts'
+import { type SearchedManifest, TieredTimeSearch } from './whole-times.ts'
 
 /** Why the last maintenance run failed, and since when runs have been failing (monotonic clock). */
 export interface TierProblem {
@@ -33,20 +33,20 @@ export interface TierProblem {
 
 /** Limits how long a request waits for the store, because later requests on a Kafka connection queue behind it. */
 const clientWaitMsMax = 10_000
-const clientWaitShare = 0.9
-const readProblemMemoryMs = 60_000
+const clientWaitFraction = 0.9
+const readProblemTtlMs = 60_000
 
-export class PartitionTier implements RemoteRecords {
+export class TieredPartition implements RemoteRecords {
   arrivalCount = 0
   readonly #deps: TierDeps
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
   readonly #manifests: ManifestStore
   readonly #maintenance: TierMaintenance
-  readonly #reader: OldReader
+  readonly #reader: RemoteReader
   readonly #backoff: Backoff
   #policy: TierPolicy | undefined
-  #isInTurn = false
+  #isRunning = false
   #dueAtMs = 0
   /** The leader during the last maintenance run. Undefined on a follower. */
   #leader: Leader | undefined
@@ -62,8 +62,8 @@ export class PartitionTier implements RemoteRecords {
     const location = { clusterId: deps.clusterId, topicId: hosted.topicId }
     const stored = new StoredPartition(deps.bucket, partitionPrefix(location, hosted.partition))
     const manifests = new ManifestStore(deps, hosted, stored)
-    const arrived = (): void => {
-      this.#arrived()
+    const onLoaded = (): void => {
+      this.#wakeReaders()
     }
     this.#deps = deps
     this.#hosted = hosted
@@ -74,9 +74,9 @@ export class PartitionTier implements RemoteRecords {
       partition: hosted,
       stored,
       manifests,
-      arrived,
+      onLoaded,
     })
-    this.#reader = new OldReader(deps, stored, arrived)
+    this.#reader = new RemoteReader(deps, stored, onLoaded)
     const intervalMs = deps.viewer.settings['remote.log.manager.task.interval.ms']
     this.#backoff = new Backoff(
       { initialMs: 100, maxMs: Math.max(100, intervalMs) },
@@ -85,15 +85,15 @@ export class PartitionTier implements RemoteRecords {
   }
 
   /** Sets the policy and the generation from the latest metadata image. */
-  follow(policy: TierPolicy | undefined, generation: number): void {
+  setPolicy(policy: TierPolicy | undefined, generation: number): void {
     this.#manifests.setGeneration(generation)
     if (policy?.mode !== this.#policy?.mode) this.#dueAtMs = 0
     this.#policy = policy
   }
 
   /** See `ManifestStore.onEnabled`. */
-  turnedOn(): void {
-    this.#manifests.turnedOn()
+  onEnabled(): void {
+    this.#manifests.onEnabled()
   }
 
   /** See `ManifestStore.verify`. */
@@ -116,7 +116,7 @@ export class PartitionTier implements RemoteRecords {
   firstOffsetProblem(): string | undefined {
     if (this.#manifests.current() !== undefined || this.#hosted.log.startOffset() === 0)
       return undefined
-    this.turnIfDue()
+    this.maintainIfDue()
     const hasCachedManifest = this.#problem !== undefined && this.#manifests.cached() !== undefined
     return hasCachedManifest ? undefined : this.#whyUnknown()
   }
@@ -124,21 +124,24 @@ export class PartitionTier implements RemoteRecords {
   read(query: RemoteQuery): RemoteRead {
     const manifest = this.#manifests.current()
     if (manifest !== undefined)
-      return this.#noted(query, this.#reader.read(manifest, this.#hosted.log.startOffset(), query))
-    this.turnIfDue()
-    const none = { slices: [], nextOffset: query.from, bytes: 0, aborted: [] }
-    if (this.#problem === undefined || this.#isProblemReported) return none
+      return this.#trackReadProblem(
+        query,
+        this.#reader.read(manifest, this.#hosted.log.startOffset(), query),
+      )
+    this.maintainIfDue()
+    const empty = { slices: [], nextOffset: query.from, bytes: 0, aborted: [] }
+    if (this.#problem === undefined || this.#isProblemReported) return empty
     this.#isProblemReported = true
-    return { ...none, fault: new ObjectStoreFault(this.#whyUnknown()) }
+    return { ...empty, fault: new ObjectStoreFault(this.#whyUnknown()) }
   }
 
   times(deadlineAtMs: number): TimedLog {
-    return new WholeTimes({
+    return new TieredTimeSearch({
       log: this.#hosted.log,
       stored: this.#stored,
       manifest: () => this.#manifest(),
       download: async (bytes, work) =>
-        this.#before(deadlineAtMs, async (assertInTime) =>
+        this.#withDeadline(deadlineAtMs, async (assertInTime) =>
           this.#deps.download(bytes, async () => {
             assertInTime()
             return work()
@@ -160,7 +163,7 @@ export class PartitionTier implements RemoteRecords {
     const leader = this.#hosted.state.leader()
     try {
       if (leader === undefined) throw new DeposedError()
-      await this.#before(deadlineAtMs, async (assertInTime) =>
+      await this.#withDeadline(deadlineAtMs, async (assertInTime) =>
         this.#manifests.change(leader, (found) => withStart(found, start), assertInTime),
       )
       return undefined
@@ -169,7 +172,7 @@ export class PartitionTier implements RemoteRecords {
       if (cause instanceof ObjectStoreFault) return cause.message
       throw cause
     } finally {
-      this.#maintenance.sweeper.suspect()
+      this.#maintenance.sweeper.listSoon()
     }
   }
 
@@ -189,28 +192,29 @@ export class PartitionTier implements RemoteRecords {
   }
 
   /** Starts a background maintenance run if one is due. After a leader change, one is due immediately. */
-  turnIfDue(): void {
+  maintainIfDue(): void {
     const { background, ports, isServing } = this.#deps
     const leader = this.#hosted.state.leader()
     const isDue = leader !== this.#leader || ports.clock.nowMs() >= this.#dueAtMs
-    if (this.#isInTurn || !isDue || !isServing()) return
-    if (leader !== this.#leader) this.#maintenance.sweeper.suspect()
+    if (this.#isRunning || !isDue || !isServing()) return
+    if (leader !== this.#leader) this.#maintenance.sweeper.listSoon()
     this.#leader = leader
-    this.#isInTurn = true
+    this.#isRunning = true
     background.spawn('object-store', async (signal) => {
-      const pauseMs = await this.#turns(leader, signal)
+      const pauseMs = await this.#maintain(leader, signal)
       this.#dueAtMs = ports.clock.nowMs() + pauseMs
-      this.#isInTurn = false
+      this.#isRunning = false
     })
   }
 
   /** Repeats maintenance while more work is immediately due. Returns the delay until the next run. */
-  async #turns(leader: Leader | undefined, signal: AbortSignal): Promise<number> {
+  async #maintain(leader: Leader | undefined, signal: AbortSignal): Promise<number> {
     const { viewer, storage } = this.#deps
     try {
       for (let hasMore = true; hasMore && this.#policy !== undefined && !signal.aborted;) {
-        if (leader === undefined && this.isInUse()) await this.#maintenance.follow()
-        hasMore = leader !== undefined && (await this.#maintenance.lead(leader, this.#policy))
+        if (leader === undefined && this.isInUse()) await this.#maintenance.runAsFollower()
+        hasMore =
+          leader !== undefined && (await this.#maintenance.runAsLeader(leader, this.#policy))
         this.#problem = undefined
         this.#backoff.reset()
       }
@@ -219,10 +223,10 @@ export class PartitionTier implements RemoteRecords {
       if (cause instanceof StorageFault) {
         // `not-found` means that records were deleted, or the log was truncated, during the read.
         if (cause.code !== 'not-found') storage.readFailed(this.#hosted, cause)
-        if (cause.code === 'corrupt') this.#failed(cause.message)
-      } else if (cause instanceof ObjectStoreFault) this.#failed(cause.message)
+        if (cause.code === 'corrupt') this.#recordFailure(cause.message)
+      } else if (cause instanceof ObjectStoreFault) this.#recordFailure(cause.message)
       else if (!(cause instanceof DeposedError)) throw cause
-      this.#maintenance.sweeper.suspect()
+      this.#maintenance.sweeper.listSoon()
       return this.#backoff.nextMs()
     }
   }
@@ -232,21 +236,24 @@ export class PartitionTier implements RemoteRecords {
    * the reason. The work must call `assertInTime` when it leaves its queue. Otherwise client retries would pile up in
    * front of a hanging store.
    */
-  async #before<T>(
+  async #withDeadline<T>(
     deadlineAtMs: number,
     work: (assertInTime: () => void) => Promise<T>,
   ): Promise<T> {
     const { ports, bucket } = this.#deps
-    const late = new ObjectStoreFault(`${bucket.url} did not respond in time`)
-    const waitMs = Math.min(clientWaitMsMax, clientWaitShare * (deadlineAtMs - ports.clock.nowMs()))
+    const timeoutFault = new ObjectStoreFault(`${bucket.url} did not respond in time`)
+    const waitMs = Math.min(
+      clientWaitMsMax,
+      clientWaitFraction * (deadlineAtMs - ports.clock.nowMs()),
+    )
     let isLate = false
     return new Promise((resolve, reject) => {
       const timer = ports.clock.after(Math.max(0, waitMs), () => {
         isLate = true
-        reject(late)
+        reject(timeoutFault)
       })
       work(() => {
-        if (isLate) throw late
+        if (isLate) throw timeoutFault
       })
         .finally(() => {
           timer.cancel()
@@ -256,34 +263,34 @@ export class PartitionTier implements RemoteRecords {
   }
 
   /** Remembers a failed read until that offset is read successfully, or until no read has failed for a while. */
-  #noted({ from }: RemoteQuery, read: RemoteRead): RemoteRead {
+  #trackReadProblem({ from }: RemoteQuery, read: RemoteRead): RemoteRead {
     const known = this.#readProblem
     if (read.fault !== undefined) {
       const nowMs = this.#deps.ports.clock.nowMs()
       const sinceMs = known !== undefined && nowMs < known.untilMs ? known.sinceMs : nowMs
-      const untilMs = nowMs + readProblemMemoryMs
+      const untilMs = nowMs + readProblemTtlMs
       this.#readProblem = { message: read.fault.message, sinceMs, from, untilMs }
     } else if (known !== undefined && from <= known.from && known.from < read.nextOffset)
       this.#readProblem = undefined
     return read
   }
 
-  #failed(message: string): void {
+  #recordFailure(message: string): void {
     this.#problem = { message, sinceMs: this.#problem?.sinceMs ?? this.#deps.ports.clock.nowMs() }
     this.#isProblemReported = false
-    this.#arrived()
+    this.#wakeReaders()
   }
 
-  #arrived(): void {
+  #wakeReaders(): void {
     this.arrivalCount += 1
-    this.#deps.moved(this.#hosted)
+    this.#deps.onPartitionChanged(this.#hosted)
   }
 
   #manifest(): SearchedManifest {
     const manifest = this.#manifests.current()
     if (manifest !== undefined) return manifest
     if (this.#hosted.log.startOffset() === 0) return { start: offset(0), objects: [] }
-    this.turnIfDue()
+    this.maintainIfDue()
     throw new ObjectStoreFault(this.#whyUnknown())
   }
 

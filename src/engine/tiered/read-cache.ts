@@ -12,21 +12,21 @@ import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 
 /** Describes an entry and how to load it. */
-export interface Wanted<T> {
+export interface CacheRequest<T> {
   readonly key: string
   readonly bytes: number
   /**
    * True if no reader needs the entry yet. It is then loaded only if half of the cache remains available for entries
    * that readers are waiting for.
    */
-  readonly isAhead: boolean
+  readonly isReadAhead: boolean
   readonly load: () => Promise<T>
   /** Called when a load finishes, successfully or not. */
-  readonly arrived: () => void
+  readonly onLoaded: () => void
 }
 
 /** `fault` is returned once per failed load, so that readers do not retry in a tight loop. */
-export interface Taken<T> {
+export interface CacheResult<T> {
   readonly value?: T
   readonly fault?: ObjectStoreFault
 }
@@ -37,7 +37,7 @@ interface CacheEntry<T> {
     | { readonly type: 'loading' }
     | { readonly type: 'loaded'; readonly value: T }
     | { readonly type: 'failed'; fault: ObjectStoreFault | undefined; readonly retryAtMs: number }
-  keptUntilMs: number
+  pinnedUntilMs: number
   failureCount: number
 }
 
@@ -68,87 +68,87 @@ export class ReadCache<T> {
     return this.#bytes
   }
 
-  take(wanted: Wanted<T>): Taken<T> {
+  get(request: CacheRequest<T>): CacheResult<T> {
     const nowMs = this.#ports.clock.nowMs()
-    const entry = this.#entries.get(wanted.key)
+    const entry = this.#entries.get(request.key)
     if (entry === undefined) {
-      if (this.#reserve(wanted, nowMs)) this.#add(wanted)
+      if (this.#reserve(request, nowMs)) this.#add(request)
       return {}
     }
-    this.#entries.delete(wanted.key)
-    this.#entries.set(wanted.key, entry)
+    this.#entries.delete(request.key)
+    this.#entries.set(request.key, entry)
     const { phase } = entry
     if (phase.type === 'loading') return {}
     if (phase.type === 'loaded') {
-      if (!wanted.isAhead) entry.keptUntilMs = nowMs + graceMs
+      if (!request.isReadAhead) entry.pinnedUntilMs = nowMs + graceMs
       return { value: phase.value }
     }
     const { fault } = phase
-    if (fault !== undefined && !wanted.isAhead) {
+    if (fault !== undefined && !request.isReadAhead) {
       phase.fault = undefined
       return { fault }
     }
-    if (nowMs >= phase.retryAtMs) this.#load(entry, wanted)
+    if (nowMs >= phase.retryAtMs) this.#load(entry, request)
     return {}
   }
 
   /** Marks an entry as fully read, so that it may be evicted. */
-  finished(key: string): void {
+  release(key: string): void {
     const entry = this.#entries.get(key)
-    if (entry !== undefined) entry.keptUntilMs = this.#ports.clock.nowMs()
+    if (entry !== undefined) entry.pinnedUntilMs = this.#ports.clock.nowMs()
   }
 
   /** Evicts the entries that have not been read for a minute. */
-  forgetIdle(): void {
-    this.#pushOut(0, this.#ports.clock.nowMs() - idleMsMax)
+  evictIdle(): void {
+    this.#evict(0, this.#ports.clock.nowMs() - idleMsMax)
   }
 
-  #reserve({ bytes, isAhead }: Wanted<T>, nowMs: number): boolean {
-    let keptBytes = 0
+  #reserve({ bytes, isReadAhead }: CacheRequest<T>, nowMs: number): boolean {
+    let pinnedBytes = 0
     for (const entry of this.#entries.values())
-      if (entry.keptUntilMs > nowMs) keptBytes += entry.bytes
-    const fits = isAhead
-      ? keptBytes + bytes <= this.#bytesMax / 2
-      : keptBytes === 0 || keptBytes + bytes <= this.#bytesMax
-    if (fits) this.#pushOut(this.#bytesMax - bytes, nowMs)
+      if (entry.pinnedUntilMs > nowMs) pinnedBytes += entry.bytes
+    const fits = isReadAhead
+      ? pinnedBytes + bytes <= this.#bytesMax / 2
+      : pinnedBytes === 0 || pinnedBytes + bytes <= this.#bytesMax
+    if (fits) this.#evict(this.#bytesMax - bytes, nowMs)
     return fits
   }
 
   /** Evicts entries whose grace period ended by `atMs`, until at most `bytesLeft` bytes remain. */
-  #pushOut(bytesLeft: number, atMs: number): void {
+  #evict(bytesLeft: number, atMs: number): void {
     for (const [key, entry] of this.#entries) {
       if (this.#bytes <= bytesLeft) return
-      if (entry.keptUntilMs > atMs) continue
+      if (entry.pinnedUntilMs > atMs) continue
       this.#entries.delete(key)
       this.#bytes -= entry.bytes
     }
   }
 
-  #add(wanted: Wanted<T>): void {
-    const { key, bytes } = wanted
-    const entry = { bytes, phase: { type: 'loading' }, keptUntilMs: 0, failureCount: 0 } as const
+  #add(request: CacheRequest<T>): void {
+    const { key, bytes } = request
+    const entry = { bytes, phase: { type: 'loading' }, pinnedUntilMs: 0, failureCount: 0 } as const
     this.#entries.set(key, entry)
     this.#bytes += bytes
-    this.#load(entry, wanted)
+    this.#load(entry, request)
   }
 
-  #load(entry: CacheEntry<T>, { key, load, arrived }: Wanted<T>): void {
+  #load(entry: CacheEntry<T>, { key, load, onLoaded }: CacheRequest<T>): void {
     const { clock, telemetry } = this.#ports
     entry.phase = { type: 'loading' }
-    entry.keptUntilMs = Infinity
+    entry.pinnedUntilMs = Infinity
     this.#background.spawn('read-old-records', async (signal) => {
       try {
         entry.phase = { type: 'loaded', value: await load() }
-        entry.keptUntilMs = clock.nowMs() + graceMs
+        entry.pinnedUntilMs = clock.nowMs() + graceMs
       } catch (fault) {
         if (!(fault instanceof ObjectStoreFault) || signal.aborted) throw fault
         if (entry.failureCount === 0)
           telemetry.log('warn', 'old-records-not-read', { key, reason: fault.message })
         const pauseMs = Math.min(retryMsMax, retryMs * 2 ** entry.failureCount++)
         entry.phase = { type: 'failed', fault, retryAtMs: clock.nowMs() + pauseMs }
-        entry.keptUntilMs = clock.nowMs()
+        entry.pinnedUntilMs = clock.nowMs()
       }
-      arrived()
+      onLoaded()
     })
   }
 }

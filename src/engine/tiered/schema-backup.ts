@@ -30,18 +30,18 @@ export class SchemaBackup {
   }
 
   /** Rejects with `ObjectStoreFault`. */
-  async turn(): Promise<void> {
-    const { bucket, clusterId, checked } = this.#deps
-    const led = await this.#changed(this.#revision)
-    if (led === undefined) return
-    await checked()
-    const key = `${schemasPrefix(clusterId)}${led.topicId}.jsonl`
+  async runOnce(): Promise<void> {
+    const { bucket, clusterId, ensureChecked } = this.#deps
+    const snapshot = await this.#changed(this.#revision)
+    if (snapshot === undefined) return
+    await ensureChecked()
+    const key = `${schemasPrefix(clusterId)}${snapshot.topicId}.jsonl`
     const found = await bucket.get(key, (bytes) => decodeRegistrySnapshot(bytes).leaderEpoch)
-    const isDeposed = found !== undefined && found.value > led.leaderEpoch
+    const isDeposed = found !== undefined && found.value > snapshot.leaderEpoch
     if (
       isDeposed ||
-      (await bucket.swap(key, encodeRegistrySnapshot(led), found?.version)) !== undefined
+      (await bucket.swap(key, encodeRegistrySnapshot(snapshot), found?.version)) !== undefined
     )
-      this.#revision = led.revision
+      this.#revision = snapshot.revision
   }
 }

@@ -32,7 +32,7 @@ export class StoreCheck {
     const { clock, telemetry } = node.ports
     const { signal } = new AbortController()
     try {
-      await check.passed(new Bucket({ store, clock, signal, timeoutMs: startTimeoutMs }))
+      await check.ensurePassed(new Bucket({ store, clock, signal, timeoutMs: startTimeoutMs }))
     } catch (cause) {
       if (!(cause instanceof ObjectStoreFault) || cause.code === 'unfit') throw cause
       telemetry.log('error', 'object-store-failed', { reason: cause.message })
@@ -43,10 +43,10 @@ export class StoreCheck {
   /**
    * Resolves once the store has passed the check. Otherwise rejects with `ObjectStoreFault`, and the next call retries.
    */
-  async passed(bucket: Bucket): Promise<void> {
+  async ensurePassed(bucket: Bucket): Promise<void> {
     const { ports, clusterId, nodeId } = this.#node
     this.#checking ??= bucket
-      .checkConditions(`${clusterId}/probe-${nodeId}/`, ports.entropy.uuid())
+      .checkConditionalWrites(`${clusterId}/probe-${nodeId}/`, ports.entropy.uuid())
       .catch((cause: unknown) => {
         this.#checking = undefined
         throw cause

@@ -36,7 +36,7 @@ export interface StoredManifest {
  * plus 80 bytes per page.
  */
 const pageObjectCount = 128
-const pagesTogetherMax = 8
+const pageConcurrencyMax = 8
 
 export class StoredPartition {
   readonly bucket: Bucket
@@ -53,13 +53,13 @@ export class StoredPartition {
     const { bucket, prefix } = this
     const found = await bucket.get(prefix + name, decodeManifest)
     if (found === undefined) return undefined
-    const pages = await mapBounded(pagesTogetherMax, found.value.pages, async (page) => {
+    const pages = await mapBounded(pageConcurrencyMax, found.value.pages, async (page) => {
       const known = this.#pages.get(page.name)
       return [page.name, known ?? (await bucket.read(prefix + page.name, decodePage))] as const
     })
     this.#pages = new Map(pages)
     const paged = pages.flatMap(([, objects]) => objects)
-    const manifest = bucket.sound(prefix + name, () => withPages(found.value, paged))
+    const manifest = bucket.decodeOrFault(prefix + name, () => withPages(found.value, paged))
     return { manifest, version: found.version }
   }
 
@@ -68,17 +68,17 @@ export class StoredPartition {
    * an offset.
    */
   async write(
-    wanted: Manifest,
+    planned: Manifest,
     version: string | undefined,
     pageName: (base: Offset) => string,
   ): Promise<StoredManifest> {
     const { bucket, prefix } = this
-    let manifest = { ...wanted, revision: wanted.revision + 1 }
-    const own = unpaged(manifest)
-    const [first, last] = [own[0], own[pageObjectCount - 1]]
-    if (own.length >= 2 * pageObjectCount && first !== undefined && last !== undefined) {
+    let manifest = { ...planned, revision: planned.revision + 1 }
+    const inline = unpaged(manifest)
+    const [first, last] = [inline[0], inline[pageObjectCount - 1]]
+    if (inline.length >= 2 * pageObjectCount && first !== undefined && last !== undefined) {
       const name = pageName(first.base)
-      await bucket.put(prefix + name, [encodePage(own.slice(0, pageObjectCount))])
+      await bucket.put(prefix + name, [encodePage(inline.slice(0, pageObjectCount))])
       manifest = { ...manifest, pages: [...manifest.pages, { name, next: last.next }] }
     }
     const next = await bucket.swap(prefix + manifestName, encodeManifest(manifest), version)

@@ -8,26 +8,26 @@
  */
 import { assert } from '../../base/assert.ts'
 import { writerEpoch } from '../../core/tiered/keys.ts'
-import { type Manifest, namesIn } from '../../core/tiered/manifest.ts'
+import { type Manifest, referencedNames } from '../../core/tiered/manifest.ts'
 import { type TierDeps } from './tier-parts.ts'
 
-type SweeperDeps = Pick<TierDeps, 'bucket' | 'errands' | 'ports'>
+type SweeperDeps = Pick<TierDeps, 'bucket' | 'controlRequests' | 'ports'>
 
 /**
  * List requests cost money. After a takeover or a failure, their interval doubles from one maintenance run up to this
  * many.
  */
-const listGapTurnsMax = 4096
+const listIntervalRunsMax = 4096
 /** Uploads resume after this many deletions. */
-const removalsPerTurnMax = 64
+const deletesPerRunMax = 64
 
 export class Sweeper {
   readonly #deps: SweeperDeps
   readonly #prefix: string
   /** When each object was first found unreferenced (monotonic clock), oldest first. */
-  readonly #unnamed = new Map<string, number>()
-  #gapTurns = 1
-  #turnsLeft = 0
+  readonly #unreferenced = new Map<string, number>()
+  #listIntervalRuns = 1
+  #runsUntilList = 0
 
   constructor(deps: SweeperDeps, prefix: string) {
     this.#deps = deps
@@ -35,51 +35,55 @@ export class Sweeper {
   }
 
   /** Schedules a listing soon, because objects may have been orphaned or may still arrive. */
-  suspect(): void {
-    this.#gapTurns = 1
-    this.#turnsLeft = 0
+  listSoon(): void {
+    this.#listIntervalRuns = 1
+    this.#runsUntilList = 0
   }
 
   /** Records the objects that a change removed from the manifest. */
-  changed(before: Manifest, after: Manifest): void {
-    if (after !== before) this.#note([...namesIn(before)], after)
+  onManifestChanged(before: Manifest, after: Manifest): void {
+    if (after !== before) this.#trackUnreferenced([...referencedNames(before)], after)
   }
 
   /**
    * Sweeps once. No upload of this partition may be in flight. `ownedManifest` must return the manifest that the bucket
    * is confirmed to hold. Returns true if more work is immediately due.
    */
-  async sweep(claimed: () => Promise<Manifest>, delayMs: number): Promise<boolean> {
-    const { bucket, errands, ports } = this.#deps
+  async sweep(ownedManifest: () => Promise<Manifest>, delayMs: number): Promise<boolean> {
+    const { bucket, controlRequests, ports } = this.#deps
     const prefix = this.#prefix
-    if (this.#turnsLeft-- <= 0) {
-      this.#note(await errands.run(async () => bucket.list(prefix)), await claimed())
-      this.#turnsLeft = this.#gapTurns
-      this.#gapTurns = Math.min(listGapTurnsMax, 2 * this.#gapTurns)
+    if (this.#runsUntilList-- <= 0) {
+      this.#trackUnreferenced(
+        await controlRequests.run(async () => bucket.list(prefix)),
+        await ownedManifest(),
+      )
+      this.#runsUntilList = this.#listIntervalRuns
+      this.#listIntervalRuns = Math.min(listIntervalRunsMax, 2 * this.#listIntervalRuns)
     }
     const nowMs = ports.clock.nowMs()
-    const due = [...this.#unnamed].filter(([, sinceMs]) => nowMs - sinceMs >= delayMs)
+    const due = [...this.#unreferenced].filter(([, sinceMs]) => nowMs - sinceMs >= delayMs)
     if (due.length === 0) return false
-    const manifest = await claimed()
+    const manifest = await ownedManifest()
     if (manifest.setAside.length > 0) return false
-    const named = namesIn(manifest)
-    for (const [name] of due.slice(0, removalsPerTurnMax)) {
+    const referenced = referencedNames(manifest)
+    for (const [name] of due.slice(0, deletesPerRunMax)) {
       assert(
         (writerEpoch(name) ?? Infinity) <= manifest.leaderEpoch,
         'the sweeper deletes no object of a later leader epoch',
       )
-      if (!named.has(name)) await errands.run(async () => bucket.remove(prefix + name))
-      this.#unnamed.delete(name)
+      if (!referenced.has(name)) await controlRequests.run(async () => bucket.remove(prefix + name))
+      this.#unreferenced.delete(name)
     }
-    return due.length > removalsPerTurnMax
+    return due.length > deletesPerRunMax
   }
 
-  #note(names: readonly string[], manifest: Manifest): void {
-    const named = namesIn(manifest)
+  #trackUnreferenced(names: readonly string[], manifest: Manifest): void {
+    const referenced = referencedNames(manifest)
     const nowMs = this.#deps.ports.clock.nowMs()
     for (const name of names) {
       const isOurs = (writerEpoch(name) ?? Infinity) <= manifest.leaderEpoch
-      if (isOurs && !named.has(name) && !this.#unnamed.has(name)) this.#unnamed.set(name, nowMs)
+      if (isOurs && !referenced.has(name) && !this.#unreferenced.has(name))
+        this.#unreferenced.set(name, nowMs)
     }
   }
 }

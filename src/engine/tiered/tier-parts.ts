@@ -13,7 +13,7 @@ import { type Bucket } from './bucket.ts'
 import { type ReadCache } from './read-cache.ts'
 
 /** The dependencies that a broker passes to `RemoteLogManager`. */
-export interface TierSurroundings {
+export interface TierBrokerDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: SteadyTime
   readonly clusterId: ClusterId
@@ -25,18 +25,18 @@ export interface TierSurroundings {
   /** False while this broker is fenced, in which case other brokers lead its partitions. */
   readonly isServing: () => boolean
   /** Notifies followers and delayed requests that a partition has changed. */
-  readonly moved: (hosted: HostedPartition) => void
+  readonly onPartitionChanged: (hosted: HostedPartition) => void
 }
 
 /** Runs a transfer of `bytes` bytes once the concurrency limit and the bandwidth limit allow it. */
 export type Transfer = <T>(bytes: number, work: () => Promise<T>) => Promise<T>
 
-export interface TierDeps extends TierSurroundings {
+export interface TierDeps extends TierBrokerDeps {
   readonly bucket: Bucket
   /** Resolves once the store is known to enforce conditional writes. */
-  readonly checked: () => Promise<void>
+  readonly ensureChecked: () => Promise<void>
   /** A separate concurrency limit for small requests, so that they never wait behind uploads. */
-  readonly errands: Semaphore
+  readonly controlRequests: Semaphore
   readonly upload: Transfer
   readonly download: Transfer
   readonly indexes: ReadCache<ObjectIndex>

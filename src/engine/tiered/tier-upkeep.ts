@@ -40,7 +40,7 @@ export interface TierMaintenanceDeps extends TierDeps {
   readonly stored: StoredPartition
   readonly manifests: ManifestStore
   /** Called when the manifest may have become known, or has changed. */
-  readonly arrived: () => void
+  readonly onLoaded: () => void
 }
 
 export class TierMaintenance {
@@ -53,9 +53,9 @@ export class TierMaintenance {
   readonly #totalAges = new Ages()
   #retentionAtMs = 0
   /** The leader that found no manifest to empty. */
-  #foundNothing: Leader | undefined
+  #nothingToEmptyFor: Leader | undefined
   /** The local start offset for which this follower last read the manifest. */
-  #lookedAt = -1
+  #refreshedAtStart = -1
   /** The log's truncation count when this follower last began to read the manifest. */
   #refreshedTruncationCount = 0
   /** The last object whose index was found to be corrupt. */
@@ -73,19 +73,19 @@ export class TierMaintenance {
    * Performs one run as the leader. Returns true if the next run is immediately due. Rejects with `ObjectStoreFault`,
    * `StorageFault` or `DeposedError`.
    */
-  async lead(leader: Leader, policy: TierPolicy): Promise<boolean> {
+  async runAsLeader(leader: Leader, policy: TierPolicy): Promise<boolean> {
     const { manifests, partition, time } = this.#deps
     if (policy.mode === 'emptying') return this.#empty(leader)
-    this.#foundNothing = undefined
+    this.#nothingToEmptyFor = undefined
     const wasKnown = manifests.current() !== undefined
     let manifest = await this.#change(leader, (found) =>
-      this.#retained(withTopic(found, manifests.topicFacts(leader)), leader, policy),
+      this.#applyRetention(withTopic(found, manifests.topicSpec(leader)), leader, policy),
     )
-    if (!wasKnown) this.#deps.arrived()
-    await this.#learnProducers(manifest)
+    if (!wasKnown) this.#deps.onLoaded()
+    await this.#loadProducers(manifest)
     const ageOf = this.#localAges.at(time.now())
     // Do this before the upload, so that a full disk gets free space even if the store accepts no more data.
-    await this.#moveLocalStart(leader, manifest, { policy, ageOf })
+    await this.#advanceLocalStart(leader, manifest, { policy, ageOf })
     const end = endOf(manifest)
     if (policy.mode === 'copying' && this.#isUploadDue(manifest, ageOf))
       manifest = await this.#upload(leader, manifest)
@@ -100,7 +100,7 @@ export class TierMaintenance {
   }
 
   /** Performs one run as a follower. Rejects like `runAsLeader`. */
-  async follow(): Promise<void> {
+  async runAsFollower(): Promise<void> {
     const { manifests, partition } = this.#deps
     const localStart = partition.log.startOffset()
     const cached = manifests.cached()
@@ -109,30 +109,30 @@ export class TierMaintenance {
     const truncationCount = partition.producers.generation()
     // A manifest cached before a truncation may list objects, and so producers, of a history that an unclean election
     // has discarded.
-    const isDoubted =
+    const mayBeStale =
       truncationCount !== this.#refreshedTruncationCount && partition.producers.mayBeIncomplete()
-    if (isDoubted || (isBehind && this.#lookedAt !== localStart)) {
-      await manifests.look()
+    if (mayBeStale || (isBehind && this.#refreshedAtStart !== localStart)) {
+      await manifests.refresh()
       this.#refreshedTruncationCount = truncationCount
     }
-    this.#lookedAt = localStart
+    this.#refreshedAtStart = localStart
     const manifest = manifests.cached()
     if (
       manifest !== undefined &&
       partition.producers.generation() === this.#refreshedTruncationCount
     )
-      await this.#learnProducers(manifest)
+      await this.#loadProducers(manifest)
   }
 
   async #empty(leader: Leader): Promise<boolean> {
     const { manifests, partition } = this.#deps
-    if (this.#foundNothing === leader) return false
-    if (manifests.current() === undefined && (await manifests.look()) === undefined) {
-      this.#foundNothing = leader
+    if (this.#nothingToEmptyFor === leader) return false
+    if (manifests.current() === undefined && (await manifests.refresh()) === undefined) {
+      this.#nothingToEmptyFor = leader
       return false
     }
     await this.#change(leader, (found) =>
-      emptied(withTopic(found, manifests.topicFacts(leader)), partition.log.startOffset()),
+      emptied(withTopic(found, manifests.topicSpec(leader)), partition.log.startOffset()),
     )
     return this.#sweep(leader)
   }
@@ -140,14 +140,14 @@ export class TierMaintenance {
   async #change(leader: Leader, plan: (manifest: Manifest) => Manifest): Promise<Manifest> {
     let before: Manifest | undefined
     const after = await this.#deps.manifests.change(leader, (found) => plan((before = found)))
-    this.sweeper.changed(before ?? after, after)
+    this.sweeper.onManifestChanged(before ?? after, after)
     return after
   }
 
   /**
    * Applies `retention.ms` and `retention.bytes` to the manifest, and drops the preserved manifests that have expired.
    */
-  #retained(manifest: Manifest, leader: Leader, { total }: TierPolicy): Manifest {
+  #applyRetention(manifest: Manifest, leader: Leader, { total }: TierPolicy): Manifest {
     const { partition: hosted, ports, time, viewer, image } = this.#deps
     const nowMs = ports.clock.nowMs()
     if (nowMs < this.#retentionAtMs) return manifest
@@ -160,8 +160,8 @@ export class TierMaintenance {
     const setAside = manifest.setAside.filter(({ name, atMs }) => ageOf(name, atMs) < keepMs)
     this.#totalAges.sweep()
     if (start > manifest.start) {
-      const where = { topic: hosted.topicName, partition: hosted.partition }
-      ports.telemetry.log('debug', 'log-start-due', { ...where, from: manifest.start, to: start })
+      const fields = { topic: hosted.topicName, partition: hosted.partition }
+      ports.telemetry.log('debug', 'log-start-due', { ...fields, from: manifest.start, to: start })
     }
     const isSame = setAside.length === manifest.setAside.length
     return withStart(isSame ? manifest : { ...manifest, setAside }, start)
@@ -193,7 +193,7 @@ export class TierMaintenance {
       dynamicSetting(image(), viewer, 'remote.log.object.bytes'),
     )
     const uploaded = await upload(bytes, async () => {
-      manifests.assertLeads(leader)
+      manifests.assertLeader(leader)
       return this.#uploader.upload(manifest, name)
     })
     if (uploaded === undefined) return manifest
@@ -201,20 +201,20 @@ export class TierMaintenance {
     const after = await manifests.change(leader, (found) =>
       withObject(found, { ...uploaded, atMs }),
     )
-    if (after.objects.at(-1)?.name !== name) this.sweeper.suspect()
+    if (after.objects.at(-1)?.name !== name) this.sweeper.listSoon()
     const { base: from, next: to } = uploaded.object
-    const where = { topic: hosted.topicName, partition: hosted.partition }
-    ports.telemetry.log('debug', 'records-uploaded', { ...where, from, to })
+    const fields = { topic: hosted.topicName, partition: hosted.partition }
+    ports.telemetry.log('debug', 'records-uploaded', { ...fields, from, to })
     return after
   }
 
-  async #moveLocalStart(
+  async #advanceLocalStart(
     leader: Leader,
     manifest: Manifest,
     { policy, ageOf }: { readonly policy: TierPolicy; readonly ageOf: AgeOf },
   ): Promise<void> {
-    const { manifests, partition: hosted, ports, moved, image } = this.#deps
-    manifests.assertLeads(leader)
+    const { manifests, partition: hosted, ports, onPartitionChanged, image } = this.#deps
+    manifests.assertLeader(leader)
     const from = hosted.log.startOffset()
     const highWatermark = minOffset(leader.highWatermark(), endOf(manifest))
     const planned = planRetention(hosted.log.segments(), { ...policy.local, highWatermark, ageOf })
@@ -224,29 +224,29 @@ export class TierMaintenance {
     const to = maxOffset(retained ?? from, minOffset(manifest.start, highWatermark))
     assert(to <= maxOffset(from, endOf(manifest)), 'only uploaded records leave the brokers')
     if (to <= from || !(await hosted.startAt(to))) return
-    const where = { topic: hosted.topicName, partition: hosted.partition, from, to }
-    ports.telemetry.log('info', 'local-start-moved', where)
-    moved(hosted)
+    const fields = { topic: hosted.topicName, partition: hosted.partition, from, to }
+    ports.telemetry.log('info', 'local-start-moved', fields)
+    onPartitionChanged(hosted)
   }
 
   async #sweep(leader: Leader): Promise<boolean> {
     const { manifests, partition } = this.#deps
-    const claimed = async (): Promise<Manifest> => manifests.change(leader, (found) => found)
-    return this.sweeper.sweep(claimed, partition.config()['file.delete.delay.ms'])
+    const ownedManifest = async (): Promise<Manifest> => manifests.change(leader, (found) => found)
+    return this.sweeper.sweep(ownedManifest, partition.config()['file.delete.delay.ms'])
   }
 
   /**
    * Loads producer state from the store. A replica that started at the local start offset has seen nothing of producers
    * that wrote only before it.
    */
-  async #learnProducers({ objects, epochs }: Manifest): Promise<void> {
-    const { partition, errands } = this.#deps
+  async #loadProducers({ objects, epochs }: Manifest): Promise<void> {
+    const { partition, controlRequests } = this.#deps
     const { log, producers } = partition
     if (!producers.mayBeIncomplete()) return
     const object = objects.findLast(({ next }) => next <= log.endOffset())
     if (object === undefined || object.next < log.startOffset()) return
     const truncationCount = producers.generation()
-    const earlier = await errands.run(async () => this.#producersAfter(object))
+    const earlier = await controlRequests.run(async () => this.#producersAfter(object))
     if (producers.generation() !== truncationCount) return
     const last = offset(object.next - 1)
     const isOfThisLog =
@@ -267,8 +267,8 @@ export class TierMaintenance {
     } catch (cause) {
       if (!(cause instanceof ObjectStoreFault) || cause.code !== 'damaged') throw cause
       this.#corruptObjectName = object.name
-      const where = { topic: hosted.topicName, partition: hosted.partition }
-      ports.telemetry.log('error', 'object-damaged', { ...where, reason: cause.message })
+      const fields = { topic: hosted.topicName, partition: hosted.partition }
+      ports.telemetry.log('error', 'object-damaged', { ...fields, reason: cause.message })
       return undefined
     }
   }

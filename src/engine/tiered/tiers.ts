@@ -14,28 +14,28 @@ import { Semaphore } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Throttle } from '../runtime/throttle.ts'
 import { Bucket } from './bucket.ts'
-import { DeletedTopics } from './deleted-topics.ts'
+import { DeletedTopicCleaner } from './deleted-topics.ts'
 import { GroupBackup, type OffsetsByShard } from './group-backup.ts'
 import { InventoryBackup, type ShareGroupIds } from './inventory-backup.ts'
-import { PartitionTier, type TierProblem } from './partition-tier.ts'
+import { TieredPartition, type TierProblem } from './partition-tier.ts'
 import { ReadCache } from './read-cache.ts'
 import { type ChangedSchemas, SchemaBackup } from './schema-backup.ts'
 import { type StoreCheck } from './store-check.ts'
-import { type TierDeps, type TierSurroundings, type Transfer } from './tier-parts.ts'
+import { type TierDeps, type TierBrokerDeps, type Transfer } from './tier-parts.ts'
 
 /** The inputs of the tasks that concern the entire broker instead of one partition. */
-export interface TierChores {
-  readonly positions: () => Promise<OffsetsByShard>
+export interface BrokerTaskDeps {
+  readonly groupOffsets: () => Promise<OffsetsByShard>
   readonly schemas: ChangedSchemas
   readonly shareGroups: ShareGroupIds
   /** Requests that the controller set a cluster config, or remove it if there is no value. It may fail silently. */
   readonly alterCluster: (key: string, value?: string) => Promise<void>
 }
 
-interface KnownReplica {
+interface ReplicaEntry {
   image: MetadataImage | undefined
   config: unknown
-  tier: PartitionTier | undefined
+  tier: TieredPartition | undefined
   /**
    * Whether tiered storage was off for the topic at the last check. Only a serving broker can know this, because a
    * starting one replays old configs.
@@ -46,28 +46,28 @@ interface KnownReplica {
 }
 
 /** Each upload holds its object in memory. */
-const uploadsTogetherMax = 4
-const downloadsTogetherMax = 16
-const errandsTogetherMax = 16
-const lookMsMax = 500
+const uploadConcurrencyMax = 4
+const downloadConcurrencyMax = 16
+const controlConcurrencyMax = 16
+const pollMsMax = 500
 const logIntervalMs = 60_000
 const verifyAfterMs = 5000
-const growthLookMs = 5000
-const growthMemoryMs = 300_000
+const growthSampleMs = 5000
+const growthWindowMs = 300_000
 /** The fraction of the cache that is reserved for indexes. */
-const indexShare = 1 / 16
+const indexCacheFraction = 1 / 16
 
-export class Tiers {
+export class RemoteLogManager {
   readonly #deps: TierDeps
-  readonly #known = new WeakMap<HostedPartition, KnownReplica>()
+  readonly #replicas = new WeakMap<HostedPartition, ReplicaEntry>()
   /** The current problems of the broker-wide tasks, by task name. */
   readonly #problems = new Map<string, TierProblem>()
   /** When the current failure was last logged. */
   #loggedAtMs = -Infinity
   #verifiedAtMs = -Infinity
 
-  constructor(around: TierSurroundings, check: StoreCheck) {
-    const { ports, viewer, background } = around
+  constructor(deps: TierBrokerDeps, check: StoreCheck) {
+    const { ports, viewer, background } = deps
     const bucket = new Bucket({
       store: check.store,
       clock: ports.clock,
@@ -76,65 +76,68 @@ export class Tiers {
     })
     const cacheBytes = viewer.settings['remote.log.cache.bytes']
     this.#deps = {
-      ...around,
+      ...deps,
       bucket,
-      checked: async () => check.passed(bucket),
-      errands: new Semaphore({ concurrencyMax: errandsTogetherMax, queueCountMax: Infinity }),
-      upload: transfers(around, 'copy', uploadsTogetherMax),
-      download: transfers(around, 'fetch', downloadsTogetherMax),
-      indexes: new ReadCache(around, cacheBytes * indexShare),
-      blocks: new ReadCache(around, cacheBytes * (1 - indexShare)),
+      ensureChecked: async () => check.ensurePassed(bucket),
+      controlRequests: new Semaphore({
+        concurrencyMax: controlConcurrencyMax,
+        queueCountMax: Infinity,
+      }),
+      upload: transfers(deps, 'copy', uploadConcurrencyMax),
+      download: transfers(deps, 'fetch', downloadConcurrencyMax),
+      indexes: new ReadCache(deps, cacheBytes * indexCacheFraction),
+      blocks: new ReadCache(deps, cacheBytes * (1 - indexCacheFraction)),
     }
   }
 
   /** Returns a replica's `TieredPartition`, or undefined if all its records are in the local log. */
-  of(hosted: HostedPartition): PartitionTier | undefined {
-    const { tier } = this.#knownOf(hosted)
+  of(hosted: HostedPartition): TieredPartition | undefined {
+    const { tier } = this.#entryOf(hosted)
     return tier?.isInUse() === true ? tier : undefined
   }
 
   /** Starts the background work. */
-  start({ positions, schemas, shareGroups, alterCluster }: TierChores): void {
-    const { background, viewer, image, checked } = this.#deps
+  start({ groupOffsets, schemas, shareGroups, alterCluster }: BrokerTaskDeps): void {
+    const { background, viewer, image, ensureChecked } = this.#deps
     const taskMs = viewer.settings['remote.log.manager.task.interval.ms']
-    const groups = new GroupBackup(this.#deps, positions)
+    const groups = new GroupBackup(this.#deps, groupOffsets)
     const registry = new SchemaBackup(this.#deps, schemas)
-    const deleted = new DeletedTopics(this.#deps, alterCluster)
+    const deleted = new DeletedTopicCleaner(this.#deps, alterCluster)
     const inventory = new InventoryBackup(this.#deps, shareGroups)
     const uploadMs = (): number => dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
-    background.spawn('tiers', async (signal) => this.#run(Math.min(taskMs, lookMsMax), signal))
+    background.spawn('tiers', async (signal) => this.#run(Math.min(taskMs, pollMsMax), signal))
     const requireStore = async (): Promise<void> => {
       if (isStoreRequired(image()) || !this.#isInUse()) return
       await alterCluster('remote.log.storage.required', 'true')
     }
     const everyTask = (): number => taskMs
-    this.#repeat('store-check', checked, everyTask)
+    this.#repeat('store-check', ensureChecked, everyTask)
     this.#repeat('store-required', requireStore, everyTask)
-    this.#repeat('group-backup', async () => groups.turn(), uploadMs)
+    this.#repeat('group-backup', async () => groups.runOnce(), uploadMs)
     // Run as often as records may be uploaded, so that their schemas do not lag an upload interval behind them.
-    this.#repeat('schema-backup', async () => registry.turn(), everyTask)
-    this.#repeat('inventory-backup', async () => inventory.turn(), everyTask)
-    this.#repeat('deleted-topics', async () => deleted.turn(), everyTask)
+    this.#repeat('schema-backup', async () => registry.runOnce(), everyTask)
+    this.#repeat('inventory-backup', async () => inventory.runOnce(), everyTask)
+    this.#repeat('deleted-topics', async () => deleted.runOnce(), everyTask)
   }
 
   /** Returns the state of the object store for the logs in one directory. */
   stateOf(path: string): ObjectStoreState {
     const { hosted, bucket, ports, blocks, indexes } = this.#deps
     const here = [...hosted()].filter(({ log }) => log.directory().path === path)
-    const known = here.map((each) => this.#knownOf(each))
-    const sizes = known.flatMap(({ tier }) => tier?.sizes() ?? [])
+    const entry = here.map((each) => this.#entryOf(each))
+    const sizes = entry.flatMap(({ tier }) => tier?.sizes() ?? [])
     const sum = (values: readonly number[]): number =>
       Math.round(values.reduce((all, value) => all + value, 0))
     const problem = this.#oldestProblem()
     const affected = here.filter((each) => {
-      const { tier } = this.#knownOf(each)
+      const { tier } = this.#entryOf(each)
       return tier?.problem() !== undefined || (this.#problems.size > 0 && tier?.isInUse() === true)
     })
     return {
       url: bucket.url,
       storedBytes: sum(sizes.map(({ storedBytes }) => storedBytes)),
       waitingBytes: sum(sizes.map(({ waitingBytes }) => waitingBytes)),
-      growthBytesPerSecond: sum(known.map(({ growth }) => growth?.perSecond ?? 0)),
+      growthBytesPerSecond: sum(entry.map(({ growth }) => growth?.perSecond ?? 0)),
       cacheBytes: blocks.bytes() + indexes.bytes(),
       affectedTopics: [...new Set(affected.map(({ topicName }) => topicName))],
       ...(problem !== undefined && {
@@ -148,50 +151,50 @@ export class Tiers {
     return [...this.#deps.hosted()].some((each) => this.of(each) !== undefined)
   }
 
-  #knownOf(hosted: HostedPartition): KnownReplica {
+  #entryOf(hosted: HostedPartition): ReplicaEntry {
     const image = this.#deps.image()
     const config = hosted.config()
-    let known = this.#known.get(hosted)
-    if (known === undefined) {
-      known = { image: undefined, config, tier: undefined, wasOff: false, growth: undefined }
-      this.#known.set(hosted, known)
+    let entry = this.#replicas.get(hosted)
+    if (entry === undefined) {
+      entry = { image: undefined, config, tier: undefined, wasOff: false, growth: undefined }
+      this.#replicas.set(hosted, entry)
     }
-    if (known.image === image && known.config === config) return known
-    known.image = image
-    known.config = config
+    if (entry.image === image && entry.config === config) return entry
+    entry.image = image
+    entry.config = config
     // A deleted topic's configs are removed before its replicas are, or already belong to a new topic with the same
     // name.
-    if (!image.topics.has(hosted.topicId)) return known
+    if (!image.topics.has(hosted.topicId)) return entry
     const policy = tierPolicy(image, this.#deps.viewer, { name: hosted.topicName, config })
-    if (policy !== undefined) known.tier ??= new PartitionTier(this.#deps, hosted)
-    known.tier?.follow(policy, storeGeneration(image, hosted.topicId))
-    this.#noteUse(known)
-    return known
+    if (policy !== undefined) entry.tier ??= new TieredPartition(this.#deps, hosted)
+    entry.tier?.setPolicy(policy, storeGeneration(image, hosted.topicId))
+    this.#detectEnabling(entry)
+    return entry
   }
 
   /** Notifies the `TieredPartition` when its topic has enabled tiered storage. */
-  #noteUse(known: KnownReplica): void {
-    if (known.tier?.isInUse() === true) {
-      if (known.wasOff) known.tier.turnedOn()
-      known.wasOff = false
-    } else known.wasOff ||= this.#deps.isServing()
+  #detectEnabling(entry: ReplicaEntry): void {
+    if (entry.tier?.isInUse() === true) {
+      if (entry.wasOff) entry.tier.onEnabled()
+      entry.wasOff = false
+    } else entry.wasOff ||= this.#deps.isServing()
   }
 
-  async #run(lookMs: number, signal: AbortSignal): Promise<void> {
+  async #run(pollMs: number, signal: AbortSignal): Promise<void> {
     const { ports, hosted, blocks, indexes } = this.#deps
     while (!signal.aborted) {
       for (const each of hosted()) {
-        const known = this.#knownOf(each)
-        this.#noteUse(known)
-        known.tier?.turnIfDue()
-        if (known.tier?.isInUse() === true) measureGrowth(known, each, ports.clock.nowMs())
+        const entry = this.#entryOf(each)
+        this.#detectEnabling(entry)
+        entry.tier?.maintainIfDue()
+        if (entry.tier?.isInUse() === true) measureGrowth(entry, each, ports.clock.nowMs())
       }
-      blocks.forgetIdle()
-      indexes.forgetIdle()
+      blocks.evictIdle()
+      indexes.evictIdle()
       const problem = this.#oldestProblem()
       this.#logHealth(problem)
       this.#verifyAll(problem)
-      await sleep(ports.clock, lookMs, signal)
+      await sleep(ports.clock, pollMs, signal)
     }
   }
 
@@ -202,18 +205,18 @@ export class Tiers {
   #repeat(name: string, work: () => Promise<void>, everyMs: () => number): void {
     const { background, ports, isServing, viewer } = this.#deps
     const { clock } = ports
-    const lookMs = viewer.settings['remote.log.manager.task.interval.ms']
+    const pollMs = viewer.settings['remote.log.manager.task.interval.ms']
     background.spawn(name, async (signal) => {
       for (let doneAtMs = -Infinity; !signal.aborted;) {
         const nowMs = clock.nowMs()
         const isDue = isServing() && nowMs - doneAtMs >= everyMs()
-        if (isDue && (await this.#succeeds(name, work))) doneAtMs = nowMs
-        await sleep(clock, lookMs, signal)
+        if (isDue && (await this.#tryTask(name, work))) doneAtMs = nowMs
+        await sleep(clock, pollMs, signal)
       }
     })
   }
 
-  async #succeeds(name: string, work: () => Promise<void>): Promise<boolean> {
+  async #tryTask(name: string, work: () => Promise<void>): Promise<boolean> {
     const sinceMs = this.#problems.get(name)?.sinceMs ?? this.#deps.ports.clock.nowMs()
     try {
       await work()
@@ -228,7 +231,9 @@ export class Tiers {
 
   #oldestProblem(): TierProblem | undefined {
     let oldest: TierProblem | undefined
-    const tiers = Array.from(this.#deps.hosted(), (each) => this.#known.get(each)?.tier?.problem())
+    const tiers = Array.from(this.#deps.hosted(), (each) =>
+      this.#replicas.get(each)?.tier?.problem(),
+    )
     for (const problem of [...this.#problems.values(), ...tiers])
       if (problem !== undefined && problem.sinceMs < (oldest?.sinceMs ?? Infinity)) oldest = problem
     return oldest
@@ -243,7 +248,7 @@ export class Tiers {
     const nowMs = this.#deps.ports.clock.nowMs()
     if (nowMs - problem.sinceMs < verifyAfterMs) return
     this.#verifiedAtMs = nowMs
-    for (const each of this.#deps.hosted()) this.#known.get(each)?.tier?.verify()
+    for (const each of this.#deps.hosted()) this.#replicas.get(each)?.tier?.verify()
   }
 
   /**
@@ -263,32 +268,36 @@ export class Tiers {
 
 /** The queue needs no limit: a partition has one upload at a time, and the cache limits reads. */
 function transfers(
-  { ports, image, viewer, background }: TierSurroundings,
-  way: 'copy' | 'fetch',
+  { ports, image, viewer, background }: TierBrokerDeps,
+  direction: 'copy' | 'fetch',
   concurrencyMax: number,
 ): Transfer {
-  const gate = new Semaphore({ concurrencyMax, queueCountMax: Infinity })
+  const semaphore = new Semaphore({ concurrencyMax, queueCountMax: Infinity })
   const throttle = new Throttle(ports.clock, () => {
-    const rate = dynamicSetting(image(), viewer, `remote.log.manager.${way}.max.bytes.per.second`)
+    const rate = dynamicSetting(
+      image(),
+      viewer,
+      `remote.log.manager.${direction}.max.bytes.per.second`,
+    )
     return rate < 0 ? Infinity : rate
   })
   return async (bytes, work) =>
-    gate.run(async () => {
+    semaphore.run(async () => {
       await throttle.take(bytes, background.signal)
       return work()
     })
 }
 
 /** Updates a log's estimated growth rate. A sample in which the log has shrunk is ignored. */
-function measureGrowth(known: KnownReplica, { log }: HostedPartition, nowMs: number): void {
-  const before = known.growth
-  if (before !== undefined && nowMs - before.atMs < growthLookMs) return
+function measureGrowth(entry: ReplicaEntry, { log }: HostedPartition, nowMs: number): void {
+  const previous = entry.growth
+  if (previous !== undefined && nowMs - previous.atMs < growthSampleMs) return
   const bytes = bytesOf(log.segments())
-  let perSecond = before?.perSecond ?? 0
-  if (before !== undefined && bytes >= before.bytes) {
-    const elapsedMs = nowMs - before.atMs
-    const weight = perSecond === 0 ? 1 : Math.min(1, elapsedMs / growthMemoryMs)
-    perSecond += weight * (((bytes - before.bytes) * 1000) / elapsedMs - perSecond)
+  let perSecond = previous?.perSecond ?? 0
+  if (previous !== undefined && bytes >= previous.bytes) {
+    const elapsedMs = nowMs - previous.atMs
+    const weight = perSecond === 0 ? 1 : Math.min(1, elapsedMs / growthWindowMs)
+    perSecond += weight * (((bytes - previous.bytes) * 1000) / elapsedMs - perSecond)
   }
-  known.growth = { atMs: nowMs, bytes, perSecond }
+  entry.growth = { atMs: nowMs, bytes, perSecond }
 }

@@ -32,7 +32,7 @@ interface OffsetSpan {
   readonly upTo: Offset
 }
 
-export class WholeTimes implements TimedLog {
+export class TieredTimeSearch implements TimedLog {
   readonly #deps: TieredTimeSearchDeps
 
   constructor(deps: TieredTimeSearchDeps) {
@@ -48,8 +48,8 @@ export class WholeTimes implements TimedLog {
     for (let from = maxOffset(query.from, this.startOffset()); ;) {
       const localStart = log.startOffset()
       const span = { from, upTo: minOffset(localStart, query.upTo) }
-      const old = await this.#oldBatchAt(manifest(), span, query.timestampMs)
-      if (old !== undefined) return old
+      const remote = await this.#remoteBatchAt(manifest(), span, query.timestampMs)
+      if (remote !== undefined) return remote
       from = maxOffset(from, localStart)
       const local = await log.batchAtTime({ ...query, from })
       if (log.startOffset() === localStart) return local
@@ -66,17 +66,17 @@ export class WholeTimes implements TimedLog {
      * Whether an object or block must be read to find its contribution. If not, its maximum timestamp is applied
      * directly.
      */
-    const isUnclear = (part: RetainedSegment): boolean => {
-      if (part.maxTimestampMs <= bestMs || !reachesInto(part, span)) return false
-      const isWhole = part.base >= span.from && part.next <= span.upTo
-      if (!isWhole || part.maxTimestampMs >= query.below) return true
+    const needsRead = (part: RetainedSegment): boolean => {
+      if (part.maxTimestampMs <= bestMs || !overlaps(part, span)) return false
+      const isContained = part.base >= span.from && part.next <= span.upTo
+      if (!isContained || part.maxTimestampMs >= query.below) return true
       bestMs = part.maxTimestampMs
       return false
     }
     for (const object of manifest().objects.toReversed()) {
-      if (!isUnclear(object)) continue
+      if (!needsRead(object)) continue
       for (const block of await this.#blocksOf(object)) {
-        if (!isUnclear(block)) continue
+        if (!needsRead(block)) continue
         const times = (await this.#batchesIn(object, block, span)).map((one) =>
           maxTimestampMs(one, 0),
         )
@@ -86,13 +86,13 @@ export class WholeTimes implements TimedLog {
     return bestMs
   }
 
-  async #oldBatchAt(
+  async #remoteBatchAt(
     { objects }: SearchedManifest,
     span: OffsetSpan,
     timestampMs: number,
   ): Promise<Uint8Array | undefined> {
     const mayHave = (part: RetainedSegment): boolean =>
-      part.maxTimestampMs >= timestampMs && reachesInto(part, span)
+      part.maxTimestampMs >= timestampMs && overlaps(part, span)
     for (const object of objects.filter(mayHave))
       for (const block of (await this.#blocksOf(object)).filter(mayHave)) {
         const batches = await this.#batchesIn(object, block, span)
@@ -119,6 +119,6 @@ export class WholeTimes implements TimedLog {
   }
 }
 
-function reachesInto({ base, next }: RetainedSegment, { from, upTo }: OffsetSpan): boolean {
+function overlaps({ base, next }: RetainedSegment, { from, upTo }: OffsetSpan): boolean {
   return next > from && base < upTo && from < upTo
 }

@@ -25,7 +25,7 @@ export async function recoverOnBest(
       ports: machine.start().ports,
       settings,
       ...(lostBrokers !== undefined && { lostBrokers }),
-      decide: async (copy) => {
+      confirm: async (copy) => {
         found = copy
         return Promise.resolve(confirms)
       },

@@ -16,7 +16,7 @@ import { isUuid } from '../../base/id.ts'
 import { type FetchResponse } from '../../core/api/fetch.ts'
 import { baseOffset, forEachBatch, verifyBatch } from '../../core/record/batch-header.ts'
 import { manifestName } from '../../core/tiered/keys.ts'
-import { endOf, type Manifest, namesIn } from '../../core/tiered/manifest.ts'
+import { endOf, type Manifest, referencedNames } from '../../core/tiered/manifest.ts'
 import { type HostedPartition } from '../../engine/partitions/hosted-partition.ts'
 import { type Violation } from '../checker/history.ts'
 import { type SimObjectStore } from '../sim-object-store.ts'
@@ -40,7 +40,7 @@ export class BucketChecker {
     const { prefix, partition, name } = parseKey(key)
     const before = this.#manifests.get(partition)
     if (name !== manifestName) {
-      if (isRemoved && before !== undefined && namesIn(before).has(name))
+      if (isRemoved && before !== undefined && referencedNames(before).has(name))
         this.#report('O1', `${key} was removed while the manifest references it`)
       return
     }
@@ -50,7 +50,9 @@ export class BucketChecker {
       return
     }
     this.#manifests.set(partition, after)
-    const missing = [...namesIn(after)].find((each) => !this.#store.objects.has(prefix + each))
+    const missing = [...referencedNames(after)].find(
+      (each) => !this.#store.objects.has(prefix + each),
+    )
     if (missing !== undefined)
       this.#report('O1', `${key} references ${missing}, which does not exist`)
     const numbersOf = (of: Manifest): readonly number[] => [of.leaderEpoch, of.start, endOf(of)]
@@ -106,7 +108,7 @@ export class BucketChecker {
       if (!isLive(topicId)) return true
       const manifest = this.#manifests.get(partition)
       if (name.endsWith('.json')) return false
-      return manifest === undefined || !namesIn(manifest).has(name)
+      return manifest === undefined || !referencedNames(manifest).has(name)
     })
   }
 

@@ -16,7 +16,7 @@ import { partitionIndex } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { groupsDirectory } from '../../core/tiered/keys.ts'
-import { Backups, type TopicBackup } from '../../engine/backup/backups.ts'
+import { BackupReader, type TopicBackup } from '../../engine/backup/backups.ts'
 import { type NotRestored, topicDifferences } from '../../engine/backup/not-restored.ts'
 import { type RestoredTopic, restoreTopic } from '../../engine/backup/restore.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
@@ -75,7 +75,7 @@ export class RestoreCheck {
     const { machine, ports } = this.#context.cluster.clientMachine()
     const store = this.#copy.portOf(present(machine.process(), 'the process of the restore'))
     const { clock } = ports
-    const backups = new Backups(
+    const backups = new BackupReader(
       new Bucket({ store, clock, timeoutMs, signal: new AbortController().signal }),
       clock,
     )
@@ -101,7 +101,7 @@ export class RestoreCheck {
   }
 
   /** Commits the end of partition 0 and adds that commit to the copy, as if offsets had been uploaded after the last records. */
-  async #commitAtEnd({ facts: topicInfo }: TopicBackup): Promise<number> {
+  async #commitAtEnd({ spec: topicInfo }: TopicBackup): Promise<number> {
     const { admin } = this.#client
     const { clock, objectStore } = this.#context.cluster
     const { id: topicId } = await admin.describeTopic(topicInfo.name)
@@ -129,8 +129,8 @@ export class RestoreCheck {
     return offset
   }
 
-  async #restore(backups: Backups, backup: TopicBackup): Promise<RestoredTopic> {
-    const name = `${backup.facts.name}-restored`
+  async #restore(backups: BackupReader, backup: TopicBackup): Promise<RestoredTopic> {
+    const name = `${backup.spec.name}-restored`
     for (let attempt = 1; ; attempt++) {
       const injectsFaults = attempt < attemptCountMax
       this.#copy.faults = () => {
@@ -157,7 +157,7 @@ export class RestoreCheck {
   }
 
   async #compareRecords(
-    { facts: topicInfo }: TopicBackup,
+    { spec: topicInfo }: TopicBackup,
     { name, partitions }: RestoredTopic,
     reported: readonly NotRestored[],
   ): Promise<readonly Violation[]> {

@@ -4,7 +4,7 @@
  */
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
-import { type Mirrors } from '../../mirror/mirrors.ts'
+import { type MirrorManager } from '../../mirror/mirrors.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { type ShareCoordinator } from '../share/share-keeper.ts'
 import { type SharePartitionManager } from '../share/share-leader.ts'
@@ -12,7 +12,7 @@ import { type SharePartitionManager } from '../share/share-leader.ts'
 /** Adds the coordinators, which are built on top of the broker's other components. */
 export interface HandlerDeps extends BrokerDeps {
   readonly transactionTimeoutMsMax: number
-  readonly mirrors: Mirrors
+  readonly mirrors: MirrorManager
   readonly groups: GroupCoordinator
   readonly shares: {
     readonly coordinator: ShareCoordinator

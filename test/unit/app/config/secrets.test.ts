@@ -58,7 +58,7 @@ async function shownAt(input: {
       ...read.sourced.map(({ key, value }) => shownSettingValue(declarationOf(key), value)),
     )
     const images = new MetadataPublisher()
-    const parts = { settings: read.settings, images, isPresent: () => true }
+    const parts = { settings: read.settings, images, isCaughtUp: () => true }
     for (const start of [
       () => nodeSecurity({ ...parts, ports: { clock, telemetry: undefined as never } }),
       () => openNodeTls(read.settings, { clock, telemetry }),

@@ -16,7 +16,7 @@ const begun: MirrorPartitionState = {
 }
 
 /** Records ranges that a leader is about to append. Each is a source epoch, a start offset and an end offset. */
-function noted(
+function withRanges(
   copy: MirrorPartitionState,
   leaderEpoch: number,
   ...ranges: readonly (readonly [number, number, number])[]
@@ -33,22 +33,22 @@ function end(endOffset: number, leaderEpoch: number): Parameters<typeof lastSour
   return { endOffset: offset(endOffset), leaderEpoch: epoch(leaderEpoch) }
 }
 
-const copy = noted(begun, 1, [4, 0, 100], [5, 100, 120])
+const copy = withRanges(begun, 1, [4, 0, 100], [5, 100, 120])
 
 test('more records of the same source epoch need no metadata update, even under a new leader', () => {
-  expect(noted(copy, 2, [5, 120, 200])).toBe(copy)
+  expect(withRanges(copy, 2, [5, 120, 200])).toBe(copy)
 })
 
 test('an epoch range applies only to batches appended by its leader or a later one', () => {
-  const later = noted(copy, 2, [4, 90, 95], [6, 95, 130])
+  const later = withRanges(copy, 2, [4, 90, 95], [6, 95, 130])
   const epochs = [end(90, 1), end(120, 1), end(120, 2)].map((one) => lastSourceEpoch(later, one))
   expect(epochs).toEqual([4, 5, 6])
-  expect(lastSourceEpoch(noted(copy, 2, [4, 90, 130]), end(130, 2))).toBe(4)
+  expect(lastSourceEpoch(withRanges(copy, 2, [4, 90, 130]), end(130, 2))).toBe(4)
 })
 
 test('the number of stored ranges stays limited however often the source leader changes', () => {
   let many = begun
-  for (let at = 0; at < 1000; at++) many = noted(many, 1, [at, at, at + 1])
+  for (let at = 0; at < 1000; at++) many = withRanges(many, 1, [at, at, at + 1])
   expect(many.stretches.length).toBeLessThan(200)
   expect(lastSourceEpoch(many, end(1000, 1))).toBe(999)
 })

@@ -45,7 +45,7 @@ async function open(
     mechanisms: [],
     nodes: undefined,
     user: () => (hasUser ? { 'SCRAM-SHA-512': credential } : undefined),
-    hasUsers: async () => Promise.resolve(true),
+    awaitUsers: async () => Promise.resolve(true),
   })
   const handlers: Handlers = {
     produce: async () => Promise.resolve(producedAt(5)),

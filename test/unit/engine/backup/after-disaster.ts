@@ -1,19 +1,19 @@
 /** A disaster recovery fixture: two consecutive simulated clusters that share only a bucket. */
 import { expect } from 'vitest'
-import { onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
+import { withTieredCluster, type TieredFixture } from '../tiered/tiered-stage.ts'
 
 /** Runs `write` on one cluster, then `read` on an empty cluster that has only the first one's bucket. */
 export async function afterDisaster(
-  write: (stage: TieredStage) => Promise<void>,
-  read: (stage: TieredStage) => Promise<void>,
+  write: (stage: TieredFixture) => Promise<void>,
+  read: (stage: TieredFixture) => Promise<void>,
   nodeCount = 2,
 ): Promise<void> {
   let objects = new Map<string, Uint8Array>()
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await write(stage)
     objects = new Map(stage.store.objects)
   })
-  await onTiers(nodeCount, async (stage) => {
+  await withTieredCluster(nodeCount, async (stage) => {
     for (const [key, bytes] of objects) stage.store.objects.set(key, bytes)
     await read(stage)
     // The restored topic is uploaded under its own prefix, so the backup must be unchanged.

@@ -3,16 +3,16 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { decodeRegistrySnapshot } from '../../../../src/core/schema/registry/copy.ts'
-import { Backups } from '../../../../src/engine/backup/backups.ts'
+import { BackupReader } from '../../../../src/engine/backup/backups.ts'
 import { restoreSchemas } from '../../../../src/engine/backup/restore-schemas.ts'
 import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
 import { recordOf } from '../schemas/stage.ts'
-import { onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
+import { withTieredCluster, type TieredFixture } from '../tiered/tiered-stage.ts'
 
 const clusterId = 'old'
 const key = `${clusterId}/schemas/${'A'.repeat(21)}Q.jsonl`
 
-function uploaded(stage: TieredStage): Uint8Array {
+function uploaded(stage: TieredFixture): Uint8Array {
   return present(stage.store.objects.get(stage.keys('.jsonl')[0] ?? ''), 'the schema backup')
 }
 
@@ -21,7 +21,7 @@ function uploaded(stage: TieredStage): Uint8Array {
  */
 async function createBackup(): Promise<Uint8Array> {
   let copy: Uint8Array = new Uint8Array()
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     const { schemas } = stage.admin
     await schemas.takeOver()
     await schemas.configure({ compatibility: 'FULL' })
@@ -42,17 +42,17 @@ async function createBackup(): Promise<Uint8Array> {
 
 const copy = await createBackup()
 
-async function restore(stage: TieredStage, bytes = copy): ReturnType<typeof restoreSchemas> {
+async function restore(stage: TieredFixture, bytes = copy): ReturnType<typeof restoreSchemas> {
   stage.store.objects.set(key, bytes)
   const { clock, openObjectStore } = stage.on.cluster.clientPorts()
   const store = present(await openObjectStore?.(stage.node(1).settings), 'a store')
   const { signal } = new AbortController()
-  const backups = new Backups(new Bucket({ store, clock, signal, timeoutMs: 1000 }), clock)
+  const backups = new BackupReader(new Bucket({ store, clock, signal, timeoutMs: 1000 }), clock)
   return restoreSchemas(stage.client, { backups, clusterId })
 }
 
 test('a new cluster gets all schemas and settings, and assigns no ID that the old cluster may have used', async () => {
-  await onTiers(3, async (stage) => {
+  await withTieredCluster(3, async (stage) => {
     const { schemas } = stage.admin
     expect(await restore(stage)).toEqual({ versionCount: 4, findings: [] })
     const listed = await schemas.list({ withDeleted: true })
@@ -74,7 +74,7 @@ test('a new cluster gets all schemas and settings, and assigns no ID that the ol
 })
 
 test('a registry with a conflicting ID, or one that the cluster does not own, is left unchanged', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     const { schemas } = stage.admin
     await stage.admin.createTopic('_schemas', { partitions: 1 })
     await expect(restore(stage)).rejects.toThrow('another registry may be writing')
@@ -87,7 +87,7 @@ test('a registry with a conflicting ID, or one that the cluster does not own, is
 })
 
 test('an interrupted restore resumes, and a registry with other IDs keeps its schemas and settings', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     const { schemas } = stage.admin
     const life = `restored from ${key.replace(/\/schemas(.*)\.jsonl/, '$1')}`
     await stage.admin.createTopic('_schemas', { partitions: 1 })
@@ -111,7 +111,7 @@ test('an interrupted restore resumes, and a registry with other IDs keeps its sc
 })
 
 test('a truncated schema backup is rejected', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await expect(restore(stage, copy.subarray(0, -9))).rejects.toThrow('not a complete copy')
   })
 })
@@ -119,20 +119,20 @@ test('a truncated schema backup is rejected', async () => {
 test('a schema of the maximum size is restored', async () => {
   const text = JSON.stringify({ type: 'enum', name: 'E', symbols: ['A'], doc: '"'.repeat(490_000) })
   let large = copy
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.admin.schemas.takeOver()
     await stage.admin.schemas.register('large', { text })
     await stage.on.sleep(1000)
     large = uploaded(stage)
   })
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await restore(stage, large)
     expect((await stage.admin.schemas.get(1)).text).toHaveLength(text.length)
   })
 })
 
 test('the schema backup stays current through store faults and a failover, and never overwrites that of a later leader', async () => {
-  await onTiers(
+  await withTieredCluster(
     3,
     async (stage) => {
       const { schemas } = stage.admin

@@ -9,14 +9,14 @@ import {
   type RestoreOptions,
   restoreTopic,
 } from '../../../../src/engine/backup/restore.ts'
-import { numbers, onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
+import { numbers, withTieredCluster, type TieredFixture } from '../tiered/tiered-stage.ts'
 import { afterDisaster } from './after-disaster.ts'
 
 async function restore(
-  stage: TieredStage,
+  stage: TieredFixture,
   options: Partial<RestoreOptions> = {},
 ): Promise<RestoredTopic> {
-  return restoreTopic(stage.client, await stage.found(), { timeoutMs: 30_000, ...options })
+  return restoreTopic(stage.client, await stage.openBackup(), { timeoutMs: 30_000, ...options })
 }
 
 test('an empty cluster gets records, configs and committed offsets capped at the backup’s end, and treats no new record as a duplicate', async () => {
@@ -30,7 +30,7 @@ test('an empty cluster gets records, configs and committed offsets capped at the
       await stage.admin.createPartitions('t', 2)
       await stage.send(0, 30)
       await stage.admin.deleteRecords('t', [{ partition: 0, before: 4 }])
-      await stage.leftBrokers([1], 30)
+      await stage.awaitLocalStart([1], 30)
       stage.store.faults = ({ key }) => (key.endsWith('.records') ? 'refused' : undefined)
       await stage.send(30, 35)
       await stage.admin.groups.resetOffsets('slow', { offset: 10 }, { topic: 't' })
@@ -104,10 +104,10 @@ test('an interrupted restore blocks producers, and resumes despite store faults 
     async (stage) => {
       await stage.create([1])
       await stage.send(0, 60)
-      await stage.leftBrokers([1], 60)
+      await stage.awaitLocalStart([1], 60)
     },
     async (stage) => {
-      const from = await stage.found()
+      const from = await stage.openBackup()
       let runCount = 0
       const onCopied = (): void => {
         if (++runCount === 3) throw new Error('ended')
@@ -131,14 +131,14 @@ test('an interrupted restore blocks producers, and resumes despite store faults 
 })
 
 test('a deleted topic is restored with its committed offsets, and an empty topic with its start offset', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 10)
     await stage.admin.groups.resetOffsets('billing', { offset: 6 }, { topic: 't' })
     await stage.on.sleep(1000)
     await stage.admin.deleteTopic('t')
     await stage.on.sleep(4000)
-    const deleted = await stage.found()
+    const deleted = await stage.openBackup()
     expect(deleted.backup.deletedAtMs).toBeGreaterThan(
       deleted.backup.manifests.get(0)?.copiedAtMs ?? Infinity,
     )
@@ -158,20 +158,20 @@ test('a deleted topic is restored with its committed offsets, and an empty topic
 })
 
 test('a manifest preserved after an unclean election can be restored', async () => {
-  await onTiers(3, async (stage) => {
+  await withTieredCluster(3, async (stage) => {
     await stage.create([1, 2], {
       'unclean.leader.election.enable': 'true',
       'min.insync.replicas': '1',
     })
     stage.on.cluster.stop(stage.node(2), 'kill')
     await stage.send(0, 20)
-    await stage.leftBrokers([1], 20)
+    await stage.awaitLocalStart([1], 20)
     stage.on.cluster.start(stage.node(2))
     await stage.failOver(1, 2)
     await stage.on.until(() => stage.manifest()?.setAside.length === 1)
     await stage.on.sleep(3000)
-    const { backups, backup } = await stage.found()
-    const from = { backups, backup: await backups.setAside(backup) }
+    const { backups, backup } = await stage.openBackup()
+    const from = { backups, backup: await backups.withPreservedManifests(backup) }
     await restoreTopic(stage.client, from, { timeoutMs: 30_000, name: 'before' })
     expect(await stage.values('committed', 'before')).toEqual(numbers(0, 20))
   })
@@ -182,7 +182,7 @@ test('a manifest preserved after an unclean election can be restored', async () 
  * undoes the change.
  */
 function corruptObject(
-  stage: TieredStage,
+  stage: TieredFixture,
   at: number,
   change: (bytes: Uint8Array) => Uint8Array | undefined,
 ): { from: number; to: number; undo: () => void } {
@@ -192,22 +192,22 @@ function corruptObject(
     'an object',
   )
   const key = present(stage.keys(name)[0], name)
-  const sound = present(objects.get(key), key)
-  const changed = change(sound)
+  const original = present(objects.get(key), key)
+  const changed = change(original)
   if (changed === undefined) objects.delete(key)
   else objects.set(key, changed)
-  return { from: base, to: next, undo: () => objects.set(key, sound) }
+  return { from: base, to: next, undo: () => objects.set(key, original) }
 }
 
 test('a restore stops at a corrupt object, and resumes once it is repaired or skips exactly the reported offsets', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     for (let end = 4; end <= 24; end += 4) {
       await stage.send(end - 4, end)
-      await stage.leftBrokers([1], end)
+      await stage.awaitLocalStart([1], end)
     }
-    const from = await stage.found()
-    const mended = corruptObject(stage, 4, () => undefined)
+    const from = await stage.openBackup()
+    const repaired = corruptObject(stage, 4, () => undefined)
     const lost = [
       corruptObject(stage, 8, (bytes) => bytes.subarray(0, -9)),
       corruptObject(stage, 12, (bytes) => bytes.with(70, (bytes[70] ?? 0) ^ 1)),
@@ -222,7 +222,7 @@ test('a restore stops at a corrupt object, and resumes once it is repaired or sk
         ) as unknown,
       })
     await stopsAt(4)
-    mended.undo()
+    repaired.undo()
     await stopsAt(8)
     const reported: BackupLoss[] = []
     const skipping = { ...options, onSkipped: (one: BackupLoss) => reported.push(one) }
@@ -241,7 +241,7 @@ test('a restore stops at a corrupt object, and resumes once it is repaired or sk
     const named = skipped.flatMap(({ offsets }) => numbers(offsets?.from ?? 0, offsets?.to ?? 0))
     const expected = numbers(0, 24).filter((value) => !named.includes(value))
     expect(await stage.values('committed', 'again')).toEqual(expected)
-    await stage.leftBrokers([1], 24, 'again')
+    await stage.awaitLocalStart([1], 24, 'again')
     expect(await stage.values('committed', 'again')).toEqual(expected)
   })
 })
@@ -252,7 +252,7 @@ test.each([
 ])(
   'a transaction that was %s keeps its outcome when the object with its marker is lost',
   async (how, values) => {
-    await onTiers(
+    await withTieredCluster(
       1,
       async (stage) => {
         // Each batch of 1100 bytes fills an object.
@@ -266,8 +266,8 @@ test.each([
             })
             .catch(() => undefined)
         await stage.alter({ 'remote.log.copy.disable': 'false' })
-        await stage.leftBrokers([1], 4)
-        const from = await stage.found()
+        await stage.awaitLocalStart([1], 4)
+        const from = await stage.openBackup()
         // The block holds the first marker and the next record. The second marker has the opposite outcome.
         expect(corruptObject(stage, 1, (bytes) => bytes.with(30, (bytes[30] ?? 0) ^ 1)).from).toBe(
           1,
@@ -283,7 +283,7 @@ test.each([
 )
 
 test('a transaction with a lost marker stays aborted, even if a replica that never had its records uploaded the later objects', async () => {
-  await onTiers(
+  await withTieredCluster(
     2,
     async (stage) => {
       await stage.create([1], { 'remote.log.copy.disable': 'true' })
@@ -305,8 +305,8 @@ test('a transaction with a lost marker stays aborted, even if a replica that nev
       // Advance the local start offset, as local retention does at a segment boundary.
       await stage.replica(1)?.startAt(offset(1))
       await stage.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2] }])
-      await stage.leftBrokers([2], 4)
-      const from = await stage.found()
+      await stage.awaitLocalStart([2], 4)
+      const from = await stage.openBackup()
       expect(corruptObject(stage, 3, () => undefined).from).toBe(3)
       const options = { name: 'again', timeoutMs: 30_000 }
       await expect(restoreTopic(stage.client, from, options)).rejects.toThrow('offsets 3 to 3 ')
@@ -318,7 +318,7 @@ test('a transaction with a lost marker stays aborted, even if a replica that nev
 })
 
 test('a corrupt manifest loses only its partition, corrupt committed offsets only their groups, and unrelated files are ignored', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     await stage.admin.createPartitions('t', 2)
     await stage.send(0, 5)
@@ -343,14 +343,14 @@ test('a corrupt manifest loses only its partition, corrupt committed offsets onl
 })
 
 test('objects without a manifest are reported as a loss, unless their deleted topic is being purged', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     await stage.admin.createPartitions('t', 2)
     await stage.send(0, 5)
-    await stage.leftBrokers([1], 5)
+    await stage.awaitLocalStart([1], 5)
     await stage.admin.deleteTopic('t')
     await stage.on.until(() => stage.keys('deleted.json').length === 1)
-    const { backups } = await stage.found()
+    const { backups } = await stage.openBackup()
     const lose = (end: string): boolean =>
       stage.store.objects.delete(present(stage.keys(end)[0], end))
     lose('/0/manifest.json')
@@ -370,7 +370,7 @@ test('objects without a manifest are reported as a loss, unless their deleted to
 
 test('produce limits do not block a restore, and records keep their original append timestamps', async () => {
   let times: readonly number[] = []
-  const timesIn = async (stage: TieredStage): Promise<readonly number[]> => {
+  const timesIn = async (stage: TieredFixture): Promise<readonly number[]> => {
     await using consumer = stage.client.consumer({ from: 'earliest' })
     const all: number[] = []
     for await (const { timestampMs } of consumer.subscribe('t', { until: 'end' }))

@@ -9,7 +9,7 @@ import { chooseBackups } from '../../../../src/engine/backup/choose-backups.ts'
 import { clusterDifferences, topicDifferences } from '../../../../src/engine/backup/not-restored.ts'
 import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
 import { CoordinatorClient } from '../../../../src/engine/client/coordinator-calls.ts'
-import { onTiers, tiered, type TieredStage } from '../tiered/tiered-stage.ts'
+import { withTieredCluster, tiered, type TieredFixture } from '../tiered/tiered-stage.ts'
 import { afterDisaster } from './after-disaster.ts'
 
 const partitionCount = 3
@@ -55,13 +55,13 @@ const aTopic = fc.record({
   ),
 })
 
-function coordinatorOf(stage: TieredStage, group: string) {
+function coordinatorOf(stage: TieredFixture, group: string) {
   const calls = new CoordinatorClient(stage.client.connection(), { type: 'group', key: group })
   return { calls, deadline: { atMs: stage.on.nowMs() + 30_000 } }
 }
 
 async function commit(
-  stage: TieredStage,
+  stage: TieredFixture,
   groupId: string,
   committed: { partition: number; at: number; metadata: string; isFromStart?: true },
 ): Promise<void> {
@@ -74,7 +74,7 @@ async function commit(
   expect((await calls.request('commit-offsets', { groupId, partitions }, deadline)).ok).toBe(true)
 }
 
-async function commitsOf(stage: TieredStage, groupId: string) {
+async function commitsOf(stage: TieredFixture, groupId: string) {
   const { calls, deadline } = coordinatorOf(stage, groupId)
   const request = { groupId, partitions: 'all', isStableRequired: false } as const
   const fetched = await calls.request('fetch-offsets', request, deadline)
@@ -83,7 +83,7 @@ async function commitsOf(stage: TieredStage, groupId: string) {
 }
 
 /** Returns everything that a client can observe of the topic. */
-async function observe(stage: TieredStage) {
+async function observe(stage: TieredFixture) {
   const records = []
   for (const isolation of ['committed', 'uncommitted'] as const) {
     await using consumer = stage.client.consumer({ from: 'earliest', isolation })
@@ -109,14 +109,14 @@ async function observe(stage: TieredStage) {
   }
 }
 
-async function restoreAndReport(stage: TieredStage) {
-  const { backups, backup } = await stage.found()
+async function restoreAndReport(stage: TieredFixture) {
+  const { backups, backup } = await stage.openBackup()
   const restored = await restoreTopic(stage.client, { backups, backup }, { timeoutMs: 30_000 })
-  const sides = { admin: stage.admin, backups }
+  const deps = { admin: stage.admin, backups }
   const source = { clusterId: backup.clusterId, done: [{ backup, restored }], hasSchemas: true }
   return [
-    ...(await topicDifferences(sides, { backup, restored })),
-    ...(await clusterDifferences(sides, source)),
+    ...(await topicDifferences(deps, { backup, restored })),
+    ...(await clusterDifferences(deps, source)),
   ]
 }
 
@@ -288,7 +288,7 @@ test.each([
 ])(
   'a name does not select a deleted topic when the manifest of its successor is %s (inventory: %s)',
   async (how, hasInventory) => {
-    await onTiers(1, async (stage) => {
+    await withTieredCluster(1, async (stage) => {
       const ids = []
       for (const isDeleted of [true, false]) {
         await stage.create([1])
@@ -306,7 +306,7 @@ test.each([
       if (how === 'failing')
         stage.store.faults = ({ key }) => (key === manifest ? 'refused' : undefined)
       if (!hasInventory) for (const key of stage.keys('inventory.json')) objects.delete(key)
-      const found = await (await stage.found()).backups.list()
+      const found = await (await stage.openBackup()).backups.list()
       const choose = (name: string) => chooseBackups(found, { names: [name], liveIds: new Set() })
       expect(choose('t')).toEqual({
         why: 'unavailable',

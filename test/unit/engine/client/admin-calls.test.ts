@@ -14,7 +14,7 @@ import { type CallOptions } from '../../../../src/engine/client/records.ts'
 import { type NamedTopic, topic } from '../../../../src/engine/client/topic-handle.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { simKafkaAddress } from '../../../../src/sim/mirror/sim-kafka.ts'
-import { besideKafka, type MirrorStage } from '../mirror/stage.ts'
+import { withKafkaSource, type MirrorFixture } from '../mirror/stage.ts'
 import { clientBehind, startCluster, transportBehind } from './start-cluster.ts'
 
 type Admin = Client['admin']
@@ -173,7 +173,7 @@ test.each(['before it happened', 'after it happened'] as const)(
   },
 )
 
-type Mirrors = MirrorStage['mirrors']
+type Mirrors = MirrorFixture['mirrors']
 
 const copying = { from: simKafkaAddress, topics: 'a,b,c', syncMs: 200 }
 
@@ -193,7 +193,7 @@ const mirrorChanges: readonly (readonly [(mirrors: Mirrors) => Promise<unknown>,
 test.each(['before it happened', 'after it happened'] as const)(
   'a mirror change whose response is lost %s is applied, and only a restart is not retried',
   async (when) => {
-    await besideKafka(1, async (stage) => {
+    await withKafkaSource(1, async (stage) => {
       for (const name of ['a', 'b', 'c']) stage.fill(stage.log(name), 1)
       let isLost = false
       const ports = stage.brokers.cluster.clientPorts()

@@ -9,7 +9,7 @@ import { nodeId } from '../../../../src/base/id.ts'
 import { offsetsTopic, transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { listGroups } from '../../../../src/core/wire/apis/group-admin.ts'
-import { onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
+import { withTieredCluster, type TieredFixture } from '../tiered/tiered-stage.ts'
 
 const name = 'x'.repeat(40_000)
 /** Released versions wrote the length in 16 bits, where 40,000 is negative. */
@@ -22,7 +22,7 @@ const settings = {
 
 /** Appends a record to the log of an internal topic, bypassing its coordinator. */
 async function store(
-  stage: TieredStage,
+  stage: TieredFixture,
   topic: string,
   keyParts: readonly Uint8Array[],
   value: Uint8Array,
@@ -37,7 +37,7 @@ async function store(
 }
 
 test('a stored group and transactional ID of 40,000 bytes load, hide no others, and can be removed', async () => {
-  const play = async (stage: TieredStage): Promise<void> => {
+  const play = async (stage: TieredFixture): Promise<void> => {
     const { admin, client, on } = stage
     await admin.createTopic('t', { partitions: 1 })
     await admin.groups.resetOffsets('billing', 'latest', { topic: 't' })
@@ -85,5 +85,5 @@ test('a stored group and transactional ID of 40,000 bytes load, hide no others, 
     expect(await groupIds()).toEqual(['billing'])
     expect(await transactionalIds()).toEqual([])
   }
-  await onTiers(1, play, settings)
+  await withTieredCluster(1, play, settings)
 })

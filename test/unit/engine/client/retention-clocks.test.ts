@@ -8,7 +8,7 @@ import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
-import { onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
+import { withTieredCluster, type TieredFixture } from '../tiered/tiered-stage.ts'
 
 const periodMs = 60_000
 const period = String(periodMs)
@@ -78,7 +78,7 @@ const cases: readonly Case[] = [
 ]
 
 /** Returns the settings whose data is still retained. */
-async function retained(stage: TieredStage, deletedId: string): Promise<readonly string[]> {
+async function retained(stage: TieredFixture, deletedId: string): Promise<readonly string[]> {
   const { admin } = stage
   const replica = (name: string) => present(stage.replica(1, name), name)
   const holds = async (name: string, at = 0) => (await offsetsIn(stage.client, name)).includes(at)
@@ -109,7 +109,7 @@ async function offsetsIn(client: ClusterClient, topic: string): Promise<readonly
   return offsets
 }
 
-function metadataStart(stage: TieredStage): number {
+function metadataStart(stage: TieredFixture): number {
   return present(
     stage.on.cluster.partsOf(stage.node(1)),
     'a running node',
@@ -117,16 +117,16 @@ function metadataStart(stage: TieredStage): number {
 }
 
 /** Changes the metadata, which causes a snapshot: the metadata log is truncated only after one. */
-async function causeSnapshot(stage: TieredStage): Promise<void> {
+async function causeSnapshot(stage: TieredFixture): Promise<void> {
   const changes = { 'num.partitions': String(Math.round(stage.on.nowMs())) }
   await stage.admin.alterConfig({ type: 'cluster', name: '' }, changes)
 }
 
-async function topicPartitionOf({ admin }: TieredStage, topic: string) {
+async function topicPartitionOf({ admin }: TieredFixture, topic: string) {
   return { topicId: (await admin.describeTopic(topic)).id, partition: partitionIndex(0) }
 }
 
-async function hasProducers(stage: TieredStage): Promise<boolean> {
+async function hasProducers(stage: TieredFixture): Promise<boolean> {
   const partitions = [await topicPartitionOf(stage, 'ledger')]
   const outcome = await stage.client
     .connection()
@@ -136,7 +136,7 @@ async function hasProducers(stage: TieredStage): Promise<boolean> {
 
 /** Writes a batch directly, since the SDK does not send a timestamp of -1. */
 async function write(
-  stage: TieredStage,
+  stage: TieredFixture,
   topic: string,
   { key, value, timestampMs }: { key: string; value?: string; timestampMs: number },
 ): Promise<void> {
@@ -154,7 +154,7 @@ async function write(
 
 test.each(cases)('every retention setting holds with $name', async (how) => {
   const { timestampOf = (nowMs) => nowMs, jump, expired = [] } = how
-  const play = async (stage: TieredStage): Promise<void> => {
+  const play = async (stage: TieredFixture): Promise<void> => {
     const { admin, on } = stage
     const { machine } = stage.node(1)
     const timestampMs = (): number =>
@@ -227,11 +227,11 @@ test.each(cases)('every retention setting holds with $name', async (how) => {
     await pass(periodMs)
     expect(await retained(stage, id)).toEqual([])
   }
-  await onTiers(1, play, settings)
+  await withTieredCluster(1, play, settings)
 })
 
 test('a metadata log that was truncated keeps its new records for the whole period, also after a restart', async () => {
-  const play = async (stage: TieredStage): Promise<void> => {
+  const play = async (stage: TieredFixture): Promise<void> => {
     const change = async (count: number, pauseMs: number): Promise<void> => {
       for (let step = 0; step < count; step++) {
         await causeSnapshot(stage)
@@ -249,11 +249,11 @@ test('a metadata log that was truncated keeps its new records for the whole peri
     await change(4, periodMs / 8)
     expect(metadataStart(stage)).toBe(start)
   }
-  await onTiers(1, play, settings)
+  await withTieredCluster(1, play, settings)
 })
 
 test('explain still knows a topic, a broker or the controller whose events were trimmed from the metadata log', async () => {
-  const play = async (stage: TieredStage): Promise<void> => {
+  const play = async (stage: TieredFixture): Promise<void> => {
     for (const name of ['kept', 'deleted']) await stage.admin.createTopic(name, { partitions: 1 })
     await stage.admin.deleteTopic('deleted')
     await stage.on.sleep(1000)
@@ -274,5 +274,5 @@ test('explain still knows a topic, a broker or the controller whose events were 
       message: expect.stringContaining('does not exist, and') as unknown,
     })
   }
-  await onTiers(1, play, { ...settings, 'metadata.max.retention.bytes': '0' })
+  await withTieredCluster(1, play, { ...settings, 'metadata.max.retention.bytes': '0' })
 })

@@ -3,18 +3,18 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { offsetsOf } from '../broker/stage.ts'
-import { besideKafka, type MirrorStage } from './stage.ts'
+import { withKafkaSource, type MirrorFixture } from './stage.ts'
 
 test('Kafka clients see an aborted transaction only while its marker exists, so that they do not skip the producer’s next one', async () => {
-  await besideKafka(
+  await withKafkaSource(
     1,
     async (stage) => {
-      const soon = {
+      const eagerCompaction = {
         'segment.ms': '100',
         'delete.retention.ms': '0',
         'min.cleanable.dirty.ratio': '0',
       }
-      stage.kafka.create('orders', 1, { 'cleanup.policy': 'compact', ...soon })
+      stage.kafka.create('orders', 1, { 'cleanup.policy': 'compact', ...eagerCompaction })
       const producer = { id: 7, epoch: 0 }
       for (const isCommit of [false, true]) {
         const timestampMs = stage.wallMs()
@@ -24,7 +24,7 @@ test('Kafka clients see an aborted transaction only while its marker exists, so 
         stage.log().writeMarker(producer, isCommit, timestampMs)
       }
       await stage.start()
-      await stage.reaches('caught-up')
+      await stage.awaitState('caught-up')
       const { topicId, partition } = present(
         stage.brokers.replica(1, 'orders'),
         'the mirror partition',
@@ -52,92 +52,100 @@ test('Kafka clients see an aborted transaction only while its marker exists, so 
   )
 })
 
-const keptMs = 100_000
-const keeping = { 'cleanup.policy': 'compact', 'delete.retention.ms': String(keptMs) }
+const deleteRetentionMs = 100_000
+const compactedConfig = {
+  'cleanup.policy': 'compact',
+  'delete.retention.ms': String(deleteRetentionMs),
+}
 
 /** Writes two records, of which compaction has removed the first. */
-function leaveGap(stage: MirrorStage, topic: string): void {
+function leaveGap(stage: MirrorFixture, topic: string): void {
   stage.log(topic).write({ values: ['gone'], timestampMs: stage.wallMs() }).isCompacted = true
   stage.fill(stage.log(topic), 1)
 }
 
 test('a compacted mirror that lagged for longer than delete.retention.ms stops at a gap, and only at a gap', async () => {
-  await besideKafka(1, async (stage) => {
-    for (const name of ['orders', 'no-gap']) stage.kafka.create(name, 1, keeping)
-    stage.kafka.create('patient', 1, { ...keeping, 'delete.retention.ms': String(10 * keptMs) })
+  await withKafkaSource(1, async (stage) => {
+    for (const name of ['orders', 'no-gap']) stage.kafka.create(name, 1, compactedConfig)
+    stage.kafka.create('patient', 1, {
+      ...compactedConfig,
+      'delete.retention.ms': String(10 * deleteRetentionMs),
+    })
     for (const name of stage.kafka.topics.keys()) leaveGap(stage, name)
     await stage.start()
-    for (const name of stage.kafka.topics.keys()) await stage.reaches('caught-up', name)
+    for (const name of stage.kafka.topics.keys()) await stage.awaitState('caught-up', name)
     await stage.mirrors.stop()
     for (const name of ['orders', 'patient']) leaveGap(stage, name)
     stage.fill(stage.log('no-gap'), 2)
-    await stage.brokers.sleep(keptMs)
+    await stage.brokers.sleep(deleteRetentionMs)
     await stage.start()
-    const stopped = await stage.reaches('stopped')
+    const stopped = await stage.awaitState('stopped')
     expect(stopped.endOffset).toBe(2)
     expect(stopped.message).toMatch(/compacted offset 2 .* delete.retention.ms/)
-    for (const name of ['no-gap', 'patient']) await stage.reaches('caught-up', name)
+    for (const name of ['no-gap', 'patient']) await stage.awaitState('caught-up', name)
     await stage.mirrors.restart('orders')
-    await stage.reaches('caught-up')
+    await stage.awaitState('caught-up')
   })
 })
 
 test('a compacted mirror that keeps up accepts gaps at any age, also under a new leader', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { brokers } = stage
-    stage.kafka.create('orders', 1, keeping)
+    stage.kafka.create('orders', 1, compactedConfig)
     leaveGap(stage, 'orders')
     await stage.start({ syncMs: 60_000 })
-    await brokers.sleep(1.5 * keptMs)
+    await brokers.sleep(1.5 * deleteRetentionMs)
     brokers.cluster.stop(brokers.node(1), 'power-loss')
     leaveGap(stage, 'orders')
     brokers.cluster.start(brokers.node(1))
-    expect(await stage.reaches('caught-up')).toMatchObject({ endOffset: 4 })
+    expect(await stage.awaitState('caught-up')).toMatchObject({ endOffset: 4 })
   })
 })
 
 const hourMs = 3_600_000
 
 test.each([
-  { jumpMs: hourMs, awayMs: keptMs / 10, state: 'caught-up' },
-  { jumpMs: -hourMs, awayMs: keptMs / 10, state: 'caught-up' },
-  { jumpMs: hourMs, awayMs: keptMs, state: 'stopped' },
-  { jumpMs: -hourMs, awayMs: keptMs, state: 'stopped' },
+  { jumpMs: hourMs, awayMs: deleteRetentionMs / 10, state: 'caught-up' },
+  { jumpMs: -hourMs, awayMs: deleteRetentionMs / 10, state: 'caught-up' },
+  { jumpMs: hourMs, awayMs: deleteRetentionMs, state: 'stopped' },
+  { jumpMs: -hourMs, awayMs: deleteRetentionMs, state: 'stopped' },
   // A suspended host sees a jump like this when it resumes.
-  { jumpMs: 24 * hourMs, awayMs: keptMs / 10, state: 'stopped' },
+  { jumpMs: 24 * hourMs, awayMs: deleteRetentionMs / 10, state: 'stopped' },
 ] as const)(
   'a compacted mirror is $state at a gap after a source outage of $awayMs ms with a clock jump of $jumpMs ms',
   async ({ jumpMs, awayMs, state }) => {
-    await besideKafka(1, async (stage) => {
+    await withKafkaSource(1, async (stage) => {
       const { brokers, kafka } = stage
-      kafka.create('orders', 1, keeping)
+      kafka.create('orders', 1, compactedConfig)
       leaveGap(stage, 'orders')
       await stage.start({ syncMs: 60_000 })
-      await stage.reaches('caught-up')
+      await stage.awaitState('caught-up')
       kafka.outages.set(1, 'down')
       await brokers.sleep(1000)
       brokers.node(1).machine.wallSkewMs += jumpMs
       leaveGap(stage, 'orders')
       await brokers.sleep(awayMs)
       kafka.outages.clear()
-      expect(await stage.reaches(state)).toMatchObject({ endOffset: state === 'stopped' ? 2 : 4 })
+      expect(await stage.awaitState(state)).toMatchObject({
+        endOffset: state === 'stopped' ? 2 : 4,
+      })
     })
   },
 )
 
 test('after the clock is set back, a new leader of a compacted mirror still knows how long it has lagged', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { brokers } = stage
-    stage.kafka.create('orders', 1, keeping)
+    stage.kafka.create('orders', 1, compactedConfig)
     leaveGap(stage, 'orders')
     await stage.start({ syncMs: 60_000 })
-    await stage.reaches('caught-up')
+    await stage.awaitState('caught-up')
     brokers.node(1).machine.wallSkewMs -= hourMs
     await brokers.sleep(10_000)
     brokers.cluster.stop(brokers.node(1), 'power-loss')
     leaveGap(stage, 'orders')
-    await brokers.sleep(keptMs)
+    await brokers.sleep(deleteRetentionMs)
     brokers.cluster.start(brokers.node(1))
-    expect(await stage.reaches('stopped')).toMatchObject({ endOffset: 2 })
+    expect(await stage.awaitState('stopped')).toMatchObject({ endOffset: 2 })
   })
 })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { describeImage, type MetadataNode } from '../../../../src/core/metadata/describe.ts'
 import { type Acl } from '../../../../src/core/security/acl.ts'
 import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
-import { besideKafka, type MirrorStage } from './stage.ts'
+import { withKafkaSource, type MirrorFixture } from './stage.ts'
 
 test.each([
   ['Kafka 4.3', false],
@@ -11,7 +11,7 @@ test.each([
 ])(
   'every replica has the batches of %s at the same offsets, with their gaps, timestamps, codec and transactions',
   async (_, isOld) => {
-    await besideKafka(3, async (stage) => {
+    await withKafkaSource(3, async (stage) => {
       stage.kafka.isOld = isOld
       stage.kafka.partitionBytesMax = 200
       const log = stage.log()
@@ -29,14 +29,14 @@ test.each([
         topics: ['orders'],
         problems: [],
       })
-      await stage.reaches('caught-up')
+      await stage.awaitState('caught-up')
       await stage.eventually(async () =>
         Promise.resolve(stage.brokers.replica(2, 'orders')?.log.startOffset() === 6),
       )
       expect(await stage.read()).toEqual(['6:6', '10:true'])
       log.elect(2)
       log.write({ values: ['packed'], timestampMs: 3, compress: (plain) => plain.toReversed() })
-      await stage.reaches('caught-up')
+      await stage.awaitState('caught-up')
       expect(replicasOf(stage.brokers.cluster, 'orders', 0)).toHaveLength(3)
       expect(await stage.differences()).toEqual([])
     })
@@ -44,18 +44,18 @@ test.each([
 )
 
 test('a prefetched response is dropped when the previous one is corrupt, so that no gap appears', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     stage.kafka.partitionBytesMax = 200
     stage.kafka.chances.flip = 0.3
     stage.fill(stage.log(), 40)
     await stage.start()
-    await stage.reaches('caught-up')
+    await stage.awaitState('caught-up')
     expect(await stage.read()).toEqual(Array.from({ length: 40 }, (_, at) => `${at}:${at}`))
   })
 })
 
 test('a partition whose records were all deleted resumes at the source’s end offset, and so does its group', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     stage.fill(stage.log(), 9)
     stage.log().deleteBefore(9)
     stage.kafka.commit('billing', 'orders-0', 9)
@@ -70,11 +70,11 @@ test('a partition whose records were all deleted resumes at the source’s end o
 })
 
 test('a mirror topic rejects produces, transactions, record deletion and new partitions', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { client } = stage
     stage.fill(stage.log(), 3)
     await stage.start()
-    await stage.reaches('caught-up')
+    await stage.awaitState('caught-up')
     const record = { value: 'mine' }
     const tries = [
       async () => client.producer().send('orders', record),
@@ -91,12 +91,12 @@ test('a mirror topic rejects produces, transactions, record deletion and new par
       )
     await stage.brokers.sleep(1000)
     stage.fill(stage.log(), 1)
-    await stage.reaches('caught-up')
+    await stage.awaitState('caught-up')
     expect(await stage.read()).toEqual(['0:0', '1:1', '2:2', '3:3'])
   })
 })
 
-const sourceFaults: readonly (readonly [string, (stage: MirrorStage) => void, RegExp])[] = [
+const sourceFaults: readonly (readonly [string, (stage: MirrorFixture) => void, RegExp])[] = [
   [
     'lost its tail and grew beyond the mirror',
     (stage) => {
@@ -135,38 +135,38 @@ const sourceFaults: readonly (readonly [string, (stage: MirrorStage) => void, Re
 test.each(sourceFaults)(
   'a source that %s stops the partition with that reason, also under a new leader, until it is restarted',
   async (_, injectFault, why) => {
-    await besideKafka(3, async (stage) => {
+    await withKafkaSource(3, async (stage) => {
       stage.fill(stage.log(), 5)
       stage.log().elect(1)
       stage.fill(stage.log(), 5)
       stage.fill(stage.log('other'), 1)
       await stage.start()
-      await stage.reaches('caught-up')
+      await stage.awaitState('caught-up')
       const leader = stage.brokers.node(await stage.brokers.leaderOf('orders'))
       stage.brokers.cluster.stop(leader, 'power-loss')
       injectFault(stage)
       stage.brokers.cluster.start(leader)
       const stopped = await stage.eventually(async () => {
-        const found = await stage.reaches('stopped')
+        const found = await stage.awaitState('stopped')
         return found.endOffset === 10 && found
       })
       expect(stopped.message).toMatch(why)
       await expect(stage.mirrors.promote()).rejects.toThrow(/orders-0 has stopped/)
       stage.fill(stage.log('other'), 1)
-      await stage.reaches('caught-up', 'other')
+      await stage.awaitState('caught-up', 'other')
       expect(await stage.mirrors.restart('orders')).toEqual(['orders'])
-      await stage.reaches('caught-up')
+      await stage.awaitState('caught-up')
       await stage.eventually(async () => (await stage.differences()).length === 0)
     })
   },
 )
 
 test('an unreachable, missing, corrupt or wrong source is reported, and mirroring resumes afterwards', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { kafka } = stage
     const topic = kafka.create('orders', 1)
     await stage.start()
-    const spells: readonly (readonly [RegExp, () => unknown, () => unknown])[] = [
+    const outages: readonly (readonly [RegExp, () => unknown, () => unknown])[] = [
       [/refuses connections/, () => kafka.outages.set(1, 'down'), () => kafka.outages.delete(1)],
       [/did not respond/, () => kafka.outages.set(1, 'silent'), () => kafka.outages.delete(1)],
       [
@@ -181,13 +181,13 @@ test('an unreachable, missing, corrupt or wrong source is reported, and mirrorin
         () => (kafka.clusterId = 'the-source'),
       ],
     ]
-    for (const [said, begin, end] of spells) {
+    for (const [expected, begin, end] of outages) {
       const log = stage.log()
       begin()
       stage.fill(log, 2)
-      await stage.eventually(async () => said.test(JSON.stringify(await stage.mirrors.list())))
+      await stage.eventually(async () => expected.test(JSON.stringify(await stage.mirrors.list())))
       end()
-      expect(await stage.reaches('caught-up')).toMatchObject({ endOffset: log.endOffset })
+      expect(await stage.awaitState('caught-up')).toMatchObject({ endOffset: log.endOffset })
     }
     expect(await stage.differences()).toEqual([])
   })
@@ -195,7 +195,7 @@ test('an unreachable, missing, corrupt or wrong source is reported, and mirrorin
 
 test('new topics, partitions and configs are mirrored, and a local config change stays until the source changes that config', async () => {
   const settings = { 'log.retention.ms': '1000' }
-  await besideKafka(
+  await withKafkaSource(
     1,
     async (stage) => {
       const { kafka, client } = stage
@@ -228,7 +228,7 @@ test('new topics, partitions and configs are mirrored, and a local config change
       kafka.addPartition(topic)
       stage.fill(stage.log('orders', 1), 2)
       stage.fill(stage.log('orders.eu'), 2)
-      await stage.reaches('caught-up', 'orders.eu')
+      await stage.awaitState('caught-up', 'orders.eu')
       expect(await configs()).toEqual({
         'cleanup.policy': 'delete',
         'retention.ms': '-1',
@@ -244,7 +244,7 @@ test('new topics, partitions and configs are mirrored, and a local config change
 })
 
 test('an invalid start request is rejected and stores nothing', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     stage.log('orders')
     stage.log('taken')
     await stage.client.admin.createTopic('taken')
@@ -275,7 +275,7 @@ test('an invalid start request is rejected and stores nothing', async () => {
 })
 
 test('starting a mirror reports each pattern that matches nothing yet', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     for (const name of ['orders', 'orders.secret', '__own']) stage.log(name)
     for (const group of ['billing', 'audit']) stage.kafka.commit(group, 'orders-0', 0)
     const { problems } = await stage.start({
@@ -293,7 +293,7 @@ test('starting a mirror reports each pattern that matches nothing yet', async ()
 })
 
 test('the bandwidth limit applies to all brokers together', async () => {
-  await besideKafka(3, async (stage) => {
+  await withKafkaSource(3, async (stage) => {
     for (const log of stage.kafka.create('orders', 3).logs)
       for (let count = 0; count < 100; count++)
         log.write({ values: ['x'.repeat(470)], timestampMs: stage.wallMs() })
@@ -315,7 +315,7 @@ test('ACLs follow the source except for cluster ACLs, and users are listed by na
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
   }
-  await besideKafka(
+  await withKafkaSource(
     1,
     async (stage) => {
       const { kafka, client } = stage
@@ -359,10 +359,10 @@ test('ACLs follow the source except for cluster ACLs, and users are listed by na
 })
 
 test('the source’s TLS key is never shown and is erased when the mirror stops, and a new start resumes mirroring', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     stage.fill(stage.log(), 2)
     await stage.start({ tls: { key: 'MARKED', passphrase: 'MARKED' } })
-    await stage.reaches('caught-up')
+    await stage.awaitState('caught-up')
     const image = () => stage.brokers.cluster.partsOf(stage.brokers.node(1))?.metadata.current()
     const stored = (): string => JSON.stringify([...(image()?.mirrors.sources.values() ?? [])])
     const whole = (node: MetadataNode): unknown => [node.value, node.children().map(whole)]
@@ -377,18 +377,18 @@ test('the source’s TLS key is never shown and is erased when the mirror stops,
     await stage.mirrors.stop()
     stage.fill(stage.log(), 2)
     await stage.brokers.sleep(2000)
-    expect(await stage.reaches('waiting')).toMatchObject({
+    expect(await stage.awaitState('waiting')).toMatchObject({
       endOffset: 2,
       message: 'the mirror is stopped',
     })
     expect(stored()).not.toContain('MARKED')
     await stage.start()
-    expect(await stage.reaches('caught-up')).toMatchObject({ endOffset: 4 })
+    expect(await stage.awaitState('caught-up')).toMatchObject({ endOffset: 4 })
   })
 })
 
 test('records that the source accepted are mirrored, even if they exceed the size or timestamp limits for producers', async () => {
-  await besideKafka(3, async (stage) => {
+  await withKafkaSource(3, async (stage) => {
     const limits = {
       'max.message.bytes': '1000',
       'message.timestamp.before.max.ms': '1000',
@@ -399,13 +399,13 @@ test('records that the source accepted are mirrored, even if they exceed the siz
       stage.log().write({ values: ['v'], timestampMs })
     stage.log().write({ values: ['x'.repeat(3_000_000)], timestampMs: 1 })
     await stage.start()
-    await stage.reaches('caught-up')
+    await stage.awaitState('caught-up')
     expect(await stage.differences()).toEqual([])
   })
 })
 
 test('hundreds of groups are mirrored, and an unavailable source broker delays only its own groups', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     stage.fill(stage.log(), 3)
     const groups = Array.from({ length: 450 }, (_, index) => `group-${index}`)
     for (const group of groups) {

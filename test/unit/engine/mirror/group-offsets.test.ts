@@ -4,13 +4,13 @@ import { present } from '../../../../src/base/assert.ts'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { type Channel } from '../../../../src/engine/ports/transport.ts'
-import { besideKafka, type MirrorStage } from './stage.ts'
+import { withKafkaSource, type MirrorFixture } from './stage.ts'
 
 /** At least one of these groups has its coordinator on another broker, so its commits cross the network. */
 const groups = ['a', 'b', 'c']
 const threeShards = { 'offsets.topic.num.partitions': '3' }
 
-async function moveGroups(stage: MirrorStage, to: number | 'none'): Promise<void> {
+async function moveGroups(stage: MirrorFixture, to: number | 'none'): Promise<void> {
   for (const group of groups)
     if (to === 'none') stage.kafka.groups.delete(group)
     else stage.kafka.commit(group, 'orders-0', to)
@@ -19,7 +19,7 @@ async function moveGroups(stage: MirrorStage, to: number | 'none'): Promise<void
 }
 
 test('a redelivered mirror commit never changes an offset', async () => {
-  await besideKafka(
+  await withKafkaSource(
     3,
     async (stage) => {
       const { brokers } = stage
@@ -28,18 +28,20 @@ test('a redelivered mirror commit never changes an offset', async () => {
           api === 'commit-offsets' ? [request as CommitOffsetsRequest] : [],
         )
         // An operator's reset has an offset and no metadata.
-        const ofMirror = requests.filter(
+        const mirrorCommits = requests.filter(
           ({ partitions: [first] }) => first?.offset === undefined || first.metadata !== '',
         )
-        expect(ofMirror.length).toBeGreaterThan(0)
-        for (const request of new Map(ofMirror.map((one) => [JSON.stringify(one), one])).values()) {
+        expect(mirrorCommits.length).toBeGreaterThan(0)
+        for (const request of new Map(
+          mirrorCommits.map((one) => [JSON.stringify(one), one]),
+        ).values()) {
           for (const id of [1, 2, 3]) await brokers.request(id, 'commit-offsets', request)
           expect([request, await stage.offsetOf(request.groupId)]).toEqual([request, expected])
         }
       }
       stage.fill(stage.log(), 10)
       await stage.start()
-      await stage.reaches('caught-up')
+      await stage.awaitState('caught-up')
       for (const offset of [6, 2, 8, 'none', 4] as const) {
         await moveGroups(stage, offset)
         await brokers.sleep(500)
@@ -56,7 +58,7 @@ test('a redelivered mirror commit never changes an offset', async () => {
 })
 
 test('an offset that an operator set locally survives a restart, until the source’s offset changes', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { brokers } = stage
     stage.fill(stage.log(), 10)
     await stage.start()
@@ -73,7 +75,7 @@ test('an offset that an operator set locally survives a restart, until the sourc
 
 test('a mirror topic keeps its offsets when the source deletes the topic and the offsets with it', async () => {
   for (const isOld of [false, true])
-    await besideKafka(1, async (stage) => {
+    await withKafkaSource(1, async (stage) => {
       const { kafka } = stage
       kafka.isOld = isOld
       stage.fill(stage.log(), 10)
@@ -94,7 +96,7 @@ test('a promotion restarts the retention period of the mirrored offsets', async 
     'offsets.retention.minutes': '1',
     'offsets.retention.check.interval.ms': '1000',
   }
-  await besideKafka(
+  await withKafkaSource(
     1,
     async (stage) => {
       stage.fill(stage.log(), 10)
@@ -123,7 +125,7 @@ function towardsOlderBrokers(ports: Ports): Ports {
 }
 
 test('coordinators of an older release get offsets that move forward, and a promotion reports a rewind that they missed', async () => {
-  await besideKafka(
+  await withKafkaSource(
     3,
     async (stage) => {
       stage.fill(stage.log(), 10)

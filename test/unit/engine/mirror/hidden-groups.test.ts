@@ -3,7 +3,7 @@
  * returns a shorter list without an error to other users.
  */
 import { expect, test } from 'vitest'
-import { besideKafka } from './stage.ts'
+import { withKafkaSource } from './stage.ts'
 
 test.each([
   { mirror: { copiesAcls: true }, isClusterDenied: true, isReported: true },
@@ -13,7 +13,7 @@ test.each([
 ])(
   'a promotion reports that groups may be hidden: $isReported ($mirror, cluster denied: $isClusterDenied)',
   async ({ mirror, isClusterDenied, isReported }) => {
-    await besideKafka(1, async (stage) => {
+    await withKafkaSource(1, async (stage) => {
       const { kafka } = stage
       stage.fill(stage.log(), 3)
       kafka.commit('billing', 'orders-0', 2)

@@ -7,7 +7,7 @@ import { promotionLines } from '../../../../src/app/cli/commands/migration/mirro
 import { present } from '../../../../src/base/assert.ts'
 import { type Acl } from '../../../../src/core/security/acl.ts'
 import { type SimTopic } from '../../../../src/sim/mirror/kafka-answers.ts'
-import { besideKafka, type MirrorStage } from './stage.ts'
+import { withKafkaSource, type MirrorFixture } from './stage.ts'
 
 const settings = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -26,22 +26,22 @@ function aclOf(user: string): Acl {
   }
 }
 
-function sourceTopic({ kafka }: MirrorStage, name: string): SimTopic {
+function sourceTopic({ kafka }: MirrorFixture, name: string): SimTopic {
   return present(kafka.topics.get(name), name)
 }
 
-async function configOf({ client }: MirrorStage, name: string, key: string): Promise<unknown> {
+async function configOf({ client }: MirrorFixture, name: string, key: string): Promise<unknown> {
   const entries = await client.admin.describeConfig({ type: 'topic', name })
   return entries.find((entry) => entry.key === key && entry.source === 'topic')?.value
 }
 
-async function hasAcl({ client }: MirrorStage, user: string): Promise<boolean> {
+async function hasAcl({ client }: MirrorFixture, user: string): Promise<boolean> {
   return (await client.admin.acls.list()).some(({ principal }) => principal === `User:${user}`)
 }
 
 interface Change {
-  readonly make: (stage: MirrorStage) => unknown
-  readonly isEqual: (stage: MirrorStage) => Promise<boolean>
+  readonly apply: (stage: MirrorFixture) => unknown
+  readonly isEqual: (stage: MirrorFixture) => Promise<boolean>
   /** Matches the difference in the report. If absent, the promotion must copy the change. */
   readonly named?: RegExp
   /** The promotion must copy the change unless it happens after the cutover. */
@@ -61,7 +61,7 @@ const groups = [
 
 const sourceChanges: Readonly<Record<string, Change>> = {
   'records are written': {
-    make: (stage) => {
+    apply: (stage) => {
       stage.fill(stage.log('written'), 2)
     },
     isEqual: async (stage) => (await stage.read('written')).length === 2,
@@ -69,7 +69,7 @@ const sourceChanges: Readonly<Record<string, Change>> = {
     isCopiedBeforeCut: true,
   },
   'records are deleted': {
-    make: (stage) => {
+    apply: (stage) => {
       stage.log('trimmed').deleteBefore(2)
     },
     isEqual: async (stage) => (await stage.read('trimmed')).length === 1,
@@ -77,13 +77,13 @@ const sourceChanges: Readonly<Record<string, Change>> = {
     isCopiedBeforeCut: true,
   },
   'a topic is created': {
-    make: (stage) => stage.log('created'),
+    apply: (stage) => stage.log('created'),
     isEqual: async ({ client }) => client.admin.describeTopic('created').then(Boolean, () => false),
     named: /Topic created /,
     isCopiedBeforeCut: true,
   },
   'a partition is added': {
-    make: (stage) => {
+    apply: (stage) => {
       stage.kafka.addPartition(sourceTopic(stage, 'grown'))
     },
     isEqual: async ({ client }) =>
@@ -92,47 +92,47 @@ const sourceChanges: Readonly<Record<string, Change>> = {
     isCopiedBeforeCut: true,
   },
   'a topic setting is set': {
-    make: (stage) => (sourceTopic(stage, 'orders').configs = { 'retention.ms': '-1' }),
+    apply: (stage) => (sourceTopic(stage, 'orders').configs = { 'retention.ms': '-1' }),
     isEqual: async (stage) => (await configOf(stage, 'orders', 'retention.ms')) === '-1',
   },
   'a topic setting is removed': {
-    make: (stage) => (sourceTopic(stage, 'unset').configs = {}),
+    apply: (stage) => (sourceTopic(stage, 'unset').configs = {}),
     isEqual: async (stage) => (await configOf(stage, 'unset', 'segment.ms')) === undefined,
   },
   'a topic setting gets a value that is invalid here': {
-    make: (stage) => (sourceTopic(stage, 'invalid').configs = { 'retention.bytes': '-2' }),
+    apply: (stage) => (sourceTopic(stage, 'invalid').configs = { 'retention.bytes': '-2' }),
     isEqual: async (stage) => (await configOf(stage, 'invalid', 'retention.bytes')) === '-2',
     named: /retention.bytes=-2 of invalid is not copied/,
   },
   'the settings of a topic become unreadable': {
-    make: ({ kafka }) => kafka.deniedTopics.add('hidden'),
+    apply: ({ kafka }) => kafka.deniedTopics.add('hidden'),
     isEqual: async () => Promise.resolve(false),
     named: /configuration of hidden/,
   },
   'a group moves forward': {
-    make: ({ kafka }) => {
+    apply: ({ kafka }) => {
       kafka.commit('forward', 'orders-0', 8)
     },
     isEqual: async (stage) => (await stage.offsetOf('forward')) === 8,
   },
   'a group is rewound': {
-    make: ({ kafka }) => {
+    apply: ({ kafka }) => {
       kafka.commit('rewound', 'orders-0', 2)
     },
     isEqual: async (stage) => (await stage.offsetOf('rewound')) === 2,
   },
   'a group is deleted': {
-    make: ({ kafka }) => kafka.groups.delete('deleted'),
+    apply: ({ kafka }) => kafka.groups.delete('deleted'),
     isEqual: async (stage) => (await stage.offsetOf('deleted')) === 'none',
   },
   'a group is created': {
-    make: ({ kafka }) => {
+    apply: ({ kafka }) => {
       kafka.commit('new', 'orders-0', 1)
     },
     isEqual: async (stage) => (await stage.offsetOf('new')) === 1,
   },
   'only the metadata of a commit changes': {
-    make: ({ kafka }) => kafka.commitMetadata.set('annotated', 'changed'),
+    apply: ({ kafka }) => kafka.commitMetadata.set('annotated', 'changed'),
     isEqual: async ({ brokers }) => {
       const request = { groupId: 'annotated', partitions: 'all', isStableRequired: false } as const
       const responses = await Promise.all(
@@ -144,14 +144,14 @@ const sourceChanges: Readonly<Record<string, Change>> = {
     },
   },
   'a group commits while no broker lists it': {
-    make: ({ kafka }) => {
+    apply: ({ kafka }) => {
       kafka.unlistedGroups.set('moving', 'moving')
       kafka.commit('moving', 'orders-0', 7)
     },
     isEqual: async (stage) => (await stage.offsetOf('moving')) === 7,
   },
   'the mirror loses its permission on a group': {
-    make: ({ kafka }) => kafka.unlistedGroups.set('denied', 'denied'),
+    apply: ({ kafka }) => kafka.unlistedGroups.set('denied', 'denied'),
     isEqual: async (stage) => {
       expect(await stage.offsetOf('denied')).toBe(6)
       return false
@@ -159,11 +159,11 @@ const sourceChanges: Readonly<Record<string, Change>> = {
     named: /group denied .*GROUP_AUTHORIZATION_FAILED/,
   },
   'an ACL is added': {
-    make: ({ kafka }) => (kafka.acls = [...kafka.acls, aclOf('added')]),
+    apply: ({ kafka }) => (kafka.acls = [...kafka.acls, aclOf('added')]),
     isEqual: async (stage) => hasAcl(stage, 'added'),
   },
   'an ACL is removed': {
-    make: ({ kafka }) =>
+    apply: ({ kafka }) =>
       (kafka.acls = kafka.acls.filter((acl) => acl.principal !== 'User:removed')),
     isEqual: async (stage) => !(await hasAcl(stage, 'removed')),
   },
@@ -171,11 +171,11 @@ const sourceChanges: Readonly<Record<string, Change>> = {
 
 const localChanges: Readonly<Record<string, Change>> = {
   'a group is deleted here': {
-    make: async ({ client }) => client.admin.groups.delete('dropped-here'),
+    apply: async ({ client }) => client.admin.groups.delete('dropped-here'),
     isEqual: async (stage) => (await stage.offsetOf('dropped-here')) === 6,
   },
   'a group is moved ahead here': {
-    make: async ({ client }) => client.admin.groups.resetOffsets('ahead-here', { shift: 3 }),
+    apply: async ({ client }) => client.admin.groups.resetOffsets('ahead-here', { shift: 3 }),
     isEqual: async (stage) => {
       expect(await stage.offsetOf('ahead-here')).toBe(9)
       return false
@@ -183,20 +183,20 @@ const localChanges: Readonly<Record<string, Change>> = {
     named: /ahead-here .*orders-0.* 9 here and 6 at the source/,
   },
   'a topic setting is changed here': {
-    make: async ({ client }) =>
+    apply: async ({ client }) =>
       client.admin.alterConfig({ type: 'topic', name: 'altered' }, { 'retention.ms': '1234567' }),
     isEqual: async (stage) => (await configOf(stage, 'altered', 'retention.ms')) === '604800000',
     named: /retention.ms of altered is 1234567 here and 604800000 at the source/,
   },
   'an ACL is added here': {
-    make: async ({ client }) => client.admin.acls.add([aclOf('local')]),
+    apply: async ({ client }) => client.admin.acls.add([aclOf('local')]),
     isEqual: async (stage) => !(await hasAcl(stage, 'local')),
     named: /User:local/,
   },
 }
 
 /** Each runs `meanwhile` while the mirror is interrupted. */
-type Interruption = (stage: MirrorStage, meanwhile: () => void) => Promise<void>
+type Interruption = (stage: MirrorFixture, meanwhile: () => void) => Promise<void>
 
 function restartOf(ids: readonly number[]): Interruption {
   return async ({ brokers }, meanwhile) => {
@@ -237,7 +237,7 @@ const cases = [
 test.each(cases)(
   'changes %s the cutover, with %s, are copied or reported',
   async (moment, _, interrupt) => {
-    await besideKafka(
+    await withKafkaSource(
       3,
       async (stage) => {
         const { kafka, brokers, mirrors } = stage
@@ -250,8 +250,8 @@ test.each(cases)(
         await stage.start({ syncMs: 5000 })
         for (const group of groups)
           await stage.eventually(async () => (await stage.offsetOf(group)) === 6)
-        await stage.reaches('caught-up', 'trimmed')
-        for (const { make } of Object.values(localChanges)) await make(stage)
+        await stage.awaitState('caught-up', 'trimmed')
+        for (const { apply } of Object.values(localChanges)) await apply(stage)
         if (moment === 'after') {
           // The promotion cannot finish without the source.
           kafka.outages.set(1, 'down').set(2, 'down')
@@ -263,7 +263,7 @@ test.each(cases)(
           await brokers.sleep(1000)
         }
         await interrupt(stage, () => {
-          for (const { make } of Object.values(sourceChanges)) make(stage)
+          for (const { apply } of Object.values(sourceChanges)) apply(stage)
         })
         kafka.outages.clear()
         const promoted = await mirrors.promote({ timeoutMs: 60_000 })
@@ -273,9 +273,9 @@ test.each(cases)(
           const { isEqual, named, isCopiedBeforeCut } = change
           const mayDiffer =
             named !== undefined && !(isCopiedBeforeCut === true && moment === 'before')
-          const isNamed =
+          const isReported =
             named?.test(printed) === true && named.test(JSON.stringify(promoted.differences))
-          if ((await isEqual(stage)) ? isNamed : !(mayDiffer && isNamed)) wrong.push(name)
+          if ((await isEqual(stage)) ? isReported : !(mayDiffer && isReported)) wrong.push(name)
         }
         expect(wrong, printed).toEqual([])
         expect(printed).not.toContain('Nothing was left behind')

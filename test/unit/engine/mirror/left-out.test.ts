@@ -1,9 +1,9 @@
 /** Tests that a mirror skips nothing silently: its status and one log warning report everything that is not copied. */
 import { expect, test } from 'vitest'
 import { type Acl } from '../../../../src/core/security/acl.ts'
-import { besideKafka, type MirrorStage } from './stage.ts'
+import { withKafkaSource, type MirrorFixture } from './stage.ts'
 
-const guarded = {
+const aclSettings = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:ANONYMOUS',
 }
@@ -18,7 +18,7 @@ const entry: Acl = {
 }
 
 /** Each kind of item that a mirror cannot copy, and the text that reports it. */
-const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown, string]>> = {
+const causes: Readonly<Record<string, readonly [(stage: MirrorFixture) => unknown, string]>> = {
   'a setting that is unknown here': [
     ({ kafka }) => kafka.create('a', 1, { 'confluent.tier': 'x' }),
     'confluent.tier=x of a is not copied',
@@ -67,27 +67,27 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown,
 }
 
 test('each item that a mirror skips is reported in its status, and logged once', async () => {
-  await besideKafka(
+  await withKafkaSource(
     1,
     async (stage) => {
       stage.fill(stage.log(), 2)
       await stage.start()
-      for (const [name, [leaveOut, words]] of Object.entries(causes)) {
-        await leaveOut(stage)
+      for (const [name, [cause, expected]] of Object.entries(causes)) {
+        await cause(stage)
         await stage.brokers.sleep(1000)
         const warnings = stage.brokers.cluster.telemetry
           .lines()
           .filter(
-            ({ level, fields }) => level === 'warn' && String(fields['reason']).includes(words),
+            ({ level, fields }) => level === 'warn' && String(fields['reason']).includes(expected),
           )
         const { problems } = await stage.mirrors.describe()
         expect([name, warnings.length, problems.join()]).toEqual([
           name,
           1,
-          expect.stringContaining(words),
+          expect.stringContaining(expected),
         ])
       }
     },
-    guarded,
+    aclSettings,
   )
 })

@@ -1,10 +1,10 @@
 /** Tests the `sluice_mirror_*` metrics. */
 import { expect, test } from 'vitest'
-import { besideKafka } from './stage.ts'
+import { withKafkaSource } from './stage.ts'
 
 test('metrics show a mirror partition’s lag and whether it is waiting or stopped, and a promoted topic has none', async () => {
-  await besideKafka(1, async (stage) => {
-    const shows = async (wanted: string): Promise<string> =>
+  await withKafkaSource(1, async (stage) => {
+    const shows = async (expected: string): Promise<string> =>
       stage.eventually(async () => {
         const all = (await stage.brokers.node(1).node?.metrics()) ?? []
         const shown = all
@@ -13,7 +13,7 @@ test('metrics show a mirror partition’s lag and whether it is waiting or stopp
             ({ name, samples }) =>
               `${name.replace('sluice_mirror_', '')}=${samples[0]?.value ?? ''}`,
           )
-        return shown.join(' ') === wanted && wanted
+        return shown.join(' ') === expected && expected
       })
     stage.fill(stage.log(), 50)
     await stage.start({ bytesPerSecondMax: 1 })

@@ -1,10 +1,10 @@
 /** Tests the report of differences that a promotion returns. */
 import { expect, test } from 'vitest'
 import { promotionLines } from '../../../../src/app/cli/commands/migration/mirror-report.ts'
-import { besideKafka } from './stage.ts'
+import { withKafkaSource } from './stage.ts'
 
 test('a promotion without differences reports that nothing was left behind, and omits resolved problems', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { kafka } = stage
     stage.fill(stage.log(), 3)
     for (const group of ['a', 'b']) kafka.commit(group, 'orders-0', 2)
@@ -26,7 +26,7 @@ test('a promotion without differences reports that nothing was left behind, and 
 })
 
 test('a setting beyond this cluster’s limit gets the nearest valid value, and is reported', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     stage.kafka.create('orders', 1, { 'max.message.bytes': '104857600', 'segment.bytes': '1000' })
     expect((await stage.start()).problems.join()).toContain(
       'The nearest valid value, 67108864, applies',
@@ -49,7 +49,7 @@ test('a setting beyond this cluster’s limit gets the nearest valid value, and 
 test.each(['gone', 'reachable', 'stopped'] as const)(
   'a forced promotion lists the topics that were never created here, also after a restart (source: %s)',
   async (state) => {
-    await besideKafka(1, async (stage) => {
+    await withKafkaSource(1, async (stage) => {
       const { kafka, brokers, mirrors } = stage
       stage.log()
       kafka.create('unsafe', 1, { 'retention.bytes': '-2' })
@@ -72,7 +72,7 @@ test.each(['gone', 'reachable', 'stopped'] as const)(
 )
 
 test('all differences of many topics and groups are counted, and their reports are deleted with the mirror', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { kafka, brokers, mirrors } = stage
     const names = Array.from({ length: 25 }, (_, index) => `topic-${index}`)
     for (const name of names) kafka.create(name, 1, { 'confluent.tier': 'x' })

@@ -8,10 +8,10 @@ import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { decodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
 import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
 import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
-import { besideKafka } from './stage.ts'
+import { withKafkaSource } from './stage.ts'
 
 test('a new producer that reuses a source producer ID loses no record, under any leader and after a restart', async () => {
-  await besideKafka(3, async (stage) => {
+  await withKafkaSource(3, async (stage) => {
     const { brokers } = stage
     const ids = [0, 1, 2]
     for (const id of ids)
@@ -52,13 +52,13 @@ test('a new producer that reuses a source producer ID loses no record, under any
 })
 
 test('a promotion waits for open transactions, active producers and pending transactional offsets', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const log = stage.log()
     const producer = { id: 7, epoch: 0 }
     log.write({ values: ['paid'], timestampMs: 1, producer, isTransactional: true })
     stage.kafka.commit('billing', 'orders-0', 'unstable')
     await stage.start()
-    await stage.reaches('caught-up')
+    await stage.awaitState('caught-up')
     await expect(stage.mirrors.promote({ timeoutMs: 3000 })).rejects.toThrow(
       /transactions are open in orders-0/,
     )
@@ -82,7 +82,7 @@ test('a promotion waits for open transactions, active producers and pending tran
 })
 
 test('a forced promotion aborts open transactions, lists torn ones, and reports where keys may be missing', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { kafka } = stage
     kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
     kafka.create('audit', 1)
@@ -100,8 +100,8 @@ test('a forced promotion aborts open transactions, lists torn ones, and reports 
     audit.writeMarker({ ...torn, epoch: 5 }, true, 200)
     audit.writeMarker(old, true, 200)
     await stage.start()
-    await stage.reaches('caught-up', 'audit')
-    await stage.reaches('caught-up')
+    await stage.awaitState('caught-up', 'audit')
+    await stage.awaitState('caught-up')
     kafka.outages.set(1, 'down').set(2, 'down')
     const { lines, isComplete } = promotionLines(await stage.mirrors.promote({ now: true }))
     expect(isComplete).toBe(false)
@@ -125,7 +125,7 @@ test('a forced promotion aborts open transactions, lists torn ones, and reports 
 })
 
 test('a torn transaction is listed even if its commit marker is only in tiered storage', async () => {
-  await besideKafka(
+  await withKafkaSource(
     1,
     async (stage) => {
       const [orders, audit] = [stage.log('orders'), stage.log('audit')]
@@ -134,7 +134,7 @@ test('a torn transaction is listed even if its commit marker is only in tiered s
       for (const log of [orders, audit]) log.write(write)
       audit.writeMarker({ ...producer, epoch: 5 }, true, stage.wallMs())
       await stage.start()
-      await stage.reaches('caught-up')
+      await stage.awaitState('caught-up')
       await stage.client.admin.alterConfig({ type: 'topic', name: 'audit' }, tiered)
       await stage.brokers.until(() =>
         replicasOf(stage.brokers.cluster, 'audit', 0).some(({ log }) => log.startOffset() === 2),
@@ -149,12 +149,12 @@ test('a torn transaction is listed even if its commit marker is only in tiered s
 })
 
 test('a lagging compacted topic is promoted only by force, and the missing offsets are reported', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     stage.kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
     stage.fill(stage.log(), 50)
     stage.kafka.commit('billing', 'orders-0', 50)
     await stage.start({ bytesPerSecondMax: 1 })
-    await stage.eventually(async () => (await stage.reaches('behind')).endOffset === 1)
+    await stage.eventually(async () => (await stage.awaitState('behind')).endOffset === 1)
     await expect(stage.mirrors.promote({ timeoutMs: 5000 })).rejects.toThrow(
       /not all records of orders-0/,
     )
@@ -165,13 +165,13 @@ test('a lagging compacted topic is promoted only by force, and the missing offse
 })
 
 test('committed offsets follow the source without their epoch, also backwards, except for a group that has migrated', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { kafka, client } = stage
-    const at = async (group: string, wanted: number): Promise<unknown> =>
+    const at = async (group: string, expected: number): Promise<unknown> =>
       stage.eventually(
         async () =>
           JSON.stringify(await stage.committed(group)) ===
-          `{"offset":${wanted},"metadata":"of ${group}"}`,
+          `{"offset":${expected},"metadata":"of ${group}"}`,
       )
     stage.fill(stage.log(), 10)
     for (const group of ['billing', 'moved', 'left-out']) kafka.commit(group, 'orders-0', 6)
@@ -200,7 +200,7 @@ test('committed offsets follow the source without their epoch, also backwards, e
 })
 
 test('a mirror commit that arrives after the promotion does not rewind a group', async () => {
-  await besideKafka(
+  await withKafkaSource(
     3,
     async (stage) => {
       const { kafka, brokers, client } = stage
@@ -231,7 +231,7 @@ test('a mirror commit that arrives after the promotion does not rewind a group',
 })
 
 test('topics can be promoted individually, and a promoted topic that is deleted is not mirrored again', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     for (const name of ['orders', 'audit']) stage.fill(stage.log(name), 1)
     await stage.start()
     await stage.mirrors.promote({ topics: 'orders' })
@@ -250,7 +250,7 @@ test('topics can be promoted individually, and a promoted topic that is deleted 
 })
 
 test('a follower keeps no state for the committed transactions that it has replayed', async () => {
-  await besideKafka(3, async (stage) => {
+  await withKafkaSource(3, async (stage) => {
     const producer = { id: 7, epoch: 0 }
     const transact = async (count: number): Promise<void> => {
       for (let left = count; left > 0; left--) {

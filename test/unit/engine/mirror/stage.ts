@@ -11,9 +11,9 @@ import { SimKafka, simKafkaAddress } from '../../../../src/sim/mirror/sim-kafka.
 import { type SourceLog } from '../../../../src/sim/mirror/source-log.ts'
 import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 
-export async function besideKafka(
+export async function withKafkaSource(
   brokerCount: number,
-  work: (stage: MirrorStage) => Promise<void>,
+  work: (stage: MirrorFixture) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
   portsOf: (ports: Ports) => Ports = (ports) => ports,
 ): Promise<void> {
@@ -22,7 +22,7 @@ export async function besideKafka(
   await withBrokers(
     brokerCount,
     async (brokers) => {
-      const stage = new MirrorStage(brokers, present(kafka, 'the source'))
+      const stage = new MirrorFixture(brokers, present(kafka, 'the source'))
       await work(stage)
       await stage.client.close()
     },
@@ -34,7 +34,7 @@ export async function besideKafka(
   )
 }
 
-export class MirrorStage {
+export class MirrorFixture {
   readonly brokers: BrokerFixture
   readonly kafka: SimKafka
   readonly client: ClusterClient
@@ -66,12 +66,12 @@ export class MirrorStage {
     return this.brokers.cluster.clock.wallMs()
   }
 
-  async start(mirror: Partial<NewMirror> = {}): ReturnType<MirrorStage['mirrors']['start']> {
+  async start(mirror: Partial<NewMirror> = {}): ReturnType<MirrorFixture['mirrors']['start']> {
     return this.mirrors.start({ from: simKafkaAddress, topics: '.*', syncMs: 200, ...mirror })
   }
 
   /** Waits until the first partition of a topic reaches `state`. */
-  async reaches(
+  async awaitState(
     state: MirrorPartitionStatus['state'],
     topic = 'orders',
   ): Promise<MirrorPartitionStatus> {
@@ -83,9 +83,9 @@ export class MirrorStage {
   }
 
   /** Polls until `probe` returns a value. Fails after a minute of virtual time. */
-  async eventually<T>(look: () => Promise<T | false | undefined>): Promise<T> {
+  async eventually<T>(probe: () => Promise<T | false | undefined>): Promise<T> {
     for (let left = 300; left > 0; left--) {
-      const found = await look()
+      const found = await probe()
       if (found !== false && found !== undefined) return found
       await this.brokers.sleep(200)
     }
@@ -98,10 +98,10 @@ export class MirrorStage {
   async differences(topic = 'orders', partition = 0): Promise<readonly unknown[]> {
     const log = this.log(topic, partition)
     const replicas = replicasOf(this.brokers.cluster, topic, partition)
-    const whole = { endOffset: log.endOffset, isWhole: true }
+    const expected = { endOffset: log.endOffset, isWhole: true }
     const ends = replicas.filter((hosted) => hosted.log.endOffset() < log.endOffset)
     const violations = await Promise.all(
-      replicas.map(async (hosted) => checkMirrorLog(hosted, log, whole)),
+      replicas.map(async (hosted) => checkMirrorLog(hosted, log, expected)),
     )
     return [...violations.flat(), ...ends.map(({ log: own }) => `ends at ${own.endOffset()}`)]
   }

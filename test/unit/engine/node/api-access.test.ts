@@ -129,15 +129,15 @@ async function broker(current = image): Promise<{
   } as never
   const superUsers = new Set([ownNode])
   const authorizer = new Authorizer({ image: () => current, superUsers, allowsUnlisted: false })
-  const authority = { authorizer, isReady: () => true }
+  const authorization = { authorizer, isReady: () => true }
   const part = (): never => ({ handle }) as never
   const listeners = new NodeListeners({
     ports,
     settings: { 'inter.broker.listener.name': 'CLIENT' } as never,
     identity: { nodeId: nodeId(1), clusterId: clusterId(ids.open) },
     images: { current: () => current } as never,
-    security: { authority, authenticator: undefined },
-    audit: new NodeAudit(ports, nodeId(1), authority, () => false),
+    security: { authorization, authenticator: undefined },
+    audit: new NodeAudit(ports, nodeId(1), authorization, () => false),
     counters: new NodeCounters(clock),
     targets: { broker: part, controller: part, quorum: part },
   })
@@ -187,8 +187,8 @@ function isOnCluster(api: ApiName): boolean {
     mayCreate: () => false,
     refusalToCreate: () => undefined,
   }
-  const ruling = guards[api](access as never, sample(apis[api].request) as never)
-  return ruling === undefined && resources.size === 1 && resources.has('cluster')
+  const decision = guards[api](access as never, sample(apis[api].request) as never)
+  return decision === undefined && resources.size === 1 && resources.has('cluster')
 }
 
 test.each(paths)('every resource that a %s request names is authorized', async (path) => {
@@ -218,11 +218,11 @@ test('a streams group does not show the topics of its topology to a caller who m
   const superUsers = new Set<string>()
   const authorizer = new Authorizer({ image: () => image, superUsers, allowsUnlisted: false })
   const access = present(authorizer.accessOf('User:ann', '10.0.0.1:99'), 'the ACLs of a user')
-  const ruling = guards['describe-groups'](access, { groupIds: ['open'] })
+  const decision = guards['describe-groups'](access, { groupIds: ['open'] })
   const { response } = apis['describe-groups']
   const { groups } = sample(response, 'groups.topology.subtopologies.sourceTopics') as never
   const streams = { groups: [{ ...(groups[0] as object), type: 'streams' }] } as never
-  const shown = ruling !== undefined && 'complete' in ruling && ruling.complete(streams)
+  const shown = decision !== undefined && 'complete' in decision && decision.complete(streams)
   expect(shown).toMatchObject({ groups: [{ error: { code: 'TOPIC_AUTHORIZATION_FAILED' } }] })
   expect(shown).not.toHaveProperty('groups.0.topology')
 })

@@ -16,7 +16,7 @@ const ids = {
   orders: topicId('AAECAwQFBgcICQoLDA0ODw'),
   bills: topicId('EBESExQVFhcYGRobHB0eHw'),
 }
-const entry: Acl = {
+const baseAcl: Acl = {
   resourceType: 'topic',
   patternType: 'literal',
   name: 'orders',
@@ -26,7 +26,7 @@ const entry: Acl = {
   permission: 'allow',
 }
 
-class Stage {
+class Fixture {
   readonly handled: unknown[] = []
   image: MetadataImage = emptyImage
   isReady = true
@@ -45,7 +45,7 @@ class Stage {
   }
 
   allow(...acls: readonly Partial<Acl>[]): void {
-    const full = acls.map((acl) => ({ ...entry, ...acl }))
+    const full = acls.map((acl) => ({ ...baseAcl, ...acl }))
     this.image = {
       ...this.image,
       acls: full.reduce(
@@ -96,7 +96,7 @@ test('without an authorizer, the handler is not wrapped', () => {
 
 test('a produce writes to the authorized partitions, and returns an error for each of the others', async () => {
   const written = { ...topicPartition('orders'), baseOffset: offset(7), logStartOffset: offset(0) }
-  const stage = new Stage({ produce: { partitions: [written as never] } })
+  const stage = new Fixture({ produce: { partitions: [written as never] } })
   stage.allow({})
   const entries = [
     topicPartition('bills'),
@@ -115,7 +115,7 @@ test('a produce writes to the authorized partitions, and returns an error for ea
 })
 
 test('a revoked permission applies to the next request', async () => {
-  const stage = new Stage({ fetch: { partitions: [] } })
+  const stage = new Fixture({ fetch: { partitions: [] } })
   const fetch = { waitMsMax: 0, bytesMin: 1, bytesMax: 1, isolation: 'committed' } as const
   const read = async (): Promise<unknown> =>
     stage.request('fetch', { ...fetch, partitions: [topicPartition('orders')] as never })
@@ -130,13 +130,13 @@ test('a revoked permission applies to the next request', async () => {
 
 test('topics that a caller may not describe are not listed', async () => {
   const topics = Object.entries(ids).map(([name, id]) => ({ name, id, partitions: [] }))
-  const stage = new Stage({ metadata: { brokers: [], topics } as never })
+  const stage = new Fixture({ metadata: { brokers: [], topics } as never })
   stage.allow({})
   const names = (outcome: Outcome<Apis['metadata']['response']>): unknown =>
     outcome.ok && outcome.value.topics.map(({ name, error }) => [name, error?.code])
   expect(names(await stage.request('metadata', { topics: 'all' }))).toEqual([['orders', undefined]])
   expect(names(await stage.request('metadata', { topics: 'all' }, 'User:admin'))).toHaveLength(2)
-  const named = new Stage({ metadata: { brokers: [], topics: [topics[0]] } as never })
+  const named = new Fixture({ metadata: { brokers: [], topics: [topics[0]] } as never })
   named.allow({})
   expect(names(await named.request('metadata', { topics: ['bills', 'orders'] }))).toEqual([
     ['bills', 'TOPIC_AUTHORIZATION_FAILED'],
@@ -145,7 +145,7 @@ test('topics that a caller may not describe are not listed', async () => {
 })
 
 test('inter-node APIs need a permission that only super users have', async () => {
-  const stage = new Stage()
+  const stage = new Fixture()
   stage.allow({ resourceType: 'cluster', name: 'kafka-cluster', operation: 'alter' })
   const apis = ['vote', 'quorum-fetch', 'register-broker', 'replica-fetch', 'alter-partition']
   for (const api of apis as readonly ApiName[]) {
@@ -157,7 +157,7 @@ test('inter-node APIs need a permission that only super users have', async () =>
 })
 
 test('check-rights reports the caller’s missing permissions without calling the handler', async () => {
-  const stage = new Stage({ 'check-rights': { results: [{}] } })
+  const stage = new Fixture({ 'check-rights': { results: [{}] } })
   stage.allow({})
   const write = { operation: 'write', resourceType: 'topic', name: 'orders' } as const
   const read = { operation: 'read', resourceType: 'group', name: 'billing' } as const
@@ -175,7 +175,7 @@ test('check-rights reports the caller’s missing permissions without calling th
 })
 
 test('a starting node rejects all callers but super users until it has loaded the ACLs', async () => {
-  const stage = new Stage()
+  const stage = new Fixture()
   stage.isReady = false
   expect(await stage.request('describe-features', {})).toMatchObject({ code: 'NOT_READY' })
   expect(await stage.request('describe-features', {}, ownNode)).toMatchObject({ ok: true })

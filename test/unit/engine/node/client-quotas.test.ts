@@ -56,7 +56,7 @@ function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) 
     image: () => clerk.image(),
     viewer: { nodeId: 1, settings: settingsWith({ 'num.partitions': 3 }) },
     isTrusted: ({ principal }) => principal === 'User:node',
-  }).limiting(handler)
+  }).wrap(handler)
   const send = async (
     api: ApiName,
     { costMs: cost = 0, ...context }: RequestOverrides,

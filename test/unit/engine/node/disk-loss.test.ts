@@ -112,7 +112,7 @@ async function inOutage(
   )
 }
 
-const ways = {
+const electionTriggers = {
   setting: async ({ client }: Outage) =>
     client.admin.alterConfig(
       { type: 'topic', name: 't' },
@@ -121,8 +121,8 @@ const ways = {
   request: async ({ client }: Outage) => client.admin.electLeaders(undefined, { unclean: true }),
 }
 
-for (const [way, elect] of Object.entries(ways)) {
-  test(`an unclean election by ${way} picks the most complete log, also after a controller failover`, async () => {
+for (const [trigger, elect] of Object.entries(electionTriggers)) {
+  test(`an unclean election by ${trigger} picks the most complete log, also after a controller failover`, async () => {
     await inOutage(async (outage) => {
       await outage.stopInOrder(2, 1, 3)
       await outage.replace(3)
@@ -137,7 +137,7 @@ for (const [way, elect] of Object.entries(ways)) {
     })
   })
 
-  test(`an unclean election by ${way} does not pick a replaced disk while the survivor is down`, async () => {
+  test(`an unclean election by ${trigger} does not pick a replaced disk while the survivor is down`, async () => {
     await inOutage(async (outage) => {
       await outage.stopInOrder(3, 2, 1)
       await outage.replace(2, 3)
@@ -153,7 +153,7 @@ for (const [way, elect] of Object.entries(ways)) {
     })
   })
 
-  test(`an unclean election by ${way} does not pick the empty target of a reassignment while the survivor is down`, async () => {
+  test(`an unclean election by ${trigger} does not pick the empty target of a reassignment while the survivor is down`, async () => {
     await inOutage(async (outage) => {
       await outage.reassignWhileDown()
       await elect(outage)
@@ -193,7 +193,7 @@ test('a reassignment does not remove the only surviving replica of a partition w
     await outage.replace(2, 3)
     await outage.start(2, 3)
     await outage.client.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2, 3] }])
-    await ways.setting(outage)
+    await electionTriggers.setting(outage)
     await outage.expectNoLeader()
     await outage.start(1)
     expect(await outage.recordCount()).toBe(3)
@@ -221,7 +221,7 @@ test('after a recovery the election waits for an in-sync survivor that starts la
     await outage.recover()
     await outage.replace(3)
     await outage.start(2, 3)
-    await ways.setting(outage)
+    await electionTriggers.setting(outage)
     await outage.expectNoLeader()
     await outage.start(1)
     expect(await outage.leader()).toBe(1)
@@ -245,7 +245,7 @@ test('after a recovery an unclean election ends the wait for brokers that were n
     await outage.recover()
     await outage.start(1)
     await outage.expectNoLeader()
-    await ways.request(outage)
+    await electionTriggers.request(outage)
     expect(await outage.leader()).toBe(1)
     expect(await outage.recordCount()).toBe(3)
   })

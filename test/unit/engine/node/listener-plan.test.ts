@@ -15,8 +15,8 @@ function settingsWith(values: Readonly<Record<string, string>>): Settings {
 
 test('a node opens the listeners of its roles and no others', () => {
   const names = (roles: string): readonly string[] => {
-    const between = { 'process.roles': roles }
-    return planListeners(settingsWith(between)).map(({ endpoint }) => endpoint.listener)
+    const values = { 'process.roles': roles }
+    return planListeners(settingsWith(values)).map(({ endpoint }) => endpoint.listener)
   }
   expect(names('broker,controller')).toEqual(['CLIENT', 'CONTROLLER'])
   expect(names('broker')).toEqual(['CLIENT'])
@@ -61,14 +61,18 @@ test('settings may spell a listener name in any case, and it is advertised as sp
   )
 })
 
-const alone = { 'process.roles': 'broker' }
+const brokerOnly = { 'process.roles': 'broker' }
 
 test.each([
   ['CLIENT,client,CONTROLLER', {}, 'broker,broker,controller'],
   ['client,CLIENT,CONTROLLER', {}, 'broker,broker,controller'],
   ['CLIENT,controller,CONTROLLER', {}, 'broker,broker,controller'],
-  ['CLIENT,controller', alone, 'broker,broker'],
-  ['CLIENT,controller', { ...alone, 'controller.listener.names': 'CONTROLLER' }, 'broker,broker'],
+  ['CLIENT,controller', brokerOnly, 'broker,broker'],
+  [
+    'CLIENT,controller',
+    { ...brokerOnly, 'controller.listener.names': 'CONTROLLER' },
+    'broker,broker',
+  ],
   ['CLIENT,a,B', { 'controller.listener.names': 'A,B' }, 'broker,broker,controller'],
 ])('listeners %s with %j are all opened, for roles %s, with a warning', (names, more, roles) => {
   const listeners = names.replaceAll(/\w+/g, '$&://h:0')
@@ -88,7 +92,7 @@ test.each([
   'of two advertised addresses, each listener in %s gets the one with the same case',
   (own, hosts) => {
     const settings = settingsWith({
-      ...alone,
+      ...brokerOnly,
       listeners: own,
       'advertised.listeners': 'client://small:1,CLIENT://exact:2',
     })
@@ -102,7 +106,7 @@ test.each([
   ['A-B', { a_b: 'required' }, 'required'],
   ['A-B,A_B', { 'a-b': 'required', a_b: 'none' }, 'required,none'],
   ['A-B,A_B', { a_b: 'none' }, 'requested,none'],
-])('listeners %s with ssl.client.auth overrides %j get %s', (names, own, wanted) => {
+])('listeners %s with ssl.client.auth overrides %j get %s', (names, own, expected) => {
   const keyed = Object.entries(own).map(
     ([name, value]) => [`listener.name.${name}.ssl.client.auth`, value] as const,
   )
@@ -112,7 +116,7 @@ test.each([
     ...Object.fromEntries(keyed),
   })
   const found = names.split(',').map((name) => settingOfListener(settings, name, 'ssl.client.auth'))
-  expect(found.join()).toBe(wanted)
+  expect(found.join()).toBe(expected)
 })
 
 test('invalid listeners are rejected with the reason', () => {

@@ -38,7 +38,7 @@ async function authenticatorWith(
     mechanisms,
     nodes: { username: 'node', password: 'in the file' },
     user: (name) => users[name],
-    hasUsers: async () => Promise.resolve(hasUsers),
+    awaitUsers: async () => Promise.resolve(hasUsers),
   })
 }
 

@@ -11,8 +11,8 @@ import { noTopicId } from '../../../../src/core/wire/apis/step.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import {
   authorized,
-  type Authority,
-  topicsSeenBy,
+  type AuthorizationState,
+  topicsVisibleTo,
 } from '../../../../src/engine/node/authorized-handler.ts'
 import { NodeAudit } from '../../../../src/engine/node/node-audit.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
@@ -36,14 +36,14 @@ const caller = {
  */
 function controller(): {
   readonly audit: NodeAudit
-  readonly authority: Authority
+  readonly authority: AuthorizationState
   readonly handler: RequestHandler
   readonly lines: unknown[]
 } {
   const lines: unknown[] = []
   const superUsers = new Set(['User:node'])
   const authorizer = new Authorizer({ image: () => emptyImage, superUsers, allowsUnlisted: false })
-  const authority = { authorizer, isReady: () => true }
+  const authorization = { authorizer, isReady: () => true }
   const audit = new NodeAudit(
     {
       clock: { ...systemClock(), wallMs: () => 0 },
@@ -51,13 +51,18 @@ function controller(): {
       openAudit: () => expect.unreachable('a controller opens no topic'),
     },
     nodeId(1),
-    authority,
+    authorization,
     () => false,
   )
   const done: RequestHandler = {
     handle: async () => Promise.resolve({ ok: true, value: {} as never }),
   }
-  return { audit, authority, lines, handler: audit.watching(authorized(done, authority)) }
+  return {
+    audit,
+    authority: authorization,
+    lines,
+    handler: audit.wrap(authorized(done, authorization)),
+  }
 }
 
 test.each<[string, Partial<RequestContext>, readonly boolean[]]>([
@@ -72,9 +77,9 @@ test.each<[string, Partial<RequestContext>, readonly boolean[]]>([
 })
 
 test('a Kafka request for a missing topic without permission is audited, although no handler sees it', () => {
-  const { audit, authority, lines } = controller()
+  const { audit, authority: authorization, lines } = controller()
   const none = { idOf: () => undefined, nameOf: () => undefined }
-  const names = topicsSeenBy(none, authority, audit.lookupDenied)(caller)
+  const names = topicsVisibleTo(none, authorization, audit.lookupDenied)(caller)
   expect(unknownTopic(names, { name: 'pay', topicId: noTopicId }).code).toBe(
     'TOPIC_AUTHORIZATION_FAILED',
   )

@@ -17,12 +17,12 @@ const sasl = {
  * Returns why a node with these settings does not start, or undefined if it does. `logged` receives the fields of its
  * log entries.
  */
-function startError(changes: Partial<Settings>, said: unknown[] = []): string | undefined {
+function startError(changes: Partial<Settings>, logged: unknown[] = []): string | undefined {
   try {
     const settings = settingsWith(changes)
-    const log = (_level: string, _event: string, fields: unknown): void => void said.push(fields)
+    const log = (_level: string, _event: string, fields: unknown): void => void logged.push(fields)
     const ports = { clock: undefined as never, telemetry: { log } as never }
-    nodeSecurity({ settings, ports, images: new MetadataPublisher(), isPresent: () => true })
+    nodeSecurity({ settings, ports, images: new MetadataPublisher(), isCaughtUp: () => true })
     return undefined
   } catch (cause) {
     return (cause as Error).message
@@ -58,12 +58,12 @@ test.each([
   ['User:a:b', undefined],
 ])(
   'a node starts with the super user %s, and warns if no caller can have that name',
-  (name, words) => {
-    const said: unknown[] = []
+  (name, expected) => {
+    const logged: unknown[] = []
     const settings = { ...authorizer, ...sasl, 'super.users': `User:node;${name}` }
-    expect(startError(settings, said)).toBeUndefined()
-    const reason: unknown = expect.stringContaining(words ?? '')
-    expect(said).toEqual(words === undefined ? [] : [{ name, reason }])
+    expect(startError(settings, logged)).toBeUndefined()
+    const reason: unknown = expect.stringContaining(expected ?? '')
+    expect(logged).toEqual(expected === undefined ? [] : [{ name, reason }])
   },
 )
 

@@ -8,15 +8,15 @@ import { onCluster, type Stage } from '../client/cluster.ts'
 /** Recovers the quorum from the disk of a stopped node. */
 async function recover(
   { machine, settings }: ClusterNode,
-  isWanted = true,
+  isConfirmed = true,
 ): Promise<SurvivingLog | undefined> {
   let found: SurvivingLog | undefined
   await recoverQuorum({
     ports: machine.start().ports,
     settings,
-    decide: async (survivingLog) => {
+    confirm: async (survivingLog) => {
       found = survivingLog
-      return Promise.resolve(isWanted)
+      return Promise.resolve(isConfirmed)
     },
   })
   machine.kill()
@@ -55,28 +55,30 @@ for (const hasSnapshots of [false, true])
       2,
       async (stage) => {
         const { brokers, controllers } = rolesIn(stage)
-        const left = present(controllers[0], 'a controller')
+        const survivor = present(controllers[0], 'a controller')
         const client = stage.newClient()
         await client.admin.createTopic('known', { partitions: 1, replicationFactor: 2 })
         await client.producer().send('known', { value: 'kept' })
         const known = (await client.admin.describeQuorum()).highWatermark
-        await stage.until(() => (left.node?.internals().metadata.current().offset ?? 0) >= known)
-        stage.cluster.stop(left, 'power-loss')
+        await stage.until(
+          () => (survivor.node?.internals().metadata.current().offset ?? 0) >= known,
+        )
+        stage.cluster.stop(survivor, 'power-loss')
         for (const name of ['a', 'b', 'c', 'd', 'e', 'f'])
           await client.admin.createTopic(`later-${name}`, { partitions: 3 })
         await client.close()
         for (const node of [...brokers, ...controllers.slice(1)])
           stage.cluster.stop(node, 'power-loss')
 
-        expect(await recover(left, false)).toMatchObject({ nodeId: left.planned.id })
-        const survivingLog = await recover(left)
+        expect(await recover(survivor, false)).toMatchObject({ nodeId: survivor.planned.id })
+        const survivingLog = await recover(survivor)
         expect(survivingLog?.voters).toEqual(controllers.map(({ planned }) => planned.id))
-        for (const node of [left, ...brokers]) stage.cluster.start(node)
+        for (const node of [survivor, ...brokers]) stage.cluster.start(node)
 
         expect(await valuesOf(stage, 'known')).toEqual(['kept'])
         const again = stage.newClient()
         const quorum = await again.admin.describeQuorum()
-        expect(quorum.voters.map(({ nodeId }) => nodeId)).toEqual([left.planned.id])
+        expect(quorum.voters.map(({ nodeId }) => nodeId)).toEqual([survivor.planned.id])
         expect((await again.admin.listTopics()).map(({ name }) => name)).toEqual(['known'])
         await again.admin.createTopic('new', { partitions: 1, replicationFactor: 2 })
         await again.producer().send('new', { value: 'also kept' })

@@ -7,7 +7,7 @@ import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 import { type Between, transportBehind } from '../client/start-cluster.ts'
 
-const words = 'the other node has its reasons'
+const peerReason = 'the other node has its reasons'
 const codes: readonly ErrorCode[] = [
   'CLUSTER_AUTHORIZATION_FAILED',
   'NOT_READY',
@@ -61,13 +61,13 @@ test.each(
 )('$name: repeated rejections with $code are logged', async ({ api, code, begin, isEach }) => {
   let now: (() => number) | undefined
   let rejectedAtMs: number | undefined
-  const between: Between = async (requested, forward, request) => {
+  const intercept: Between = async (requested, forward, request) => {
     if (requested !== api || now === undefined) return forward()
     const { positions = [] } = request as { readonly positions?: readonly object[] }
     if (isEach && positions.length === 0) return forward()
     rejectedAtMs ??= now()
-    if (!isEach) return reject(code, words)
-    const error = { code, message: words }
+    if (!isEach) return reject(code, peerReason)
+    const error = { code, message: peerReason }
     return {
       ok: true,
       value: { partitions: positions.map((one) => ({ ...one, records: [], error })) },
@@ -87,7 +87,7 @@ test.each(
       const countAfter = async (ms: number): Promise<number> => {
         await stage.until(() => {
           for (const line of stage.cluster.telemetry.lines())
-            if (line.level === 'warn' && String(line.fields['reason']).includes(words))
+            if (line.level === 'warn' && String(line.fields['reason']).includes(peerReason))
               warnings.add(line)
           return stage.nowMs() >= (rejectedAtMs ?? 0) + ms
         })
@@ -99,7 +99,7 @@ test.each(
       await client.close({ timeoutMs: 0 }).catch(() => undefined)
     },
     { 'transaction.state.log.num.partitions': '1', 'broker.session.timeout.ms': '9000' },
-    (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
+    (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, intercept) }),
   )
 })
 
@@ -107,22 +107,25 @@ test.each(
  * The errors that a voter may return, and the text of the warning. There is no warning for errors that occur in every
  * election.
  */
-const ofQuorum: readonly (readonly [code: ErrorCode | 'rejected', words: string | undefined])[] = [
+const quorumErrors: readonly (readonly [
+  code: ErrorCode | 'rejected',
+  words: string | undefined,
+])[] = [
   ['INCONSISTENT_CLUSTER_ID', 'belongs to another cluster'],
   ['INCONSISTENT_VOTER_SET', 'not the voter'],
   ['KAFKA_STORAGE_ERROR', 'cannot write'],
   ['UNSUPPORTED_VERSION', 'only the error code'],
-  ['rejected', words],
+  ['rejected', peerReason],
   ['FENCED_LEADER_EPOCH', undefined],
 ]
 
-test.each(ofQuorum)(
+test.each(quorumErrors)(
   'a voter that is rejected with %s logs at most one warning',
-  async (code, said) => {
+  async (code, expected) => {
     let isRejecting = false
-    const between: Between = async (api, forward) => {
+    const intercept: Between = async (api, forward) => {
       if (!isRejecting || api !== 'vote') return forward()
-      if (code === 'rejected') throw new TransportFault(code, words)
+      if (code === 'rejected') throw new TransportFault(code, peerReason)
       return { ok: true, value: { error: code, leader: { epoch: 0 }, isGranted: false } }
     }
     await withBrokers(
@@ -141,14 +144,14 @@ test.each(ofQuorum)(
           return [...warnings]
         }
         expect(await after(1900)).toEqual([])
-        const reason: unknown = expect.stringContaining(said ?? '')
+        const reason: unknown = expect.stringContaining(expected ?? '')
         const subject: unknown = expect.stringMatching(/:\d+$/)
         expect(await after(10_000)).toMatchObject(
-          said === undefined ? [] : [{ code, reason, subject }],
+          expected === undefined ? [] : [{ code, reason, subject }],
         )
       },
       {},
-      (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
+      (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, intercept) }),
     )
   },
 )

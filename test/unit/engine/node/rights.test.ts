@@ -34,7 +34,7 @@ interface Secured {
   readonly lines: readonly AuditRecord[]
 }
 
-function entry(
+function acl(
   user: string,
   operation: Acl['operation'],
   name: string,
@@ -49,7 +49,7 @@ function entry(
   return { ...allowed, principal: `User:${user}`, operation, name, ...more }
 }
 
-async function onSecured(work: (secured: Secured) => Promise<void>): Promise<void> {
+async function withAuthorizer(work: (secured: Secured) => Promise<void>): Promise<void> {
   const lines: AuditRecord[] = []
   const audit = {
     record: (line: AuditRecord) => lines.push(line),
@@ -58,11 +58,11 @@ async function onSecured(work: (secured: Secured) => Promise<void>): Promise<voi
   const run = async (stage: BrokerFixture): Promise<void> => {
     for (const name of ['open', 'pay']) await stage.topic(name, [1])
     const acls = [
-      entry('*', 'read', '*', { resourceType: 'group' }),
-      entry('ann', 'read', 'open'),
-      entry('ann', 'describe', 'pay'),
-      entry('ann', 'all', 'own', { patternType: 'prefixed' }),
-      entry('bob', 'read', '*'),
+      acl('*', 'read', '*', { resourceType: 'group' }),
+      acl('ann', 'read', 'open'),
+      acl('ann', 'describe', 'pay'),
+      acl('ann', 'all', 'own', { patternType: 'prefixed' }),
+      acl('bob', 'read', '*'),
     ]
     await stage.request(1, 'create-acls', { acls })
     await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
@@ -127,7 +127,7 @@ async function joinStreams(
 
 type Join = (users: Secured, groupId: string, topic: string) => Promise<Outcome<object>>
 
-const ways: Readonly<Record<string, Join>> = {
+const joinMethods: Readonly<Record<string, Join>> = {
   'a consumer': async ({ ann }, groupId, topic) =>
     ann('consumer-group-heartbeat', { ...joining, groupId, topicNames: [topic] }),
   'a share consumer': async ({ ann }, groupId, topic) =>
@@ -163,14 +163,14 @@ const ways: Readonly<Record<string, Join>> = {
 }
 
 test('a member is assigned no topic that it may not read, however it joins', async () => {
-  await onSecured(async (users) => {
-    for (const [way, join] of Object.entries(ways)) {
-      expect(await join(users, `${way} 1`, 'open'), way).toMatchObject({ ok: true })
+  await withAuthorizer(async (users) => {
+    for (const [method, join] of Object.entries(joinMethods)) {
+      expect(await join(users, `${method} 1`, 'open'), method).toMatchObject({ ok: true })
       const countBefore = users.lines.length
-      expect(await join(users, `${way} 2`, 'pay'), way).toMatchObject({
+      expect(await join(users, `${method} 2`, 'pay'), method).toMatchObject({
         code: 'TOPIC_AUTHORIZATION_FAILED',
       })
-      expect(users.lines.slice(countBefore), way).toMatchObject([
+      expect(users.lines.slice(countBefore), method).toMatchObject([
         { principal: 'User:ann', isAllowed: false },
       ])
     }
@@ -178,7 +178,7 @@ test('a member is assigned no topic that it may not read, however it joins', asy
 })
 
 test('classic members of one user can join as in Kafka, even if they may not read a topic', async () => {
-  await onSecured(async ({ stage, ann }) => {
+  await withAuthorizer(async ({ stage, ann }) => {
     const first = await joinClassic(ann, 'g', 'pay')
     const second = joinClassic(ann, 'g', 'pay')
     await stage.sleep(100)
@@ -188,24 +188,28 @@ test('classic members of one user can join as in Kafka, even if they may not rea
 })
 
 test('an auto-created topic is audited once, and so is a lookup of a hidden topic', async () => {
-  await onSecured(async ({ stage, ann, lines }) => {
+  await withAuthorizer(async ({ stage, ann, lines }) => {
     for (const name of ['own-1', 'own-1', 'hidden']) await ann('metadata', { topics: [name] })
     await joinStreams(ann, 'g', {
       sourceTopics: ['open'],
       changelogTopics: [{ name: 'own-2', configs: {} }],
     })
     await stage.sleep(1000)
-    const made = { principal: 'User:ann', operation: 'create', by: 'User:ann allow all topic own*' }
+    const created = {
+      principal: 'User:ann',
+      operation: 'create',
+      by: 'User:ann allow all topic own*',
+    }
     expect(lines).toMatchObject([
-      { ...made, request: 'metadata', resource: 'topic own-1' },
+      { ...created, request: 'metadata', resource: 'topic own-1' },
       { isAllowed: false, operation: 'describe', resource: 'topic hidden' },
-      { ...made, request: 'streams-group-heartbeat', resource: 'topic own-2' },
+      { ...created, request: 'streams-group-heartbeat', resource: 'topic own-2' },
     ])
   })
 })
 
 test('an auto-creation that is denied is audited', async () => {
-  await onSecured(async ({ bob, lines }) => {
+  await withAuthorizer(async ({ bob, lines }) => {
     await bob('metadata', { topics: ['open', 'looked-up'], createsNothing: true })
     await bob('metadata', { topics: ['open', 'used'] })
     const rejection = { principal: 'User:bob', isAllowed: false, operation: 'create' }
@@ -214,13 +218,14 @@ test('an auto-creation that is denied is audited', async () => {
 })
 
 test('a denied auto-creation does not block the other topics in the request', async () => {
-  await onSecured(async ({ stage, ann }) => {
-    await stage.request(1, 'create-acls', { acls: [entry('ann', 'describe', 'absent')] })
+  await withAuthorizer(async ({ stage, ann }) => {
+    await stage.request(1, 'create-acls', { acls: [acl('ann', 'describe', 'absent')] })
     await stage.sleep(1000)
     for (const round of ['first request', 'second request']) {
       const outcome = await ann('metadata', { topics: ['absent', 'own-1', 'hidden', 'open'] })
-      const fates = outcome.ok && outcome.value.topics.map(({ name, error }) => [name, error?.code])
-      expect(fates, round).toEqual([
+      const results =
+        outcome.ok && outcome.value.topics.map(({ name, error }) => [name, error?.code])
+      expect(results, round).toEqual([
         ['absent', 'UNKNOWN_TOPIC_OR_PARTITION'],
         ['own-1', undefined],
         ['hidden', 'TOPIC_AUTHORIZATION_FAILED'],

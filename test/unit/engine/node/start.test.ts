@@ -7,7 +7,7 @@ import { encodeRecord } from '../../../../src/core/metadata/record-codec.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { type Settings } from '../../../../src/core/config/settings.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
-import { writeFirstRecords } from '../../../../src/engine/node/first-records.ts'
+import { writeBootstrapRecords } from '../../../../src/engine/node/first-records.ts'
 import { formatNode, type InitialController } from '../../../../src/engine/node/format-node.ts'
 import { Node } from '../../../../src/engine/node/node.ts'
 import { StartFailure } from '../../../../src/engine/node/start-failure.ts'
@@ -25,7 +25,7 @@ const clusterA = clusterId('A'.repeat(22))
 const clusterB = clusterId('B'.repeat(22))
 
 /** Simulated hosts on one network. Each start of a host returns fresh ports. */
-class Yard {
+class SimHosts {
   readonly scheduler = new SimScheduler({ seed: 'start', host })
   readonly network = new SimNetwork(
     this.scheduler,
@@ -42,7 +42,7 @@ class Yard {
     return machine
   }
 
-  async pass(ms: number): Promise<void> {
+  async sleep(ms: number): Promise<void> {
     await new Promise<void>((resolve) => {
       this.scheduler.after(ms, resolve)
     })
@@ -83,13 +83,13 @@ const soleController: readonly InitialController[] = [
 ]
 
 async function format(
-  yard: Yard,
+  hosts: SimHosts,
   name: string,
   settings: Settings,
   initialControllers: readonly InitialController[] = soleController,
 ): Promise<void> {
   await formatNode({
-    ports: yard.ports(name),
+    ports: hosts.ports(name),
     settings,
     clusterId: clusterA,
     nodeId: nodeId(settings['node.id']),
@@ -97,8 +97,8 @@ async function format(
   })
 }
 
-async function start(yard: Yard, name: string, settings: Settings): Promise<Node> {
-  return Node.start({ ports: yard.ports(name), settings, nodeId: nodeId(settings['node.id']) })
+async function start(hosts: SimHosts, name: string, settings: Settings): Promise<Node> {
+  return Node.start({ ports: hosts.ports(name), settings, nodeId: nodeId(settings['node.id']) })
 }
 
 async function codeOf(work: Promise<unknown>): Promise<string> {
@@ -111,16 +111,16 @@ async function codeOf(work: Promise<unknown>): Promise<string> {
   }
 }
 
-async function onYard(work: (yard: Yard) => Promise<void>): Promise<void> {
-  const yard = new Yard()
-  await yard.scheduler.run(async () => work(yard), { virtualMsMax: 120_000 })
+async function withHosts(work: (hosts: SimHosts) => Promise<void>): Promise<void> {
+  const hosts = new SimHosts()
+  await hosts.scheduler.run(async () => work(hosts), { virtualMsMax: 120_000 })
 }
 
 test('a formatted node starts, reports that it is ready, and stops cleanly', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const settings = settingsOf('one', 1)
-    await format(yard, 'one', settings)
-    const node = await start(yard, 'one', settings)
+    await format(hosts, 'one', settings)
+    const node = await start(hosts, 'one', settings)
     await node.ready()
     expect(node.status()).toMatchObject({
       clusterId: clusterA,
@@ -131,17 +131,17 @@ test('a formatted node starts, reports that it is ready, and stops cleanly', asy
     expect(node.endpoints().map(({ port }) => port)).toEqual([7092, 7093])
     await node.shutdown()
     await node.close()
-    await (await start(yard, 'one', settings)).close()
+    await (await start(hosts, 'one', settings)).close()
   })
 })
 
 test('a controller that does not support the cluster’s metadata.version stops and reports the version', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const settings = settingsOf('one', 1, { 'process.roles': 'controller' })
-    await format(yard, 'one', settings)
-    const ports = yard.ports('one')
+    await format(hosts, 'one', settings)
+    const ports = hosts.ports('one')
     const level = metadataVersionMax + 1
-    await writeFirstRecords(ports.files, '/metadata', [
+    await writeBootstrapRecords(ports.files, '/metadata', [
       { type: 'feature-level', name: 'metadata.version', level },
     ])
     const failures: unknown[] = []
@@ -151,7 +151,7 @@ test('a controller that does not support the cluster’s metadata.version stops 
       nodeId: nodeId(1),
       onFailure: (cause) => failures.push(cause),
     })
-    while (failures.length === 0) await yard.pass(100)
+    while (failures.length === 0) await hosts.sleep(100)
     expect(String(failures[0])).toContain(
       `is at metadata.version ${level}, but this release supports`,
     )
@@ -160,7 +160,7 @@ test('a controller that does not support the cluster’s metadata.version stops 
 })
 
 test('a controller that lost its election state does not start, and one that changed address reports its recorded address', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const names = ['one', 'two', 'three']
     const voters = names.map((host, index) => ({
       nodeId: nodeId(index + 1),
@@ -169,9 +169,9 @@ test('a controller that lost its election state does not start, and one that cha
     }))
     const settings = names.map((name, index) => settingsOf(name, index + 1))
     for (const [index, name] of names.entries())
-      await format(yard, name, present(settings[index], name), voters)
+      await format(hosts, name, present(settings[index], name), voters)
     const startAll = async (all: readonly Settings[]): Promise<readonly Node[]> =>
-      Promise.all(names.map(async (name, index) => start(yard, name, present(all[index], name))))
+      Promise.all(names.map(async (name, index) => start(hosts, name, present(all[index], name))))
     const nodes = await startAll(settings)
     await Promise.all(nodes.map(async (node) => node.ready()))
     for (const node of nodes) await node.close()
@@ -180,51 +180,53 @@ test('a controller that lost its election state does not start, and one that cha
       settingsOf(name, index + 1, { listeners: `CLIENT://${name}:7092,CONTROLLER://${name}:8093` }),
     )
     const lost = await startAll(moved)
-    await yard.pass(5000)
+    await hosts.sleep(5000)
     expect(present(lost[1], 'the second').whyNotReady()).toMatch(/this controller at two:7093/)
     for (const node of lost) await node.close()
 
-    await yard.ports('one').files.remove('/metadata/election')
+    await hosts.ports('one').files.remove('/metadata/election')
     for (const attempt of ['at once', 'and again'])
-      await expect(start(yard, 'one', present(settings[0], 'one')), attempt).rejects.toMatchObject({
-        code: 'STORAGE_FAILED',
-        message: expect.stringMatching(/election.*vote twice.*Restore the file/) as unknown,
-      })
+      await expect(start(hosts, 'one', present(settings[0], 'one')), attempt).rejects.toMatchObject(
+        {
+          code: 'STORAGE_FAILED',
+          message: expect.stringMatching(/election.*vote twice.*Restore the file/) as unknown,
+        },
+      )
   })
 })
 
 test('each startup failure has its own code', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const settings = settingsOf('one', 1)
-    expect(await codeOf(start(yard, 'one', settings))).toBe('NOT_FORMATTED')
-    await format(yard, 'one', settings)
-    expect(await codeOf(format(yard, 'one', settings))).toBe('ALREADY_FORMATTED')
+    expect(await codeOf(start(hosts, 'one', settings))).toBe('NOT_FORMATTED')
+    await format(hosts, 'one', settings)
+    expect(await codeOf(format(hosts, 'one', settings))).toBe('ALREADY_FORMATTED')
     const asOther = Node.start({
-      ports: yard.ports('one'),
+      ports: hosts.ports('one'),
       settings,
       nodeId: nodeId(1),
       clusterId: clusterB,
     })
     expect(await codeOf(asOther)).toBe('WRONG_CLUSTER_ID')
-    expect(await codeOf(start(yard, 'one', settingsOf('one', 2)))).toBe('FOREIGN_DIRECTORY')
+    expect(await codeOf(start(hosts, 'one', settingsOf('one', 2)))).toBe('FOREIGN_DIRECTORY')
     const twice = settingsOf('one', 1, { 'log.dirs': '/data,/data' })
-    expect(await codeOf(start(yard, 'one', twice))).toBe('INVALID_CONFIG')
+    expect(await codeOf(start(hosts, 'one', twice))).toBe('INVALID_CONFIG')
   })
 })
 
 test('formatting fails for a controller that is not an initial controller', async () => {
-  await onYard(async (yard) => {
-    expect(await codeOf(format(yard, 'two', settingsOf('two', 2)))).toBe('INVALID_CONFIG')
+  await withHosts(async (hosts) => {
+    expect(await codeOf(format(hosts, 'two', settingsOf('two', 2)))).toBe('INVALID_CONFIG')
   })
 })
 
 test('a port in use fails the start and leaves nothing open', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const settings = settingsOf('one', 1, {
       listeners: 'CLIENT://one:7092,CONTROLLER://one:7092',
     })
-    await format(yard, 'one', settings)
-    const ports = yard.ports('one')
+    await format(hosts, 'one', settings)
+    const ports = hosts.ports('one')
     const starting = async (): Promise<Node> => Node.start({ ports, settings, nodeId: nodeId(1) })
     expect(await codeOf(starting())).toBe('PORT_IN_USE')
     const other = settingsOf('one', 1)
@@ -235,68 +237,68 @@ test('a port in use fails the start and leaves nothing open', async () => {
 })
 
 test('a second node with the same ID is rejected while the first is alive', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const first = settingsOf('one', 1)
-    await format(yard, 'one', first)
-    const node = await start(yard, 'one', first)
+    await format(hosts, 'one', first)
+    const node = await start(hosts, 'one', first)
     await node.ready()
     const second = settingsOf('two', 1, { 'process.roles': 'broker' })
-    await format(yard, 'two', second)
-    const twin = await start(yard, 'two', second)
-    expect(await codeOf(twin.ready())).toBe('DUPLICATE_NODE_ID')
-    await twin.close()
+    await format(hosts, 'two', second)
+    const duplicate = await start(hosts, 'two', second)
+    expect(await codeOf(duplicate.ready())).toBe('DUPLICATE_NODE_ID')
+    await duplicate.close()
     expect(node.status().broker?.state).toBe('running')
     await node.close()
   })
 })
 
 test('a broker with a new disk waits for its previous session to expire, however late the controller starts', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const listeners = 'CONTROLLER://one:7093'
     const controller = settingsOf('one', 1, { 'process.roles': 'controller', listeners })
     const broker = settingsOf('two', 2, { 'process.roles': 'broker' })
-    await format(yard, 'one', controller)
-    await format(yard, 'two', broker)
-    const first = await start(yard, 'one', controller)
-    const lost = await start(yard, 'two', broker)
+    await format(hosts, 'one', controller)
+    await format(hosts, 'two', broker)
+    const first = await start(hosts, 'one', controller)
+    const lost = await start(hosts, 'two', broker)
     await lost.ready()
     await Promise.all([first.close(), lost.close()])
 
     const replaced = settingsOf('two', 2, { 'process.roles': 'broker', 'log.dirs': '/new' })
     await formatNode({
-      ports: yard.ports('two'),
+      ports: hosts.ports('two'),
       settings: replaced,
       clusterId: clusterA,
       nodeId: nodeId(2),
       initialControllers: soleController,
       ignoreFormatted: true,
     })
-    const back = await start(yard, 'two', replaced)
+    const back = await start(hosts, 'two', replaced)
     const ready = codeOf(back.ready())
-    await yard.pass(60_000)
-    const again = await start(yard, 'one', controller)
+    await hosts.sleep(60_000)
+    const again = await start(hosts, 'one', controller)
     expect(await ready).toBe('fine')
     await Promise.all([back.close(), again.close()])
   })
 })
 
 test('a node that the controller denies reports the reason and its principal', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const settings = settingsOf('one', 1, {
       'listener.security.protocol.map': 'CLIENT:SSL,CONTROLLER:SSL',
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users': 'User:O=Example,CN=node-1',
     })
-    await format(yard, 'one', settings)
+    await format(hosts, 'one', settings)
     const reasons: unknown[] = []
     const telemetry: Ports['telemetry'] = {
       log: (_, event, fields) => {
         if (event === 'broker-not-registered') reasons.push(fields?.['reason'])
       },
     }
-    const ports = { ...yard.ports('one'), telemetry }
+    const ports = { ...hosts.ports('one'), telemetry }
     const node = await Node.start({ ports, settings, nodeId: nodeId(1) })
-    await yard.pass(4000)
+    await hosts.sleep(4000)
     const reason: unknown = expect.stringMatching(
       /super\.users\. .*User:ANONYMOUS lacks the permission cluster-action/,
     )
@@ -307,21 +309,21 @@ test('a node that the controller denies reports the reason and its principal', a
 })
 
 test('a node on a full disk waits, and starts serving once there is free space', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const settings = settingsOf('one', 1)
-    await format(yard, 'one', settings)
-    const { disk } = yard.machine('one')
+    await format(hosts, 'one', settings)
+    const { disk } = hosts.machine('one')
     disk.capacityBytes = disk.usedBytes()
-    const starting = start(yard, 'one', settings)
+    const starting = start(hosts, 'one', settings)
     const started = { is: false }
-    const noted = starting.then(() => {
+    const recorded = starting.then(() => {
       started.is = true
     })
-    await yard.pass(20_000)
+    await hosts.sleep(20_000)
     expect(started.is).toBe(false)
     expect(disk.usedBytes()).toBeLessThanOrEqual(disk.capacityBytes)
     disk.capacityBytes = Infinity
-    await noted
+    await recorded
     const node = await starting
     await node.ready()
     expect(node.status().broker).toMatchObject({ directories: [{ state: 'online' }] })
@@ -330,17 +332,17 @@ test('a node on a full disk waits, and starts serving once there is free space',
 })
 
 test('a node that is waiting for free space can be stopped', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const settings = settingsOf('one', 1)
-    await format(yard, 'one', settings)
-    const { disk } = yard.machine('one')
+    await format(hosts, 'one', settings)
+    const { disk } = hosts.machine('one')
     disk.capacityBytes = disk.usedBytes()
     const stop = new AbortController()
     const { signal } = stop
-    const ports = yard.ports('one')
+    const ports = hosts.ports('one')
     const starting = Node.start({ ports, settings, nodeId: nodeId(1), signal })
     const code = codeOf(starting)
-    await yard.pass(5000)
+    await hosts.sleep(5000)
     stop.abort()
     expect(await code).toBe('CLOSED')
     disk.capacityBytes = Infinity
@@ -356,21 +358,21 @@ test.each([
 ])(
   'a log directory of $dirs that was full at startup comes online once it has free space',
   async ({ full, before, state, dirs }) => {
-    await onYard(async (yard) => {
+    await withHosts(async (hosts) => {
       const settings = settingsOf('one', 1, { 'log.dirs': dirs })
-      await format(yard, 'one', settings)
-      const { faults } = yard.machine('one').disk
+      await format(hosts, 'one', settings)
+      const { faults } = hosts.machine('one').disk
       const onIt = { on: 'write', code: 'no-space', isPersistent: true, pathPrefix: full } as const
       faults.inject({ ...onIt, afterCount: 0 })
-      const node = await start(yard, 'one', settings)
+      const node = await start(hosts, 'one', settings)
       const states = (): readonly string[] =>
         node.status().broker?.directories.map((directory) => directory.state) ?? []
-      await yard.pass(5000)
+      await hosts.sleep(5000)
       expect(node.status()).toMatchObject({ isActiveController: true, broker: { state } })
       expect(states()).toEqual(before)
       if (state === 'starting') expect(node.whyNotReady()).toContain('The disk of /data is full')
       faults.clear()
-      await yard.pass(40_000)
+      await hosts.sleep(40_000)
       await node.ready()
       expect(states()).toEqual(before.map(() => 'online'))
       expect(node.status().broker?.state).toBe('running')
@@ -380,10 +382,10 @@ test.each([
 )
 
 test('a log directory that was full at startup and then fails does not affect the rest of the node', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const settings = settingsOf('one', 1, { 'log.dirs': '/data,/more' })
-    await format(yard, 'one', settings)
-    const { faults } = yard.machine('one').disk
+    await format(hosts, 'one', settings)
+    const { faults } = hosts.machine('one').disk
     faults.inject({
       on: 'write',
       code: 'no-space',
@@ -391,7 +393,7 @@ test('a log directory that was full at startup and then fails does not affect th
       pathPrefix: '/more',
       afterCount: 0,
     })
-    const ports = yard.ports('one')
+    const ports = hosts.ports('one')
     const space: Ports['files']['space'] = async (path) => {
       if (path === '/more') throw new StorageFault('io', 'the disk of /more does not answer')
       return ports.files.space(path)
@@ -404,7 +406,7 @@ test('a log directory that was full at startup and then fails does not affect th
       onFailure: (cause) => failures.push(cause),
     })
     await node.ready()
-    await yard.pass(10_000)
+    await hosts.sleep(10_000)
     expect(failures).toEqual([])
     expect(node.status().broker?.state).toBe('running')
     await node.close()
@@ -412,27 +414,27 @@ test('a log directory that was full at startup and then fails does not affect th
 })
 
 test('a failed metadata write marks the directory as failed before the node exits, so a restart distrusts the page cache', async () => {
-  await onYard(async (yard) => {
+  await withHosts(async (hosts) => {
     const settings = settingsOf('one', 1)
-    await format(yard, 'one', settings)
+    await format(hosts, 'one', settings)
     const failed = new Notifier()
     const node = await Node.start({
-      ports: yard.ports('one'),
+      ports: hosts.ports('one'),
       settings,
       nodeId: nodeId(1),
       onFailure: () => {
-        yard.machine('one').kill()
+        hosts.machine('one').kill()
         failed.notify()
       },
     })
     await node.ready()
-    const { faults } = yard.machine('one').disk
+    const { faults } = hosts.machine('one').disk
     faults.inject({ on: 'write', code: 'io', afterCount: 0, pathPrefix: '/metadata/journal' })
     const { quorum } = node.internals()
     const records = [encodeRecord({ type: 'no-op' })]
     quorum.propose({ epoch: quorum.leadership().epoch, records })
     await failed.wait()
-    const marker = await readMarker(yard.ports('one').files, '/metadata')
+    const marker = await readMarker(hosts.ports('one').files, '/metadata')
     expect(marker.state.type).toBe('failed')
   })
 })

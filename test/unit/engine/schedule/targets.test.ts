@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { startCluster } from '../client/start-cluster.ts'
-import { besideKafka } from '../mirror/stage.ts'
+import { withKafkaSource } from '../mirror/stage.ts'
 import { recordOf, withId } from '../schemas/stage.ts'
 
 const validating = { partitions: 1, config: { 'sluice.schema.validation': 'true' } }
@@ -53,7 +53,7 @@ test('a record without a schema ID, or for the registry’s topic, is rejected o
 })
 
 test('a mirror topic rejects scheduled records, without affecting others in the same batch', async () => {
-  await besideKafka(
+  await withKafkaSource(
     1,
     async (fixture) => {
       const { admin } = fixture.client

@@ -11,7 +11,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset as offsetOf } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { besideKafka } from '../mirror/stage.ts'
+import { withKafkaSource } from '../mirror/stage.ts'
 
 const log = topic('_schemas', { key: serde.string, value: serde.nullable(serde.string) })
 const failing = (code: string, message = ''): object => ({
@@ -284,7 +284,7 @@ test('while the registry has no leader, records with cached IDs are accepted and
 })
 
 test('while _schemas is a mirror topic the registry is read-only, and after promotion it accepts writes', async () => {
-  await besideKafka(1, async (stage) => {
+  await withKafkaSource(1, async (stage) => {
     const { schemas } = stage.client.admin
     const write = (id: number): void => {
       const { key, value } = foreign('a', id, { id, schema: recordOf(`f${id}`).text })
@@ -295,7 +295,7 @@ test('while _schemas is a mirror topic the registry is read-only, and after prom
     }
     write(1)
     await stage.start()
-    await stage.reaches('caught-up', '_schemas')
+    await stage.awaitState('caught-up', '_schemas')
     expect(await schemas.takeOver()).toMatchObject({ schemaCount: 1 })
     write(2)
     await stage.eventually(async () => (await schemas.list({ subject: 'a' })).length === 2)

@@ -3,9 +3,9 @@
  */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { onTiers, type TieredStage } from './tiered-stage.ts'
+import { withTieredCluster, type TieredFixture } from './tiered-stage.ts'
 
-function restart(stage: TieredStage): void {
+function restart(stage: TieredFixture): void {
   stage.on.cluster.stop(stage.node(1), 'kill')
   stage.on.cluster.start(stage.node(1))
 }
@@ -13,14 +13,14 @@ function restart(stage: TieredStage): void {
 interface Cause {
   readonly replicas: readonly number[]
   /** Called once offsets 0 to 4 are only in the store. */
-  readonly leaveOut: (stage: TieredStage) => Promise<void>
+  readonly trigger: (stage: TieredFixture) => Promise<void>
   readonly reason: RegExp
 }
 
 const causes: Readonly<Record<string, Cause>> = {
   'the producer state of a corrupt object is dropped': {
     replicas: [1],
-    leaveOut: async (stage) => {
+    trigger: async (stage) => {
       stage.store.objects.get(present(stage.keys('.records').at(-1), 'an object'))?.fill(0)
       restart(stage)
       await stage.send(5, 6)
@@ -29,7 +29,7 @@ const causes: Readonly<Record<string, Cause>> = {
   },
   'an operator resets a partition with begin-anew': {
     replicas: [1],
-    leaveOut: async (stage) => {
+    trigger: async (stage) => {
       const key = present(stage.keys('.records')[0], 'an object')
       stage.store.objects.clear()
       stage.store.objects.set(key.replace(/[^/]*$/, 'begin-anew'), new Uint8Array())
@@ -40,10 +40,10 @@ const causes: Readonly<Record<string, Cause>> = {
   },
   'an unclean leader lacks records that the store has': {
     replicas: [1, 2],
-    leaveOut: async (stage) => {
+    trigger: async (stage) => {
       stage.on.cluster.stop(stage.node(2), 'kill')
       await stage.send(5, 10)
-      await stage.leftBrokers([1], 10)
+      await stage.awaitLocalStart([1], 10)
       stage.on.cluster.start(stage.node(2))
       await stage.failOver(1, 2)
     },
@@ -52,15 +52,15 @@ const causes: Readonly<Record<string, Cause>> = {
 }
 
 test.each(Object.entries(causes))('%s: it is logged once', async (_, cause) => {
-  const { replicas, leaveOut, reason } = cause
-  await onTiers(2 * replicas.length - 1, async (stage) => {
+  const { replicas, trigger, reason } = cause
+  await withTieredCluster(2 * replicas.length - 1, async (stage) => {
     await stage.create(replicas, {
       'unclean.leader.election.enable': 'true',
       'min.insync.replicas': '1',
     })
     await stage.send(0, 5)
-    await stage.leftBrokers(replicas, 5)
-    await leaveOut(stage)
+    await stage.awaitLocalStart(replicas, 5)
+    await trigger(stage)
     const loggedLevels = (): readonly string[] =>
       stage.on.cluster.telemetry
         .lines()

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { batchOf, offsetsOf, withBrokers } from '../broker/stage.ts'
-import { numbers, onTiers, storeSettings, tiered } from './tiered-stage.ts'
+import { numbers, withTieredCluster, storeSettings, tiered } from './tiered-stage.ts'
 
 test('clients see the log start offset, not the local start offset, and can read everything from there', async () => {
   await withBrokers(
@@ -72,7 +72,7 @@ test('a fetch returns local records immediately while the store hangs', async ()
 })
 
 test('aborted records stay hidden after a restart, even if their transaction spans many objects', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     const [kept, lost] = ['kept', 'lost'].map((transactionalId) =>
       stage.client.producer({ transactionalId }),
@@ -88,7 +88,7 @@ test('aborted records stay hidden after a restart, even if their transaction spa
       throw new Error('abort')
     })
     await expect(aborting).rejects.toThrow('abort')
-    await stage.leftBrokers([1], 37)
+    await stage.awaitLocalStart([1], 37)
     expect(stage.manifest()?.objects.length).toBeGreaterThan(2)
     stage.on.cluster.stop(stage.node(1), 'kill')
     stage.on.cluster.start(stage.node(1))
@@ -98,7 +98,7 @@ test('aborted records stay hidden after a restart, even if their transaction spa
 })
 
 test('a timestamp search finds the same record as in a local topic, wherever the start offsets are', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     await stage.admin.createTopic('plain', { partitions: 1 })
     const nowMs = stage.on.cluster.clock.wallMs() - 600_000
@@ -116,7 +116,7 @@ test('a timestamp search finds the same record as in a local topic, wherever the
         expect(await stage.offsetOf(question)).toBe(await stage.offsetOf(question, 'plain'))
     }
     await send(0, 40)
-    await stage.leftBrokers([1], 40)
+    await stage.awaitLocalStart([1], 40)
     await compare()
     await stage.alter({ 'local.retention.bytes': '-1' })
     await send(40, 50)
@@ -128,10 +128,10 @@ test('a timestamp search finds the same record as in a local topic, wherever the
 })
 
 test('a new leader that cannot reach the store never reports remote records as deleted', async () => {
-  await onTiers(3, async (stage) => {
+  await withTieredCluster(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 20)
-    await stage.leftBrokers([1, 2, 3], 20)
+    await stage.awaitLocalStart([1, 2, 3], 20)
     await stage.on.sleep(500)
     stage.store.faults = () => 'refused'
     await stage.failOver(1, 2)
@@ -146,10 +146,10 @@ test('a new leader that cannot reach the store never reports remote records as d
 })
 
 test('a new leader reads from a store that rejects writes', async () => {
-  await onTiers(3, async (stage) => {
+  await withTieredCluster(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 5)
-    await stage.leftBrokers([1, 2, 3], 5)
+    await stage.awaitLocalStart([1, 2, 3], 5)
     stage.store.faults = ({ operation }) =>
       ['get', 'read'].includes(operation) ? undefined : 'refused'
     await stage.failOver(1, 2)
@@ -186,36 +186,36 @@ test.each([
   ],
 ])(
   'a consumer is told which object %s, gets no wrong data, and resumes when the object is restored',
-  async (how, said) => {
-    await onTiers(1, async (stage) => {
+  async (how, expected) => {
+    await withTieredCluster(1, async (stage) => {
       await stage.create([1])
       await stage.send(0, 5)
-      await stage.leftBrokers([1], 5)
+      await stage.awaitLocalStart([1], 5)
       const key = present(stage.keys('.records')[0], 'an object')
-      const sound = present(stage.store.objects.get(key), key)
+      const original = present(stage.store.objects.get(key), key)
       if (how === 'is gone') stage.store.objects.delete(key)
-      else stage.store.objects.set(key, sound.with(7, 9))
+      else stage.store.objects.set(key, original.with(7, 9))
       const warnings: unknown[] = []
       const log = (_level: string, _event: string, fields = {}): number =>
         warnings.push(JSON.stringify(fields))
       const consumer = stage.on.newClient({}, { telemetry: { log } }).consumer({ from: 'earliest' })
       const first = consumer.subscribe('t').next()
       await stage.on.sleep(6000)
-      expect(warnings.join()).toMatch(said)
-      stage.store.objects.set(key, sound)
+      expect(warnings.join()).toMatch(expected)
+      stage.store.objects.set(key, original)
       expect(await first).toMatchObject({ value: { offset: 0 } })
     })
   },
 )
 
 test('many consumers at different offsets make progress with a small cache, which never exceeds its limit', async () => {
-  await onTiers(
+  await withTieredCluster(
     1,
     async (stage) => {
       const topics = ['a', 'b', 'c', 'd', 'e', 'f']
       for (const topic of topics) await stage.create([1], {}, topic)
       await Promise.all(topics.map(async (topic) => stage.send(0, 30, topic)))
-      for (const topic of topics) await stage.leftBrokers([1], 30, topic)
+      for (const topic of topics) await stage.awaitLocalStart([1], 30, topic)
       let isRead = false
       const reading = Promise.all(topics.map(async (topic) => stage.values('committed', topic)))
       const sizes: number[] = []
@@ -236,31 +236,31 @@ test('many consumers at different offsets make progress with a small cache, whic
 
 test.each(['copy', 'fetch'])(
   'remote.log.manager.%s.max.bytes.per.second is enforced',
-  async (way) => {
-    await onTiers(
+  async (direction) => {
+    await withTieredCluster(
       1,
       async (stage) => {
         await stage.create([1])
         const beganAtMs = stage.on.nowMs()
         await stage.send(0, 100)
-        await stage.leftBrokers([1], 100)
+        await stage.awaitLocalStart([1], 100)
         expect(await stage.values()).toHaveLength(100)
         // The records total 31 kB, and the last object is not delayed.
         expect(stage.on.nowMs() - beganAtMs).toBeGreaterThan(8000)
         expect(stage.on.nowMs() - beganAtMs).toBeLessThan(16_000)
       },
-      { [`remote.log.manager.${way}.max.bytes.per.second`]: '3000' },
+      { [`remote.log.manager.${direction}.max.bytes.per.second`]: '3000' },
     )
   },
 )
 
 test('a timestamp search or deletion on a hanging store fails with the reason before its deadline, and leaves no requests queued', async () => {
-  await onTiers(
+  await withTieredCluster(
     1,
     async (stage) => {
       await stage.create([1])
       await stage.send(0, 5)
-      await stage.leftBrokers([1], 5)
+      await stage.awaitLocalStart([1], 5)
       let requestCount = 0
       stage.store.faults = ({ operation }) => {
         if (operation === 'read') requestCount += 1
@@ -285,7 +285,7 @@ test('a timestamp search or deletion on a hanging store fails with the reason be
 })
 
 test('one fetch returns remote records of many partitions, including a batch larger than the cache and the response limit', async () => {
-  await onTiers(
+  await withTieredCluster(
     1,
     async (stage) => {
       await stage.admin.createTopic('t', { partitions: 14, config: tiered })
@@ -309,10 +309,10 @@ test('one fetch returns remote records of many partitions, including a batch lar
 })
 
 test('queue workers receive records that only the store has', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 30)
-    await stage.leftBrokers([1], 30)
+    await stage.awaitLocalStart([1], 30)
     const offsets: number[] = []
     const stop = new AbortController()
     await stage.client.queue('t', { group: 'workers', from: 'earliest' }).run(

@@ -4,7 +4,7 @@
  */
 import { present } from '../../../../src/base/assert.ts'
 import { type Manifest } from '../../../../src/core/tiered/manifest.ts'
-import { Backups, type TopicBackup } from '../../../../src/engine/backup/backups.ts'
+import { BackupReader, type TopicBackup } from '../../../../src/engine/backup/backups.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { type HostedPartition } from '../../../../src/engine/partitions/hosted-partition.ts'
@@ -29,13 +29,13 @@ export const storeSettings = {
 export const tiered = { 'remote.storage.enable': 'true', 'local.retention.bytes': '0' }
 
 /** Runs a test on `nodeCount` nodes. */
-export async function onTiers(
+export async function withTieredCluster(
   nodeCount: number,
-  work: (stage: TieredStage) => Promise<void>,
+  work: (stage: TieredFixture) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const options = { settings: { ...storeSettings, ...settings } }
-  await onCluster(nodeCount, async (stage) => work(new TieredStage(stage)), options)
+  await onCluster(nodeCount, async (stage) => work(new TieredFixture(stage)), options)
 }
 
 /** Returns the values that `send` writes at offsets `from` up to `to`. */
@@ -44,7 +44,7 @@ export function numbers(from: number, to: number): readonly string[] {
 }
 
 /** Its methods refer to partition 0 of topic `t`, unless another topic is given. */
-export class TieredStage {
+export class TieredFixture {
   readonly on: Stage
   readonly client: ClusterClient
   readonly admin: ClusterClient['admin']
@@ -93,7 +93,7 @@ export class TieredStage {
   }
 
   async offsetOf(
-    query: Parameters<TieredStage['admin']['listOffsets']>[1],
+    query: Parameters<TieredFixture['admin']['listOffsets']>[1],
     topic = 't',
   ): Promise<number | undefined> {
     return (await this.admin.listOffsets(topic, query))[0]?.offset
@@ -109,7 +109,7 @@ export class TieredStage {
   }
 
   /** Waits until these brokers have none of the records below `end`. */
-  async leftBrokers(ids: readonly number[], end: number, topic = 't'): Promise<void> {
+  async awaitLocalStart(ids: readonly number[], end: number, topic = 't'): Promise<void> {
     await this.on.until(() =>
       ids.every((id) => (this.replica(id, topic)?.log.startOffset() ?? 0) >= end),
     )
@@ -139,11 +139,11 @@ export class TieredStage {
   }
 
   /** Opens the store as a backup, and returns the first topic in it. */
-  async found(): Promise<{ backups: Backups; backup: TopicBackup }> {
+  async openBackup(): Promise<{ backups: BackupReader; backup: TopicBackup }> {
     const { clock, openObjectStore } = this.on.cluster.clientPorts()
     const store = present(await openObjectStore?.(this.node(1).settings), 'a store')
     const { signal } = new AbortController()
-    const backups = new Backups(new Bucket({ store, clock, signal, timeoutMs: 1000 }), clock)
+    const backups = new BackupReader(new Bucket({ store, clock, signal, timeoutMs: 1000 }), clock)
     return { backups, backup: present((await backups.list()).topics[0], 'a backup') }
   }
 

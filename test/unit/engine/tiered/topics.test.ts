@@ -1,10 +1,10 @@
 /** Tests enabling and disabling tiered storage on a topic, and deleting tiered topics. */
 import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
-import { numbers, onTiers, tiered } from './tiered-stage.ts'
+import { numbers, withTieredCluster, tiered } from './tiered-stage.ts'
 
 test('a topic without remote.storage.enable sends no store request, and ignores local.retention', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     const requests: unknown[] = []
     stage.store.faults = (request) => {
       requests.push(request)
@@ -22,7 +22,7 @@ test('a topic without remote.storage.enable sends no store request, and ignores 
 })
 
 test('a cluster without a store accepts a tiered topic and keeps its records locally, and doctor reports the missing store', async () => {
-  await onTiers(
+  await withTieredCluster(
     1,
     async (stage) => {
       await stage.create([1])
@@ -43,7 +43,7 @@ test('a cluster without a store accepts a tiered topic and keeps its records loc
 })
 
 test('conflicting configs are rejected for both new and existing topics', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     const rejected = [
       [{ 'cleanup.policy': 'compact' }, /does not support compacted topics/],
@@ -54,9 +54,9 @@ test('conflicting configs are rejected for both new and existing topics', async 
         /local\.retention\.bytes \(-1\)/,
       ],
     ] as const
-    for (const [config, said] of rejected) {
-      await expect(stage.create([1], config, 'new')).rejects.toThrow(said)
-      await expect(stage.alter(config)).rejects.toThrow(said)
+    for (const [config, expected] of rejected) {
+      await expect(stage.create([1], config, 'new')).rejects.toThrow(expected)
+      await expect(stage.alter(config)).rejects.toThrow(expected)
     }
     for (const value of ['false', undefined])
       await expect(stage.alter({ 'remote.storage.enable': value })).rejects.toThrow(
@@ -73,12 +73,12 @@ test('conflicting configs are rejected for both new and existing topics', async 
 })
 
 test('a topic with records can enable tiered storage, pause uploads, disable it and enable it again', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.admin.createTopic('t', { partitions: 1 })
     await stage.send(0, 10)
     await stage.admin.deleteRecords('t', [{ partition: 0, before: 3 }])
     await stage.alter(tiered)
-    await stage.leftBrokers([1], 10)
+    await stage.awaitLocalStart([1], 10)
     await stage.alter({ 'remote.log.copy.disable': 'true' })
     await stage.send(10, 15)
     await stage.on.sleep(2000)
@@ -89,13 +89,13 @@ test('a topic with records can enable tiered storage, pause uploads, disable it 
     expect(await stage.values()).toEqual(numbers(10, 15))
     await stage.admin.deleteRecords('t', [{ partition: 0, before: 12 }])
     await stage.alter({ 'remote.storage.enable': 'true', 'remote.log.copy.disable': undefined })
-    await stage.leftBrokers([1], 15)
+    await stage.awaitLocalStart([1], 15)
     expect(await stage.values()).toEqual(numbers(12, 15))
   })
 })
 
 test('records deleted while tiered storage was disabled and the store unreachable stay deleted when it is re-enabled', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1], { 'local.retention.bytes': '-2' })
     await stage.send(0, 10)
     await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 10)
@@ -114,19 +114,19 @@ test('records deleted while tiered storage was disabled and the store unreachabl
 })
 
 test('only a deleted topic’s objects are purged after the delay, even if all nodes restart in the meantime', async () => {
-  await onTiers(
+  await withTieredCluster(
     1,
     async (stage) => {
-      const remembered = async () =>
+      const deletionConfigs = async () =>
         (await stage.admin.describeConfig({ type: 'cluster', name: '' })).filter(({ key }) =>
           key.startsWith('remote.log.deleted.'),
         )
       await stage.create([1])
       await stage.send(0, 5)
-      await stage.leftBrokers([1], 5)
+      await stage.awaitLocalStart([1], 5)
       const { id } = await stage.admin.describeTopic('t')
-      const ofDeleted = () => stage.keys('').filter((key) => key.includes(id))
-      const [cluster = ''] = ofDeleted()[0]?.split('/') ?? []
+      const deletedTopicKeys = () => stage.keys('').filter((key) => key.includes(id))
+      const [cluster = ''] = deletedTopicKeys()[0]?.split('/') ?? []
       // As after a disaster, this topic was never in the cluster's metadata.
       const foreignKey = `${cluster}/${'A'.repeat(22)}/0/manifest.json`
       stage.store.objects.set(foreignKey, new Uint8Array(1))
@@ -137,11 +137,13 @@ test('only a deleted topic’s objects are purged after the delay, even if all n
       stage.on.cluster.stop(stage.node(1), 'kill')
       stage.on.cluster.start(stage.node(1))
       await stage.on.sleep(4000)
-      expect(ofDeleted().filter((key) => key.endsWith('.records')).length).toBeGreaterThan(0)
-      expect(await remembered()).toMatchObject([{ key: `remote.log.deleted.${id}`, value: 't' }])
-      await stage.on.until(() => ofDeleted().length === 0)
+      expect(deletedTopicKeys().filter((key) => key.endsWith('.records')).length).toBeGreaterThan(0)
+      expect(await deletionConfigs()).toMatchObject([
+        { key: `remote.log.deleted.${id}`, value: 't' },
+      ])
+      await stage.on.until(() => deletedTopicKeys().length === 0)
       await stage.on.sleep(500)
-      expect(await remembered()).toEqual([])
+      expect(await deletionConfigs()).toEqual([])
       expect(stage.store.objects.has(foreignKey)).toBe(true)
       expect(await stage.values()).toEqual(numbers(100, 102))
     },
@@ -150,7 +152,7 @@ test('only a deleted topic’s objects are purged after the delay, even if all n
 })
 
 test('the newest records are uploaded after the upload interval, however few they are, and not earlier', async () => {
-  await onTiers(
+  await withTieredCluster(
     1,
     async (stage) => {
       await stage.create([1], { 'local.retention.bytes': '-2' })
@@ -167,10 +169,10 @@ test('the newest records are uploaded after the upload interval, however few the
 })
 
 test('a topic that disables and re-enables tiered storage keeps its local records', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
-    await stage.leftBrokers([1], 5)
+    await stage.awaitLocalStart([1], 5)
     await stage.alter({ 'local.retention.bytes': '-1' })
     await stage.send(5, 10)
     await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 10)
@@ -184,10 +186,10 @@ test('a topic that disables and re-enables tiered storage keeps its local record
 })
 
 test('a topic that disables tiered storage leaves no objects, even if all its configs are removed at once', async () => {
-  await onTiers(
+  await withTieredCluster(
     1,
     async (stage) => {
-      const remembered = async () =>
+      const deletionConfigs = async () =>
         (await stage.admin.describeConfig({ type: 'cluster', name: '' })).filter(({ key }) =>
           key.startsWith('remote.log.deleted.'),
         )
@@ -200,9 +202,9 @@ test('a topic that disables tiered storage leaves no objects, even if all its co
       await stage.create([1])
       await stage.alter(off)
       await stage.alter(tiered)
-      expect(await remembered()).toEqual([])
+      expect(await deletionConfigs()).toEqual([])
       await stage.send(0, 5)
-      await stage.leftBrokers([1], 5)
+      await stage.awaitLocalStart([1], 5)
       const { id } = await stage.admin.describeTopic('t')
       await stage.alter(off)
       await stage.alter(unset)
@@ -211,24 +213,24 @@ test('a topic that disables tiered storage leaves no objects, even if all its co
       await stage.admin.deleteTopic('t')
       await stage.on.sleep(3000)
       expect(stage.keys('').filter((key) => key.includes(id))).toEqual([])
-      expect(await remembered()).toEqual([])
+      expect(await deletionConfigs()).toEqual([])
     },
     { 'remote.log.keep.after.delete.ms': '1000' },
   )
 })
 
 test('an empty cleanup.policy keeps all remote records, regardless of retention', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1], { 'cleanup.policy': '', 'retention.ms': '1', 'retention.bytes': '1' })
     await stage.send(0, 5)
-    await stage.leftBrokers([1], 5)
+    await stage.awaitLocalStart([1], 5)
     await stage.on.sleep(2000)
     expect(await stage.values()).toEqual(numbers(0, 5))
   })
 })
 
 test('a cluster or broker default cannot make a tiered topic compacted', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     const compact = { 'log.cleanup.policy': 'compact' }
     const cluster = { type: 'cluster', name: '' } as const

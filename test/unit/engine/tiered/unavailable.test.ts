@@ -7,13 +7,19 @@ import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { SimObjectStore } from '../../../../src/sim/sim-object-store.ts'
-import { numbers, onTiers, storeSettings, tiered, type TieredStage } from './tiered-stage.ts'
+import {
+  numbers,
+  withTieredCluster,
+  storeSettings,
+  tiered,
+  type TieredFixture,
+} from './tiered-stage.ts'
 
 const recordCount = 6
 const topics = ['t', 'other']
 
 /** Makes the store unavailable to the leader, and returns a function that repairs it. */
-type Outage = (stage: TieredStage) => Promise<() => void>
+type Outage = (stage: TieredFixture) => Promise<() => void>
 
 function withoutUrl(ids: readonly number[]): Outage {
   return async (stage) => {
@@ -74,7 +80,7 @@ const outages: readonly (readonly [string, number, Outage, RegExp])[] = [
 ]
 
 /** Starts every kind of reader. Each adds the offsets that it receives to its list. */
-function startReaders(stage: TieredStage, signal: AbortSignal) {
+function startReaders(stage: TieredFixture, signal: AbortSignal) {
   const { client } = stage
   const seen = new Map<string, number[]>()
   const handler = (name: string) => {
@@ -107,12 +113,12 @@ function startReaders(stage: TieredStage, signal: AbortSignal) {
 test.each(outages)(
   'readers wait, and doctor names every topic, when %s',
   async (_, nodeCount, outage, reason) => {
-    await onTiers(nodeCount, async (stage) => {
+    await withTieredCluster(nodeCount, async (stage) => {
       const replicas = [1, 2, 3].slice(0, nodeCount)
       for (const topic of topics) {
         await stage.create(replicas, {}, topic)
         await stage.send(0, recordCount, topic)
-        await stage.leftBrokers(replicas, recordCount, topic)
+        await stage.awaitLocalStart(replicas, recordCount, topic)
       }
       await stage.admin.groups.resetOffsets('committed', { offset: 0 }, { topic: 't' })
       const repair = await outage(stage)
@@ -139,7 +145,7 @@ test.each(outages)(
 )
 
 test('a broker with the wrong store does not take over a topic that enabled tiered storage while it followed', async () => {
-  await onTiers(3, async (stage) => {
+  await withTieredCluster(3, async (stage) => {
     const { cluster } = stage.on
     const wrong = new SimObjectStore(cluster.scheduler)
     const portOf = stage.store.portOf.bind(stage.store)
@@ -151,7 +157,7 @@ test('a broker with the wrong store does not take over a topic that enabled tier
     await stage.send(0, 5)
     await stage.on.sleep(1000)
     await stage.alter(tiered)
-    await stage.leftBrokers([1, 2, 3], 5)
+    await stage.awaitLocalStart([1, 2, 3], 5)
     await stage.failOver(1, 2)
     await stage.on.sleep(2000)
     expect(stage.replica(2)?.firstOffset()).toBe(0)
@@ -160,10 +166,10 @@ test('a broker with the wrong store does not take over a topic that enabled tier
 })
 
 test('a broker without its store deletes nothing until the operator discards the remote records', async () => {
-  await onTiers(1, async (stage) => {
+  await withTieredCluster(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
-    await stage.leftBrokers([1], 5)
+    await stage.awaitLocalStart([1], 5)
     await withoutUrl([1])(stage)
     await stage.send(5, 8)
     await stage.alter({ 'retention.bytes': '0' })
@@ -181,13 +187,13 @@ test('a broker without its store deletes nothing until the operator discards the
 })
 
 const deletions = {
-  'delete-records': async (stage: TieredStage) => {
+  'delete-records': async (stage: TieredFixture) => {
     await stage.admin.deleteRecords('t', [{ partition: 0, before: 8 }])
     return 8
   },
-  retention: async (stage: TieredStage) => {
+  retention: async (stage: TieredFixture) => {
     await stage.alter({ 'retention.bytes': '0', 'local.retention.bytes': undefined })
-    await stage.leftBrokers([1, 2, 3], 10)
+    await stage.awaitLocalStart([1, 2, 3], 10)
     await stage.alter({ 'retention.bytes': undefined })
     return 10
   },
@@ -195,8 +201,8 @@ const deletions = {
 }
 const leaderChanges = {
   'the same leader': async () => Promise.resolve(),
-  'a failover': async (stage: TieredStage) => stage.failOver(1, 2),
-  'a restart of all nodes': async (stage: TieredStage) => {
+  'a failover': async (stage: TieredFixture) => stage.failOver(1, 2),
+  'a restart of all nodes': async (stage: TieredFixture) => {
     stage.restart([1, 2, 3])
     return Promise.resolve()
   },
@@ -209,10 +215,10 @@ test.each(
 )(
   'records deleted by $how while tiered storage was disabled stay deleted after $when',
   async ({ remove, change }) => {
-    await onTiers(3, async (stage) => {
+    await withTieredCluster(3, async (stage) => {
       await stage.create([1, 2, 3])
       await stage.send(0, 5)
-      await stage.leftBrokers([1, 2, 3], 5)
+      await stage.awaitLocalStart([1, 2, 3], 5)
       await stage.alter({ 'local.retention.bytes': '-1' })
       await stage.send(5, 10)
       await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 10)

@@ -94,7 +94,7 @@ async function migrate(
 ): Promise<void> {
   const shell = Shell.of(command)
   const { sourceAccessOf } = await import('../../source-options.ts')
-  const { parseChoice, rejectUnmatchable: rejectImpossible } =
+  const { parseSelection: parseChoice, rejectUnmatchable: rejectImpossible } =
     await import('../../../../core/mirror/names.ts')
   const { checkMigrate } = await import('../../../doctor/check-migrate.ts')
   const { gatherSource, gatherTarget } = await import('../../../doctor/gather-migrate.ts')

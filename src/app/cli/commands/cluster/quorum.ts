@@ -120,7 +120,7 @@ async function recover(options: RecoverOptions, command: Command): Promise<void>
     ports: storagePorts(),
     settings,
     ...(options.lostBrokers !== undefined && { lostBrokers: brokerIdsOf(options.lostBrokers) }),
-    decide: async (survivor) => {
+    confirm: async (survivor) => {
       found = survivor
       shell.note(describeSurvivor(survivor))
       shell.note(describeLoss(survivor))

@@ -4,9 +4,9 @@
 import { type Command } from 'commander'
 import { bytesOf } from '../../../../core/tiered/manifest.ts'
 import {
-  type Backups,
+  type BackupReader,
   type BackupLoss,
-  type FoundBackups,
+  type BackupListing,
   type TopicBackup,
 } from '../../../../engine/backup/backups.ts'
 import { chooseBackups, describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
@@ -53,7 +53,7 @@ interface RestoreFlags extends StoreOptions {
 interface RestoreRun {
   readonly shell: Shell
   readonly client: Client
-  readonly found: FoundBackups & { readonly backups: Backups }
+  readonly found: BackupListing & { readonly backups: BackupReader }
   readonly flags: RestoreFlags
   readonly options: RestoreOptions
 }
@@ -110,8 +110,8 @@ async function restoreOne(
   chosen: TopicBackup,
 ): Promise<TopicOutcome | string | undefined> {
   const { backups } = found
-  const backup = flags.setAside === true ? await backups.setAside(chosen) : chosen
-  const name = options.name ?? backup.facts.name
+  const backup = flags.setAside === true ? await backups.withPreservedManifests(chosen) : chosen
+  const name = options.name ?? backup.spec.name
   const notRestored: NotRestored[] = []
   const onConfigured: RestoreOptions['onConfigured'] = (config) => {
     const bytes = expiredBytes(
@@ -166,7 +166,7 @@ function progressCallbacks(
   backup: TopicBackup,
   { skipDamaged = false }: RestoreFlags,
 ): Pick<RestoreOptions, 'onCopied' | 'onSkipped'> {
-  const { name } = backup.facts
+  const { name } = backup.spec
   const total = formatBytes(
     bytesOf([...backup.manifests.values()].flatMap(({ objects }) => objects)),
   )
@@ -248,22 +248,21 @@ function restoreOptionsOf(
 function checkSetAside(shell: Shell, selected: readonly TopicBackup[]): void {
   const plain = selected.filter((backup) => !hasSetAside(backup))
   if (plain.length === 0) return
-  const nothing = `Nothing of ${plain.map(({ facts }) => facts.name).join(', ')} is set aside`
+  const nothing = `Nothing of ${plain.map(({ spec }) => spec.name).join(', ')} is set aside`
   if (plain.length === selected.length)
     throw new CommandError('FAILED', `${nothing}. Omit --set-aside to restore the newest backup.`)
   shell.note(`${nothing}, so the newest backup is restored.`)
 }
 
 /** Says which topic was restored if it was a deleted topic, or one of several with the same name. */
-function noteChosenBackup(shell: Shell, backup: TopicBackup, { topics }: FoundBackups): void {
-  const { facts, topicId, deletedAtMs } = backup
+function noteChosenBackup(shell: Shell, backup: TopicBackup, { topics }: BackupListing): void {
+  const { spec, topicId, deletedAtMs } = backup
   const which = deletedAtMs === undefined ? topicId : `${topicId}, which was deleted`
-  if (topics.filter((other) => other.facts.name === facts.name).length > 1)
+  if (topics.filter((other) => other.spec.name === spec.name).length > 1)
     shell.note(
-      `The store has several topics named ${facts.name}. Restored ${which}. To restore another, specify its ID.`,
+      `The store has several topics named ${spec.name}. Restored ${which}. To restore another, specify its ID.`,
     )
-  else if (deletedAtMs !== undefined)
-    shell.note(`The backup of ${facts.name} is of topic ${which}.`)
+  else if (deletedAtMs !== undefined) shell.note(`The backup of ${spec.name} is of topic ${which}.`)
 }
 
 function describeRestored(restored: RestoredTopic): string {

@@ -6,9 +6,9 @@ import { bytesOf } from '../../../../core/tiered/manifest.ts'
 import { openObjectStore, storeAddressOf } from '../../../../edge/object-store/open-store.ts'
 import { systemClock } from '../../../../edge/system/system-clock.ts'
 import {
-  Backups,
+  BackupReader,
   type BackupLoss,
-  type FoundBackups,
+  type BackupListing,
   type TopicBackup,
 } from '../../../../engine/backup/backups.ts'
 import { describeDamage } from '../../../../engine/backup/restore.ts'
@@ -31,7 +31,7 @@ export const defaultTimeoutMs = 60_000
 export async function findBackups(
   shell: Shell,
   options: StoreOptions,
-): Promise<FoundBackups & { readonly backups: Backups }> {
+): Promise<BackupListing & { readonly backups: BackupReader }> {
   const ofNode = storeAddressOf((await readConfig({ file: options.nodeConfig })).settings)
   const { store: url = ofNode.url, endpoint = ofNode.endpoint, region = ofNode.region } = options
   if (url === '')
@@ -44,7 +44,10 @@ export async function findBackups(
   })
   const clock = systemClock()
   const timeoutMs = shell.options.timeoutMs ?? defaultTimeoutMs
-  const backups = new Backups(new Bucket({ store, clock, timeoutMs, signal: shell.signal }), clock)
+  const backups = new BackupReader(
+    new Bucket({ store, clock, timeoutMs, signal: shell.signal }),
+    clock,
+  )
   const { topics, unreadable } = await backups.list()
   const { cluster } = options
   const isChosen = ({ clusterId }: { readonly clusterId: string }): boolean =>

@@ -116,7 +116,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
   })
   const problems = [
     ...unreadable.map(describeUnreadable),
-    ...topics.flatMap(({ facts, damaged }) => damaged.map((one) => describeLoss(facts.name, one))),
+    ...topics.flatMap(({ spec, damaged }) => damaged.map((one) => describeLoss(spec.name, one))),
   ]
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
   if (rows.length === 0)
@@ -153,9 +153,9 @@ function summaryOf(
   backup: TopicBackup,
   topicDefaults: Readonly<Record<string, string>>,
 ): BackupSummary {
-  const { facts, topicId, clusterId, manifests, deletedAtMs } = backup
+  const { spec, topicId, clusterId, manifests, deletedAtMs } = backup
   const all = [...manifests.values()]
-  const indexes = Array.from({ length: facts.partitionCount }, (_, partition) => partition)
+  const indexes = Array.from({ length: spec.partitionCount }, (_, partition) => partition)
   const timesOf = (some: typeof all): Pick<BackupSummary, 'copiedAtMs' | 'newestRecordAtMs'> => ({
     copiedAtMs: latestOf(some.map(({ copiedAtMs }) => copiedAtMs)),
     newestRecordAtMs: latestOf(
@@ -163,15 +163,15 @@ function summaryOf(
     ),
   })
   return {
-    name: facts.name,
+    name: spec.name,
     id: topicId,
     clusterId,
-    config: facts.configs,
+    config: spec.configs,
     bytes: bytesOf(all.flatMap(({ objects }) => objects)),
     ...timesOf(all),
     deletedAtMs: deletedAtMs ?? null,
     hasSetAside: hasSetAside(backup),
-    expiredBytes: expiredBytes(backup, { ...topicDefaults, ...facts.configs }),
+    expiredBytes: expiredBytes(backup, { ...topicDefaults, ...spec.configs }),
     partitionsWithoutCopy: indexes.filter((partition) => !manifests.has(partition)),
     partitions: indexes.map((partition) => {
       const manifest = manifests.get(partition)

@@ -4,7 +4,7 @@ import {
   type MirrorDifference,
   type MirrorStatus,
 } from '../../../../core/api/mirrors.ts'
-import { someOf } from '../../../../core/mirror/names.ts'
+import { summarizeNames } from '../../../../core/mirror/names.ts'
 import { type PromotionResult } from '../../../../core/mirror/promotion-result.ts'
 import { rateText } from '../cluster/reassign-throttle.ts'
 import { type Table } from '../../shell.ts'
@@ -64,8 +64,10 @@ export function mirrorNotes(mirror: MirrorStatus): readonly string[] {
     }
   const isLimited = bytesPerSecondMax !== undefined && phase !== 'stopped'
   return [
-    ...Array.from(byMessage, ([what, names]) => `${someOf(names)} ${what}`),
-    ...(missing.length > 0 ? [`Not created yet, or missing partitions: ${someOf(missing)}.`] : []),
+    ...Array.from(byMessage, ([what, names]) => `${summarizeNames(names)} ${what}`),
+    ...(missing.length > 0
+      ? [`Not created yet, or missing partitions: ${summarizeNames(missing)}.`]
+      : []),
     ...problems,
     ...(isLimited ? [`The mirror is throttled to ${rateText(bytesPerSecondMax)}.`] : []),
     ...missingPasswordsNote(users),
@@ -100,7 +102,7 @@ function missingPasswordsNote(users: readonly string[]): readonly string[] {
   if (first === undefined) return []
   const name = /^[\w.@-]+$/.test(first) ? first : 'NAME'
   return [
-    `Source users without a password on this cluster: ${someOf(users, 20)}. To set one: sluice user set ${name}`,
+    `Source users without a password on this cluster: ${summarizeNames(users, 20)}. To set one: sluice user set ${name}`,
   ]
 }
 

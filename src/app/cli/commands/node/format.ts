@@ -147,7 +147,7 @@ async function formatWith(
 
 /** The cluster ID of the node's metadata directory, or undefined if the directory is not formatted. */
 async function formattedClusterId(settings: Settings): Promise<string | undefined> {
-  const [{ clusterAt, pathsOf }, { storagePorts }] = await Promise.all([
+  const [{ readClusterId: clusterAt, pathsOf }, { storagePorts }] = await Promise.all([
     import('../../../../engine/node/directories.ts'),
     import('../../../server/storage-ports.ts'),
   ])
