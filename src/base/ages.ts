@@ -35,34 +35,34 @@ interface StoredAge {
 }
 
 export class Ages {
-  readonly #known = new Map<string, StoredAge>()
-  readonly #startMsMax: number
+  readonly #entries = new Map<string, StoredAge>()
+  readonly #initialAgeMsMax: number
 
   /** `startMsMax` caps the age that is derived from the wall clock. */
   constructor({ startMsMax = Infinity }: { readonly startMsMax?: number } = {}) {
-    this.#startMsMax = startMsMax
+    this.#initialAgeMsMax = startMsMax
   }
 
   /** Returns the ages at one instant. If an item's `storedAtMs` has changed, it was rewritten and its age restarts. */
   at({ nowMs, wallMs }: Moment): AgeOf {
     return (key, storedAtMs) => {
-      const byWallMs = Math.min(this.#startMsMax, Math.max(0, wallMs - storedAtMs))
-      let known = this.#known.get(key)
-      if (known?.storedAtMs !== storedAtMs) {
-        known = { storedAtMs, sinceMs: nowMs - byWallMs, wasQueried: true }
-        this.#known.set(key, known)
+      const byWallMs = Math.min(this.#initialAgeMsMax, Math.max(0, wallMs - storedAtMs))
+      let entry = this.#entries.get(key)
+      if (entry?.storedAtMs !== storedAtMs) {
+        entry = { storedAtMs, sinceMs: nowMs - byWallMs, wasQueried: true }
+        this.#entries.set(key, entry)
       }
-      known.wasQueried = true
+      entry.wasQueried = true
       // The monotonic clock stops while a host is suspended, so the wall clock is a lower limit.
-      return Math.max(nowMs - known.sinceMs, byWallMs)
+      return Math.max(nowMs - entry.sinceMs, byWallMs)
     }
   }
 
   /** Evicts the items that were not queried since the last sweep. Call it after a pass over all live items. */
   sweep(): void {
-    for (const [key, known] of this.#known) {
-      if (known.wasQueried) known.wasQueried = false
-      else this.#known.delete(key)
+    for (const [key, entry] of this.#entries) {
+      if (entry.wasQueried) entry.wasQueried = false
+      else this.#entries.delete(key)
     }
   }
 }

@@ -7,26 +7,26 @@
  * Usage is recorded first and paid for by waiting afterwards: at 1000 bytes per second, 500 bytes cost 500 ms. An
  * amount of any size is therefore admitted, and the next caller waits.
  */
-export interface BudgetOptions {
+export interface RateLimiterOptions {
   /**
    * Burst allowance. However long the limiter was idle, at most this many ms of the rate can be spent without a wait.
    */
-  readonly spareMs: number
+  readonly burstMs: number
   /** Maximum wait, so that a rate that is far too low slows the caller down but never stops it. */
   readonly waitMsMax: number
 }
 
-export class Budget {
-  readonly #options: BudgetOptions
+export class RateLimiter {
+  readonly #options: RateLimiterOptions
   #perSecond: number | undefined
   #paidAtMs = 0
 
-  constructor(options: BudgetOptions) {
+  constructor(options: RateLimiterOptions) {
     this.#options = options
   }
 
   /** Sets the rate, or removes the limit if it is undefined. A change of rate clears the outstanding debt. */
-  limit(perSecond: number | undefined): void {
+  setRate(perSecond: number | undefined): void {
     if (perSecond === this.#perSecond) return
     this.#perSecond = perSecond
     this.#paidAtMs = 0
@@ -48,8 +48,8 @@ export class Budget {
 
   spend(amount: number, nowMs: number): void {
     if (this.#perSecond === undefined) return
-    const { spareMs, waitMsMax } = this.#options
-    const fromMs = Math.max(this.#paidAtMs, nowMs - spareMs)
+    const { burstMs, waitMsMax } = this.#options
+    const fromMs = Math.max(this.#paidAtMs, nowMs - burstMs)
     this.#paidAtMs = Math.min(fromMs + (amount * 1000) / this.#perSecond, nowMs + waitMsMax)
   }
 }

@@ -63,18 +63,18 @@ function shortAscii(bytes: Uint8Array): string | undefined {
 
 /** Creates many views of one array as plain `Uint8Array`s, at half the cost of `Buffer.subarray`. */
 export class SharedBytes {
-  readonly whole: Uint8Array
+  readonly bytes: Uint8Array
   readonly #buffer: ArrayBufferLike
   readonly #start: number
 
-  constructor(whole: Uint8Array) {
-    this.whole = whole
-    this.#buffer = whole.buffer
-    this.#start = whole.byteOffset
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+    this.#buffer = bytes.buffer
+    this.#start = bytes.byteOffset
   }
 
   /** Returns a view of `length` bytes that starts at index `at`. */
-  part(at: number, length: number): Uint8Array {
+  view(at: number, length: number): Uint8Array {
     return new Uint8Array(this.#buffer, this.#start + at, length)
   }
 }
@@ -100,13 +100,13 @@ export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
 export function concatBytes(slices: readonly Uint8Array[]): Uint8Array {
   let length = 0
   for (const slice of slices) length += slice.length
-  const whole = new Uint8Array(length)
+  const bytes = new Uint8Array(length)
   let at = 0
   for (const slice of slices) {
-    whole.set(slice, at)
+    bytes.set(slice, at)
     at += slice.length
   }
-  return whole
+  return bytes
 }
 
 /** Returns the size of the zigzag varint encoding of a safe integer. */

@@ -9,9 +9,9 @@ import { isReader, type Serde } from './serde.ts'
  */
 const depthMax = 100
 const tooDeep = new RangeError('the object is nested too deeply')
-const plain = Object.prototype
+const objectPrototype = Object.prototype
 /** Counts the class instances that were shared instead of copied. */
-let sharedCount = 0
+let uncopiedCount = 0
 
 /**
  * Deep-copies plain objects, arrays, maps, sets, dates and byte arrays. Instances of other classes are shared, because
@@ -20,18 +20,18 @@ let sharedCount = 0
 export function copyOf<T>(value: T): T {
   if (typeof value !== 'object' || value === null) return value
   try {
-    return copied(value, 0, undefined) as T
+    return copyObject(value, 0, undefined) as T
   } catch (error) {
     if (error !== tooDeep) throw error
-    return copied(value, 0, new Map()) as T
+    return copyObject(value, 0, new Map()) as T
   }
 }
 
 /** Like `copyOf`, but falls back to a round trip through the serde if the value contains instances of other classes. */
 export function copyWith<T>(serde: Serde<T>, value: T): T {
-  const before = sharedCount
+  const before = uncopiedCount
   const copy = copyOf(value)
-  return sharedCount === before ? copy : serde.deserialize(serde.serialize(value))
+  return uncopiedCount === before ? copy : serde.deserialize(serde.serialize(value))
 }
 
 /**
@@ -68,7 +68,7 @@ export function pooledBytes(length: number): Uint8Array {
  * Wraps a user's serde, which may mutate its input, for use in a state store. Values are copied before they are
  * serialized, and bytes before they are deserialized.
  */
-export function keeping<T>(serde: Serde<T>): Serde<T> {
+export function defensiveSerde<T>(serde: Serde<T>): Serde<T> {
   if (isReader(serde)) return serde
   return {
     serialize: (value) => serde.serialize(copyOf(value)),
@@ -77,7 +77,7 @@ export function keeping<T>(serde: Serde<T>): Serde<T> {
 }
 
 /** `seen` maps each visited object to its copy. It is set only on the second attempt, for cyclic objects. */
-function copied(value: object, depth: number, seen: Map<object, object> | undefined): object {
+function copyObject(value: object, depth: number, seen: Map<object, object> | undefined): object {
   if (seen === undefined) {
     if (depth > depthMax) throw tooDeep
   } else {
@@ -89,7 +89,7 @@ function copied(value: object, depth: number, seen: Map<object, object> | undefi
     seen?.set(value, copy)
     for (let at = 0; at < copy.length; at++) {
       const item = copy[at]
-      if (typeof item === 'object' && item !== null) copy[at] = copied(item, depth + 1, seen)
+      if (typeof item === 'object' && item !== null) copy[at] = copyObject(item, depth + 1, seen)
     }
     return copy
   }
@@ -99,7 +99,7 @@ function copied(value: object, depth: number, seen: Map<object, object> | undefi
   seen?.set(value, copy)
   for (const name in fields) {
     const item = fields[name]
-    if (typeof item === 'object' && item !== null) copy[name] = copied(item, depth + 1, seen)
+    if (typeof item === 'object' && item !== null) copy[name] = copyObject(item, depth + 1, seen)
   }
   return copy
 }
@@ -107,13 +107,13 @@ function copied(value: object, depth: number, seen: Map<object, object> | undefi
 /** Returns true for plain objects, including those from another realm, such as a test runner's. */
 function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === plain || prototype === null) return true
+  if (prototype === objectPrototype || prototype === null) return true
   return Object.getPrototypeOf(prototype) === null
 }
 
 function copyInstance(value: object, depth: number, seen: Map<object, object> | undefined): object {
-  const part = (item: unknown): unknown =>
-    typeof item === 'object' && item !== null ? copied(item, depth + 1, seen) : item
+  const copyItem = (item: unknown): unknown =>
+    typeof item === 'object' && item !== null ? copyObject(item, depth + 1, seen) : item
   const prototype: unknown = Object.getPrototypeOf(value)
   if (value instanceof Uint8Array) {
     const copy = copyOfBytes(value)
@@ -122,13 +122,13 @@ function copyInstance(value: object, depth: number, seen: Map<object, object> | 
   }
   if (value instanceof Float64Array) return value.slice()
   if (prototype === Date.prototype) return new Date(value as Date)
-  if (prototype === Set.prototype) return new Set(Array.from(value as Set<unknown>, part))
+  if (prototype === Set.prototype) return new Set(Array.from(value as Set<unknown>, copyItem))
   if (prototype === Map.prototype) {
     const entries = Array.from(value as Map<unknown, unknown>, ([key, item]) => {
-      return [part(key), part(item)] as const
+      return [copyItem(key), copyItem(item)] as const
     })
     return new Map(entries)
   }
-  sharedCount++
+  uncopiedCount++
   return value
 }

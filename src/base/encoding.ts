@@ -8,7 +8,7 @@
 export interface Encoding {
   readonly name: 'utf-8' | 'utf-16le' | 'utf-16be'
   /** Length of the leading BOM, or 0 if there is none. */
-  readonly markBytes: number
+  readonly bomBytes: number
 }
 
 /** An unsupported encoding, with its name for error messages. */
@@ -16,30 +16,30 @@ export interface UnsupportedEncoding {
   readonly rejected: string
 }
 
-const marks: readonly (readonly [readonly number[], Encoding | UnsupportedEncoding])[] = [
+const byteOrderMarks: readonly (readonly [readonly number[], Encoding | UnsupportedEncoding])[] = [
   [[0xff, 0xfe, 0, 0], { rejected: 'UTF-32' }], // Must precede the UTF-16LE BOM, which is its prefix.
   [[0, 0, 0xfe, 0xff], { rejected: 'UTF-32' }],
-  [[0xef, 0xbb, 0xbf], { name: 'utf-8', markBytes: 3 }],
-  [[0xff, 0xfe], { name: 'utf-16le', markBytes: 2 }],
-  [[0xfe, 0xff], { name: 'utf-16be', markBytes: 2 }],
+  [[0xef, 0xbb, 0xbf], { name: 'utf-8', bomBytes: 3 }],
+  [[0xff, 0xfe], { name: 'utf-16le', bomBytes: 2 }],
+  [[0xfe, 0xff], { name: 'utf-16be', bomBytes: 2 }],
 ]
 
 /** Minimum number of bytes needed to detect UTF-16 without a BOM. */
 const guessBytesMin = 8
 
 /** Returns true if more bytes could still complete a BOM. */
-export function mayBecomeMark(start: Uint8Array): boolean {
-  return marks.some(
+export function isBomPrefix(start: Uint8Array): boolean {
+  return byteOrderMarks.some(
     ([mark]) => start.length < mark.length && start.every((byte, at) => byte === mark[at]),
   )
 }
 
 /** Detects the encoding from the first bytes of a file. */
 export function encodingOf(start: Uint8Array): Encoding | UnsupportedEncoding {
-  const marked = marks.find(([mark]) => mark.every((byte, at) => start[at] === byte))
+  const marked = byteOrderMarks.find(([mark]) => mark.every((byte, at) => start[at] === byte))
   if (marked !== undefined) return marked[1]
-  if (isWide(start)) return { rejected: 'UTF-16 without a byte-order mark' }
-  return { name: 'utf-8', markBytes: 0 }
+  if (looksLikeUtf16(start)) return { rejected: 'UTF-16 without a byte-order mark' }
+  return { name: 'utf-8', bomBytes: 0 }
 }
 
 /** Decodes an entire file. On failure, `reason` completes a sentence that starts with the file's name. */
@@ -49,10 +49,10 @@ export function decodeText(
   const encoding = encodingOf(bytes)
   if ('rejected' in encoding)
     return { ok: false, reason: `is ${encoding.rejected}: save it as UTF-8` }
-  const { name, markBytes } = encoding
+  const { name, bomBytes } = encoding
   try {
     const decoder = new TextDecoder(name, { fatal: true, ignoreBOM: true })
-    return { ok: true, text: decoder.decode(bytes.subarray(markBytes)) }
+    return { ok: true, text: decoder.decode(bytes.subarray(bomBytes)) }
   } catch {
     const expected =
       name === 'utf-8' ? 'UTF-8' : 'valid UTF-16, although it has a UTF-16 byte-order mark'
@@ -61,16 +61,16 @@ export function decodeText(
 }
 
 /** Decodes a file whose significant content is ASCII, such as PEM. Its comments may be in any encoding. */
-export function decodeLoosely(bytes: Uint8Array): string {
+export function decodeLeniently(bytes: Uint8Array): string {
   const decoded = decodeText(bytes)
   return decoded.ok ? decoded.text : new TextDecoder().decode(bytes)
 }
 
 /** Returns true if every other byte is 0, as in Latin text in UTF-16 without a BOM. */
-function isWide(start: Uint8Array): boolean {
-  const whole = start.subarray(0, Math.min(start.length, 512) & ~1)
-  if (whole.length < guessBytesMin) return false
+function looksLikeUtf16(start: Uint8Array): boolean {
+  const sample = start.subarray(0, Math.min(start.length, 512) & ~1)
+  if (sample.length < guessBytesMin) return false
   const isZeroAt = (odd: number): boolean =>
-    whole.every((byte, at) => (byte === 0) === (at % 2 === odd))
+    sample.every((byte, at) => (byte === 0) === (at % 2 === odd))
   return isZeroAt(1) || isZeroAt(0)
 }

@@ -7,8 +7,8 @@
  * buffer with unreleased slices is left to the garbage collector, so code that ignores this module is still correct.
  */
 
-interface Lent {
-  userCount: number
+interface RefCount {
+  count: number
 }
 
 /** `ArrayBuffer.transfer` is ES2024. Node 20 lacks it, so there all buffers are left to the garbage collector. */
@@ -16,34 +16,34 @@ interface Freeable {
   readonly transfer?: (byteLength: number) => unknown
 }
 
-const lentBuffers = new WeakMap<ArrayBufferLike, Lent>()
+const trackedBuffers = new WeakMap<ArrayBufferLike, RefCount>()
 /** Keyed by slice, so that releasing a slice twice, or one that was never retained, has no effect. */
-const heldSlices = new WeakMap<Uint8Array, Lent>()
+const retainedSlices = new WeakMap<Uint8Array, RefCount>()
 
 /** Starts reference counting for a buffer. `slices` must be its only views. */
-export function lend(memory: ArrayBufferLike, slices: readonly Uint8Array[]): void {
-  lentBuffers.set(memory, { userCount: 0 })
-  for (const slice of slices) hold(slice)
+export function trackBuffer(memory: ArrayBufferLike, slices: readonly Uint8Array[]): void {
+  trackedBuffers.set(memory, { count: 0 })
+  for (const slice of slices) retainSlice(slice)
 }
 
 /** Adds a reference for a new slice that is passed to another user. Does nothing if its buffer is not tracked. */
-export function hold(slice: Uint8Array): void {
-  const lent = lentBuffers.get(slice.buffer)
-  if (lent === undefined) return
-  lent.userCount += 1
-  heldSlices.set(slice, lent)
+export function retainSlice(slice: Uint8Array): void {
+  const refCount = trackedBuffers.get(slice.buffer)
+  if (refCount === undefined) return
+  refCount.count += 1
+  retainedSlices.set(slice, refCount)
 }
 
 /**
  * Drops the slice's reference, and frees the buffer if it was the last. The caller must no longer use the slice or any
  * view of it.
  */
-export function letGo(slice: Uint8Array): void {
-  const lent = heldSlices.get(slice)
-  if (lent === undefined) return
-  heldSlices.delete(slice)
-  lent.userCount -= 1
-  if (lent.userCount > 0) return
+export function releaseSlice(slice: Uint8Array): void {
+  const refCount = retainedSlices.get(slice)
+  if (refCount === undefined) return
+  retainedSlices.delete(slice)
+  refCount.count -= 1
+  if (refCount.count > 0) return
   const memory = slice.buffer as Freeable
   memory.transfer?.(0)
 }

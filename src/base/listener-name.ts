@@ -11,9 +11,10 @@ export function findListener<T extends string | { readonly listener: string }>(
   listeners: readonly T[],
   name: string,
 ): T | undefined {
-  const nameOf = (one: T): string => (typeof one === 'string' ? one : one.listener)
+  const nameOf = (candidate: T): string =>
+    typeof candidate === 'string' ? candidate : candidate.listener
   return (
-    listeners.find((one) => nameOf(one) === name) ??
-    listeners.find((one) => nameOf(one).toUpperCase() === name.toUpperCase())
+    listeners.find((candidate) => nameOf(candidate) === name) ??
+    listeners.find((candidate) => nameOf(candidate).toUpperCase() === name.toUpperCase())
   )
 }

@@ -16,21 +16,21 @@ export interface Serde<T> {
 const formats = new WeakMap<object, string>()
 
 /** Serdes that neither mutate nor retain their input. */
-const readers = new WeakSet<object>()
+const readOnlySerdes = new WeakSet<object>()
 
 /** Marks a serde that neither mutates nor retains its input, so that callers can skip defensive copies. */
-export function readsOnly<T>(serde: Serde<T>): Serde<T> {
-  readers.add(serde)
+export function markReadOnly<T>(serde: Serde<T>): Serde<T> {
+  readOnlySerdes.add(serde)
   return serde
 }
 
 /** Returns false for user-defined serdes, which may mutate their input. */
 export function isReader(serde: object): boolean {
-  return readers.has(serde)
+  return readOnlySerdes.has(serde)
 }
 
 /** Names a serde's format, so that a state store can detect rows that were written with a different serde. */
-export function named<T>(format: string, serde: Serde<T>): Serde<T> {
+export function withFormat<T>(format: string, serde: Serde<T>): Serde<T> {
   formats.set(serde, format)
   return serde
 }
@@ -52,7 +52,7 @@ interface Wrapper {
 }
 
 /** Records that `serde` is `wrap(inner)`, so that a schema-based serde can be found inside it. */
-export function around<T, I>(
+export function registerWrapper<T, I>(
   serde: Serde<T>,
   inner: Serde<I>,
   wrap: (inner: Serde<I>) => Serde<T>,
@@ -62,28 +62,37 @@ export function around<T, I>(
 }
 
 /** Unwraps a serde completely. Returns the serde itself if it wraps no other. */
-export function leafOf(serde: object): object {
+export function innermostSerde(serde: object): object {
   const inner = wrappers.get(serde)?.inner
-  return inner === undefined ? serde : leafOf(inner)
+  return inner === undefined ? serde : innermostSerde(inner)
 }
 
 /**
  * Rebuilds a serde with `leaf` as its innermost serde. `leaf` must have the same value type as the serde it replaces.
  */
-export function rebuilt<T>(serde: Serde<T>, leaf: Serde<unknown>): Serde<T> {
+export function withInnermostSerde<T>(serde: Serde<T>, leaf: Serde<unknown>): Serde<T> {
   const wrapper = wrappers.get(serde)
-  return (wrapper === undefined ? leaf : wrapper.wrap(rebuilt(wrapper.inner, leaf))) as Serde<T>
+  return (
+    wrapper === undefined ? leaf : wrapper.wrap(withInnermostSerde(wrapper.inner, leaf))
+  ) as Serde<T>
 }
 
-const rehearsed = new WeakSet<object>()
+const offlineSerdes = new WeakSet<object>()
 
 /** Allows the schema-based serdes of a topic or store to work without a cluster. Used for tests. */
-export function rehearse({ key, value }: { readonly key?: object; readonly value?: object }): void {
-  for (const serde of [key, value]) if (serde !== undefined) rehearsed.add(leafOf(serde))
+export function allowOffline({
+  key,
+  value,
+}: {
+  readonly key?: object
+  readonly value?: object
+}): void {
+  for (const serde of [key, value])
+    if (serde !== undefined) offlineSerdes.add(innermostSerde(serde))
 }
 
-export function isRehearsed(serde: object): boolean {
-  return rehearsed.has(serde)
+export function isOfflineAllowed(serde: object): boolean {
+  return offlineSerdes.has(serde)
 }
 
 /** A key with its time window. The end is inclusive for session and sliding windows, and exclusive for all others. */
@@ -108,7 +117,7 @@ const int64: Serde<number> = {
   },
   deserialize: (bytes) => {
     if (bytes?.length !== 8)
-      throw new MalformedBytesError(`an int64 must be 8 bytes, not ${sizeOf(bytes)}`)
+      throw new MalformedBytesError(`an int64 must be 8 bytes, not ${describeSize(bytes)}`)
     const value = int64At(bytes, 0)
     if (!Number.isSafeInteger(value))
       throw new MalformedBytesError('an int64 is outside the safe integer range')
@@ -117,7 +126,7 @@ const int64: Serde<number> = {
 }
 
 /** Safe integers as 8 big-endian bytes, the format of Kafka's `LongSerializer`. */
-export const int64Serde = named('int64', readsOnly(int64))
+export const int64Serde = withFormat('int64', markReadOnly(int64))
 
 /**
  * Serde for windowed keys: the key's bytes, followed by the window start. If `sizeMs` is given, the end is derived from
@@ -134,7 +143,7 @@ export function windowedSerde<K>(key: Serde<K>, sizeMs?: number): Serde<Windowed
     },
     deserialize: (bytes) => {
       if (bytes === undefined || bytes.length < timeBytes) {
-        throw new MalformedBytesError(`too short for a windowed key: ${sizeOf(bytes)}`)
+        throw new MalformedBytesError(`too short for a windowed key: ${describeSize(bytes)}`)
       }
       const startMs = int64At(bytes, bytes.length - 8)
       return {
@@ -144,10 +153,10 @@ export function windowedSerde<K>(key: Serde<K>, sizeMs?: number): Serde<Windowed
       }
     },
   }
-  around(serde, key, (other) => windowedSerde(other, sizeMs))
-  return isReader(key) ? readsOnly(serde) : serde
+  registerWrapper(serde, key, (other) => windowedSerde(other, sizeMs))
+  return isReader(key) ? markReadOnly(serde) : serde
 }
 
-function sizeOf(bytes: Uint8Array | undefined): string {
+function describeSize(bytes: Uint8Array | undefined): string {
   return bytes === undefined ? 'null' : `${bytes.length} bytes`
 }

@@ -54,11 +54,11 @@ class PatternError extends Error {}
 export function parseTopicPattern(pattern: string): ParsedPattern {
   try {
     if (pattern.length > patternLengthMax) throw new PatternError('it is too long')
-    const program = new Program(new Parser(pattern).parse())
+    const nfa = new Nfa(new Parser(pattern).parse())
     return {
       ok: true,
-      matches: (name) => program.matches(name),
-      canMatch: (alphabet) => program.canMatch(alphabet),
+      matches: (name) => nfa.matches(name),
+      canMatch: (alphabet) => nfa.canMatch(alphabet),
     }
   } catch (cause) {
     if (!(cause instanceof PatternError)) throw cause
@@ -69,7 +69,7 @@ export function parseTopicPattern(pattern: string): ParsedPattern {
   }
 }
 
-class Program {
+class Nfa {
   readonly #states: PatternState[] = []
   readonly #start: number
   readonly #end: number
@@ -82,7 +82,7 @@ class Program {
 
   matches(name: string): boolean {
     const anchorsAt = (index: number) => ({ start: index === 0, end: index === name.length })
-    let current = this.#reach([this.#start], anchorsAt(0))
+    let current = this.#closure([this.#start], anchorsAt(0))
     for (let index = 0; index < name.length && current.size > 0; index++) {
       const code = name.charCodeAt(index)
       const next: number[] = []
@@ -90,32 +90,32 @@ class Program {
         const state = this.#states[at]
         if (state?.test?.(code) === true) next.push(...state.next)
       }
-      current = this.#reach(next, anchorsAt(index + 1))
+      current = this.#closure(next, anchorsAt(index + 1))
     }
     return current.has(this.#end)
   }
 
   canMatch(alphabet: string): boolean {
     const codes = Array.from({ length: alphabet.length }, (_, index) => alphabet.charCodeAt(index))
-    const met = this.#reach([this.#start], { start: true, end: false })
+    const visited = this.#closure([this.#start], { start: true, end: false })
     const afterCharacter: number[] = []
     // The states of a repetition share one test, so `[…]{2000}` is evaluated once.
     const tests = new Set(this.#states.flatMap(({ test }) => test ?? []))
     const passed = new Set([...tests].filter((test) => codes.some(test)))
-    for (const at of met) {
+    for (const at of visited) {
       const { test, anchor, next = [] } = this.#states[at] ?? {}
       if (anchor !== undefined || (test !== undefined && !passed.has(test))) continue
       if (test !== undefined) afterCharacter.push(...next)
-      for (const one of next) met.add(one)
+      for (const one of next) visited.add(one)
     }
-    return this.#reach(afterCharacter, { start: false, end: true }).has(this.#end)
+    return this.#closure(afterCharacter, { start: false, end: true }).has(this.#end)
   }
 
   /**
    * Returns the epsilon closure of `from`: all states that are reachable at this position without consuming a
    * character.
    */
-  #reach(from: readonly number[], isAt: Readonly<Record<Anchor, boolean>>): Set<number> {
+  #closure(from: readonly number[], isAt: Readonly<Record<Anchor, boolean>>): Set<number> {
     const reached = new Set(from)
     for (const at of reached) {
       const state = this.#states[at]
@@ -153,9 +153,9 @@ class Program {
   #buildRepeat(node: PatternNode & { readonly type: 'repeat' }, next: number): number {
     let first = next
     if (node.max === Infinity) {
-      const again: number[] = [next]
-      first = this.#add({ next: again })
-      again.push(this.#build(node.part, first))
+      const loop: number[] = [next]
+      first = this.#add({ next: loop })
+      loop.push(this.#build(node.part, first))
     } else {
       for (let count = node.min; count < node.max; count++) {
         first = this.#add({ next: [next, this.#build(node.part, first)] })

@@ -9,36 +9,36 @@ for (let value = 0; value < 64; value++) values[alphabet.charCodeAt(value)] = va
 export function uuidFromBytes(bytes: Uint8Array): string {
   assert(bytes.length === 16, `an ID must have 16 bytes, not ${bytes.length}`)
   let text = ''
-  let held = 0
-  let heldBits = 0
+  let bits = 0
+  let bitCount = 0
   for (const byte of bytes) {
-    held = (held << 8) | byte
-    heldBits += 8
-    while (heldBits >= 6) {
-      heldBits -= 6
-      text += alphabet.charAt((held >> heldBits) & 63)
+    bits = (bits << 8) | byte
+    bitCount += 8
+    while (bitCount >= 6) {
+      bitCount -= 6
+      text += alphabet.charAt((bits >> bitCount) & 63)
     }
-    held &= (1 << heldBits) - 1
+    bits &= (1 << bitCount) - 1
   }
-  return text + alphabet.charAt((held << (6 - heldBits)) & 63)
+  return text + alphabet.charAt((bits << (6 - bitCount)) & 63)
 }
 
 export function uuidToBytes(text: string): Uint8Array {
   assert(text.length === 22, `an ID must have 22 characters, not ${text.length}`)
   const bytes = new Uint8Array(16)
-  let held = 0
-  let heldBits = 0
+  let bits = 0
+  let bitCount = 0
   let at = 0
   for (let index = 0; index < 22; index++) {
     const value = values[text.charCodeAt(index)] ?? -1
     // This runs 22 times per ID, so the message is built only on failure.
     if (value < 0) assert(false, `not base64url: ${text}`)
-    held = (held << 6) | value
-    heldBits += 6
-    if (heldBits >= 8 && at < 16) {
-      heldBits -= 8
-      bytes[at++] = (held >> heldBits) & 255
-      held &= (1 << heldBits) - 1
+    bits = (bits << 6) | value
+    bitCount += 6
+    if (bitCount >= 8 && at < 16) {
+      bitCount -= 8
+      bytes[at++] = (bits >> bitCount) & 255
+      bits &= (1 << bitCount) - 1
     }
   }
   return bytes

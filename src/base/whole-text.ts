@@ -5,9 +5,9 @@
 /// <reference lib="es2024.string" />
 
 /** The end of the error message for such a string. The caller prepends the name of the field. */
-export const halfCharacter = 'contains a lone surrogate, which UTF-8 cannot encode'
+export const loneSurrogateMessage = 'contains a lone surrogate, which UTF-8 cannot encode'
 
 /** Returns true if the string survives a UTF-8 round trip. V8 checks a one-byte string in constant time. */
-export function isWholeText(text: string): boolean {
+export function isWellFormed(text: string): boolean {
   return text.isWellFormed()
 }

@@ -3,7 +3,7 @@
  * path prefix of a proxy.
  */
 import { signal } from '@preact/signals'
-import type { EndpointName, Gives, Takes } from '../core/web/endpoints.ts'
+import type { EndpointName, EndpointResponse, EndpointRequest } from '../core/web/endpoints.ts'
 import type { NodeView } from '../core/web/views.ts'
 
 export class ApiError extends Error {
@@ -21,7 +21,7 @@ export class ApiError extends Error {
 export interface ApiRequest<E extends EndpointName> {
   /** The endpoint's path parameter. */
   readonly name?: string
-  readonly asked?: Takes<E>
+  readonly asked?: EndpointRequest<E>
   readonly dryRun?: boolean
   readonly signal?: AbortSignal
   /** An `Authorization` header to use instead of the session token. */
@@ -39,7 +39,7 @@ const accessErrorCodes = ['KEY_REQUIRED', 'TLS_REQUIRED', 'CERTIFICATE_REQUIRED'
 export async function callApi<E extends EndpointName>(
   endpoint: E,
   request: ApiRequest<E> = {},
-): Promise<Gives<E>> {
+): Promise<EndpointResponse<E>> {
   return (await callApiPartial(endpoint, request)).value
 }
 
@@ -47,10 +47,10 @@ export async function callApi<E extends EndpointName>(
 export async function callApiPartial<E extends EndpointName>(
   endpoint: E,
   request: ApiRequest<E>,
-): Promise<{ readonly value: Gives<E>; readonly unheardBrokers: readonly string[] }> {
+): Promise<{ readonly value: EndpointResponse<E>; readonly unheardBrokers: readonly string[] }> {
   const response = await send(endpoint, request)
   const unheardBrokers = response.headers.get('sluice-unheard-brokers')?.split(',') ?? []
-  return { value: (await response.json()) as Gives<E>, unheardBrokers }
+  return { value: (await response.json()) as EndpointResponse<E>, unheardBrokers }
 }
 
 /**

@@ -1,7 +1,7 @@
 /** A hook that polls an API endpoint while its page is visible. */
 import { signal } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
-import type { EndpointName, Gives } from '../core/web/endpoints.ts'
+import type { EndpointName, EndpointResponse } from '../core/web/endpoints.ts'
 import { type ApiError, apiErrorOf, callApiPartial, type ApiRequest } from './api.ts'
 
 /** After a transient failure, `error` is set and `value` keeps the last successful response. */
@@ -31,9 +31,11 @@ export function useQuery<E extends EndpointName>(
   endpoint: E,
   request: ApiRequest<E> = {},
   everyMs = 2000,
-): QueryResult<Gives<E>> {
+): QueryResult<EndpointResponse<E>> {
   const key = JSON.stringify([endpoint, request])
-  const [state, setState] = useState<QueryResult<Gives<E>> & { readonly key: string }>({ key })
+  const [state, setState] = useState<QueryResult<EndpointResponse<E>> & { readonly key: string }>({
+    key,
+  })
   useEffect(() => {
     const abort = new AbortController()
     let timer: number | undefined

@@ -12,7 +12,7 @@ import { type Browser, type Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { configFileOf, logFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { Client, type ProducerRecord, serde } from '../../src/app/sdk/index.ts'
-import { endpoints, type Takes } from '../../src/core/web/endpoints.ts'
+import { endpoints, type EndpointRequest } from '../../src/core/web/endpoints.ts'
 import { type RecordView } from '../../src/core/web/views.ts'
 import { untilServed } from '../processes/brokers-know.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
@@ -96,7 +96,7 @@ async function write(
 /** Follows the cursor of a search to its end, and returns all records. */
 async function readAll(
   name: string,
-  input: Takes<'POST /topics/{topic}/search'>,
+  input: EndpointRequest<'POST /topics/{topic}/search'>,
 ): Promise<RecordView[]> {
   const records: RecordView[] = []
   for (let cursor: string | null | undefined; cursor !== null;) {
@@ -139,7 +139,9 @@ test('paged search returns each record once and in order, in both directions, ac
   })
   await expect(aborted).rejects.toThrow('aborted')
   await write('mixed', run(930, 30, 400_000))
-  const numbers = async (input: Takes<'POST /topics/{topic}/search'>): Promise<number[]> =>
+  const numbers = async (
+    input: EndpointRequest<'POST /topics/{topic}/search'>,
+  ): Promise<number[]> =>
     (await readAll('mixed', input)).map(
       ({ value }) => (JSON.parse(value as string) as { n: number }).n,
     )

@@ -2,15 +2,15 @@
 import {
   type EndpointName,
   endpoints,
-  type Gives,
-  type Takes,
+  type EndpointResponse,
+  type EndpointRequest,
 } from '../../src/core/web/endpoints.ts'
-import { wrongWith } from '../../src/core/web/json-schema.ts'
+import { validate } from '../../src/core/web/json-schema.ts'
 import { errorView } from '../../src/core/web/views.ts'
 
 interface CallOptions<E extends EndpointName> {
   readonly name?: string
-  readonly input?: Takes<E>
+  readonly input?: EndpointRequest<E>
   readonly dryRun?: true
 }
 
@@ -28,12 +28,15 @@ export class WebApi {
   }
 
   /** Calls an endpoint. On an error response, rejects with its status, code and message. */
-  async call<E extends EndpointName>(endpoint: E, options: CallOptions<E> = {}): Promise<Gives<E>> {
+  async call<E extends EndpointName>(
+    endpoint: E,
+    options: CallOptions<E> = {},
+  ): Promise<EndpointResponse<E>> {
     const response = await this.#send(endpoint, options)
     const json: unknown = await response.json()
-    const wrong = wrongWith(response.ok ? endpoints[endpoint].gives : errorView, json, 'answer')
+    const wrong = validate(response.ok ? endpoints[endpoint].gives : errorView, json, 'answer')
     if (wrong !== undefined) throw new Error(`${endpoint}: ${wrong}`)
-    if (response.ok) return json as Gives<E>
+    if (response.ok) return json as EndpointResponse<E>
     const { code, message } = (json as { error: { code: string; message: string } }).error
     throw new Error(`${response.status} ${code} ${message}`)
   }
@@ -41,7 +44,7 @@ export class WebApi {
   /** Tails a topic and yields its server-sent events until the caller stops iterating. */
   async *follow(
     name: string,
-    input: Takes<'GET /topics/{topic}/records'>,
+    input: EndpointRequest<'GET /topics/{topic}/records'>,
   ): AsyncGenerator<{
     readonly event: string
     readonly id: string

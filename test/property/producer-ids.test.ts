@@ -9,7 +9,7 @@ import {
 import { initProducerId } from '../../src/core/wire/apis/producer-ids.ts'
 import { consumerSubscription } from '../../src/core/wire/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../src/core/wire/versioned.ts'
-import { planned } from '../unit/core/wire/planned.ts'
+import { runPlan } from '../unit/core/wire/planned.ts'
 import { type BrokerFixture, withBrokers } from '../unit/engine/broker/stage.ts'
 import { startCluster } from '../unit/engine/client/start-cluster.ts'
 
@@ -33,7 +33,7 @@ test('no two callers get the same producer ID', async () => {
         const owners = new Map<number, string>()
         for (const [index, each] of requests.entries()) {
           const none: Outcome<unknown> = { ok: false, code: 'NOT_READY', message: '' }
-          const [initRequest] = planned(initProducerId, each, none)
+          const [initRequest] = runPlan(initProducerId, each, none)
           const outcome = await stage.request(
             1,
             'init-producer-id',

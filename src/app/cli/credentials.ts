@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
-import { decodeLoosely } from '../../base/encoding.ts'
+import { decodeLeniently } from '../../base/encoding.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { CommandError } from '../operations/failure.ts'
 
@@ -80,7 +80,7 @@ export function readPassword(path: string, note: Note): string {
 }
 
 function readToken(path: string): string {
-  return firstLine(decodeLoosely(readSecret(path)).split(/[\r\n]/), path)
+  return firstLine(decodeLeniently(readSecret(path)).split(/[\r\n]/), path)
 }
 
 function firstLine([line = '']: readonly string[], path: string): string {

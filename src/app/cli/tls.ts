@@ -1,5 +1,5 @@
 /** Turns the global options `--tls`, `--tls-ca`, `--tls-cert` and `--tls-key` into the TLS options of a client. */
-import { decodeLoosely } from '../../base/encoding.ts'
+import { decodeLeniently } from '../../base/encoding.ts'
 import { type TlsOptions } from '../sdk/client-tls.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { CommandError } from '../operations/failure.ts'
@@ -34,7 +34,7 @@ export function clientTls(files: TlsFiles | undefined): TlsOptions | undefined {
 }
 
 function readPem(path: string): string {
-  const text = decodeLoosely(readSecret(path))
+  const text = decodeLeniently(readSecret(path))
   if (text.includes('-----BEGIN ')) return text
   throw new CommandError(
     'USAGE',

@@ -2,7 +2,7 @@
  * The public `serde` object: the basic serdes of `engine/client`, plus the schema registry serdes, which need the
  * host's Avro, Protobuf and JSON Schema libraries.
  */
-import { readsOnly, type Serde } from '../../base/serde.ts'
+import { markReadOnly, type Serde } from '../../base/serde.ts'
 import { avroCodec } from '../../edge/schema/avro-codec.ts'
 import { jsonCheck, jsonCodec } from '../../edge/schema/json-codec.ts'
 import { generatedCodec, textCodec } from '../../edge/schema/protobuf-codec.ts'
@@ -45,7 +45,7 @@ function avro(schema: unknown, options: AvroOptions = {}): unknown {
     typeof schema === 'string' && /^\s*[{["]/.test(schema) ? schema : JSON.stringify(schema)
   const createCodec = (): SchemaCodec<unknown> =>
     avroCodec(text, { isBig: options.longs === 'bigint' })
-  return readsOnly(registered('avro', createCodec, { options, names: ['longs'] }))
+  return markReadOnly(registered('avro', createCodec, { options, names: ['longs'] }))
 }
 
 function protobuf<T>(

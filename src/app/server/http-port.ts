@@ -96,8 +96,8 @@ export class HttpPort {
     if (
       rules === undefined ||
       rules.requiresCredentials ||
-      rules.needsCertificate ||
-      rules.opensToOthers
+      rules.requiresCertificate ||
+      rules.allowsRemoteAccess
     )
       return
     if (/^(127\.|localhost$|\[?::1\]?$)/.test(this.#host)) return

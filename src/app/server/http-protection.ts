@@ -33,10 +33,10 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
     tls,
     rules: {
       requiresCredentials: logins !== undefined,
-      needsCertificate: tls?.clientAuth === 'required',
+      requiresCertificate: tls?.clientAuth === 'required',
       allowsAnonymous: settings['http.anonymous.enable'] && candidates.some(allowsAnonymous),
       hasTls: tls !== undefined,
-      opensToOthers: settings['http.remote.access.enable'],
+      allowsRemoteAccess: settings['http.remote.access.enable'],
       allowsPlaintextAuth: settings['http.plaintext.login.enable'],
       hostNames: [...names, hostname(), settings['http.listener'].replace(/:\d+$/, '')].map(
         (name) => name.toLowerCase(),

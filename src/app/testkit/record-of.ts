@@ -8,7 +8,7 @@ import { type ProducerRecord } from '../../engine/client/records.ts'
 import { handleOf, type TopicHandle } from '../../engine/client/topic-handle.ts'
 import { invalidArgument } from './cluster-plan.ts'
 import { host } from './host-timers.ts'
-import { rehearse } from '../../base/serde.ts'
+import { allowOffline } from '../../base/serde.ts'
 
 /** The input of `recordOf`: a producer record with an optional offset. Its partition defaults to 0. */
 export interface RecordToRead<K, V> extends ProducerRecord<K, V> {
@@ -29,7 +29,7 @@ export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
   record: RecordToRead<K, V>,
 ): ConsumedRecord<K, V> {
   const handle = handleOf(topic)
-  rehearse(handle)
+  allowOffline(handle)
   const { key, value, headers, timestampMs } = encodeRecord(handle, record, host.wallMs())
   const from = record.offset ?? 0
   const partition = record.partition ?? 0

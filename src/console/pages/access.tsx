@@ -1,13 +1,13 @@
 /** The Access page: users, ACLs and quotas. */
 import type { VNode } from 'preact'
-import type { Takes } from '../../core/web/endpoints.ts'
+import type { EndpointRequest } from '../../core/web/endpoints.ts'
 import { Badge, PageHeader, Loaded, Section } from '../parts/basics.tsx'
 import { ChangeButton } from '../parts/change.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { useQuery } from '../use-answer.ts'
 import { count, size, escapeControls } from '../words.ts'
 
-type Acl = Takes<'POST /acls'>
+type Acl = EndpointRequest<'POST /acls'>
 
 const operations: readonly Acl['operation'][] = [
   'read',

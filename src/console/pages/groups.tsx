@@ -1,6 +1,6 @@
 /** The Groups page: all groups, with their state and lag. */
 import type { ComponentChildren, VNode } from 'preact'
-import type { GroupRow, Standstill } from '../../core/web/views.ts'
+import type { GroupRow, StuckDiagnosis } from '../../core/web/views.ts'
 import { node } from '../api.ts'
 import {
   Badge,
@@ -119,7 +119,7 @@ export function State({ state, standstill }: Pick<GroupRow, 'state' | 'standstil
 /** Explains why a group is stuck, with a link to the details. The children are shown first, in bold. */
 export function StuckNote(props: {
   readonly group: string
-  readonly standstill: Standstill
+  readonly standstill: StuckDiagnosis
   readonly children: ComponentChildren
 }): VNode {
   const { group, standstill } = props

@@ -2,7 +2,7 @@
  * The Queues page: share groups, scheduled records, and dead-letter records by reason, with retry and delete actions.
  */
 import type { VNode } from 'preact'
-import type { Takes } from '../../core/web/endpoints.ts'
+import type { EndpointRequest } from '../../core/web/endpoints.ts'
 import type { GroupRow, QueueView } from '../../core/web/views.ts'
 import { PageHeader, Loaded, Meter, ResourceLink, Section } from '../parts/basics.tsx'
 import { ChangeButton } from '../parts/change.tsx'
@@ -302,7 +302,7 @@ function reasonColumns(
 
 function RecordActions(props: {
   readonly name: string
-  readonly input: Takes<'POST /topics/{topic}/queue/retry'>
+  readonly input: EndpointRequest<'POST /topics/{topic}/queue/retry'>
   readonly labels?: readonly [string, string]
 }): VNode {
   const { name, input: requested, labels: [retryLabel, deleteLabel] = ['Retry', 'Delete'] } = props

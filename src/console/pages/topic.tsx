@@ -1,6 +1,6 @@
 /** The page of one topic, with tabs for its records, partitions, queue, settings and timeline. */
 import type { VNode } from 'preact'
-import type { Gives } from '../../core/web/endpoints.ts'
+import type { EndpointResponse } from '../../core/web/endpoints.ts'
 import type { TopicView } from '../../core/web/views.ts'
 import { node } from '../api.ts'
 import { Badge, FilterInput, PageHeader, matchesFilter, Loaded, Section } from '../parts/basics.tsx'
@@ -249,7 +249,7 @@ function Settings({ name }: { readonly name: string }): VNode {
 
 function settingColumns(
   name: string,
-): readonly Column<Gives<'GET /topics/{topic}/config'>[number]>[] {
+): readonly Column<EndpointResponse<'GET /topics/{topic}/config'>[number]>[] {
   const endpoint = 'PATCH /topics/{topic}/config'
   return [
     {

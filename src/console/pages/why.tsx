@@ -1,14 +1,14 @@
 /** The Why page: a timeline of recent events and their causes, for the cluster or for one resource. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
-import type { Takes } from '../../core/web/endpoints.ts'
+import type { EndpointRequest } from '../../core/web/endpoints.ts'
 import type { EventView } from '../../core/web/views.ts'
 import { FilterInput, PageHeader, matchesFilter, Loaded, Note, Message } from '../parts/basics.tsx'
 import { link, route } from '../place.ts'
 import { useQuery } from '../use-answer.ts'
 import { clock, time, escapeControls } from '../words.ts'
 
-type Subject = Takes<'GET /why'>
+type Subject = EndpointRequest<'GET /why'>
 
 /** Events that match are highlighted as problems. */
 const problemPattern =

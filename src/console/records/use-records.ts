@@ -4,12 +4,12 @@
  */
 import { type Signal, useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
-import type { Takes } from '../../core/web/endpoints.ts'
+import type { EndpointRequest } from '../../core/web/endpoints.ts'
 import type { RecordView, StepView } from '../../core/web/views.ts'
 import { apiErrorOf, callApi, streamEvents } from '../api.ts'
 import { changeCount } from '../use-answer.ts'
 
-export type SearchInput = Takes<'POST /topics/{topic}/search'>
+export type SearchInput = EndpointRequest<'POST /topics/{topic}/search'>
 
 export interface ReadState extends StepView {
   readonly isRunning: boolean

@@ -6,7 +6,7 @@ import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
 import { type ItemError } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
-import { type ChangingApi } from '../api/operations.ts'
+import { type MutatingApi } from '../api/operations.ts'
 import { scheduleIdOf } from '../api/scheduled.ts'
 import { type Acl, type RequestOperation, clusterName, type Resource } from '../security/acl.ts'
 import { topicOfSubject } from './guards/schemas.ts'
@@ -93,7 +93,7 @@ const everyday = (): readonly AuditedChange[] => []
 /** Requests that only nodes may send are not audited: they carry out changes that were already requested. */
 const amongNodes = everyday
 
-const changesByApi: { readonly [A in ChangingApi]: ChangesOf<A> } = {
+const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   produce: everyday,
   'init-producer-id': everyday,
   'delete-records': ({ request, response, nameOf }) =>

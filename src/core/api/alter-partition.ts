@@ -8,7 +8,7 @@ import {
   error,
   flag,
   list,
-  mark,
+  trueOrAbsent,
   nodeId,
   optional,
   partition,
@@ -37,7 +37,7 @@ export const partitionAlteration = shape({
    * Only with `resigns`: the leader's log has all committed records, although its disk may be full, so it may be
    * elected again from the ELR. Older brokers omit the field, and their log is then treated as unclean.
    */
-  hasAll: optional(mark),
+  hasAll: optional(trueOrAbsent),
   /** An ISR or ELR member that has lost committed records to corruption. It is no longer eligible to lead. */
   lacking: optional(nodeId),
 })

@@ -6,7 +6,7 @@ import {
   epoch,
   flag,
   list,
-  mark,
+  trueOrAbsent,
   nodeId,
   offset,
   optional,
@@ -40,7 +40,7 @@ const leaderlessLog = shape({
   lastEpoch: optional(epoch),
   endOffset: offset,
   /** The broker cannot open the log. */
-  isOffline: optional(mark),
+  isOffline: optional(trueOrAbsent),
 })
 export type LeaderlessLog = Value<typeof leaderlessLog>
 

@@ -8,12 +8,12 @@ import {
   error,
   flag,
   list,
-  nothing,
+  emptyMessage,
   optional,
   shape,
   text,
   type Value,
-  whole,
+  integer,
 } from './shape.ts'
 
 /** An assignment strategy that a member supports, with the member's metadata for that strategy. */
@@ -27,8 +27,8 @@ export const joinGroup = {
     /** Empty on the first join. The coordinator then generates an ID. */
     memberId: text,
     instanceId: optional(text),
-    sessionTimeoutMs: whole,
-    rebalanceTimeoutMs: whole,
+    sessionTimeoutMs: integer,
+    rebalanceTimeoutMs: integer,
     /** The kind of client, such as `consumer` or `connect`. */
     protocolType: text,
     /** Ordered by the member's preference, most preferred first. */
@@ -48,7 +48,7 @@ export const joinGroup = {
     /** Only MEMBER_ID_REQUIRED, with the ID to use in `memberId`. Any other error rejects the entire request. */
     error: optional(error),
     memberId: text,
-    generation: whole,
+    generation: integer,
     protocolType: text,
     protocol: text,
     leaderId: text,
@@ -67,7 +67,7 @@ export const syncGroup = {
     groupId: text,
     memberId: text,
     instanceId: optional(text),
-    generation: whole,
+    generation: integer,
     /** Validated against the group if present. */
     protocolType: optional(text),
     protocol: optional(text),
@@ -81,8 +81,13 @@ export type SyncGroupResponse = Value<typeof syncGroup.response>
 
 export const heartbeat = {
   /** Keeps the member's session alive. REBALANCE_IN_PROGRESS means that the member must rejoin. */
-  request: shape({ groupId: text, memberId: text, instanceId: optional(text), generation: whole }),
-  response: nothing,
+  request: shape({
+    groupId: text,
+    memberId: text,
+    instanceId: optional(text),
+    generation: integer,
+  }),
+  response: emptyMessage,
 }
 export type HeartbeatRequest = Value<typeof heartbeat.request>
 export type HeartbeatResponse = Value<typeof heartbeat.response>

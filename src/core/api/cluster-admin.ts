@@ -10,16 +10,16 @@ import {
   flag,
   kafkaOnly,
   list,
-  mark,
+  trueOrAbsent,
   nodeId,
   optional,
   partition,
   shape,
-  some,
+  nonEmptyList,
   text,
   topicId,
   type Value,
-  word,
+  enumOf,
 } from './shape.ts'
 
 /** A topic to create. Omitted counts use the cluster's defaults. `assignments` cannot be combined with either count. */
@@ -28,7 +28,7 @@ export const newTopic = shape({
   partitionCount: optional(count),
   replicationFactor: optional(count),
   /** The replicas of each partition, by partition index. The first replica is the preferred leader. */
-  assignments: some(list(nodeId)),
+  assignments: nonEmptyList(list(nodeId)),
   configs: dictionary(text),
 })
 export type NewTopic = Value<typeof newTopic>
@@ -37,7 +37,7 @@ export type NewTopic = Value<typeof newTopic>
  * Set for older Kafka clients that do not understand THROTTLING_QUOTA_EXCEEDED (KIP-599). Their request is executed
  * even if it exceeds the controller mutation quota, and they are throttled afterwards.
  */
-const pausesAfterwards = kafkaOnly(mark)
+const pausesAfterwards = kafkaOnly(trueOrAbsent)
 
 export const createTopics = {
   /** Each topic is created atomically. */
@@ -75,7 +75,9 @@ export type DeleteTopicsResponse = Value<typeof deleteTopics.response>
 export const createPartitions = {
   /** Raises a topic's partition count to `partitionCount`. */
   request: shape({
-    topics: list(shape({ name: text, partitionCount: count, assignments: some(list(nodeId)) })),
+    topics: list(
+      shape({ name: text, partitionCount: count, assignments: nonEmptyList(list(nodeId)) }),
+    ),
     validateOnly: flag,
     pausesAfterwards,
   }),
@@ -91,7 +93,7 @@ export type CreatePartitionsResponse = Value<typeof createPartitions.response>
  * which the name '' selects the default entity.
  */
 export const configResource = shape({
-  type: word(['topic', 'broker', 'cluster', 'client', 'user', 'ip', 'group']),
+  type: enumOf(['topic', 'broker', 'cluster', 'client', 'user', 'ip', 'group']),
   name: text,
   /** Only for a user: the quotas apply to this user with this client ID ('' for any). */
   clientId: optional(text),
@@ -121,7 +123,7 @@ export type AlterConfigsRequest = Value<typeof alterConfigs.request>
 export type AlterConfigsResponse = Value<typeof alterConfigs.response>
 
 /** The level at which a value is set, like Kafka's `ConfigSource`. */
-const configSource = word([
+const configSource = enumOf([
   'client',
   'user',
   'ip',
@@ -150,9 +152,9 @@ export const describeConfigs = {
   request: shape({
     resources: list(configResource),
     /** Also describes every client that has quotas, after the named resources. */
-    allClients: optional(mark),
+    allClients: optional(trueOrAbsent),
     /** Also describes every user, client and IP address that has quotas. */
-    allQuotas: optional(mark),
+    allQuotas: optional(trueOrAbsent),
   }),
   /** In request order. */
   response: shape({
@@ -171,9 +173,9 @@ export const electLeaders = {
     /**
      * For a leaderless partition, elects the live replica with the most complete log. Committed records may be lost.
      */
-    isUnclean: optional(mark),
+    isUnclean: optional(trueOrAbsent),
     /** With `isUnclean`: elects even an empty replica on a replaced disk while other replicas are offline. */
-    isForced: optional(mark),
+    isForced: optional(trueOrAbsent),
   }),
   /** The partitions that were requested or whose leader changed. */
   response: shape({ partitions: list(shape({ topic: text, partition, error: optional(error) })) }),

@@ -10,17 +10,17 @@ import {
   error,
   flag,
   list,
-  mark,
+  trueOrAbsent,
   nodeId,
   optional,
   partition,
   shape,
-  some,
+  nonEmptyList,
   text,
   topicId,
   type Value,
-  whole,
-  word,
+  integer,
+  enumOf,
 } from './shape.ts'
 import { describedStreamsMember, topologySpec } from './streams-groups.ts'
 
@@ -30,7 +30,7 @@ export type TopicPartitionList = Value<typeof topicPartitionList>
 
 export const findCoordinator = {
   /** Looks up the coordinators of groups or transactional IDs. Any broker can respond. */
-  request: shape({ type: word(['group', 'transaction']), keys: list(text) }),
+  request: shape({ type: enumOf(['group', 'transaction']), keys: list(text) }),
   /** In request order. */
   response: shape({
     coordinators: list(
@@ -56,7 +56,7 @@ export const leavingEpoch = -1
  * The member epoch that a static member sends to leave temporarily. Its partitions are reserved until its session
  * expires.
  */
-export const pausingEpoch = -2
+export const staticLeavingEpoch = -2
 
 export const consumerGroupHeartbeat = {
   /** Kafka's ConsumerGroupHeartbeat. */
@@ -88,7 +88,7 @@ export const consumerGroupHeartbeat = {
   /** The member's epoch, and its assignment if that has changed. */
   response: shape({
     memberId: text,
-    memberEpoch: whole,
+    memberEpoch: integer,
     /** Delay before the next heartbeat. It is 0 after a long poll. */
     heartbeatIntervalMs: count,
     /** All partitions that the member may own. It must revoke any others. Absent if the assignment is unchanged. */
@@ -110,7 +110,7 @@ export type ConsumerGroupHeartbeatResponse = Value<typeof consumerGroupHeartbeat
  * In a `classic` group the members compute the assignment. A `streams` group distributes tasks, and a `share` group
  * distributes records.
  */
-export const groupType = word(['consumer', 'classic', 'streams', 'share'])
+export const groupType = enumOf(['consumer', 'classic', 'streams', 'share'])
 /**
  * The protocol of a group.
  *
@@ -134,7 +134,7 @@ export const groupStates = [
  * Reconciling to the other types. NotReady applies to a streams group whose topics are missing or incorrectly
  * partitioned.
  */
-export const groupState = word(groupStates)
+export const groupState = enumOf(groupStates)
 /**
  * The state of a group.
  *
@@ -154,10 +154,10 @@ export type ListedGroup = Value<typeof listedGroup>
 export const listGroups = {
   /** Lists the groups of this coordinator. An absent filter matches every group. */
   request: shape({
-    states: some(groupState),
-    types: some(groupType),
+    states: nonEmptyList(groupState),
+    types: nonEmptyList(groupType),
     /** Includes share groups. Older clients cannot decode a response that contains one. */
-    knowsShareGroups: optional(mark),
+    knowsShareGroups: optional(trueOrAbsent),
   }),
   response: shape({
     /** Sorted by group ID. */
@@ -166,7 +166,7 @@ export const listGroups = {
      * Brokers that a leaderless `__consumer_offsets` partition is waiting for. No broker lists the groups of that
      * partition.
      */
-    awaitedBrokers: some(nodeId),
+    awaitedBrokers: nonEmptyList(nodeId),
   }),
 }
 export type ListGroupsRequest = Value<typeof listGroups.request>
@@ -179,7 +179,7 @@ export const describedMember = shape({
   clientId: text,
   host: text,
   /** The member epoch, or the generation in a classic group. */
-  memberEpoch: whole,
+  memberEpoch: integer,
   /** The member joined with the classic protocol. */
   isClassic: flag,
   topicNames: list(text),
@@ -199,9 +199,9 @@ export const describedGroup = shape({
   ...listedGroup.fields,
   error: optional(error),
   /** The group epoch, or the generation of a classic group. */
-  epoch: whole,
+  epoch: integer,
   /** Epoch of the latest target assignment. */
-  assignmentEpoch: whole,
+  assignmentEpoch: integer,
   /** The server-side assignor, or the protocol that the members of a classic group selected. */
   assignor: text,
   members: list(describedMember),

@@ -3,7 +3,7 @@ import {
   count,
   either,
   error,
-  exactly,
+  literal,
   list,
   offset,
   optional,
@@ -14,7 +14,7 @@ import {
 } from './shape.ts'
 
 /** Deletes either all records below an offset, or all committed records (Kafka's offset -1). */
-export const deletionBound = either(offset, exactly('high-watermark'))
+export const deletionBound = either(offset, literal('high-watermark'))
 export type DeletionBound = Value<typeof deletionBound>
 
 /** The result for one partition. */

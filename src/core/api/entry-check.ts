@@ -33,7 +33,8 @@ const checks: { readonly [A in ApiName]?: Check<A> } = {
   'alter-configs': ({ resources }) => rejectCount(resources.length, 'resources'),
   'create-acls': ({ acls }) => rejectCount(acls.length, 'ACLs'),
   'delete-acls': ({ filters }) =>
-    rejectCount(filters.length, 'filters') ?? rejectRepeats(filters, (one) => JSON.stringify(one)),
+    rejectCount(filters.length, 'filters') ??
+    rejectRepeats(filters, (filter) => JSON.stringify(filter)),
   'alter-users': ({ changes }) => rejectCount(changes.length, 'changes'),
   'update-features': ({ updates }) => rejectCount(updates.length, 'updates'),
   'join-group': ({ protocols }) =>
@@ -96,17 +97,18 @@ function rejectCount(
 
 function sizeOf({ subtopologies }: TopologySpec): number {
   let count = subtopologies.length
-  for (const part of subtopologies) {
-    const { sourceTopics, sourcePatterns, repartitionSinkTopics, repartitionSourceTopics } = part
+  for (const subtopology of subtopologies) {
+    const { sourceTopics, sourcePatterns, repartitionSinkTopics, repartitionSourceTopics } =
+      subtopology
     const lists = [
       sourceTopics,
       sourcePatterns,
       repartitionSinkTopics,
       repartitionSourceTopics,
-      part.changelogTopics,
+      subtopology.changelogTopics,
     ]
     for (const { length } of lists) count += length
-    for (const { topics, patterns } of part.copartitionGroups)
+    for (const { topics, patterns } of subtopology.copartitionGroups)
       count += 1 + topics.length + patterns.length
   }
   return count

@@ -5,17 +5,17 @@
  */
 import { forSchemaErrors } from './schema-errors.ts'
 
-interface CodeFacts {
+interface CodeInfo {
   readonly outcome: 'refused' | 'unknown'
   readonly isRetriable: boolean
 }
 
-const rejected: CodeFacts = { outcome: 'refused', isRetriable: false }
-const rejectedRetriable: CodeFacts = { outcome: 'refused', isRetriable: true }
-const unknown: CodeFacts = { outcome: 'unknown', isRetriable: false }
-const unknownRetriable: CodeFacts = { outcome: 'unknown', isRetriable: true }
+const rejected: CodeInfo = { outcome: 'refused', isRetriable: false }
+const rejectedRetriable: CodeInfo = { outcome: 'refused', isRetriable: true }
+const unknown: CodeInfo = { outcome: 'unknown', isRetriable: false }
+const unknownRetriable: CodeInfo = { outcome: 'unknown', isRetriable: true }
 
-const facts = {
+const codeInfo = {
   /** The server failed unexpectedly. The message and the node's log give the cause. */
   UNKNOWN_SERVER_ERROR: unknown,
   ...forSchemaErrors(rejected),
@@ -203,10 +203,10 @@ const facts = {
   TRANSACTIONAL_ID_NOT_FOUND: rejected,
   /** The transaction can no longer commit. Abort it and start a new one. */
   TRANSACTION_ABORTABLE: rejected,
-} as const satisfies Record<string, CodeFacts>
+} as const satisfies Record<string, CodeInfo>
 
 /** Why a request failed. */
-export type ErrorCode = keyof typeof facts
+export type ErrorCode = keyof typeof codeInfo
 
 /** The error for one item of a request. */
 export interface ItemError {
@@ -217,16 +217,16 @@ export interface ItemError {
 }
 
 /** All error codes, for the protocol mappings. */
-export const errorCodes = Object.keys(facts) as readonly ErrorCode[]
+export const errorCodes = Object.keys(codeInfo) as readonly ErrorCode[]
 
 /** Returns `refused` if the request certainly had no effect, and `unknown` if it may have taken effect. */
 export function outcomeOf(code: ErrorCode): 'refused' | 'unknown' {
-  return facts[code].outcome
+  return codeInfo[code].outcome
 }
 
 /** Returns true if the same request may succeed later, possibly after a metadata refresh. */
 export function isRetriable(code: ErrorCode): boolean {
-  return facts[code].isRetriable
+  return codeInfo[code].isRetriable
 }
 
 /** An error response. It is returned as a value, never thrown. */

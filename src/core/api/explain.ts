@@ -3,14 +3,14 @@
  * explains topics, brokers and the controller from the metadata log. Groups and transactions are explained by their
  * coordinator, which keeps in memory what its log does not record.
  */
-import { list, optional, shape, text, type Value, whole, word } from './shape.ts'
+import { list, optional, shape, text, type Value, integer, enumOf } from './shape.ts'
 
 /** The resource types that have a history. */
 const explainedTypes = ['topic', 'broker', 'controller', 'group', 'transaction'] as const
 
 /** One event in a resource's history. */
 export const pastEvent = shape({
-  atMs: whole,
+  atMs: integer,
   /** What happened, without a final period. For example: `broker 3 leads orders-0 instead of broker 2`. */
   what: text,
   /** The reason, if it is known. */
@@ -20,7 +20,7 @@ export type PastEvent = Value<typeof pastEvent>
 
 export const explain = {
   request: shape({
-    type: word(explainedTypes),
+    type: enumOf(explainedTypes),
     /** A topic name, group ID, broker ID or transactional ID; '' for the controller. */
     name: text,
   }),

@@ -3,28 +3,28 @@ import {
   count,
   flag,
   list,
-  nothing,
+  emptyMessage,
   offset,
   optional,
   shape,
   text,
   type Value,
-  whole,
+  integer,
 } from './shape.ts'
 
 /** A feature's finalized level, and the range of levels that every broker supports. */
 export const featureDescription = shape({
   name: text,
-  level: whole,
-  min: whole,
-  max: whole,
+  level: integer,
+  min: integer,
+  max: integer,
   /** The highest level that the responding node supports. Older releases omit it. */
-  newest: optional(whole),
+  newest: optional(integer),
 })
 export type FeatureDescription = Value<typeof featureDescription>
 
 export const describeFeatures = {
-  request: nothing,
+  request: emptyMessage,
   /** The features in the responding broker's metadata image. */
   response: shape({
     /** The metadata log offset of that image. */
@@ -40,7 +40,7 @@ export const updateFeatures = {
     updates: list(
       shape({
         name: text,
-        level: whole,
+        level: integer,
         /** Allows a downgrade, which is otherwise rejected. */
         mayLower: flag,
       }),

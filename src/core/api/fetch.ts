@@ -8,7 +8,7 @@ import {
   error,
   kafkaOnly,
   list,
-  mark,
+  trueOrAbsent,
   offset,
   optional,
   partition,
@@ -17,11 +17,11 @@ import {
   shape,
   topicId,
   type Value,
-  word,
+  enumOf,
 } from './shape.ts'
 
 /** `committed` reads up to the last stable offset, and `uncommitted` up to the high watermark. */
-export const isolation = word(['committed', 'uncommitted'])
+export const isolation = enumOf(['committed', 'uncommitted'])
 /**
  * Whether a consumer reads only committed transactional records.
  *
@@ -39,7 +39,7 @@ export const partitionFetch = shape({
   /** Size limit for this partition. The first batch is returned in full even if it is larger. */
   bytesMax: count,
   /** The records of the previous response failed their CRC check, so the leader must verify its data on disk. */
-  isSuspect: optional(mark),
+  isSuspect: optional(trueOrAbsent),
 })
 export type PartitionFetch = Value<typeof partitionFetch>
 
@@ -73,7 +73,7 @@ export const fetch = {
      * The consumer filters out aborted records itself, so it receives them together with `aborted`. Other consumers
      * receive empty batches in their place.
      */
-    skipsAborted: kafkaOnly(mark),
+    skipsAborted: kafkaOnly(trueOrAbsent),
     partitions: list(partitionFetch),
   }),
   /**

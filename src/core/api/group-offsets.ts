@@ -7,11 +7,11 @@ import {
   either,
   epoch,
   error,
-  exactly,
+  literal,
   flag,
   kafkaOnly,
   list,
-  mark,
+  trueOrAbsent,
   offset,
   optional,
   partition,
@@ -19,21 +19,21 @@ import {
   text,
   topicId,
   type Value,
-  whole,
+  integer,
 } from './shape.ts'
-import { transactionOf } from './transactions.ts'
+import { transactionIdentity } from './transactions.ts'
 
 /**
  * Identifies the member that commits or fetches offsets. A non-member omits it, and may commit only while the group is
  * empty.
  */
-export const groupMemberClaim = shape({
+export const groupMemberIdentity = shape({
   memberId: text,
   /** The member epoch, or the generation in a classic group. */
-  memberEpoch: whole,
+  memberEpoch: integer,
   instanceId: optional(text),
 })
-export type GroupMemberClaim = Value<typeof groupMemberClaim>
+export type GroupMemberIdentity = Value<typeof groupMemberIdentity>
 
 /** A group's committed offset for one partition. */
 export const committedOffset = shape({
@@ -43,7 +43,7 @@ export const committedOffset = shape({
   /** An arbitrary string from the client. */
   metadata: text,
   /** The group starts at the log start offset, whatever that is by then, and `offset` is 0. Only for Kafka clients. */
-  isFromStart: kafkaOnly(mark),
+  isFromStart: kafkaOnly(trueOrAbsent),
 })
 export type CommittedOffset = Value<typeof committedOffset>
 
@@ -51,17 +51,17 @@ export const commitOffsets = {
   /** The coordinator responds once the offsets are durable. */
   request: shape({
     groupId: text,
-    member: optional(groupMemberClaim),
+    member: optional(groupMemberIdentity),
     /** The offsets take effect when this transaction commits, and are discarded if it aborts. */
     transaction: optional(
       shape({
-        ...transactionOf.fields,
+        ...transactionIdentity.fields,
         /** The producer has already added the group to its transaction explicitly. */
-        addsGroup: optional(mark),
+        addsGroup: optional(trueOrAbsent),
       }),
     ),
     /** Never moves a committed offset backwards, so that a delayed request cannot rewind the group. */
-    onlyForward: optional(mark),
+    onlyForward: optional(trueOrAbsent),
     /** Set by a mirror. The commit is rejected unless `fence` is the last one that the coordinator issued for this source. */
     mirror: optional(shape({ sourceId: text, fence: text })),
     /**
@@ -78,7 +78,7 @@ export const commitOffsets = {
         /** If absent, the committed offset is deleted, and the group starts in this partition as a new group would. */
         offset: optional(offset),
         leaderEpoch: optional(epoch),
-        isFromStart: kafkaOnly(mark),
+        isFromStart: kafkaOnly(trueOrAbsent),
         metadata: text,
       }),
     ),
@@ -104,8 +104,8 @@ export const fetchOffsets = {
   request: shape({
     groupId: text,
     /** Validated against the group if present. */
-    member: optional(groupMemberClaim),
-    partitions: either(exactly('all'), list(shape({ topicId, partition }))),
+    member: optional(groupMemberIdentity),
+    partitions: either(literal('all'), list(shape({ topicId, partition }))),
     /** Returns UNSTABLE_OFFSET_COMMIT for offsets with a pending transactional commit (KIP-447). */
     isStableRequired: flag,
   }),

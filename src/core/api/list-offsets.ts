@@ -4,17 +4,17 @@ import {
   either,
   epoch,
   error,
-  exactly,
+  literal,
   kafkaOnly,
   list,
-  mark,
+  trueOrAbsent,
   offset,
   optional,
   partition,
   shape,
   topicId,
   type Value,
-  whole,
+  integer,
 } from './shape.ts'
 
 /**
@@ -25,10 +25,10 @@ import {
  * - `at-time`: the first record, in offset order, whose timestamp is at least `timestampMs`.
  */
 export const offsetQuery = either(
-  shape({ type: exactly('earliest') }),
-  shape({ type: exactly('latest') }),
-  shape({ type: exactly('max-timestamp') }),
-  shape({ type: exactly('at-time'), timestampMs: whole }),
+  shape({ type: literal('earliest') }),
+  shape({ type: literal('latest') }),
+  shape({ type: literal('max-timestamp') }),
+  shape({ type: literal('at-time'), timestampMs: integer }),
 )
 /**
  * Which offset of a partition to look up.
@@ -45,7 +45,7 @@ export const listedOffset = shape({
   /** Absent if no record is at or after the requested time, or no record has a timestamp. */
   offset: optional(offset),
   /** Timestamp of the record at that offset. Present only for lookups by timestamp. */
-  timestampMs: optional(whole),
+  timestampMs: optional(integer),
   leaderEpoch: epoch,
   highWatermark: offset,
 })
@@ -62,7 +62,7 @@ export const listOffsets = {
         partition,
         question: offsetQuery,
         /** `earliest` means the local log start offset, excluding tiered storage (KIP-405). */
-        isLocal: kafkaOnly(mark),
+        isLocal: kafkaOnly(trueOrAbsent),
         /** The client's current leader epoch (KIP-320). If present, it must match the leader's. */
         leaderEpoch: optional(epoch),
       }),

@@ -15,8 +15,8 @@ import {
   shape,
   text,
   type Value,
-  whole,
-  word,
+  integer,
+  enumOf,
 } from './shape.ts'
 
 /** One log in a directory. */
@@ -28,7 +28,7 @@ export const describedLog = shape({
   /** The log end offset. */
   endOffset: offset,
   /** Lag behind the high watermark. For a future replica, the lag behind the log that it is copying. */
-  offsetLag: whole,
+  offsetLag: integer,
   /** This is a future replica: a move into this directory is in progress. */
   isFuture: flag,
 })
@@ -40,11 +40,11 @@ export type DescribedLog = Value<typeof describedLog>
 export const scrubProgress = shape({
   /** Completed fraction of the current pass, from 0 to 1. */
   share: real,
-  startedAtMs: whole,
+  startedAtMs: integer,
   /** Corrupt ranges found in the current pass. */
   damagedCount: count,
   /** When the previous pass ended. Absent until a pass has completed. */
-  lastEndedAtMs: optional(whole),
+  lastEndedAtMs: optional(integer),
   lastDamagedCount: count,
 })
 export type ScrubProgress = Value<typeof scrubProgress>
@@ -74,7 +74,7 @@ export const describedLogDir = shape({
   path: text,
   /** Absent if the directory could not be opened. */
   directoryId: optional(directoryId),
-  state: word(['online', 'low', 'full', 'offline']),
+  state: enumOf(['online', 'low', 'full', 'offline']),
   /** Disk space. Absent if the disk does not respond. */
   disk: optional(shape({ freeBytes: count, totalBytes: count, reserveBytes: count })),
   logs: list(describedLog),

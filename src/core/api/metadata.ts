@@ -6,17 +6,17 @@ import {
   either,
   epoch,
   error,
-  exactly,
+  literal,
   flag,
   list,
-  mark,
+  trueOrAbsent,
   nodeId,
   offset,
   optional,
   partition,
   partitionEpoch,
   shape,
-  some,
+  nonEmptyList,
   text,
   topicId,
   type Value,
@@ -33,7 +33,7 @@ export const brokerDescription = shape({
   isFenced: flag,
   inControlledShutdown: flag,
   /** The broker is being drained and is assigned no new replicas. */
-  isDraining: optional(mark),
+  isDraining: optional(trueOrAbsent),
 })
 export type BrokerDescription = Value<typeof brokerDescription>
 
@@ -48,8 +48,8 @@ export const partitionDescription = shape({
   isr: list(nodeId),
   elr: list(nodeId),
   /** The replicas being added and removed by a reassignment. Absent if there are none. */
-  addingReplicas: some(nodeId),
-  removingReplicas: some(nodeId),
+  addingReplicas: nonEmptyList(nodeId),
+  removingReplicas: nonEmptyList(nodeId),
 })
 export type PartitionDescription = Value<typeof partitionDescription>
 
@@ -66,9 +66,9 @@ export type TopicDescription = Value<typeof topicDescription>
 export const metadata = {
   /** Which topics to describe: all, none, or some by name. */
   request: shape({
-    topics: either(exactly('all'), exactly('none'), list(text)),
+    topics: either(literal('all'), literal('none'), list(text)),
     /** Disables automatic topic creation for this request. */
-    createsNothing: optional(mark),
+    createsNothing: optional(trueOrAbsent),
   }),
   /** All fields come from the same metadata image. */
   response: shape({

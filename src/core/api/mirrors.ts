@@ -12,25 +12,25 @@ import {
   flag,
   type Kind,
   list,
-  mark,
+  trueOrAbsent,
   offset,
   optional,
   partition,
   producerEpoch,
   producerId,
   shape,
-  some,
+  nonEmptyList,
   text,
   topicId,
   type Value,
-  whole,
-  word,
+  integer,
+  enumOf,
 } from './shape.ts'
 
 /** An enum that is stored as an index into `values`. New values must be appended. */
-function storedWord<const W extends string>(words: readonly W[]): Kind<W> {
-  const numbers = Object.fromEntries(words.map((each, index) => [each, index]))
-  return Object.assign(word(words), { numbers })
+function storedEnum<const W extends string>(values: readonly W[]): Kind<W> {
+  const numbers = Object.fromEntries(values.map((value, index) => [value, index]))
+  return Object.assign(enumOf(values), { numbers })
 }
 
 export const sourceMechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
@@ -40,7 +40,7 @@ export const sourceMechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAU
  * `tokenUrl`.
  */
 const sourceCredentials = shape({
-  mechanism: storedWord(sourceMechanisms),
+  mechanism: storedEnum(sourceMechanisms),
   username: text,
   password: text,
   tokenUrl: optional(text),
@@ -65,14 +65,18 @@ export type SourceTls = Value<typeof sourceTls>
  * Connection settings for the source. `login` and `tls` hold secrets, which must never appear in a response, log or
  * error.
  */
-const sourceAccess = { from: text, login: optional(sourceCredentials), tls: optional(sourceTls) }
-export type SourceAccess = Value<ReturnType<typeof shape<typeof sourceAccess>>>
+const sourceConnectionFields = {
+  from: text,
+  login: optional(sourceCredentials),
+  tls: optional(sourceTls),
+}
+export type SourceAccess = Value<ReturnType<typeof shape<typeof sourceConnectionFields>>>
 
 /**
  * Which topics and groups to mirror, and how fast. `topics`, `except` and `groups` are patterns that must match entire
  * names.
  */
-const mirrorChoice = {
+const mirrorSelection = {
   topics: text,
   except: optional(text),
   groups: text,
@@ -83,30 +87,30 @@ const mirrorChoice = {
   syncMs: count,
 }
 
-export const mirrorSettings = shape({ ...sourceAccess, ...mirrorChoice })
+export const mirrorSettings = shape({ ...sourceConnectionFields, ...mirrorSelection })
 export type MirrorSettings = Value<typeof mirrorSettings>
 
 /**
  * `ending`: all topics are being promoted, and no new topics are added. `stopped`: the mirror's secrets have been
  * deleted.
  */
-export const mirrorPhase = storedWord(['running', 'ending', 'stopped'])
+export const mirrorPhase = storedEnum(['running', 'ending', 'stopped'])
 
 /** A mirror topic is read-only until it is `promoted`. */
-export const mirrorTopicPhase = storedWord(['copying', 'promoting', 'promoted'])
+export const mirrorTopicPhase = storedEnum(['copying', 'promoting', 'promoted'])
 
-export const copiedConfigs = list(shape({ key: text, value: text }))
+export const mirroredConfigs = list(shape({ key: text, value: text }))
 
 /**
  * A transaction that had no marker at the offset where mirroring of its partition ended. `sinceMs` is the time of its
  * first records.
  */
-const unfinishedTransaction = shape({ producerId, producerEpoch, first: offset, sinceMs: whole })
+const unfinishedTransaction = shape({ producerId, producerEpoch, first: offset, sinceMs: integer })
 export type UnfinishedTransaction = Value<typeof unfinishedTransaction>
 
 /** Why mirroring of a partition has stopped. */
 const halt = shape({
-  reason: storedWord(['diverged', 'dropped', 'recreated', 'unusable']),
+  reason: storedEnum(['diverged', 'dropped', 'recreated', 'unusable']),
   message: text,
 })
 export type Halt = Value<typeof halt>
@@ -121,14 +125,14 @@ export const mirrorPartitionState = shape({
    * Epoch mapping, oldest first: records from `startOffset` on, appended by leaders since `leaderEpoch`, had
    * `sourceEpoch` at the source.
    */
-  stretches: list(shape({ leaderEpoch: epoch, sourceEpoch: whole, startOffset: offset })),
+  stretches: list(shape({ leaderEpoch: epoch, sourceEpoch: integer, startOffset: offset })),
   halt: optional(halt),
   /** The end offset at promotion, and the transactions that were aborted there. */
   cut: optional(shape({ endOffset: offset, aborted: list(unfinishedTransaction) })),
   /** The batch that clears the state of the source's producers is committed. */
   isSealed: flag,
   /** For a compacted topic: the partition has everything that the source had at this time. */
-  currentAtMs: optional(whole),
+  currentAtMs: optional(integer),
 })
 export type MirrorPartitionState = Value<typeof mirrorPartitionState>
 
@@ -150,7 +154,7 @@ export const alterMirror = {
    */
   request: shape({
     sourceId: text,
-    action: word(['promote', 'promote-now', 'restart', 'stop']),
+    action: enumOf(['promote', 'promote-now', 'restart', 'stop']),
     /** If empty, all topics of the mirror. */
     topics: list(text),
   }),
@@ -162,7 +166,7 @@ export type AlterMirrorResponse = Value<typeof alterMirror.response>
 
 const mirrorPartitionStatus = shape({
   partition,
-  state: word(['behind', 'caught-up', 'waiting', 'stopped', 'promoting', 'promoted']),
+  state: enumOf(['behind', 'caught-up', 'waiting', 'stopped', 'promoting', 'promoted']),
   /** End offset of the mirrored and committed records. Absent if no leader has reported it. */
   endOffset: optional(offset),
   /** The source's end offset now, or at promotion. Absent if the source did not report it. */
@@ -176,7 +180,7 @@ export type MirrorPartitionStatus = Value<typeof mirrorPartitionStatus>
 
 /** One way in which this cluster differs from the source after a promotion. The kind `unchecked` names what could not be compared. */
 const difference = shape({
-  kind: word(
+  kind: enumOf(
     [
       'records',
       'log-start',
@@ -271,7 +275,7 @@ const mirrorPartitionReport = shape({
   /** Absent in the responses of older brokers. */
   startOffset: optional(offset),
   /** The source's leader epoch when the partition was compared with the source. */
-  sourceEpoch: optional(whole),
+  sourceEpoch: optional(integer),
   openTransactionCount: count,
   problem: optional(text),
   /** The transactions in the request's `aborted` list, by index, for which this partition has a commit marker. */
@@ -303,7 +307,7 @@ export const reportMirror = {
   request: shape({
     sourceId: text,
     aborted: list(unfinishedTransaction),
-    fencesOffsets: optional(mark),
+    fencesOffsets: optional(trueOrAbsent),
   }),
   /** Older brokers ignore `fencesOffsets` and omit `coordinator`. */
   response: shape({
@@ -320,7 +324,7 @@ const scannedTopic = shape({
   name: text,
   sourceTopicId: optional(text),
   partitionCount: count,
-  configs: copiedConfigs,
+  configs: mirroredConfigs,
 })
 export type ScannedTopic = Value<typeof scannedTopic>
 
@@ -331,7 +335,7 @@ export const syncMirror = {
     settings: optional(mirrorSettings),
     topics: list(scannedTopic),
     /** Topics that match the mirror's pattern but whose settings are unreadable or unsafe. */
-    skipped: some(shape({ name: text, reason: text })),
+    skipped: nonEmptyList(shape({ name: text, reason: text })),
     /** Absent if the source did not return its ACLs. */
     rights: optional(shape({ acls: list(acl) })),
     logins: optional(shape({ users: list(text) })),

@@ -238,7 +238,7 @@ type ApisWith<Columns> = {
 export type HandledBy<Role extends HandlerRole> = ApisWith<{ readonly handledBy: Role }>
 
 /** Operations that are not read-only. */
-export type ChangingApi = Exclude<ApiName, ApisWith<{ readonly isRead: true }>>
+export type MutatingApi = Exclude<ApiName, ApisWith<{ readonly isRead: true }>>
 
 /** Operations that brokers handle without forwarding them to a controller. */
 export type BrokerApi = Exclude<ApiName, HandledBy<ControllerRole>>
@@ -261,13 +261,15 @@ export function operationOf<A extends ApiName>(api: A): Operation<A> {
 export function apisHandledBy<Role extends ControllerRole>(
   ...roles: readonly Role[]
 ): readonly HandledBy<Role>[] {
-  const isTheirs = (api: ApiName): api is HandledBy<Role> =>
+  const hasRole = (api: ApiName): api is HandledBy<Role> =>
     roles.some((role) => role === operations[api].answeredBy)
-  return apiNames.filter(isTheirs)
+  return apiNames.filter(hasRole)
 }
 
 /** Returns the operations that broker listeners serve: those that brokers handle or forward. */
 export function apisOfBrokers(): readonly ApiName[] {
-  const others = new Set<ApiName>(apisHandledBy('active-controller', 'quorum-leader', 'voter'))
-  return apiNames.filter((api) => !others.has(api) || operationOf(api).viaBrokers === true)
+  const controllerApis = new Set<ApiName>(
+    apisHandledBy('active-controller', 'quorum-leader', 'voter'),
+  )
+  return apiNames.filter((api) => !controllerApis.has(api) || operationOf(api).viaBrokers === true)
 }

@@ -7,10 +7,10 @@ import {
   count,
   either,
   error,
-  exactly,
+  literal,
   kafkaOnly,
   list,
-  mark,
+  trueOrAbsent,
   offset,
   optional,
   partition,
@@ -24,7 +24,7 @@ import {
  * 0 responds immediately, 1 once the records are durable on the leader, and `all` once they are on every member of the
  * maximal ISR.
  */
-export const acks = either(exactly(0), exactly(1), exactly('all'))
+export const acks = either(literal(0), literal(1), literal('all'))
 /**
  * The acknowledgements that a produce request waits for.
  *
@@ -70,7 +70,7 @@ export const produce = {
      * The producer adds partitions to its transaction explicitly, so the first write to a partition only verifies that
      * it did (KIP-890).
      */
-    addsPartitions: optional(mark),
+    addsPartitions: optional(trueOrAbsent),
     partitions: list(partitionProduce),
   }),
   /** One result per entry, in request order. */

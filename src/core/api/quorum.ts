@@ -13,7 +13,7 @@ import {
   flag,
   list,
   nodeId,
-  nothing,
+  emptyMessage,
   offset,
   optional,
   real,
@@ -188,7 +188,7 @@ export const quorumReplica = shape({
 export type QuorumReplica = Value<typeof quorumReplica>
 
 export const describeQuorum = {
-  request: nothing,
+  request: emptyMessage,
   /** The leader's view of the quorum. Other nodes reject the request with NOT_CONTROLLER. */
   response: shape({
     leaderId: nodeId,

@@ -19,8 +19,8 @@ import {
   text,
   topicId,
   type Value,
-  whole,
-  word,
+  integer,
+  enumOf,
 } from './shape.ts'
 
 /**
@@ -29,7 +29,7 @@ import {
  * - `corrupt`: acknowledged records below the recovery point may be lost.
  * - `damaged`: all offsets are present, but some ranges are unreadable.
  */
-const uncleanReason = word(['interval', 'corrupt', 'damaged'])
+const uncleanReason = enumOf(['interval', 'corrupt', 'damaged'])
 
 /** A log that may be missing acknowledged records after an unclean shutdown or corruption. */
 export const uncleanLog = shape({
@@ -56,7 +56,7 @@ export const directoryReport = shape({
 export type DirectoryReport = Value<typeof directoryReport>
 
 /** Range of levels of a feature that the broker supports. */
-const featureRange = shape({ name: text, min: whole, max: whole })
+const featureRange = shape({ name: text, min: integer, max: integer })
 
 export const registerBroker = {
   /**

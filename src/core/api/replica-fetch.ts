@@ -9,7 +9,7 @@ import {
   epoch,
   error,
   list,
-  mark,
+  trueOrAbsent,
   nodeId,
   offset,
   optional,
@@ -41,11 +41,11 @@ export const replicaPosition = shape({
    * The follower's log is corrupt from `durableOffset` on. The follower is not caught up until it has fetched that
    * range again.
    */
-  isDamaged: optional(mark),
+  isDamaged: optional(trueOrAbsent),
   /**
    * The follower's directory accepts no writes. It wants no records, and only reports the leader epoch that it follows.
    */
-  isFull: optional(mark),
+  isFull: optional(trueOrAbsent),
 })
 export type ReplicaPosition = Value<typeof replicaPosition>
 
@@ -63,7 +63,7 @@ export const replicaFetched = shape({
   logStartOffset: offset,
   records,
   /** No committed data depends on this follower now, so it may truncate its corrupt range and fetch it again. */
-  mayRebuild: optional(mark),
+  mayRebuild: optional(trueOrAbsent),
 })
 export type ReplicaFetched = Value<typeof replicaFetched>
 

@@ -11,7 +11,7 @@ export const anonymous = 'User:ANONYMOUS'
  * The principal of a node's requests to itself. It cannot be impersonated, because every authenticated principal starts
  * with `User:`.
  */
-export const ownNode = 'Node:own'
+export const localNodePrincipal = 'Node:own'
 
 export interface RequestContext {
   /** `User:` followed by the authenticated name, or `anonymous`. */
@@ -27,9 +27,9 @@ export interface RequestContext {
   /** Aborted when the request's connection closes. Absent if the transport cannot detect that. */
   readonly connection?: AbortSignal | undefined
   /** Instructs the client to send nothing for `ms`. Absent if the protocol does not support client-side throttling. */
-  readonly pause?: (ms: number) => void
+  readonly throttle?: (ms: number) => void
   /** Called for each topic that the request creates automatically. Absent if auditing is disabled. */
-  readonly onTopicMade?: ((name: string) => void) | undefined
+  readonly onTopicCreated?: ((name: string) => void) | undefined
   /** Set if the stream's Hello identified the caller as a broker. */
   readonly broker?: BrokerHello
 }

@@ -12,11 +12,11 @@ import {
   list,
   offset,
   optional,
-  ownBytes,
+  copiedBytes,
   partition,
   shape,
   text,
-  word,
+  enumOf,
   type Value,
 } from './shape.ts'
 
@@ -68,8 +68,8 @@ export function decodeScheduleHeader(header: RecordHeader | undefined): Schedule
 }
 
 /** Returns the user-facing ID of a scheduled record: its `__scheduled` partition and offset, such as `2-1517`. */
-export function scheduleIdOf(keptIn: number, id: number): string {
-  return `${keptIn}-${id}`
+export function scheduleIdOf(schedulePartition: number, id: number): string {
+  return `${schedulePartition}-${id}`
 }
 
 /** Maximum records that one request lists or changes. */
@@ -92,8 +92,8 @@ const scheduledEntry = shape({
   /** Why the record was dead-lettered. */
   reason: optional(text),
   /** The key and value are truncated to 1024 bytes. */
-  key: optional(ownBytes),
-  value: optional(ownBytes),
+  key: optional(copiedBytes),
+  value: optional(copiedBytes),
   valueBytes: count,
 })
 export type ScheduledEntry = Value<typeof scheduledEntry>
@@ -126,7 +126,7 @@ export const changeScheduled = {
   /** `cancel` deletes records, and `retry` makes them due now. Both apply to pending and dead-letter records. */
   request: shape({
     partition,
-    action: word(['cancel', 'retry']),
+    action: enumOf(['cancel', 'retry']),
     ids: list(offset),
     /** Records for other topics are treated as not found. */
     topic: optional(text),

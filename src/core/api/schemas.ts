@@ -6,14 +6,14 @@ import {
   count,
   flag,
   list,
-  mark,
-  nothing,
+  trueOrAbsent,
+  emptyMessage,
   number,
   optional,
   shape,
   text,
   type Value,
-  word,
+  enumOf,
 } from './shape.ts'
 
 /** Stores the schemas. It is an ordinary topic until the built-in registry takes it over. */
@@ -68,7 +68,7 @@ const reference = shape({
  */
 export type SchemaReference = Value<typeof reference>
 
-const schemaText = shape({ type: word(schemaTypes), text, references: list(reference) })
+const schemaText = shape({ type: enumOf(schemaTypes), text, references: list(reference) })
 /**
  * A schema as it is registered.
  *
@@ -97,10 +97,10 @@ const subjectVersion = shape({
 export type SubjectVersion = Value<typeof subjectVersion>
 
 const settings = shape({
-  compatibility: optional(word(compatibilityLevels)),
+  compatibility: optional(enumOf(compatibilityLevels)),
   /** Whether every request is treated as if it set `normalize`. */
   normalize: optional(flag),
-  mode: optional(word(schemaModes)),
+  mode: optional(enumOf(schemaModes)),
 })
 /**
  * Settings of one subject, or the global settings.
@@ -110,7 +110,7 @@ const settings = shape({
 export type SchemaSettings = Value<typeof settings>
 
 /** Set by the broker that forwards a request, so that it is not forwarded again. */
-const isPassedOn = optional(mark)
+const isPassedOn = optional(trueOrAbsent)
 /** Treats schemas that differ only in the order of keys, fields and imports as the same schema. */
 const normalize = flag
 /** Returns Protobuf schemas as base64-encoded descriptors. */
@@ -137,7 +137,7 @@ const registryApis = {
   'check-schema': {
     /** Without `version`, checks against the same versions as a registration would. */
     request: shape({ subject: text, schema: schemaText, version: optional(version), isPassedOn }),
-    response: shape({ compatibility: word(compatibilityLevels), problems: list(text) }),
+    response: shape({ compatibility: enumOf(compatibilityLevels), problems: list(text) }),
   },
   'get-schema': {
     /** `subject` matters only if another registry assigned the same ID to two schemas. */
@@ -154,11 +154,11 @@ const registryApis = {
       subjectPrefix: optional(text),
       id: optional(id),
       /** Lists the versions that reference that version instead. */
-      isReferring: optional(mark),
-      isLatestOnly: optional(mark),
-      withDeleted: optional(mark),
-      withTexts: optional(mark),
-      asDescriptors: optional(mark),
+      isReferring: optional(trueOrAbsent),
+      isLatestOnly: optional(trueOrAbsent),
+      withDeleted: optional(trueOrAbsent),
+      withTexts: optional(trueOrAbsent),
+      asDescriptors: optional(trueOrAbsent),
       isPassedOn,
     }),
     response: shape({ versions: list(subjectVersion) }),
@@ -184,12 +184,12 @@ const registryApis = {
       subject: optional(text),
       settings,
       /** Cleared before `settings` is applied. `config` covers `compatibility` and `normalize`. */
-      unset: optional(word(['config', 'mode'])),
+      unset: optional(enumOf(['config', 'mode'])),
       /** Allows switching to IMPORT mode even though schemas exist. */
       isForced: flag,
       isPassedOn,
     }),
-    response: nothing,
+    response: emptyMessage,
   },
 } as const
 

@@ -7,13 +7,13 @@ import {
   count,
   error,
   list,
-  mark,
+  trueOrAbsent,
   optional,
-  ownBytes,
+  copiedBytes,
   shape,
   text,
   type Value,
-  word,
+  enumOf,
 } from './shape.ts'
 import {
   requestOperations,
@@ -25,33 +25,33 @@ import {
 import { scramMechanisms } from '../security/scram.ts'
 
 export const acl = shape({
-  resourceType: word(resourceTypes),
-  patternType: word(patternTypes),
+  resourceType: enumOf(resourceTypes),
+  patternType: enumOf(patternTypes),
   name: text,
   principal: text,
   host: text,
-  operation: word(operationNames),
-  permission: word(permissions),
+  operation: enumOf(operationNames),
+  permission: enumOf(permissions),
 })
 
 const aclFilter = shape({
-  resourceType: optional(word(resourceTypes)),
-  patternType: optional(word([...patternTypes, 'match'])),
+  resourceType: optional(enumOf(resourceTypes)),
+  patternType: optional(enumOf([...patternTypes, 'match'])),
   name: optional(text),
   principal: optional(text),
   host: optional(text),
-  operation: optional(word(operationNames)),
-  permission: optional(word(permissions)),
+  operation: optional(enumOf(operationNames)),
+  permission: optional(enumOf(permissions)),
 })
 
-const scramMechanism = word(scramMechanisms)
+const scramMechanism = enumOf(scramMechanisms)
 
 /** The bytes are copied on decoding, so that the metadata image does not retain the entire frame. */
 const scramCredential = shape({
-  salt: ownBytes,
+  salt: copiedBytes,
   iterations: count,
-  storedKey: ownBytes,
-  serverKey: ownBytes,
+  storedKey: copiedBytes,
+  serverKey: copiedBytes,
 })
 
 export const describeAcls = {
@@ -67,7 +67,11 @@ export const checkRights = {
   /** Checks whether the caller is authorized for each operation, without performing it. */
   request: shape({
     rights: list(
-      shape({ operation: word(requestOperations), resourceType: word(resourceTypes), name: text }),
+      shape({
+        operation: enumOf(requestOperations),
+        resourceType: enumOf(resourceTypes),
+        name: text,
+      }),
     ),
   }),
   /**
@@ -84,7 +88,7 @@ export const createAcls = {
   request: shape({
     acls: list(acl),
     /** Also accepts operations that are never checked on the resource type, such as `write` on a group. */
-    takesAnyOperation: optional(mark),
+    takesAnyOperation: optional(trueOrAbsent),
   }),
   /** In request order. */
   response: shape({ results: list(shape({ error: optional(error) })) }),

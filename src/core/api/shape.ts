@@ -81,10 +81,10 @@ type Flat<T> = { readonly [N in keyof T]: T[N] }
 
 export const text: Kind<string> = { is: 'text' }
 export const flag: Kind<boolean> = { is: 'flag' }
-export const mark: Kind<true> = { is: 'mark' }
+export const trueOrAbsent: Kind<true> = { is: 'mark' }
 export const bytes: Kind<Uint8Array> = { is: 'bytes' }
 /** Bytes that are copied on decoding because they are long-lived. A view would keep the entire frame in memory. */
-export const ownBytes: Kind<Uint8Array> = { is: 'own-bytes' }
+export const copiedBytes: Kind<Uint8Array> = { is: 'own-bytes' }
 /** An error code with its message. */
 export const error: Kind<ItemError> = { is: 'error' }
 /** An error code without a message. */
@@ -104,7 +104,7 @@ export function number<T = number>(what: string, min: number, max: number): Numb
 /** A non-negative integer: a number of items, bytes or milliseconds. */
 export const count = number('a count', 0, Number.MAX_SAFE_INTEGER)
 /** A signed integer, such as a timestamp or an epoch with sentinel values. */
-export const whole = number('an integer', Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
+export const integer = number('an integer', Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
 export const real: Kind<number> = { is: 'real' }
 export const nodeId = number<NodeId>('a node ID', 0, int32Max)
 export const partition = number<PartitionIndex>('a partition', 0, int32Max)
@@ -124,11 +124,11 @@ export const incarnationId: IdKind<IncarnationId> = { is: 'id', what: 'an incarn
  * A string enum. Unknown values, such as those from newer releases, decode as `other`, or are rejected if it is not
  * given.
  */
-export function word<const W extends string>(words: readonly W[], other?: NoInfer<W>): Kind<W> {
-  return { is: 'word', words, ...(other !== undefined && { other }) }
+export function enumOf<const W extends string>(values: readonly W[], other?: NoInfer<W>): Kind<W> {
+  return { is: 'word', words: values, ...(other !== undefined && { other }) }
 }
 
-export function exactly<const T extends string | number>(value: T): Kind<T> {
+export function literal<const T extends string | number>(value: T): Kind<T> {
   return { is: 'exactly', value }
 }
 
@@ -137,7 +137,7 @@ export function list<T>(of: Kind<T>): Kind<readonly T[]> {
 }
 
 /** An optional list that is absent instead of empty. */
-export function some<T>(of: Kind<T>): Kind<readonly T[]> & { readonly isOptional: true } {
+export function nonEmptyList<T>(of: Kind<T>): Kind<readonly T[]> & { readonly isOptional: true } {
   return { is: 'list', of, isSome: true, isOptional: true }
 }
 
@@ -151,7 +151,7 @@ export function shape<const F extends Fields>(fields: F): Shape<F> {
 }
 
 /** A message without fields. */
-export const nothing: Kind<Readonly<Record<string, never>>> = { is: 'shape', fields: {} }
+export const emptyMessage: Kind<Readonly<Record<string, never>>> = { is: 'shape', fields: {} }
 
 export function either<const K extends readonly Kind[]>(...kinds: K): Kind<Value<K[number]>> {
   return { is: 'either', kinds }

@@ -9,18 +9,18 @@ import {
   epoch,
   error,
   list,
-  mark,
+  trueOrAbsent,
   offset,
   optional,
-  ownBytes,
+  copiedBytes,
   partition,
   records,
   shape,
   text,
   topicId,
   type Value,
-  whole,
-  word,
+  integer,
+  enumOf,
 } from './shape.ts'
 
 export const shareGroupHeartbeat = {
@@ -29,7 +29,7 @@ export const shareGroupHeartbeat = {
     groupId: text,
     memberId: text,
     /** The last epoch received from the coordinator, or `joiningEpoch` or `leavingEpoch`. */
-    memberEpoch: whole,
+    memberEpoch: integer,
     rackId: optional(text),
     topicNames: optional(list(text)),
     /** Maximum time that the coordinator may delay the response. Meanwhile the connection proves liveness. */
@@ -37,7 +37,7 @@ export const shareGroupHeartbeat = {
   }),
   response: shape({
     memberId: text,
-    memberEpoch: whole,
+    memberEpoch: integer,
     heartbeatIntervalMs: count,
     /** All partitions of the member's topics. Absent if the group has not changed. */
     assignment: optional(list(topicPartitionList)),
@@ -61,7 +61,7 @@ const acknowledgement = shape({
    * - `renew`: restart the acquisition lock.
    * - `return`: processing never started, so this delivery does not count.
    */
-  type: word(['accept', 'release', 'reject', 'renew', 'return']),
+  type: enumOf(['accept', 'release', 'reject', 'renew', 'return']),
   /** The delivery being acknowledged, so that a duplicate request does not affect the next delivery. */
   deliveryCount: optional(count),
   /** Delay before released records are redelivered, at most `releaseWaitMsMax`. */
@@ -78,18 +78,18 @@ export const releaseWaitMsMax = 60_000
 const acquiredRange = shape({ ...offsetRange.fields, deliveryCount: count })
 export type AcquiredRange = Value<typeof acquiredRange>
 
-const partitionShare = shape({
+const sharePartitionFetch = shape({
   topicId,
   partition,
   acknowledgements: list(acknowledgement),
   /** Only acknowledges, and fetches no records from this partition. */
-  wantsNothing: optional(mark),
+  wantsNothing: optional(trueOrAbsent),
   /** Where the group starts if it has never consumed the partition. Defaults to `share.auto.offset.reset`. */
-  from: optional(word(['earliest', 'latest'])),
+  from: optional(enumOf(['earliest', 'latest'])),
 })
-export type PartitionShare = Value<typeof partitionShare>
+export type SharePartitionFetch = Value<typeof sharePartitionFetch>
 
-const partitionShared = shape({
+const sharePartitionFetched = shape({
   topicId,
   partition,
   /** Why no records could be acquired. */
@@ -106,7 +106,7 @@ const partitionShared = shape({
   /** The batches that contain the acquired records. The member must skip any other records in them. */
   records,
 })
-export type PartitionShared = Value<typeof partitionShared>
+export type SharePartitionFetched = Value<typeof sharePartitionFetched>
 
 export const shareFetch = {
   /**
@@ -121,7 +121,7 @@ export const shareFetch = {
     /** With 0, the request only acknowledges. */
     recordCountMax: count,
     /** Acquires all of the last batch, even if that exceeds `recordCountMax`. */
-    takesWholeBatches: optional(mark),
+    takesWholeBatches: optional(trueOrAbsent),
     /**
      * Present for an SDK queue worker, which counts delivery attempts itself. The broker never archives a worker's
      * records for exceeding the delivery limit. A worker's locks survive a leader change, and its `accept` or `reject`
@@ -129,11 +129,11 @@ export const shareFetch = {
      */
     worker: optional(shape({ lockMs: count, isolation })),
     /** Releases all records that the member still holds on this broker. */
-    isLeaving: optional(mark),
-    partitions: list(partitionShare),
+    isLeaving: optional(trueOrAbsent),
+    partitions: list(sharePartitionFetch),
   }),
   /** Partitions with acknowledgements, records or an error. */
-  response: shape({ lockMs: count, partitions: list(partitionShared) }),
+  response: shape({ lockMs: count, partitions: list(sharePartitionFetched) }),
 }
 export type ShareFetchRequest = Value<typeof shareFetch.request>
 export type ShareFetchResponse = Value<typeof shareFetch.response>
@@ -160,7 +160,7 @@ export type ShareProgress = Value<typeof shareProgress>
 
 export const describeShareOffsets = {
   /** With `isTokenOnly` the response has a token for `alter-share-offsets`, and no partitions. */
-  request: shape({ groupId: text, isTokenOnly: optional(mark) }),
+  request: shape({ groupId: text, isTokenOnly: optional(trueOrAbsent) }),
   /** Every partition that the group has consumed. */
   response: shape({ partitions: list(shareProgress), token: optional(text) }),
 }
@@ -191,7 +191,7 @@ export type AlterShareOffsetsRequest = Value<typeof alterShareOffsets.request>
 export type AlterShareOffsetsResponse = Value<typeof alterShareOffsets.response>
 
 /** A group's state in one partition, encoded by `core/replica/share/saved-share.ts`. */
-const shareState = shape({ topicId, partition, leaderEpoch: epoch, state: ownBytes })
+const shareState = shape({ topicId, partition, leaderEpoch: epoch, state: copiedBytes })
 export type ShareState = Value<typeof shareState>
 
 export const claimShareState = {
@@ -217,7 +217,7 @@ export const claimShareState = {
     ),
   }),
   /** In request order. FENCED_LEADER_EPOCH means that a later leader has taken ownership. */
-  response: shape({ partitions: list(shape({ ...partitionOutcome.fields, state: ownBytes })) }),
+  response: shape({ partitions: list(shape({ ...partitionOutcome.fields, state: copiedBytes })) }),
 }
 export type ClaimShareStateRequest = Value<typeof claimShareState.request>
 export type ClaimShareStateResponse = Value<typeof claimShareState.response>
@@ -227,7 +227,7 @@ export const saveShareState = {
   request: shape({
     groupId: text,
     partitions: list(
-      shape({ topicId, partition, claimId: text, sequence: count, state: ownBytes }),
+      shape({ topicId, partition, claimId: text, sequence: count, state: copiedBytes }),
     ),
   }),
   /** In request order. FENCED_LEADER_EPOCH means that the writer has lost ownership. */
@@ -243,7 +243,7 @@ export const resetShareState = {
   request: shape({
     groupId: text,
     partitions: list(shareStart),
-    forgetsAll: optional(mark),
+    forgetsAll: optional(trueOrAbsent),
     /** Identical in every attempt of one change. An attempt that arrives after another has committed only reads. */
     changeId: optional(text),
     /**
@@ -253,7 +253,11 @@ export const resetShareState = {
     token: optional(text),
   }),
   /** All states of the group before the change. */
-  response: shape({ partitions: list(shareState), token: optional(text), isStale: optional(mark) }),
+  response: shape({
+    partitions: list(shareState),
+    token: optional(text),
+    isStale: optional(trueOrAbsent),
+  }),
 }
 export type ResetShareStateRequest = Value<typeof resetShareState.request>
 export type ResetShareStateResponse = Value<typeof resetShareState.response>

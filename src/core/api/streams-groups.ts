@@ -14,8 +14,8 @@ import {
   shape,
   text,
   type Value,
-  whole,
-  word,
+  integer,
+  enumOf,
 } from './shape.ts'
 
 /** Tasks of one subtopology. */
@@ -63,7 +63,7 @@ export type SubtopologySpec = Value<typeof subtopologySpec>
 /** The parts of an application's topology that task assignment needs. */
 export const topologySpec = shape({
   /** Increases when the topology changes. */
-  epoch: whole,
+  epoch: integer,
   subtopologies: list(subtopologySpec),
 })
 export type TopologySpec = Value<typeof topologySpec>
@@ -88,7 +88,7 @@ export const streamsStatuses = [
 
 /** A condition that prevents tasks from running, or that requires action from the member. */
 export const streamsStatus = shape({
-  type: word(streamsStatuses),
+  type: enumOf(streamsStatuses),
   /** A message that names the affected topics or member. */
   detail: text,
 })
@@ -123,7 +123,7 @@ export const streamsGroupHeartbeat = {
   /** The member's epoch, and its assignment if that has changed. */
   response: shape({
     memberId: text,
-    memberEpoch: whole,
+    memberEpoch: integer,
     /** Delay before the next heartbeat. It is 0 after a long poll. */
     heartbeatIntervalMs: count,
     /** A replica that lags by at most this many records is caught up, which its member reports immediately. */
@@ -145,7 +145,7 @@ export type StreamsGroupHeartbeatResponse = Value<typeof streamsGroupHeartbeat.r
 /** The member fields that are specific to streams groups. */
 export const describedStreamsMember = shape({
   processId: text,
-  topologyEpoch: whole,
+  topologyEpoch: integer,
   endpoint: optional(userEndpoint),
   clientTags: dictionary(text),
   tasks: taskSets,

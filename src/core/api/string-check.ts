@@ -13,12 +13,12 @@ import { operationOf } from './operations.ts'
 import { fitsKafkaString, stringBytesMax } from './request-limits.ts'
 import { type Kind } from './shape.ts'
 
-interface WrongString {
+interface InvalidString {
   readonly field: string
   readonly text: string
 }
 
-type FindWrongString = (value: unknown) => WrongString | undefined
+type FindInvalidString = (value: unknown) => InvalidString | undefined
 
 /** Operations that remove state, or that a broker needs to remove a share group. */
 const deletions: readonly ApiName[] = [
@@ -39,7 +39,7 @@ const checkedByHandler: { readonly [A in ApiName]?: string } = {
   'alter-users': 'name',
 }
 
-const finders = new Map<ApiName, FindWrongString>()
+const finders = new Map<ApiName, FindInvalidString>()
 
 /** Returns an error for the first string in the request that Kafka's protocol cannot carry, if there is one. */
 export function rejectStrings<A extends ApiName>(
@@ -48,9 +48,9 @@ export function rejectStrings<A extends ApiName>(
 ): Rejection | undefined {
   const checked =
     api === 'alter-configs' ? withoutRemovals(request as AlterConfigsRequest) : request
-  const wrong = finderOf(api)(checked)
-  if (wrong === undefined) return undefined
-  const { field, text } = wrong
+  const invalid = finderOf(api)(checked)
+  if (invalid === undefined) return undefined
+  const { field, text } = invalid
   const problem = text.isWellFormed()
     ? `is longer than ${stringBytesMax} bytes, the limit of Kafka's protocol: use a shorter one`
     : 'contains a lone surrogate, which UTF-8 cannot encode: use valid Unicode'
@@ -66,7 +66,7 @@ function withoutRemovals(request: AlterConfigsRequest): AlterConfigsRequest {
   return { ...request, resources }
 }
 
-function finderOf(api: ApiName): FindWrongString {
+function finderOf(api: ApiName): FindInvalidString {
   let finder = finders.get(api)
   if (finder === undefined) {
     const { service, isRead } = operationOf(api)
@@ -85,15 +85,17 @@ function compile(
   kind: Kind,
   field: string,
   skipped: string | undefined,
-): FindWrongString | undefined {
-  if (kind.is === 'text') return field === skipped ? undefined : (value) => wrongIn(field, value)
+): FindInvalidString | undefined {
+  if (kind.is === 'text')
+    return field === skipped ? undefined : (value) => checkString(field, value)
   if (kind.is === 'dictionary')
-    return (value) => firstOf(Object.entries(value as object).flat(), (one) => wrongIn(field, one))
+    return (value) =>
+      firstOf(Object.entries(value as object).flat(), (one) => checkString(field, one))
   if (kind.is === 'list') {
     const find = compile(kind.of, field, skipped)
     return find && ((value) => (Array.isArray(value) ? firstOf(value, find) : undefined))
   }
-  const parts: FindWrongString[] = []
+  const parts: FindInvalidString[] = []
   if (kind.is === 'either')
     parts.push(...kind.kinds.flatMap((one) => compile(one, field, skipped) ?? []))
   if (kind.is === 'shape')
@@ -108,18 +110,18 @@ function compile(
   return parts.length === 0 ? undefined : (value) => firstOf(parts, (find) => find(value))
 }
 
-function wrongIn(field: string, text: unknown): WrongString | undefined {
+function checkString(field: string, text: unknown): InvalidString | undefined {
   if (typeof text !== 'string' || (fitsKafkaString(text) && text.isWellFormed())) return undefined
   return { field, text }
 }
 
 function firstOf<T>(
   items: readonly T[],
-  find: (item: T) => WrongString | undefined,
-): WrongString | undefined {
+  find: (item: T) => InvalidString | undefined,
+): InvalidString | undefined {
   for (const item of items) {
-    const wrong = find(item)
-    if (wrong !== undefined) return wrong
+    const invalid = find(item)
+    if (invalid !== undefined) return invalid
   }
   return undefined
 }

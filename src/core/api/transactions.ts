@@ -8,19 +8,19 @@ import {
   error,
   flag,
   list,
-  mark,
+  trueOrAbsent,
   nodeId,
-  nothing,
+  emptyMessage,
   optional,
   partition,
   producerEpoch,
   producerId,
   shape,
-  some,
+  nonEmptyList,
   text,
   type Value,
-  whole,
-  word,
+  integer,
+  enumOf,
 } from './shape.ts'
 
 /** Transaction states, indexed by Kafka's state ID. */
@@ -33,7 +33,7 @@ export const transactionStates = [
   'complete-abort',
 ] as const
 
-export const transactionState = word(transactionStates)
+export const transactionState = enumOf(transactionStates)
 export type TransactionState = Value<typeof transactionState>
 
 /** Partitions of one topic. */
@@ -41,18 +41,18 @@ export const topicWithPartitions = shape({ topic: text, partitions: list(partiti
 export type TopicWithPartitions = Value<typeof topicWithPartitions>
 
 /** Identifies a producer's current transaction. */
-export const transactionOf = shape({ ...producerIdentity.fields, transactionalId: text })
-export type TransactionOf = Value<typeof transactionOf>
+export const transactionIdentity = shape({ ...producerIdentity.fields, transactionalId: text })
+export type TransactionIdentity = Value<typeof transactionIdentity>
 
 export const addPartitionsToTransaction = {
   /** Adds partitions to the producer's transaction, and starts one if none is open. */
   request: shape({
-    ...transactionOf.fields,
+    ...transactionIdentity.fields,
     topics: list(topicWithPartitions),
     /**
      * Only verifies that all partitions are already in the transaction, and rejects the request otherwise (KIP-890).
      */
-    verifyOnly: optional(mark),
+    verifyOnly: optional(trueOrAbsent),
   }),
   /** The request succeeds or fails for all partitions together. */
   response: shape({
@@ -65,19 +65,19 @@ export type AddPartitionsToTransactionResponse = Value<typeof addPartitionsToTra
 
 export const addOffsetsToTransaction = {
   /** Adds the group's `__consumer_offsets` partition to the transaction. */
-  request: shape({ ...transactionOf.fields, groupId: text }),
-  response: nothing,
+  request: shape({ ...transactionIdentity.fields, groupId: text }),
+  response: emptyMessage,
 }
 
 export const endTransaction = {
   /** Commits or aborts the producer's transaction. */
   request: shape({
-    ...transactionOf.fields,
+    ...transactionIdentity.fields,
     isCommit: flag,
     /** Transaction version 2: the response carries the epoch for the next transaction, and the old epoch is fenced. */
     raisesEpoch: flag,
     /** An abort also succeeds if the transaction has timed out or an operator has aborted it, as in Kafka's EndTxn 5. */
-    acceptsEarlierAbort: optional(mark),
+    acceptsEarlierAbort: optional(trueOrAbsent),
   }),
   /**
    * The outcome is final, although the markers may not be written yet. The producer ID and epoch are for the next
@@ -101,7 +101,7 @@ export const writeTransactionMarkers = {
          * The marker's epoch was bumped: the transaction was written in the previous epoch, so one that is open in this
          * epoch is a later transaction.
          */
-        hasNewEpoch: optional(mark),
+        hasNewEpoch: optional(trueOrAbsent),
         topics: list(topicWithPartitions),
       }),
     ),
@@ -114,11 +114,11 @@ export type WriteTransactionMarkersResponse = Value<typeof writeTransactionMarke
 
 /** The coordinator's view of a transaction. */
 export const describedTransaction = shape({
-  ...transactionOf.fields,
+  ...transactionIdentity.fields,
   state: transactionState,
   timeoutMs: count,
   /** Present only while the transaction is in progress. */
-  startedAtMs: optional(whole),
+  startedAtMs: optional(integer),
   topics: list(topicWithPartitions),
 })
 export type DescribedTransaction = Value<typeof describedTransaction>
@@ -143,8 +143,8 @@ export const listTransactions = {
    * that it coordinates.
    */
   request: shape({
-    states: some(transactionState),
-    producerIds: some(count),
+    states: nonEmptyList(transactionState),
+    producerIds: nonEmptyList(count),
     /** Selects only transactions that have been open for longer than this, in ms. */
     runsLongerThanMs: optional(count),
     /** A regular expression that must match the entire transactional ID. */
@@ -152,12 +152,12 @@ export const listTransactions = {
   }),
   /** The transactions that this broker coordinates. */
   response: shape({
-    transactions: list(shape({ ...transactionOf.fields, state: transactionState })),
+    transactions: list(shape({ ...transactionIdentity.fields, state: transactionState })),
     /**
      * Brokers that a leaderless `__transaction_state` partition is waiting for. No broker lists the transactions of
      * that partition.
      */
-    awaitedBrokers: some(nodeId),
+    awaitedBrokers: nonEmptyList(nodeId),
   }),
 }
 /**

@@ -3,7 +3,7 @@
  * reassignment is adding it or a topic setting lists it. ISR members are never throttled, and neither are replicas that
  * a partition needs in order to accept writes again.
  */
-import { Budget } from '../../base/budget.ts'
+import { RateLimiter } from '../../base/budget.ts'
 import { type NodeId, type Offset, type PartitionIndex } from '../../base/id.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { type Leader } from './leader.ts'
@@ -46,6 +46,6 @@ export function mayDelay(leader: Leader, followerId: NodeId, fetchOffset: Offset
 }
 
 /** Creates the byte budget for one side of a broker's throttled replication. */
-export function replicationBudget(): Budget {
-  return new Budget({ spareMs: 100, waitMsMax: 600_000 })
+export function replicationBudget(): RateLimiter {
+  return new RateLimiter({ burstMs: 100, waitMsMax: 600_000 })
 }

@@ -96,7 +96,7 @@ export function decodeGroupOffsets(bytes: Uint8Array): readonly StoredOffset[] {
   return listAt(decode(bytes), 'positions').map((position) => ({
     group: stringAt(position, 'group'),
     partition: kinds.readNumber(kinds.partition, numberAt(position, 'partition')),
-    committed: kinds.readNumber(kinds.whole, numberAt(position, 'committed')),
+    committed: kinds.readNumber(kinds.integer, numberAt(position, 'committed')),
     ...('metadata' in position && { metadata: stringAt(position, 'metadata') }),
     ...(position['isFromStart'] === true && { isFromStart: true as const }),
   }))

@@ -4,7 +4,7 @@
  * repartition topics.
  */
 import { Heap } from '../../base/heap.ts'
-import { rehearse, type Serde } from '../../base/serde.ts'
+import { allowOffline, type Serde } from '../../base/serde.ts'
 import { type KTable } from './builder/faces.ts'
 import { type Topic } from './operators/topics.ts'
 import { noHeaders, type BytesRecord, type OutputRecord, type RecordHeader } from './record.ts'
@@ -116,7 +116,7 @@ export class TopologyTestDriver {
       isCaching: options.isCaching ?? false,
     }
     const { globals, subtopologies } = topology
-    for (const serdes of topology.serdes()) rehearse(serdes)
+    for (const serdes of topology.serdes()) allowOffline(serdes)
     this.#globals = globals && new Task({ ...common, subtopology: globals }, this.#nowMs)
     const nodes = subtopologies.flatMap((part) => part.nodes)
     const order = new Map(topology.nodes.map((node, at) => [node, at]))
@@ -138,7 +138,7 @@ export class TopologyTestDriver {
    */
   pipe<K, V>(topic: Topic<K, V>, record: PipedRecord<K, V>): void {
     const { key, value, timestampMs = this.#nowMs, headers = noHeaders } = record
-    rehearse(topic)
+    allowOffline(topic)
     this.#resetLoopDetection()
     this.#send(topic.name, {
       key: key === undefined ? undefined : topic.key.serialize(key),
@@ -303,7 +303,7 @@ function decoded(
 ): ReadRecord {
   const { topic, key, value, timestampMs, headers } = record
   const serdes = given ?? (record.serdes as Partial<Topic<unknown, unknown>>) // a sink's serdes may have no deserializer
-  rehearse(serdes)
+  allowOffline(serdes)
   const read = (serde: Partial<Serde<unknown>> | undefined, bytes: Uint8Array | undefined) =>
     bytes === undefined ? undefined : (serde?.deserialize?.(bytes) ?? bytes)
   return {

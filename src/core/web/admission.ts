@@ -16,13 +16,13 @@ export interface AdmissionRules {
   /** Callers must present a password or an access token. */
   readonly requiresCredentials: boolean
   /** Callers must present a client certificate. */
-  readonly needsCertificate: boolean
+  readonly requiresCertificate: boolean
   /** `http.anonymous.enable` is set, and a client listener also accepts unauthenticated clients. */
   readonly allowsAnonymous: boolean
   /** The node has a certificate, so the port also accepts TLS. */
   readonly hasTls: boolean
   /** `http.remote.access.enable`. */
-  readonly opensToOthers: boolean
+  readonly allowsRemoteAccess: boolean
   /** `http.plaintext.login.enable`. */
   readonly allowsPlaintextAuth: boolean
   /** The node's host names, in lowercase. `*` matches any name. */
@@ -30,7 +30,7 @@ export interface AdmissionRules {
 }
 
 /** The properties of a request that admission depends on. A missing header is ''. */
-export interface Visit {
+export interface RequestInfo {
   readonly host: string
   readonly origin: string
   /** `Sec-Fetch-Site` and `Sec-Fetch-Dest`, which browsers set and scripts cannot forge. */
@@ -52,30 +52,30 @@ const address = /^(?:\d{1,3}(?:\.\d{1,3}){3}|\[[\da-f:.]+\])$/
  */
 export function checkOrigin(
   rules: AdmissionRules,
-  visit: Visit,
+  request: RequestInfo,
   isPage: boolean,
 ): WebRejection | undefined {
-  const host = visit.host.toLowerCase()
+  const host = request.host.toLowerCase()
   const name = host.replace(/\.?(?::\d+)?$/, '')
   // TLS rules out DNS rebinding, because this node has no certificate for an attacker's host name.
-  const isOwnName =
-    visit.isEncrypted ||
+  const isKnownHost =
+    request.isEncrypted ||
     address.test(name) ||
     privateName.test(name) ||
     rules.hostNames.some((own) => own === '*' || own === name)
-  if (!isOwnName)
+  if (!isKnownHost)
     return forbidden(
       'UNKNOWN_HOST',
       `Unknown host name ${JSON.stringify(name.slice(0, 100))}: use the node’s IP address, or add the name to http.host.names.`,
     )
-  if (isPage && visit.fetchDest === 'document') return undefined
-  const isFramed = ['iframe', 'frame', 'embed', 'object'].includes(visit.fetchDest)
+  if (isPage && request.fetchDest === 'document') return undefined
+  const isFramed = ['iframe', 'frame', 'embed', 'object'].includes(request.fetchDest)
   // A proxy may rewrite Host, so the browser's Sec-Fetch-Site takes precedence.
-  const isOwnPage =
-    visit.fetchSite === ''
-      ? visit.origin === '' || visit.origin.toLowerCase().replace(/^https?:\/\//, '') === host
-      : visit.fetchSite === 'same-origin' || visit.fetchSite === 'none'
-  if (isOwnPage && !isFramed) return undefined
+  const isSameOrigin =
+    request.fetchSite === ''
+      ? request.origin === '' || request.origin.toLowerCase().replace(/^https?:\/\//, '') === host
+      : request.fetchSite === 'same-origin' || request.fetchSite === 'none'
+  if (isSameOrigin && !isFramed) return undefined
   return forbidden('FOREIGN_PAGE', 'Requests from other origins and from frames are not allowed.')
 }
 
@@ -85,7 +85,7 @@ export function checkOrigin(
  */
 export function anonymousRules(rules: AdmissionRules): AdmissionRules {
   return rules.allowsAnonymous
-    ? { ...rules, requiresCredentials: false, needsCertificate: false }
+    ? { ...rules, requiresCredentials: false, requiresCertificate: false }
     : rules
 }
 
@@ -93,8 +93,8 @@ export function anonymousRules(rules: AdmissionRules): AdmissionRules {
  * Denies a request for a local-only route that comes from another host or through a proxy. Credentials do not override
  * this check.
  */
-export function checkLocalOnly(visit: Visit): WebRejection | undefined {
-  if (visit.isLocal) return undefined
+export function checkLocalOnly(request: RequestInfo): WebRejection | undefined {
+  if (request.isLocal) return undefined
   return forbidden(
     'LOCAL_ONLY',
     'This route is only available on the node’s own host: request 127.0.0.1 directly, without a proxy.',
@@ -107,22 +107,23 @@ export function checkLocalOnly(visit: Visit): WebRejection | undefined {
  */
 export function checkCaller(
   rules: AdmissionRules,
-  visit: Visit,
-  isInvited: boolean,
+  request: RequestInfo,
+  isExempt: boolean,
 ): WebRejection | undefined {
-  if (rules.needsCertificate && !visit.hasCertificate)
+  if (rules.requiresCertificate && !request.hasCertificate)
     return forbidden(
       'CERTIFICATE_REQUIRED',
       'This cluster requires a client certificate: use HTTPS and present one.',
     )
   if (rules.requiresCredentials) {
-    if (visit.isLocal || visit.isEncrypted || rules.allowsPlaintextAuth) return undefined
-    const next = rules.hasTls
+    if (request.isLocal || request.isEncrypted || rules.allowsPlaintextAuth) return undefined
+    const advice = rules.hasTls
       ? 'use HTTPS on the same port'
       : 'configure a SASL_SSL listener, or put a TLS-terminating proxy in front of this port and set http.plaintext.login.enable=true'
-    return forbidden('TLS_REQUIRED', `Remote clients must authenticate over TLS: ${next}.`)
+    return forbidden('TLS_REQUIRED', `Remote clients must authenticate over TLS: ${advice}.`)
   }
-  if (visit.isLocal || visit.hasCertificate || isInvited || rules.opensToOthers) return undefined
+  if (request.isLocal || request.hasCertificate || isExempt || rules.allowsRemoteAccess)
+    return undefined
   return forbidden(
     'KEY_REQUIRED',
     'Authentication is disabled, so this node accepts only local requests: open the link that the node printed at startup, or set http.remote.access.enable=true.',

@@ -14,9 +14,9 @@ export function commandLine(
 ): string {
   const flags = Object.entries(options).flatMap(([name, given = false]) => {
     if (typeof given === 'boolean') return given ? [`--${name}`] : []
-    return (typeof given === 'object' ? given : [given]).flatMap((one) => [
+    return (typeof given === 'object' ? given : [given]).flatMap((item) => [
       `--${name}`,
-      String(one),
+      String(item),
     ])
   })
   // After `--`, a name that starts with a hyphen is not parsed as an option.

@@ -56,7 +56,7 @@ export class DayHistory {
       const last = Math.floor(toMs / stepMs)
       const first = Math.max(Math.floor(fromMs / stepMs), last - ring.slotCount + 1)
       for (let step = first; step <= last; step++) {
-        const index = this.#claim(ring, step)
+        const index = this.#slotFor(ring, step)
         const ms = Math.min(toMs, (step + 1) * stepMs) - Math.max(fromMs, step * stepMs)
         this.#coveredMs[index] = (this.#coveredMs[index] ?? 0) + ms
         for (const { sums, value } of active) sums[index] = (sums[index] ?? 0) + value * ms
@@ -77,7 +77,7 @@ export class DayHistory {
   read(names: readonly string[], range: HistoryRange, nowMs: number): HistoryPoints {
     const ring = rings[range]
     const first = Math.floor(nowMs / ring.stepMs) - ring.slotCount + 1
-    const all = this.#found(names)
+    const all = this.#existingSeries(names)
     const isKept = all.length > 0 || names.every((name) => this.isKept(name))
     const points = Array.from({ length: ring.slotCount }, (_, at) => {
       const index = indexOf(ring, first + at)
@@ -89,7 +89,7 @@ export class DayHistory {
 
   /** Returns the last 15 minutes as up to 30 points for a sparkline. Empty if the series were always 0. */
   trend(names: readonly string[], nowMs: number): readonly number[] {
-    const all = this.#found(names)
+    const all = this.#existingSeries(names)
     const ring = rings.recent
     const last = Math.floor(nowMs / ring.stepMs)
     const points: number[] = []
@@ -101,7 +101,7 @@ export class DayHistory {
     return points
   }
 
-  #found(names: readonly string[]): readonly Series[] {
+  #existingSeries(names: readonly string[]): readonly Series[] {
     return names.flatMap((name) => this.#series.get(name) ?? [])
   }
 
@@ -113,7 +113,7 @@ export class DayHistory {
   }
 
   /** Returns the slot index of a step, and clears the slot if it held an earlier step. */
-  #claim(ring: Ring, step: number): number {
+  #slotFor(ring: Ring, step: number): number {
     const index = indexOf(ring, step)
     if (this.#steps[index] === step) return index
     this.#steps[index] = step

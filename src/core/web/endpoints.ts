@@ -13,11 +13,11 @@ import {
   nullable,
   object,
   real,
-  said,
+  described,
   type Schema,
   text,
-  whole,
-  word,
+  integer,
+  enumOf,
 } from './json-schema.ts'
 import * as views from './views.ts'
 
@@ -33,18 +33,26 @@ export interface Endpoint {
   readonly kind: 'plain' | 'records' | 'change'
 }
 
-const nothing = object({})
+const emptyObject = object({})
 const index = between(0, 0x7fffffff)
 
-function plain<T, G>(summary: string, takes: Schema<T>, gives: Schema<G>): Row<T, G, 'plain'> {
+function plainEndpoint<T, G>(
+  summary: string,
+  takes: Schema<T>,
+  gives: Schema<G>,
+): Row<T, G, 'plain'> {
   return { summary, takes, gives, kind: 'plain' }
 }
 
-function shows<T, G>(summary: string, takes: Schema<T>, gives: Schema<G>): Row<T, G, 'records'> {
+function recordsEndpoint<T, G>(
+  summary: string,
+  takes: Schema<T>,
+  gives: Schema<G>,
+): Row<T, G, 'records'> {
   return { summary, takes, gives, kind: 'records' }
 }
 
-function change<T>(summary: string, takes: Schema<T>): Row<T, views.ChangeView, 'change'> {
+function changeEndpoint<T>(summary: string, takes: Schema<T>): Row<T, views.ChangeView, 'change'> {
   return { summary, takes, gives: views.changeView, kind: 'change' }
 }
 
@@ -57,29 +65,32 @@ interface Row<T, G, K> {
 
 const position = 'earliest, latest, an offset, -10 for ten before the end, or a time in ISO 8601'
 
-const reading = {
-  from: said(`Start position: ${position}. Default: earliest; latest with follow.`, text),
-  until: said('End position, in the same format as from. Default: latest.', text),
-  partition: said('Default: all.', index),
-  order: said('Sort order. Default: oldest first.', word(['oldest', 'newest'])),
-  max: said(
+const readParameters = {
+  from: described(`Start position: ${position}. Default: earliest; latest with follow.`, text),
+  until: described('End position, in the same format as from. Default: latest.', text),
+  partition: described('Default: all.', index),
+  order: described('Sort order. Default: oldest first.', enumOf(['oldest', 'newest'])),
+  max: described(
     'Maximum number of records per response, or per second with follow. Default: 100.',
     between(1, 10_000),
   ),
-  where: said(
+  where: described(
     'Search terms, all of which must match: tea key=ann value.total>100 header.trace:ab -is:json',
     text,
   ),
-  isolation: said('Default: committed.', word(['committed', 'uncommitted'])),
-  cursor: said('The cursor of the previous response. It replaces from, until and partition.', text),
+  isolation: described('Default: committed.', enumOf(['committed', 'uncommitted'])),
+  cursor: described(
+    'The cursor of the previous response. It replaces from, until and partition.',
+    text,
+  ),
 }
 
-const following = {
-  follow: said(
+const followParameters = {
+  follow: described(
     'Streams server-sent events indefinitely: `record`, and `progress` with leftOutCount and problems.',
     flag,
   ),
-  sample: said(
+  sample: described(
     'With follow: skip records instead of falling behind. Default: true without from.',
     flag,
   ),
@@ -91,25 +102,25 @@ const newRecord = object(
     key: views.jsonBytes,
     headers: views.headersView,
     headerOrder: list(text),
-    partition: said('Default: chosen by key, as in Kafka.', index),
-    timestampMs: said('Default: now.', whole),
-    topic: said('Ignored, so that a record can be sent as it was read.', text),
-    offset: said('Ignored, like topic.', whole),
-    readableKey: said('Ignored, like topic.', anything),
-    readableValue: said('Ignored, like topic.', anything),
+    partition: described('Default: chosen by key, as in Kafka.', index),
+    timestampMs: described('Default: now.', integer),
+    topic: described('Ignored, so that a record can be sent as it was read.', text),
+    offset: described('Ignored, like topic.', integer),
+    readableKey: described('Ignored, like topic.', anything),
+    readableValue: described('Ignored, like topic.', anything),
   },
 )
 
 const history = {
-  range: said(
+  range: described(
     'The last day at 1-minute resolution, or the last 15 minutes at 5 s. Default: day.',
-    word(['day', 'recent']),
+    enumOf(['day', 'recent']),
   ),
   topic: text,
   group: text,
 }
 
-const snapshot = said(
+const snapshot = described(
   'The `snapshot` of a dry run. The change then affects what the dry run showed, and no records that arrived since.',
   text,
 )
@@ -117,112 +128,124 @@ const snapshot = said(
 const deadLetterSelector = object(
   {},
   {
-    id: said('The ID of one dead-letter record or scheduled record.', text),
-    reason: said('Selects the dead-letter records whose reason contains this string.', text),
-    exactReason: said('Selects the dead-letter records with exactly this reason.', text),
-    all: said('Selects all dead-letter records.', flag),
+    id: described('The ID of one dead-letter record or scheduled record.', text),
+    reason: described('Selects the dead-letter records whose reason contains this string.', text),
+    exactReason: described('Selects the dead-letter records with exactly this reason.', text),
+    all: described('Selects all dead-letter records.', flag),
     snapshot,
   },
 )
 
 export const endpoints = {
-  'GET /openapi.json': plain('This API as an OpenAPI document', nothing, anything),
-  'GET /node': plain('This node and the principal of the caller', nothing, views.nodeView),
-  'POST /session': plain(
+  'GET /openapi.json': plainEndpoint('This API as an OpenAPI document', emptyObject, anything),
+  'GET /node': plainEndpoint(
+    'This node and the principal of the caller',
+    emptyObject,
+    views.nodeView,
+  ),
+  'POST /session': plainEndpoint(
     'Exchanges credentials or the printed key for a token: send it as `Authorization: Session TOKEN`',
-    nothing,
+    emptyObject,
     object({ token: text }),
   ),
-  'DELETE /session': plain('Ends the session', nothing, nothing),
+  'DELETE /session': plainEndpoint('Ends the session', emptyObject, emptyObject),
 
-  'GET /doctor': plain('The findings of the cluster health checks', nothing, views.doctorView),
-  'GET /brokers': plain('Brokers with their disks', nothing, list(views.brokerView)),
-  'GET /history': plain(
+  'GET /doctor': plainEndpoint(
+    'The findings of the cluster health checks',
+    emptyObject,
+    views.doctorView,
+  ),
+  'GET /brokers': plainEndpoint('Brokers with their disks', emptyObject, list(views.brokerView)),
+  'GET /history': plainEndpoint(
     'Rate and lag over time, of the cluster, a topic or a group',
     object({}, history),
     views.historyView,
   ),
-  'GET /quorum': plain('The metadata quorum', nothing, views.quorumView),
-  'GET /metadata': plain(
+  'GET /quorum': plainEndpoint('The metadata quorum', emptyObject, views.quorumView),
+  'GET /metadata': plainEndpoint(
     'One path of the metadata tree',
     object({}, { path: text }),
     views.treeView,
   ),
-  'GET /why': plain(
+  'GET /why': plainEndpoint(
     'Recent events and their causes, oldest first, for one resource or the entire cluster',
     object({}, { type: views.subjectType, name: text }),
     object({
       events: list(views.eventView),
-      leftOut: said('Messages that describe which events are omitted.', list(text)),
+      leftOut: described('Messages that describe which events are omitted.', list(text)),
     }),
   ),
 
-  'GET /topics': plain('All topics', object({}, { internal: flag }), list(views.topicRow)),
-  'POST /topics': change(
+  'GET /topics': plainEndpoint('All topics', object({}, { internal: flag }), list(views.topicRow)),
+  'POST /topics': changeEndpoint(
     'Creates a topic',
     object(
       { name: text },
       { partitions: index, replicationFactor: index, config: dictionary(text) },
     ),
   ),
-  'GET /topics/{topic}': plain('A topic with its partitions', nothing, views.topicView),
-  'DELETE /topics/{topic}': change('Deletes a topic and its records', nothing),
-  'POST /topics/{topic}/partitions': change(
+  'GET /topics/{topic}': plainEndpoint('A topic with its partitions', emptyObject, views.topicView),
+  'DELETE /topics/{topic}': changeEndpoint('Deletes a topic and its records', emptyObject),
+  'POST /topics/{topic}/partitions': changeEndpoint(
     'Increases the number of partitions',
     object({ partitions: index }),
   ),
-  'POST /topics/{topic}/elect': change('Elects the preferred leaders', nothing),
-  'GET /topics/{topic}/config': plain(
+  'POST /topics/{topic}/elect': changeEndpoint('Elects the preferred leaders', emptyObject),
+  'GET /topics/{topic}/config': plainEndpoint(
     'The topic configuration, with the source of each value',
-    nothing,
+    emptyObject,
     list(views.settingView),
   ),
-  'PATCH /topics/{topic}/config': change(
+  'PATCH /topics/{topic}/config': changeEndpoint(
     'Changes the topic configuration; null unsets a key',
     dictionary(nullable(text)),
   ),
-  'GET /topics/{topic}/records': shows(
+  'GET /topics/{topic}/records': recordsEndpoint(
     'Reads or searches records in one step of at most 3 s and 64 MiB, or follows the topic',
-    object({}, { ...reading, ...following }),
+    object({}, { ...readParameters, ...followParameters }),
     views.stepView,
   ),
-  'POST /topics/{topic}/search': shows(
+  'POST /topics/{topic}/search': recordsEndpoint(
     'Reads or searches records, for cursors that are too long for a URL',
-    object({}, reading),
+    object({}, readParameters),
     views.stepView,
   ),
-  'POST /topics/{topic}/records': change(
+  'POST /topics/{topic}/records': changeEndpoint(
     'Writes records with acks=all',
     object({ records: list(newRecord) }),
   ),
 
-  'GET /queues': plain('Topics with scheduled records', nothing, list(views.queueRow)),
-  'GET /topics/{topic}/queue': shows(
+  'GET /queues': plainEndpoint('Topics with scheduled records', emptyObject, list(views.queueRow)),
+  'GET /topics/{topic}/queue': recordsEndpoint(
     'Scheduled records, and dead-letter records by reason; scans all dead-letter records',
     object({}, { reason: text }),
     views.queueView,
   ),
-  'POST /topics/{topic}/queue/retry': change(
+  'POST /topics/{topic}/queue/retry': changeEndpoint(
     'Retries dead-letter records, or delivers a scheduled record now',
     deadLetterSelector,
   ),
-  'POST /topics/{topic}/queue/delete': change(
+  'POST /topics/{topic}/queue/delete': changeEndpoint(
     'Deletes dead-letter records, or cancels a scheduled record',
     deadLetterSelector,
   ),
 
-  'GET /groups': plain('All groups with their lag', nothing, list(views.groupRow)),
-  'GET /groups/{group}': plain('A group: members, and lag by partition', nothing, views.groupView),
-  'DELETE /groups/{group}': change('Deletes an inactive group', nothing),
-  'POST /groups/{group}/reset': change(
+  'GET /groups': plainEndpoint('All groups with their lag', emptyObject, list(views.groupRow)),
+  'GET /groups/{group}': plainEndpoint(
+    'A group: members, and lag by partition',
+    emptyObject,
+    views.groupView,
+  ),
+  'DELETE /groups/{group}': changeEndpoint('Deletes an inactive group', emptyObject),
+  'POST /groups/{group}/reset': changeEndpoint(
     'Resets the committed offsets of an inactive group',
     object(
       {},
       {
-        to: said('earliest, latest, an offset or a time.', text),
-        shift: said(
+        to: described('earliest, latest, an offset or a time.', text),
+        shift: described(
           'Instead of to: shifts the offsets by this many records; negative values rewind.',
-          whole,
+          integer,
         ),
         topic: text,
         partition: index,
@@ -230,32 +253,39 @@ export const endpoints = {
       },
     ),
   ),
-  'GET /streams': plain('Stream-processing applications', nothing, list(views.groupView)),
+  'GET /streams': plainEndpoint(
+    'Stream-processing applications',
+    emptyObject,
+    list(views.groupView),
+  ),
 
-  'GET /transactions': plain(
+  'GET /transactions': plainEndpoint(
     'Transactional IDs, those with an open transaction first',
-    nothing,
+    emptyObject,
     list(views.transactionView),
   ),
-  'POST /transactions/{id}/abort': change('Aborts an open transaction', nothing),
+  'POST /transactions/{id}/abort': changeEndpoint('Aborts an open transaction', emptyObject),
 
-  'GET /users': plain('All users', nothing, list(views.userView)),
-  'PUT /users/{user}': change('Creates a user, or sets its password', object({ password: text })),
-  'DELETE /users/{user}': change('Deletes a user', nothing),
-  'GET /acls': plain('All ACLs', nothing, list(views.aclView)),
-  'POST /acls': change('Adds an ACL', views.aclView),
-  'POST /acls/remove': change('Removes an ACL', views.aclView),
-  'GET /quotas': plain('All quotas, by entity', nothing, list(views.quotaView)),
-  'PATCH /quotas': change(
+  'GET /users': plainEndpoint('All users', emptyObject, list(views.userView)),
+  'PUT /users/{user}': changeEndpoint(
+    'Creates a user, or sets its password',
+    object({ password: text }),
+  ),
+  'DELETE /users/{user}': changeEndpoint('Deletes a user', emptyObject),
+  'GET /acls': plainEndpoint('All ACLs', emptyObject, list(views.aclView)),
+  'POST /acls': changeEndpoint('Adds an ACL', views.aclView),
+  'POST /acls/remove': changeEndpoint('Removes an ACL', views.aclView),
+  'GET /quotas': plainEndpoint('All quotas, by entity', emptyObject, list(views.quotaView)),
+  'PATCH /quotas': changeEndpoint(
     'Sets the quotas of one entity; null unsets a quota',
-    object({ quotas: dictionary(nullable(real)) }, views.quotaOwner),
+    object({ quotas: dictionary(nullable(real)) }, views.quotaEntity),
   ),
 } as const satisfies Readonly<Record<string, Endpoint>>
 
 /** An HTTP method and a path, such as `GET /topics`. */
 export type EndpointName = keyof typeof endpoints
-export type Takes<E extends EndpointName> = Json<(typeof endpoints)[E]['takes']>
-export type Gives<E extends EndpointName> = Json<(typeof endpoints)[E]['gives']>
+export type EndpointRequest<E extends EndpointName> = Json<(typeof endpoints)[E]['takes']>
+export type EndpointResponse<E extends EndpointName> = Json<(typeof endpoints)[E]['gives']>
 
 /** The endpoints that mutate state. */
 export type ChangeName = {

@@ -34,7 +34,7 @@ type ObjectValue<R extends Properties, O extends Properties> = Flat<
 
 export const text: Schema<string> = { type: 'string' }
 export const flag: Schema<boolean> = { type: 'boolean' }
-export const whole: Schema<number> = { type: 'integer' }
+export const integer: Schema<number> = { type: 'integer' }
 export const real: Schema<number> = { type: 'number' }
 export const anything: Schema = {}
 
@@ -42,8 +42,8 @@ export function between(minimum: number, maximum: number): Schema<number> {
   return { type: 'integer', minimum, maximum }
 }
 
-export function word<const W extends string>(words: readonly W[]): Schema<W> {
-  return { type: 'string', enum: words }
+export function enumOf<const W extends string>(values: readonly W[]): Schema<W> {
+  return { type: 'string', enum: values }
 }
 
 export function list<T>(items: Schema<T>): Schema<readonly T[]> {
@@ -54,8 +54,8 @@ export function dictionary<T>(of: Schema<T>): Schema<Readonly<Record<string, T>>
   return { type: 'object', additionalProperties: of }
 }
 
-export function either<A, B>(one: Schema<A>, other: Schema<B>): Schema<A | B> {
-  return { anyOf: [...(one.anyOf ?? [one]), ...(other.anyOf ?? [other])] }
+export function either<A, B>(left: Schema<A>, right: Schema<B>): Schema<A | B> {
+  return { anyOf: [...(left.anyOf ?? [left]), ...(right.anyOf ?? [right])] }
 }
 
 export function nullable<T>(schema: Schema<T>): Schema<T | null> {
@@ -79,7 +79,7 @@ export function object(required: Properties, optional: Properties = {}): Schema 
 }
 
 /** Adds a description, which appears in the OpenAPI document. */
-export function said<T>(description: string, schema: Schema<T>): Schema<T> {
+export function described<T>(description: string, schema: Schema<T>): Schema<T> {
   return { ...schema, description }
 }
 
@@ -87,24 +87,25 @@ export function said<T>(description: string, schema: Schema<T>): Schema<T> {
  * Returns a message for the first violation of the schema, or undefined if the value is valid. `path` names the value
  * in the message.
  */
-export function wrongWith(schema: Schema, value: unknown, path: string): string | undefined {
+export function validate(schema: Schema, value: unknown, path: string): string | undefined {
   const forms = schema.anyOf ?? [schema]
   const form = forms.find((each) => hasType(each, value))
-  if (form === undefined) return `${path} is not ${forms.map(expected).join(' or ')}`
+  if (form === undefined) return `${path} is not ${forms.map(describeExpected).join(' or ')}`
   const { items } = form
   if (items !== undefined && Array.isArray(value))
-    return first(value, (item, index) => wrongWith(items, item, `${path}[${index}]`))
-  return form.type === 'object' && isObject(value) ? wrongWithFields(form, value, path) : undefined
+    return firstProblem(value, (item, index) => validate(items, item, `${path}[${index}]`))
+  return form.type === 'object' && isObject(value) ? validateFields(form, value, path) : undefined
 }
 
-function wrongWithFields(
+function validateFields(
   { properties = {}, required = [], additionalProperties }: Schema,
   value: Readonly<Record<string, unknown>>,
   path: string,
 ): string | undefined {
-  const wrong = first(Object.entries(value), ([name, field]) => {
-    const own = Object.hasOwn(properties, name) ? properties[name] : additionalProperties
-    if (own !== undefined) return wrongWith(own, field, `${path}.${name.slice(0, 100)}`)
+  const problem = firstProblem(Object.entries(value), ([name, field]) => {
+    const fieldSchema = Object.hasOwn(properties, name) ? properties[name] : additionalProperties
+    if (fieldSchema !== undefined)
+      return validate(fieldSchema, field, `${path}.${name.slice(0, 100)}`)
     const names = Object.keys(properties)
     const near = nearestWord(name, names)
     const hint =
@@ -114,15 +115,15 @@ function wrongWithFields(
     return `${path} has no field ${JSON.stringify(name.slice(0, 100))}: ${hint}`
   })
   const missing = required.find((name) => !Object.hasOwn(value, name))
-  return wrong ?? (missing === undefined ? undefined : `${path} is missing ${missing}`)
+  return problem ?? (missing === undefined ? undefined : `${path} is missing ${missing}`)
 }
 
-function hasType({ type, enum: words, minimum, maximum }: Schema, value: unknown): boolean {
+function hasType({ type, enum: values, minimum, maximum }: Schema, value: unknown): boolean {
   switch (type) {
     case undefined:
       return true
     case 'string':
-      return typeof value === 'string' && (words?.includes(value) ?? true)
+      return typeof value === 'string' && (values?.includes(value) ?? true)
     case 'integer':
       return (
         typeof value === 'number' &&
@@ -141,8 +142,8 @@ function hasType({ type, enum: words, minimum, maximum }: Schema, value: unknown
   }
 }
 
-function expected({ type, enum: words, minimum, maximum, required = [] }: Schema): string {
-  if (words !== undefined) return `one of ${words.join(', ')}`
+function describeExpected({ type, enum: values, minimum, maximum, required = [] }: Schema): string {
+  if (values !== undefined) return `one of ${values.join(', ')}`
   if (type === 'integer')
     return minimum === undefined ? 'an integer' : `an integer from ${minimum} to ${maximum ?? ''}`
   if (type === 'object')
@@ -162,22 +163,21 @@ export function queryObject(
   { properties = {} }: Schema,
   parameters: Iterable<readonly [string, string]>,
 ): Readonly<Record<string, unknown>> {
-  const typed = ([name, given]: readonly [string, string]): readonly [string, unknown] => {
+  const typed = ([name, raw]: readonly [string, string]): readonly [string, unknown] => {
     const type = properties[name]?.type
-    if (type === 'integer' && /^-?\d+$/.test(given)) return [name, Number(given)]
-    if (type === 'boolean' && ['true', 'false', ''].includes(given))
-      return [name, given !== 'false']
-    return [name, given]
+    if (type === 'integer' && /^-?\d+$/.test(raw)) return [name, Number(raw)]
+    if (type === 'boolean' && ['true', 'false', ''].includes(raw)) return [name, raw !== 'false']
+    return [name, raw]
   }
   return Object.fromEntries(Array.from(parameters, typed))
 }
 
-function first<T>(
+function firstProblem<T>(
   items: readonly T[],
-  look: (item: T, index: number) => string | undefined,
+  check: (item: T, index: number) => string | undefined,
 ): string | undefined {
   for (const [index, item] of items.entries()) {
-    const found = look(item, index)
+    const found = check(item, index)
     if (found !== undefined) return found
   }
   return undefined

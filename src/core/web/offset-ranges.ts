@@ -10,12 +10,12 @@ export interface OffsetRange {
   readonly to: number
 }
 
-export function cursorOf(ranges: readonly OffsetRange[]): string {
+export function encodeCursor(ranges: readonly OffsetRange[]): string {
   return ranges.map(({ partition, from, to }) => `${partition}:${from}-${to}`).join(',')
 }
 
 /** Returns undefined if the string is not a valid cursor for a topic with this partition count. */
-export function rangesIn(
+export function decodeCursor(
   cursor: string,
   partitionCount: number,
 ): readonly OffsetRange[] | undefined {
@@ -23,10 +23,10 @@ export function rangesIn(
     const [, partition, from, to] = /^(\d{1,10}):(\d{1,16})-(\d{1,16})$/.exec(part) ?? []
     return { partition: Number(partition), from: Number(from), to: Number(to) }
   })
-  const isSound = ({ partition, from, to }: OffsetRange): boolean =>
+  const isValid = ({ partition, from, to }: OffsetRange): boolean =>
     partition < partitionCount && from <= to && Number.isSafeInteger(to)
-  const isOnce = new Set(ranges.map(({ partition }) => partition)).size === ranges.length
-  return isOnce && ranges.every(isSound) ? ranges : undefined
+  const isUnique = new Set(ranges.map(({ partition }) => partition)).size === ranges.length
+  return isUnique && ranges.every(isValid) ? ranges : undefined
 }
 
 export function offsetCountOf(ranges: readonly OffsetRange[]): number {

@@ -5,12 +5,12 @@
  * parameter may contain any character, including a slash as `%2F`. A trailing slash is ignored.
  */
 export function matchPath(pattern: string, path: string): Record<string, string> | undefined {
-  const wanted = pattern.split('/')
-  const given = (path.length > 1 ? path.replace(/\/$/, '') : path).split('/')
-  if (wanted.length !== given.length) return undefined
+  const patternSegments = pattern.split('/')
+  const pathSegments = (path.length > 1 ? path.replace(/\/$/, '') : path).split('/')
+  if (patternSegments.length !== pathSegments.length) return undefined
   const values: Record<string, string> = {}
-  for (const [index, part] of wanted.entries()) {
-    const text = decoded(given[index] ?? '')
+  for (const [index, part] of patternSegments.entries()) {
+    const text = decoded(pathSegments[index] ?? '')
     if (part.startsWith('{') && text !== undefined && text !== '') values[part.slice(1, -1)] = text
     else if (text !== part) return undefined
   }

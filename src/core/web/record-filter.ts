@@ -29,34 +29,35 @@ type SearchedRecord = Pick<RecordView, 'key' | 'value' | 'headers'>
 
 const termCountMax = 16
 const lengthMax = 2000
-const sorts = ['json', 'text', 'binary', 'tombstone']
-const termForm =
+const valueTypes = ['json', 'text', 'binary', 'tombstone']
+const termPattern =
   /\s*(-(?=\S))?(?:(key|value|header|is)(?:\.([^\s:=!<>"]+))?(!=|<=|>=|[:=<>]))?(?:"((?:[^"\\]|\\.)*)"(?=\s|$)|(\S*))\s*/y
 
 /** Parses a search string. An empty string has no terms. */
 export function parseFilter(text: string): Outcome<readonly Term[]> {
-  if (text.length > lengthMax) return wrong(`A search can have at most ${lengthMax} characters.`)
+  if (text.length > lengthMax) return invalid(`A search can have at most ${lengthMax} characters.`)
   const terms: Term[] = []
   const trimmed = text.trim()
-  for (let at = 0; at < trimmed.length; at = termForm.lastIndex) {
-    termForm.lastIndex = at
-    const [whole = '', minus, field = 'any', path = '', operator = ':', quoted, bare = ''] =
-      termForm.exec(trimmed) ?? []
+  for (let at = 0; at < trimmed.length; at = termPattern.lastIndex) {
+    termPattern.lastIndex = at
+    const [source = '', minus, field = 'any', path = '', operator = ':', quoted, bare = ''] =
+      termPattern.exec(trimmed) ?? []
     const operand = quoted?.replaceAll(/\\(["\\])/g, '$1') ?? bare
     if (quoted === undefined && (bare === '' || /^"[^"]*$/.test(bare)))
-      return wrong(
-        `${whole.trim()} is incomplete: put a word or "some words" directly after the operator.`,
+      return invalid(
+        `${source.trim()} is incomplete: put a word or "some words" directly after the operator.`,
       )
     if (field === 'any' && quoted === undefined && /^(?:[=:<>]|[!<>=]=)$/.test(bare))
-      return wrong(
+      return invalid(
         `Write ${bare} without spaces around it, as in value.total>100. To search for the operator itself, quote it.`,
       )
-    if (field === 'is' && !sorts.includes(operand))
-      return wrong(`is: takes ${sorts.join(', ')}, not ${operand}.`)
+    if (field === 'is' && !valueTypes.includes(operand))
+      return invalid(`is: takes ${valueTypes.join(', ')}, not ${operand}.`)
     const isNegated = (minus !== undefined) !== (operator === '!=')
     terms.push({ isNegated, field, path, operator: operator.replace('!', ''), operand } as Term)
   }
-  if (terms.length > termCountMax) return wrong(`A search can have at most ${termCountMax} terms.`)
+  if (terms.length > termCountMax)
+    return invalid(`A search can have at most ${termCountMax} terms.`)
   return { ok: true, value: terms }
 }
 
@@ -71,17 +72,20 @@ export function matches(terms: readonly Term[], record: SearchedRecord): boolean
       .flatMap((header) =>
         name === '' || header.name === name ? new DecodedField(header.value) : [],
       )
-  const holds = (term: Term): boolean => {
+  const matchesTerm = (term: Term): boolean => {
     const { field, path, operand } = term
-    const isIn = (one: DecodedField): boolean => compares(term, one.text())
+    const matchesField = (candidate: DecodedField): boolean => compares(term, candidate.text())
     if (field === 'is')
-      return operand === 'text' ? ['text', 'json'].includes(value.sort()) : value.sort() === operand
-    if (field === 'any') return isIn(key) || isIn(value) || headers('').some(isIn)
-    if (field === 'header') return headers(path).some(isIn)
-    const own = field === 'key' ? key : value
-    return path === '' ? isIn(own) : holdsInJson(term, own)
+      return operand === 'text'
+        ? ['text', 'json'].includes(value.valueType())
+        : value.valueType() === operand
+    if (field === 'any')
+      return matchesField(key) || matchesField(value) || headers('').some(matchesField)
+    if (field === 'header') return headers(path).some(matchesField)
+    const target = field === 'key' ? key : value
+    return path === '' ? matchesField(target) : matchesJsonPath(term, target)
   }
-  return terms.every((term) => holds(term) !== term.isNegated)
+  return terms.every((term) => matchesTerm(term) !== term.isNegated)
 }
 
 /** A key, value or header that is decoded lazily, and at most once for all terms. */
@@ -121,14 +125,14 @@ class DecodedField {
     return this.#parsed.json
   }
 
-  sort(): string {
+  valueType(): string {
     if (this.text() === undefined) return 'tombstone'
     if (this.#isBinary) return 'binary'
     return this.json() === undefined ? 'text' : 'json'
   }
 }
 
-function holdsInJson(term: Term, field: DecodedField): boolean {
+function matchesJsonPath(term: Term, field: DecodedField): boolean {
   let found: readonly unknown[] = [field.json()]
   for (const name of term.path.split('.'))
     found = (/^\d+$/.test(name) ? found : found.flat()).flatMap((each): readonly unknown[] =>
@@ -155,10 +159,10 @@ function compares({ operator, operand }: Term, text: string | undefined): boolea
   if (text === undefined) return false
   if (operator === ':') return text.toLowerCase().includes(operand.toLowerCase())
   if (operator === '=') return text === operand
-  const bound = numberOf(operand)
-  const order = Number.isNaN(bound)
+  const threshold = numberOf(operand)
+  const order = Number.isNaN(threshold)
     ? Number(text > operand) - Number(text < operand)
-    : numberOf(text) - bound
+    : numberOf(text) - threshold
   return (
     (operator.startsWith('<') ? order < 0 : order > 0) || (operator.endsWith('=') && order === 0)
   )
@@ -168,6 +172,6 @@ function numberOf(text: string): number {
   return text.trim() === '' ? NaN : Number(text)
 }
 
-function wrong(message: string): Outcome<never> {
+function invalid(message: string): Outcome<never> {
   return reject('INVALID_REQUEST', message)
 }

@@ -2,10 +2,10 @@
  * Diagnoses why a consumer group is stuck, using only what is visible from outside the group: its members, its
  * committed offsets and the partitions' end offsets.
  */
-import { type Standstill } from './views.ts'
+import { type StuckDiagnosis } from './views.ts'
 
 /** A group's progress in one partition. */
-export interface Progress {
+export interface PartitionProgress {
   readonly topic: string
   readonly partition: number
   /** The next offset that the group must process. */
@@ -22,72 +22,72 @@ export interface Progress {
 /**
  * Kafka clients auto-commit every 5 s by default, so a group that has missed two commits is not merely between commits.
  */
-export const stillMsMax = 12_000
+export const stuckAfterMs = 12_000
 
 /**
  * Returns the most likely cause and the partition that shows it best. Returns undefined if the group is making progress
  * or has no lag.
  */
-export function standstillOf(
+export function diagnoseStuckGroup(
   { state, memberCount }: { readonly state: string; readonly memberCount: number },
-  partitions: readonly Progress[],
-): Standstill | undefined {
+  partitions: readonly PartitionProgress[],
+): StuckDiagnosis | undefined {
   const leaderless = partitions.find(({ end }) => end === undefined)
   if (leaderless !== undefined)
-    return at(
+    return diagnosis(
       leaderless,
       'no-leader',
       `${nameOf(leaderless)} has no available leader, so it cannot be consumed. Start the brokers that host its replicas.`,
     )
-  const waiting = partitions
-    .filter((each) => lagOf(each) > 0 && (memberCount === 0 || each.stillMs >= stillMsMax))
-    .toSorted((one, other) => lagOf(other) - lagOf(one))
-  const [worst] = waiting
+  const lagging = partitions
+    .filter((each) => lagOf(each) > 0 && (memberCount === 0 || each.stillMs >= stuckAfterMs))
+    .toSorted((left, right) => lagOf(right) - lagOf(left))
+  const [worst] = lagging
   if (worst === undefined) return undefined
   if (memberCount === 0)
-    return at(
+    return diagnosis(
       worst,
       'no-members',
       'The group has lag but no members: its consumers have stopped, crashed or lost their connection.',
     )
   if (state !== 'Stable')
-    return at(
+    return diagnosis(
       worst,
       'rebalance',
       `The group is in state ${state}: its rebalance has not completed. The timeline shows which members joined or left.`,
     )
   const { offset, lastStableOffset = Infinity, owner } = worst
   if (offset >= lastStableOffset)
-    return at(
+    return diagnosis(
       worst,
       'transaction',
       `A transaction is open at offset ${lastStableOffset} of ${nameOf(worst)} and blocks read_committed consumers.`,
     )
   if (owner === undefined)
-    return at(
+    return diagnosis(
       worst,
       'no-owner',
       `No member is assigned ${nameOf(worst)}: the group consumed that topic before, but no member subscribes to it now.`,
     )
-  return at(
+  return diagnosis(
     worst,
     'record',
     `The consumer "${owner}" is stuck at offset ${offset} of ${nameOf(worst)}: it fails or hangs on that record or one shortly after, or does not commit.`,
   )
 }
 
-function lagOf({ offset, end = 0 }: Progress): number {
+function lagOf({ offset, end = 0 }: PartitionProgress): number {
   return end - offset
 }
 
-function nameOf({ topic, partition }: Progress): string {
+function nameOf({ topic, partition }: PartitionProgress): string {
   return `${topic}-${partition}`
 }
 
-function at(
-  { topic, partition, offset }: Progress,
-  cause: Standstill['cause'],
+function diagnosis(
+  { topic, partition, offset }: PartitionProgress,
+  cause: StuckDiagnosis['cause'],
   message: string,
-): Standstill {
+): StuckDiagnosis {
   return { cause, message, topic, partition, offset }
 }

@@ -7,18 +7,18 @@
 export const pollIntervalMsMin = 60_000
 
 /** Budget of partitions and groups that all brokers together poll per minute while no console is in use. */
-const lookCountMax = 3000
+const itemsPerMinuteMax = 3000
 /** After its console is used, a broker keeps a finer history for this long. */
 const watchedMs = 3_600_000
 /** During that time, it may shorten its interval to this multiple of a poll's duration. */
-const restShare = 50
+const pollDurationFactor = 50
 
 export interface PollInfo {
   readonly brokerCount: number
   /** Number of partitions and groups in the cluster. */
   readonly itemCount: number
   /** Duration of the last poll. */
-  readonly tookMs: number
+  readonly durationMs: number
   /** Time since the last API request that needed a poll, or `Infinity` if there was none. */
   readonly unwatchedMs: number
 }
@@ -27,9 +27,10 @@ export interface PollInfo {
  * Returns the interval between polls. For example, three brokers with 10,000 partitions and no console user poll every
  * ten minutes.
  */
-export function pollIntervalMs(facts: PollInfo): number {
-  const { brokerCount, itemCount, tookMs, unwatchedMs } = facts
-  const sharedMs = (pollIntervalMsMin * brokerCount * itemCount) / lookCountMax
-  const pauseMs = unwatchedMs < watchedMs ? Math.min(sharedMs, tookMs * restShare) : sharedMs
-  return Math.max(pollIntervalMsMin, pauseMs)
+export function pollIntervalMs(info: PollInfo): number {
+  const { brokerCount, itemCount, durationMs, unwatchedMs } = info
+  const sharedMs = (pollIntervalMsMin * brokerCount * itemCount) / itemsPerMinuteMax
+  const intervalMs =
+    unwatchedMs < watchedMs ? Math.min(sharedMs, durationMs * pollDurationFactor) : sharedMs
+  return Math.max(pollIntervalMsMin, intervalMs)
 }

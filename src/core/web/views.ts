@@ -13,32 +13,32 @@ import {
   nullable,
   object,
   real,
-  said,
+  described,
   text,
-  whole,
-  word,
+  integer,
+  enumOf,
 } from './json-schema.ts'
 
-const ids = list(whole)
-const rate = said('Recent rate, in records per second.', nullable(real))
+const ids = list(integer)
+const rate = described('Recent rate, in records per second.', nullable(real))
 
 export const nodeView = object({
-  nodeId: whole,
+  nodeId: integer,
   clusterId: text,
   roles: list(text),
-  principal: said('The caller.', text),
+  principal: described('The caller.', text),
   hasLogins: flag,
-  showsRecords: said('The setting http.records.enable.', flag),
-  allowsChanges: said('The setting http.changes.enable.', flag),
-  hasController: said(
+  showsRecords: described('The setting http.records.enable.', flag),
+  allowsChanges: described('The setting http.changes.enable.', flag),
+  hasController: described(
     'False while no controller is active. Other responses then show the last known state.',
     flag,
   ),
-  unheardBrokers: said(
+  unheardBrokers: described(
     'Brokers whose groups the last status poll missed. Those groups are missing from lists or have the state Unknown.',
     ids,
   ),
-  brokerHosts: said('On a controller-only node: the hosts of the brokers.', list(text)),
+  brokerHosts: described('On a controller-only node: the hosts of the brokers.', list(text)),
 })
 export type NodeView = Json<typeof nodeView>
 
@@ -48,24 +48,24 @@ export const doctorView = object({
 })
 
 export const brokerView = object({
-  id: whole,
-  state: word(['running', 'draining', 'fenced', 'stopping']),
-  epoch: whole,
+  id: integer,
+  state: enumOf(['running', 'draining', 'fenced', 'stopping']),
+  epoch: integer,
   rack: nullable(text),
-  endpoints: list(object({ listener: text, host: text, port: whole })),
+  endpoints: list(object({ listener: text, host: text, port: integer })),
   isController: flag,
-  leaderCount: whole,
-  replicaCount: whole,
-  directories: said(
+  leaderCount: integer,
+  replicaCount: integer,
+  directories: described(
     'Null if the broker does not respond, or the caller may not describe the cluster.',
     nullable(
       list(
         object({
           path: text,
           state: text,
-          bytes: said('Total size of the logs in this directory.', whole),
-          freeBytes: nullable(whole),
-          totalBytes: nullable(whole),
+          bytes: described('Total size of the logs in this directory.', integer),
+          freeBytes: nullable(integer),
+          totalBytes: nullable(integer),
         }),
       ),
     ),
@@ -73,45 +73,48 @@ export const brokerView = object({
 })
 export type BrokerView = Json<typeof brokerView>
 
-const topicFacts = {
+const topicFields = {
   name: text,
   id: text,
   isInternal: flag,
-  replicationFactor: whole,
-  recordCount: said('End offset minus start offset, summed over all partitions.', nullable(whole)),
-  bytes: said('Size on disk of one replica of each partition.', nullable(whole)),
+  replicationFactor: integer,
+  recordCount: described(
+    'End offset minus start offset, summed over all partitions.',
+    nullable(integer),
+  ),
+  bytes: described('Size on disk of one replica of each partition.', nullable(integer)),
   rate,
-  readers: list(object({ group: text, lag: whole })),
+  readers: list(object({ group: text, lag: integer })),
 }
 
 export const topicRow = object({
-  ...topicFacts,
-  partitions: whole,
-  trend: said('The rate over the last 15 minutes.', list(real)),
-  leaderlessCount: whole,
-  outOfSyncCount: said('Number of under-replicated partitions.', whole),
+  ...topicFields,
+  partitions: integer,
+  trend: described('The rate over the last 15 minutes.', list(real)),
+  leaderlessCount: integer,
+  outOfSyncCount: described('Number of under-replicated partitions.', integer),
 })
 export type TopicRow = Json<typeof topicRow>
 
 export const topicView = object({
-  ...topicFacts,
+  ...topicFields,
   partitions: list(
     object({
-      partition: whole,
-      leader: nullable(whole),
-      leaderEpoch: whole,
+      partition: integer,
+      leader: nullable(integer),
+      leaderEpoch: integer,
       replicas: ids,
       isr: ids,
       elr: ids,
       addingReplicas: ids,
       removingReplicas: ids,
-      startOffset: nullable(whole),
-      highWatermark: nullable(whole),
-      lastStableOffset: said(
+      startOffset: nullable(integer),
+      highWatermark: nullable(integer),
+      lastStableOffset: described(
         'read_committed consumers read only up to this offset.',
-        nullable(whole),
+        nullable(integer),
       ),
-      bytes: nullable(whole),
+      bytes: nullable(integer),
     }),
   ),
 })
@@ -120,33 +123,33 @@ export type TopicView = Json<typeof topicView>
 export const settingView = object({
   key: text,
   value: text,
-  source: said('topic, broker, cluster, static (the settings of a node) or default.', text),
+  source: described('topic, broker, cluster, static (the settings of a node) or default.', text),
   isReadOnly: flag,
   doc: text,
 })
 
-export const jsonBytes = said(
+export const jsonBytes = described(
   'A string if the bytes are valid UTF-8, otherwise base64; null if absent.',
   nullable(either(text, object({ base64: text }))),
 )
 export type JsonBytes = Json<typeof jsonBytes>
 
-export const headersView = said(
+export const headersView = described(
   'Headers by name. A repeated name has an array of values.',
   dictionary(either(jsonBytes, list(jsonBytes))),
 )
 
-const readableView = said(
+const readableView = described(
   'The decoded JSON as a string, if a registered schema decodes the bytes.',
-  object({ schemaId: whole, json: text }, { message: text }),
+  object({ schemaId: integer, json: text }, { message: text }),
 )
 
 export const recordView = object(
   {
     topic: text,
-    partition: whole,
-    offset: whole,
-    timestampMs: whole,
+    partition: integer,
+    offset: integer,
+    timestampMs: integer,
     key: jsonBytes,
     value: jsonBytes,
     headers: headersView,
@@ -154,100 +157,103 @@ export const recordView = object(
   {
     readableKey: readableView,
     readableValue: readableView,
-    headerOrder: said(
+    headerOrder: described(
       'Present only if the headers object does not preserve their order.',
       list(text),
     ),
-    truncated: said(
+    truncated: described(
       'Present only if the record is too large to show in full: its original sizes. The key, value and headers are then truncated. Use a consumer to read the entire record.',
-      object({ keyBytes: whole, valueBytes: whole, headerCount: whole }),
+      object({ keyBytes: integer, valueBytes: integer, headerCount: integer }),
     ),
   },
 )
 export type RecordView = Json<typeof recordView>
 
-const problemsView = said(
+const problemsView = described(
   'Partitions that could not be read, and why.',
-  list(object({ partition: whole, message: text })),
+  list(object({ partition: integer, message: text })),
 )
 
 export const stepView = object({
   records: list(recordView),
-  cursor: said('Resumes after these records; null at the end.', nullable(text)),
-  passedCount: said('Number of offsets that this step scanned.', whole),
-  leftCount: said('Number of offsets that remain to be read.', whole),
+  cursor: described('Resumes after these records; null at the end.', nullable(text)),
+  passedCount: described('Number of offsets that this step scanned.', integer),
+  leftCount: described('Number of offsets that remain to be read.', integer),
   problems: problemsView,
 })
 export type StepView = Json<typeof stepView>
 
-const standstillView = said(
+const standstillView = described(
   'Why the group is stuck despite having lag; null if it is making progress.',
   nullable(
     object({
-      cause: word(['no-leader', 'no-members', 'rebalance', 'no-owner', 'transaction', 'record']),
+      cause: enumOf(['no-leader', 'no-members', 'rebalance', 'no-owner', 'transaction', 'record']),
       message: text,
       topic: text,
-      partition: whole,
-      offset: said('Offset of the next record that the group must process.', whole),
+      partition: integer,
+      offset: described('Offset of the next record that the group must process.', integer),
     }),
   ),
 )
-export type Standstill = NonNullable<Json<typeof standstillView>>
+export type StuckDiagnosis = NonNullable<Json<typeof standstillView>>
 
-const sharedView = said(
+const sharedView = described(
   'For a share group: records in flight, awaiting a retry, and dead since the group was created.',
-  nullable(object({ inFlight: whole, retrying: whole, dead: whole })),
+  nullable(object({ inFlight: integer, retrying: integer, dead: integer })),
 )
 
-const groupFacts = {
+const groupFields = {
   shared: sharedView,
   group: text,
   type: text,
   state: text,
-  lag: whole,
+  lag: integer,
   standstill: standstillView,
 }
 
 export const groupRow = object({
-  ...groupFacts,
+  ...groupFields,
   protocolType: text,
-  memberCount: whole,
-  trend: said('The lag over the last 15 minutes.', list(real)),
+  memberCount: integer,
+  trend: described('The lag over the last 15 minutes.', list(real)),
   topics: list(text),
 })
 export type GroupRow = Json<typeof groupRow>
 
 export const groupView = object({
-  ...groupFacts,
+  ...groupFields,
   protocol: text,
   members: list(
     object({
       id: text,
       clientId: text,
       host: text,
-      assignment: list(object({ topic: text, partition: whole })),
+      assignment: list(object({ topic: text, partition: integer })),
       tasks: list(object({ task: text, role: text })),
     }),
   ),
   partitions: list(
     object({
       topic: text,
-      partition: whole,
-      committed: nullable(whole),
-      end: nullable(whole),
-      lag: nullable(whole),
+      partition: integer,
+      committed: nullable(integer),
+      end: nullable(integer),
+      lag: nullable(integer),
       member: nullable(text),
       shared: sharedView,
-      stillMs: said('Minimum time for which the offset has not advanced despite lag.', whole),
+      stillMs: described(
+        'Minimum time for which the offset has not advanced despite lag.',
+        integer,
+      ),
     }),
   ),
-  topology: said(
+  topology: described(
     'The subtopologies of a stream-processing application; empty for other groups.',
     list(
       object({
         id: text,
         reads: list(text),
-        writes: said('Repartition topics that feed other subtopologies.', list(text)),
+        writes: described('Repartition topics that feed other subtopologies.', list(text)),
         changelogs: list(text),
       }),
     ),
@@ -257,33 +263,35 @@ export type GroupView = Json<typeof groupView>
 
 export const queueRow = object({
   topic: text,
-  waitingCount: said('Number of scheduled records.', whole),
-  deadCount: said('Number of scheduled records that could not be delivered.', whole),
+  waitingCount: described('Number of scheduled records.', integer),
+  deadCount: described('Number of scheduled records that could not be delivered.', integer),
 })
 
-const glimpsed = {
-  key: said('Key and value are truncated to 1024 bytes.', jsonBytes),
+const previewFields = {
+  key: described('Key and value are truncated to 1024 bytes.', jsonBytes),
   value: jsonBytes,
-  valueBytes: whole,
+  valueBytes: integer,
 }
 
 export const queueView = object({
   topic: text,
   waiting: object({
-    count: whole,
-    records: list(object({ scheduleId: text, deliverAtMs: whole, partition: whole, ...glimpsed })),
+    count: integer,
+    records: list(
+      object({ scheduleId: text, deliverAtMs: integer, partition: integer, ...previewFields }),
+    ),
   }),
   dead: object({
-    count: whole,
-    reasons: list(object({ reason: text, count: whole })),
+    count: integer,
+    reasons: list(object({ reason: text, count: integer })),
     letters: list(
       object({
         id: text,
         reason: text,
-        atMs: whole,
+        atMs: integer,
         topic: text,
         group: nullable(text),
-        ...glimpsed,
+        ...previewFields,
       }),
     ),
   }),
@@ -291,22 +299,22 @@ export const queueView = object({
 export type QueueView = Json<typeof queueView>
 
 const quorumReplica = object({
-  id: whole,
+  id: integer,
   directoryId: text,
-  logEndOffset: whole,
-  lag: whole,
+  logEndOffset: integer,
+  lag: integer,
   lagMs: real,
   lastFetchMs: real,
 })
 
 export const quorumView = object({
   clusterId: text,
-  leaderId: nullable(whole),
-  epoch: whole,
-  highWatermark: whole,
-  logStartOffset: nullable(whole),
-  snapshot: nullable(object({ endOffset: whole, epoch: whole })),
-  voters: said(
+  leaderId: nullable(integer),
+  epoch: integer,
+  highWatermark: integer,
+  logStartOffset: nullable(integer),
+  snapshot: nullable(object({ endOffset: integer, epoch: integer })),
+  voters: described(
     'Empty if no leader responds. The other fields then show the local state of this node.',
     list(quorumReplica),
   ),
@@ -319,10 +327,10 @@ export const treeView = object({
   children: list(text),
 })
 
-export const subjectType = word(['topic', 'broker', 'controller', 'group', 'transaction'])
+export const subjectType = enumOf(['topic', 'broker', 'controller', 'group', 'transaction'])
 
 export const eventView = object({
-  at: said('ISO 8601.', text),
+  at: described('ISO 8601.', text),
   what: text,
   why: nullable(text),
   type: subjectType,
@@ -333,11 +341,11 @@ export type EventView = Json<typeof eventView>
 const points = list(nullable(real))
 
 export const historyView = object({
-  startMs: said('Time of the first point, in milliseconds since the Unix epoch.', real),
-  stepMs: whole,
-  rate: said('Records per second; null where this node has no sample.', points),
-  lag: said('Lag, in records.', points),
-  isKept: said(
+  startMs: described('Time of the first point, in milliseconds since the Unix epoch.', real),
+  stepMs: integer,
+  rate: described('Records per second; null where this node has no sample.', points),
+  lag: described('Lag, in records.', points),
+  isKept: described(
     'False if the history limit of the node left no capacity for this topic or group.',
     flag,
   ),
@@ -347,51 +355,54 @@ export type HistoryView = Json<typeof historyView>
 export const transactionView = object({
   transactionalId: text,
   state: text,
-  producerId: whole,
-  producerEpoch: whole,
-  startedAtMs: nullable(whole),
-  timeoutMs: nullable(whole),
-  isHanging: said('Open for over a minute.', flag),
+  producerId: integer,
+  producerEpoch: integer,
+  startedAtMs: nullable(integer),
+  timeoutMs: nullable(integer),
+  isHanging: described('Open for over a minute.', flag),
   partitions: list(text),
 })
 export type TransactionView = Json<typeof transactionView>
 
 export const userView = object({
   name: text,
-  mechanisms: list(object({ mechanism: text, iterations: whole })),
+  mechanisms: list(object({ mechanism: text, iterations: integer })),
 })
 
 export const aclView = object({
   principal: text,
-  permission: word(permissions),
-  operation: word(operationNames),
-  resourceType: word(resourceTypes),
-  patternType: word(patternTypes),
+  permission: enumOf(permissions),
+  operation: enumOf(operationNames),
+  resourceType: enumOf(resourceTypes),
+  patternType: enumOf(patternTypes),
   name: text,
   host: text,
 })
 
 /** A quota entity. An empty string selects the default for entities without their own quota. */
-export const quotaOwner = { user: text, clientId: text, ip: text }
+export const quotaEntity = { user: text, clientId: text, ip: text }
 
-export const quotaView = object({ quotas: dictionary(real) }, quotaOwner)
+export const quotaView = object({ quotas: dictionary(real) }, quotaEntity)
 
 export const changeView = object(
   {
-    isDone: said('False with dryRun.', flag),
-    summary: said('What the change does.', text),
-    command: said('The equivalent CLI command.', text),
+    isDone: described('False with dryRun.', flag),
+    summary: described('What the change does.', text),
+    command: described('The equivalent CLI command.', text),
   },
   {
-    offsets: said(
+    offsets: described(
       'For an offset reset: the old and new offsets.',
-      list(object({ topic: text, partition: whole, from: nullable(whole), to: whole })),
+      list(object({ topic: text, partition: integer, from: nullable(integer), to: integer })),
     ),
-    snapshot: said(
+    snapshot: described(
       'Send it with the change to limit the change to what this dry run showed.',
       text,
     ),
-    records: said('Where records were written.', list(object({ partition: whole, offset: whole }))),
+    records: described(
+      'Where records were written.',
+      list(object({ partition: integer, offset: integer })),
+    ),
   },
 )
 export type ChangeView = Json<typeof changeView>

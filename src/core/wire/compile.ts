@@ -28,7 +28,7 @@ interface TaggedMember extends Member {
 }
 
 /** The version to compile, and optional replacements for the scalar codecs. */
-export interface Edition {
+export interface CompileOptions {
   readonly version: number
   readonly isFlexible: boolean
   readonly scalars?: ScalarCodecs
@@ -37,44 +37,44 @@ export interface Edition {
 const tagCountMax = 64
 
 /** Compiles the codec of a structure for one version. */
-export function compile(fields: Fields, edition: Edition): Codec<Struct> {
-  const blank: Struct = {}
-  const plain: Member[] = []
+export function compile(fields: Fields, options: CompileOptions): Codec<Struct> {
+  const defaults: Struct = {}
+  const untagged: Member[] = []
   const tagged: TaggedMember[] = []
   const strings: string[] = []
   for (const [name, field] of Object.entries(fields)) {
     const row = rowOf(field)
-    const codec = codecOf(field, edition)
-    blank[name] = row.default === undefined ? codec.blank : row.default
-    if (!hasVersion(row.versions, edition.version)) continue
+    const codec = codecOf(field, options)
+    defaults[name] = row.default === undefined ? codec.defaultValue : row.default
+    if (!hasVersion(row.versions, options.version)) continue
     if (!('versions' in field) && field[0] === 'string') strings.push(name)
-    const member = { name, codec: { ...codec, blank: blank[name] } }
-    if (row.tag === undefined) plain.push(member)
+    const member = { name, codec: { ...codec, defaultValue: defaults[name] } }
+    if (row.tag === undefined) untagged.push(member)
     else tagged.push({ ...member, tag: row.tag, isStruct: 'fields' in field })
   }
   tagged.sort((left, right) => left.tag - right.tag)
-  let bytesMin = edition.isFlexible ? 1 : 0
-  for (const { codec } of plain) bytesMin += codec.bytesMin
+  let bytesMin = options.isFlexible ? 1 : 0
+  for (const { codec } of untagged) bytesMin += codec.bytesMin
   return {
-    blank,
+    defaultValue: defaults,
     bytesMin,
     read(from) {
-      const struct = { ...blank }
+      const struct = { ...defaults }
       const { items } = from
       const elementCount = items?.elementCount ?? 0
-      for (const { name, codec } of plain) struct[name] = codec.read(from)
-      if (edition.isFlexible) readTagged(from, tagged, struct)
+      for (const { name, codec } of untagged) struct[name] = codec.read(from)
+      if (options.isFlexible) readTagged(from, tagged, struct)
       if (items !== undefined && items.elementCount > elementCount)
         for (const name of strings)
           items.addRepeatedName((struct[name] as string | null)?.length ?? 0, elementCount)
       return struct
     },
     write(to, struct) {
-      for (const { name, codec } of plain) {
+      for (const { name, codec } of untagged) {
         const value = struct[name]
-        codec.write(to, value === undefined ? codec.blank : value)
+        codec.write(to, value === undefined ? codec.defaultValue : value)
       }
-      if (edition.isFlexible) writeTagged(to, tagged, struct)
+      if (options.isFlexible) writeTagged(to, tagged, struct)
     },
   }
 }
@@ -84,17 +84,17 @@ function rowOf(field: Field) {
   return field
 }
 
-function codecOf(field: Field, edition: Edition): Codec<unknown> {
+function codecOf(field: Field, options: CompileOptions): Codec<unknown> {
   const { nullable = 'none' } = rowOf(field)
-  const isNullable = nullable !== 'none' && hasVersion(nullable, edition.version)
-  const form = { isCompact: edition.isFlexible, isNullable }
-  if ('each' in field) return listCodec(compile(field.each, edition), form)
+  const isNullable = nullable !== 'none' && hasVersion(nullable, options.version)
+  const form = { isCompact: options.isFlexible, isNullable }
+  if ('each' in field) return listCodec(compile(field.each, options), form)
   if ('fields' in field) {
-    const codec = compile(field.fields, edition)
+    const codec = compile(field.fields, options)
     return isNullable ? nullableCodec(codec) : codec
   }
   const [type] = field
-  const scalars = edition.scalars ?? scalarCodecs
+  const scalars = options.scalars ?? scalarCodecs
   if (!type.startsWith('[]')) return scalars[type as ScalarName](form)
   const item = scalars[type.slice(2) as ScalarName]({ ...form, isNullable: false })
   const list = listCodec(item, form)
@@ -113,7 +113,7 @@ function listCodec<T>(
   { isCompact, isNullable }: { readonly isCompact: boolean; readonly isNullable: boolean },
 ): Codec<readonly T[] | null> {
   return {
-    blank: [],
+    defaultValue: [],
     bytesMin: isCompact ? 1 : 4,
     read(from) {
       const count = readLength(from, isCompact)
@@ -132,7 +132,7 @@ function listCodec<T>(
 
 function nullableCodec(codec: Codec<Struct>): Codec<Struct | null> {
   return {
-    blank: codec.blank,
+    defaultValue: codec.defaultValue,
     bytesMin: 1,
     // Kafka encodes null as 0 in a tagged field, and as -1 elsewhere.
     read: (from) => (from.int8() <= 0 ? null : codec.read(from)),
@@ -172,18 +172,18 @@ function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: S
     to.uvarint(0)
     return
   }
-  const present = members.filter(({ name, codec }) => !isBlank(struct[name], codec.blank))
+  const present = members.filter(({ name, codec }) => !isDefault(struct[name], codec.defaultValue))
   to.uvarint(present.length)
-  const absent = present.find(({ name, isStruct }) => isStruct && struct[name] === null)
+  const nullStruct = present.find(({ name, isStruct }) => isStruct && struct[name] === null)
   for (const { tag, name, codec } of present) {
-    if (tag === absent?.tag) continue
+    if (tag === nullStruct?.tag) continue
     const value = new WireWriter(64, to.longStrings)
     codec.write(value, struct[name])
     to.uvarint(tag)
     to.uvarint(value.length)
     for (const part of value.finish()) to.bytes(part)
   }
-  if (absent !== undefined) writeTaggedNull(to, absent.tag)
+  if (nullStruct !== undefined) writeTaggedNull(to, nullStruct.tag)
 }
 
 /**
@@ -199,11 +199,11 @@ function writeTaggedNull(to: WireWriter, tag: number): void {
 }
 
 /** Returns true if the value equals the default, in which case a tagged field is omitted. */
-function isBlank(value: unknown, blank: unknown): boolean {
-  if (value === undefined || value === blank) return true
-  if (value === null || blank === null || typeof value !== 'object') return false
+function isDefault(value: unknown, defaults: unknown): boolean {
+  if (value === undefined || value === defaults) return true
+  if (value === null || defaults === null || typeof value !== 'object') return false
   if (value instanceof Uint8Array || Array.isArray(value)) return value.length === 0
-  return Object.entries(blank as Struct).every(([name, part]) =>
-    isBlank((value as Struct)[name], part),
+  return Object.entries(defaults as Struct).every(([name, part]) =>
+    isDefault((value as Struct)[name], part),
   )
 }

@@ -15,7 +15,7 @@ export interface Codec<T> {
   /** Minimum encoded size, used to validate array counts. */
   readonly bytesMin: number
   /** The value of an absent field. */
-  readonly blank: T
+  readonly defaultValue: T
 }
 
 /** How a length prefix is encoded. Flexible versions use the compact form: a varint of length + 1, with 0 for null. */
@@ -53,7 +53,7 @@ export function nullOr(isNullable: boolean): null {
 
 function stringCodec({ isCompact, isNullable }: LengthForm): Codec<string | null> {
   return {
-    blank: '',
+    defaultValue: '',
     bytesMin: isCompact ? 1 : 2,
     read(from) {
       const length = isCompact ? from.uvarint() - 1 : from.int16()
@@ -69,7 +69,7 @@ function stringCodec({ isCompact, isNullable }: LengthForm): Codec<string | null
 
 function bytesCodec({ isCompact, isNullable }: LengthForm): Codec<Uint8Array | null> {
   return {
-    blank: noBytes,
+    defaultValue: noBytes,
     bytesMin: isCompact ? 1 : 4,
     read(from) {
       const length = readLength(from, isCompact)
@@ -102,7 +102,7 @@ function recordsCodec(form: LengthForm): Codec<Uint8Array | readonly Uint8Array[
 
 export const scalarCodecs: ScalarCodecs = {
   bool: fixed({
-    blank: false,
+    defaultValue: false,
     bytesMin: 1,
     read: (from) => from.int8() !== 0,
     write: (to, value: boolean) => {
@@ -110,7 +110,7 @@ export const scalarCodecs: ScalarCodecs = {
     },
   }),
   int8: fixed({
-    blank: 0,
+    defaultValue: 0,
     bytesMin: 1,
     read: (from) => from.int8(),
     write: (to, value: number) => {
@@ -118,7 +118,7 @@ export const scalarCodecs: ScalarCodecs = {
     },
   }),
   int16: fixed({
-    blank: 0,
+    defaultValue: 0,
     bytesMin: 2,
     read: (from) => from.int16(),
     write: (to, value: number) => {
@@ -126,7 +126,7 @@ export const scalarCodecs: ScalarCodecs = {
     },
   }),
   uint16: fixed({
-    blank: 0,
+    defaultValue: 0,
     bytesMin: 2,
     read: (from) => from.int16() & 0xffff,
     write: (to, value: number) => {
@@ -134,7 +134,7 @@ export const scalarCodecs: ScalarCodecs = {
     },
   }),
   int32: fixed({
-    blank: 0,
+    defaultValue: 0,
     bytesMin: 4,
     read: (from) => from.int32(),
     write: (to, value: number) => {
@@ -142,7 +142,7 @@ export const scalarCodecs: ScalarCodecs = {
     },
   }),
   int64: fixed({
-    blank: 0,
+    defaultValue: 0,
     bytesMin: 8,
     read: (from) => from.int64(),
     write: (to, value: number) => {
@@ -150,7 +150,7 @@ export const scalarCodecs: ScalarCodecs = {
     },
   }),
   float64: fixed({
-    blank: 0,
+    defaultValue: 0,
     bytesMin: 8,
     read: (from) => from.float64(),
     write: (to, value: number) => {
@@ -158,7 +158,7 @@ export const scalarCodecs: ScalarCodecs = {
     },
   }),
   uuid: fixed({
-    blank: zeroUuid,
+    defaultValue: zeroUuid,
     bytesMin: 16,
     read: (from) => uuidFromBytes(from.bytes(16)),
     write: (to, value: string) => {

@@ -26,7 +26,7 @@ interface Scalars {
 
 export type ScalarName = keyof Scalars
 
-interface FieldFacts {
+interface FieldOptions {
   /** Versions in which the value can be null. */
   readonly nullable?: Versions
   /** A tagged field is written only when it differs from its default. */
@@ -34,7 +34,7 @@ interface FieldFacts {
   readonly default?: string | number | boolean | null
 }
 
-interface Nested extends FieldFacts {
+interface Nested extends FieldOptions {
   readonly versions: Versions
 }
 
@@ -51,7 +51,7 @@ interface StructField extends Nested {
 type ScalarField = readonly [
   type: ScalarName | `[]${ScalarName}`,
   versions: Versions,
-  facts?: FieldFacts,
+  facts?: FieldOptions,
 ]
 
 export type Field = ScalarField | EachField | StructField
@@ -121,16 +121,16 @@ type WrittenOf<F> = F extends readonly ['records', Versions, unknown?]
         ? Written<F['fields']> | NullOf<F>
         : never
 
-type MayBeLeftOut = { readonly default: unknown } | { readonly tag: number }
+type Omittable = { readonly default: unknown } | { readonly tag: number }
 
 /** True for fields that have a default, are tagged, or were removed in a later version. */
 type IsOptional<F> = F extends readonly [unknown, infer V, (infer G)?]
-  ? G extends MayBeLeftOut
+  ? G extends Omittable
     ? true
     : V extends `${string}+`
       ? false
       : true
-  : F extends MayBeLeftOut
+  : F extends Omittable
     ? true
     : F extends { readonly versions: `${string}+` }
       ? false

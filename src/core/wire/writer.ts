@@ -20,8 +20,8 @@ export class WireWriter {
   #bytes: Uint8Array
   #length = 0
   #partStart = 0
-  readonly #earlier: Uint8Array[] = []
-  #earlierBytes = 0
+  readonly #parts: Uint8Array[] = []
+  #partsBytes = 0
 
   constructor(capacityBytes = 512, longStrings: LongStrings = 'truncate') {
     this.longStrings = longStrings
@@ -30,7 +30,7 @@ export class WireWriter {
 
   /** Number of bytes written so far. */
   get length(): number {
-    return this.#earlierBytes + this.#length - this.#partStart
+    return this.#partsBytes + this.#length - this.#partStart
   }
 
   int8(value: number): void {
@@ -80,16 +80,16 @@ export class WireWriter {
       return
     }
     this.#closePart()
-    this.#earlier.push(bytes)
-    this.#earlierBytes += bytes.length
+    this.#parts.push(bytes)
+    this.#partsBytes += bytes.length
   }
 
   /**
    * Writes a string, prefixed with its byte length: a varint of length + 1 in the compact form, and an int16 otherwise.
    */
-  text(whole: string, isCompact: boolean): void {
-    const isKept = fitsKafkaString(whole) || this.longStrings === 'keep'
-    const text = isKept ? whole : `${truncateUtf8(whole, stringBytesMax - 3)}...`
+  text(original: string, isCompact: boolean): void {
+    const isKept = fitsKafkaString(original) || this.longStrings === 'keep'
+    const text = isKept ? original : `${truncateUtf8(original, stringBytesMax - 3)}...`
     const from = this.#length
     this.#textLength(text.length, isCompact)
     const at = this.#grow(text.length)
@@ -109,14 +109,14 @@ export class WireWriter {
   /** Returns the message as consecutive slices. The writer must not be used afterwards. */
   finish(): readonly Uint8Array[] {
     this.#closePart()
-    return this.#earlier
+    return this.#parts
   }
 
   #closePart(): void {
     if (this.#length === this.#partStart) return
     const part = this.#bytes.subarray(this.#partStart, this.#length)
-    this.#earlier.push(part)
-    this.#earlierBytes += part.length
+    this.#parts.push(part)
+    this.#partsBytes += part.length
     this.#partStart = this.#length
   }
 

@@ -12,7 +12,7 @@ import {
   checkCaller,
   checkOrigin,
   checkLocalOnly,
-  type Visit,
+  type RequestInfo,
   type WebRejection,
 } from '../../core/web/admission.ts'
 import { isLocalCaller } from '../../core/web/local-caller.ts'
@@ -250,7 +250,7 @@ function routeOf<Context>(
   throw new HttpError(405, 'METHOD_NOT_ALLOWED', `${shortPath} accepts ${allowed}, not ${method}.`)
 }
 
-function requestInfoOf(request: IncomingMessage): Visit {
+function requestInfoOf(request: IncomingMessage): RequestInfo {
   const { socket } = request
   const { remoteAddress = '', localAddress = '', localPort = 0 } = socket
   const host = headerOf(request, 'host')

@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import { MalformedBytesError } from '../../base/bytes.ts'
-import { letGo } from '../../base/lent-memory.ts'
+import { releaseSlice } from '../../base/lent-memory.ts'
 import { setInt32 } from '../../base/fields.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
@@ -398,7 +398,7 @@ export class KafkaConnection {
       const sent = (): void => {
         memory.add(-bytes)
         markActive()
-        for (const part of parts) letGo(part)
+        for (const part of parts) releaseSlice(part)
       }
       this.#socket.cork()
       for (const [index, part] of parts.entries()) {

@@ -27,7 +27,7 @@ export class ServerRequestContext implements RequestContext {
   /** Reset for each operation when one Kafka request needs several. */
   deadlineAtMs: number
   declare readonly broker?: BrokerHello
-  declare readonly pause?: (ms: number) => void
+  declare readonly throttle?: (ms: number) => void
   readonly #memory: CallerInfo['memory']
   #isAborted = false
   #controller: AbortController | undefined
@@ -39,7 +39,7 @@ export class ServerRequestContext implements RequestContext {
     this.peer = caller.peer
     this.#memory = caller.memory
     this.deadlineAtMs = deadlineAtMs
-    if (caller.pause !== undefined) this.pause = caller.pause
+    if (caller.pause !== undefined) this.throttle = caller.pause
     if (caller.hello?.broker !== undefined) this.broker = caller.hello.broker
   }
 

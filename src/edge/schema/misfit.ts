@@ -2,7 +2,7 @@
  * Describes values that a schema library would silently write as something else. `avsc` and `@bufbuild/protobuf` accept
  * any object as a map or record, so a `Map` would be written as an empty map and a `Date` as the year 1970.
  */
-import { halfCharacter, isWholeText } from '../../base/whole-text.ts'
+import { loneSurrogateMessage, isWellFormed } from '../../base/whole-text.ts'
 
 /** A part of a value that does not match its schema. For `items.2.at is a Date`, `path` is `.items.2.at`. */
 export interface Misfit {
@@ -26,9 +26,9 @@ export function misfitOf(value: unknown, wanted: string): Misfit {
 
 /** The mismatch for a string with a lone surrogate, which UTF-8 cannot encode. Undefined for any other value. */
 export function textMisfit(value: unknown): Misfit | undefined {
-  return typeof value !== 'string' || isWholeText(value)
+  return typeof value !== 'string' || isWellFormed(value)
     ? undefined
-    : { path: '', what: halfCharacter }
+    : { path: '', what: loneSurrogateMessage }
 }
 
 /** Prefixes the path of a child's mismatch with its name in the parent. */
@@ -41,8 +41,8 @@ export function misfitAmong(
   items: object,
   look: (item: unknown) => Misfit | undefined,
 ): Misfit | undefined {
-  if (!Array.isArray(items) && !Object.keys(items).every(isWholeText))
-    return { path: '', what: `has a key that ${halfCharacter}` }
+  if (!Array.isArray(items) && !Object.keys(items).every(isWellFormed))
+    return { path: '', what: `has a key that ${loneSurrogateMessage}` }
   const all: readonly unknown[] = Array.isArray(items) ? items : Object.values(items)
   for (let index = 0; index < all.length; index++) {
     const misfit = look(all[index])

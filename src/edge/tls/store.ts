@@ -2,7 +2,7 @@
  * Parses a keystore or truststore file in PEM or PKCS12 format. Java's JKS and JCEKS formats are rejected with
  * instructions for converting them.
  */
-import { decodeLoosely } from '../../base/encoding.ts'
+import { decodeLeniently } from '../../base/encoding.ts'
 import { isTruncated } from '../../core/certificate/der.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
 import { LegacyEncryptionError, readPkcs12 } from './pkcs12.ts'
@@ -24,7 +24,7 @@ export function parseKeystore(path: string, bytes: Buffer, password: string): Pe
     )
   }
   const parts =
-    bytes[0] === 0x30 ? parsePkcs12(path, bytes, password) : pemPartsOf(decodeLoosely(bytes))
+    bytes[0] === 0x30 ? parsePkcs12(path, bytes, password) : pemPartsOf(decodeLeniently(bytes))
   if (parts.certificates.length > 0 || parts.keys.length > 0) return parts
   throw new CertificateError(`${path} has neither a certificate nor a key in PEM or PKCS12.`)
 }

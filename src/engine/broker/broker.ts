@@ -67,9 +67,9 @@ export class Broker {
       image: () => metadata.current(),
       authorizer: options.authorizer,
       addToTransaction: deps.addPartitions,
-      createTopics: async (topics, { onTopicMade }) => {
+      createTopics: async (topics, { onTopicCreated }) => {
         const deadlineAtMs = ports.clock.nowMs() + topicsTimeoutMs
-        const [rejected] = await createTopics(deps, topics, { deadlineAtMs, onTopicMade })
+        const [rejected] = await createTopics(deps, topics, { deadlineAtMs, onTopicCreated })
         return rejected?.[1]
       },
       configOf: (groupId) => groupConfig(metadata.current(), deps.viewer, groupId),

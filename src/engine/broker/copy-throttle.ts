@@ -3,7 +3,7 @@
  * leader delays records for both quotas, and the follower states in each fetch request when it can accept throttled
  * records again.
  */
-import { type Budget } from '../../base/budget.ts'
+import { type RateLimiter } from '../../base/budget.ts'
 import { type NodeId } from '../../base/id.ts'
 import {
   dynamicSetting,
@@ -89,14 +89,14 @@ export class ReplicationQuotaManager {
     })
   }
 
-  #budget(side: ThrottleSide): Budget {
+  #budget(side: ThrottleSide): RateLimiter {
     const { layers, viewer } = this.#deps
     const now = layers()
     if (now.configs !== this.#configs) {
       this.#configs = now.configs
       for (const each of ['leader', 'follower'] as const) {
         const rate = dynamicSetting(now, viewer, `${each}.replication.throttled.rate` as const)
-        this.#budgets[each].limit(rate < 0 ? undefined : rate)
+        this.#budgets[each].setRate(rate < 0 ? undefined : rate)
       }
     }
     return this.#budgets[side]

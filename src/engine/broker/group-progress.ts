@@ -4,7 +4,7 @@
  */
 import { type NodeId, type Offset, type PartitionIndex } from '../../base/id.ts'
 import { shareStateTopic } from '../../core/api/internal-topics.ts'
-import { ownNode } from '../../core/api/request-context.ts'
+import { localNodePrincipal } from '../../core/api/request-context.ts'
 import { type PartitionId, partitionKey } from '../../core/replica/fetch-plan.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { mapBounded } from '../runtime/gate.ts'
@@ -52,7 +52,13 @@ async function sharePositions(
 ): Promise<readonly GroupPosition[]> {
   if (!metadata.current().topicIds.has(shareStateTopic)) return []
   const deadlineAtMs = ports.clock.nowMs() + timeoutMs
-  const context = { principal: ownNode, listener: '', clientId: '', peer: '', deadlineAtMs }
+  const context = {
+    principal: localNodePrincipal,
+    listener: '',
+    clientId: '',
+    peer: '',
+    deadlineAtMs,
+  }
   const listed = await groups.handle(
     'list-groups',
     { types: ['share'], knowsShareGroups: true },

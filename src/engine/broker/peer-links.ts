@@ -6,7 +6,7 @@ import { type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Hello } from '../../core/api/hello.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
-import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
+import { localNodePrincipal, type RequestContext } from '../../core/api/request-context.ts'
 import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type RequestOptions, type Transport } from '../ports/transport.ts'
@@ -70,7 +70,7 @@ export class PeerConnections {
     const { localId, hello, clock } = this.#deps
     const { clientId, broker } = hello()
     return {
-      principal: ownNode,
+      principal: localNodePrincipal,
       listener: '',
       clientId,
       peer: `broker ${localId}`,

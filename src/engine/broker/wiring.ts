@@ -4,7 +4,7 @@
  */
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
-import { ownNode } from '../../core/api/request-context.ts'
+import { localNodePrincipal } from '../../core/api/request-context.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { type MirrorDeps } from '../mirror/mirror-parts.ts'
 import { MirrorManager } from '../mirror/mirrors.ts'
@@ -76,7 +76,13 @@ export function createTierTasks(
     schemas: async (known) => registry.changedSince(known, timeoutMs),
     shareGroups: async () => {
       const deadlineAtMs = clock.nowMs() + timeoutMs
-      const context = { principal: ownNode, listener: '', clientId: '', peer: '', deadlineAtMs }
+      const context = {
+        principal: localNodePrincipal,
+        listener: '',
+        clientId: '',
+        peer: '',
+        deadlineAtMs,
+      }
       const request = { types: ['share'], knowsShareGroups: true } as const
       const listed = await groups.handle('list-groups', request, context)
       return listed.ok ? listed.value.groups.map(({ groupId }) => groupId) : undefined

@@ -83,7 +83,7 @@ export class ConsumedRecord<K, V> {
 
   /** @internal Copies the record into a separate buffer, which does not retain its batch. */
   static copyOf<K, V>(record: ConsumedRecord<K, V>): ConsumedRecord<K, V> {
-    const bytes = record.#bytes.part(record.#keyAt, record.#recordEnd - record.#keyAt).slice()
+    const bytes = record.#bytes.view(record.#keyAt, record.#recordEnd - record.#keyAt).slice()
     const cursor = new RecordCursor()
     cursor.offset = record.offset
     cursor.timestampMs = record.timestampMs
@@ -107,7 +107,7 @@ export class ConsumedRecord<K, V> {
   /** The key, or undefined if it is null. Throws `DESERIALIZATION_FAILED` if the serde rejects it. */
   get key(): K | undefined {
     if (this.#keyBytes < 0) return undefined
-    const key = this.#bytes.part(this.#keyAt, this.#keyBytes)
+    const key = this.#bytes.view(this.#keyAt, this.#keyBytes)
     return this.#decoded(this.#source.topic.key.deserialize, key)
   }
 
@@ -117,14 +117,14 @@ export class ConsumedRecord<K, V> {
    */
   get value(): V {
     const value =
-      this.#valueBytes < 0 ? undefined : this.#bytes.part(this.#valueAt(), this.#valueBytes)
+      this.#valueBytes < 0 ? undefined : this.#bytes.view(this.#valueAt(), this.#valueBytes)
     return this.#decoded(this.#source.topic.value.deserialize, value)
   }
 
   /** The headers, in the producer's order; names may repeat. */
   get headers(): readonly RecordHeader[] {
     return readHeaders(
-      this.#bytes.whole,
+      this.#bytes.bytes,
       this.#valueAt() + this.valueBytes,
       this.#recordEnd,
       Infinity,
@@ -139,7 +139,7 @@ export class ConsumedRecord<K, V> {
   /** Returns the key and value without deserializing them. Null is returned as undefined. */
   raw(): { readonly key: Uint8Array | undefined; readonly value: Uint8Array | undefined } {
     const part = (at: number, size: number): Uint8Array | undefined =>
-      size < 0 ? undefined : this.#bytes.part(at, size)
+      size < 0 ? undefined : this.#bytes.view(at, size)
     return {
       key: part(this.#keyAt, this.#keyBytes),
       value: part(this.#valueAt(), this.#valueBytes),
@@ -192,7 +192,7 @@ export class ConsumedRecord<K, V> {
 
   /** The value follows the key and the value's length prefix. */
   #valueAt(): number {
-    return afterVarint(this.#bytes.whole, this.#keyAt + Math.max(0, this.#keyBytes))
+    return afterVarint(this.#bytes.bytes, this.#keyAt + Math.max(0, this.#keyBytes))
   }
 
   #decoded<T>(deserialize: (bytes: Uint8Array | undefined) => T, bytes: Uint8Array | undefined): T {

@@ -1,5 +1,5 @@
 /** Validates and serializes an application's record, and chooses its partition. */
-import { halfCharacter, isWholeText } from '../../base/whole-text.ts'
+import { loneSurrogateMessage, isWellFormed } from '../../base/whole-text.ts'
 import { partitionOfKey } from '../../core/client/murmur2.ts'
 import { type RecordInput } from '../../core/client/partition-queue.ts'
 import { recordBytesMax, type RecordHeader } from '../../core/record/batch-writer.ts'
@@ -139,12 +139,12 @@ function headerList(headers: HeadersInput, topic: string): readonly RecordHeader
     : Array.from(isIterable(headers) ? headers : Object.entries(headers), headerOf)
   for (const { name, value } of list as readonly { name: unknown; value: unknown }[]) {
     const isBytes = value === undefined || value instanceof Uint8Array
-    if (typeof name === 'string' && isBytes && isWholeText(name)) continue
+    if (typeof name === 'string' && isBytes && isWellFormed(name)) continue
     const why =
       typeof name !== 'string'
         ? 'a header in a list has no name: write [name, value] or { name, value }'
         : isBytes
-          ? `the name of header ${JSON.stringify(name)} ${halfCharacter}`
+          ? `the name of header ${JSON.stringify(name)} ${loneSurrogateMessage}`
           : `the value of header ${name} is not bytes`
     throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic}: ${why}`)
   }

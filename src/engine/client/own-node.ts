@@ -8,7 +8,7 @@ import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type BrokerDescription, type MetadataResponse } from '../../core/api/metadata.ts'
-import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
+import { localNodePrincipal, type RequestContext } from '../../core/api/request-context.ts'
 import { type Address } from '../../core/client/address.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
@@ -94,7 +94,7 @@ function contextOf(
   { timeoutMs, signal, caller }: RequestOptions,
 ): RequestContext {
   return {
-    principal: ownNode,
+    principal: localNodePrincipal,
     clientId: '',
     peer: localAddress.host,
     ...caller,

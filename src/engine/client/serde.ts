@@ -5,16 +5,16 @@
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import {
-  around,
+  registerWrapper,
   int64Serde,
   isReader,
-  named,
-  readsOnly,
+  withFormat,
+  markReadOnly,
   windowedSerde,
   type Serde,
   type Windowed,
 } from '../../base/serde.ts'
-import { halfCharacter, isWholeText } from '../../base/whole-text.ts'
+import { loneSurrogateMessage, isWellFormed } from '../../base/whole-text.ts'
 import { SluiceError } from './errors.ts'
 import { jsonTextOf } from './json-text.ts'
 
@@ -41,8 +41,8 @@ function present(bytes: Uint8Array | undefined): Uint8Array {
 export function checkedUtf8(text: string, what: string): Uint8Array {
   const bytes = utf8(text)
   // A lone surrogate encodes to three bytes, so a string with one byte per character needs no further check.
-  if (bytes.length === text.length || isWholeText(text)) return bytes
-  throw new SluiceError('SERIALIZATION_FAILED', `${what} ${halfCharacter}`)
+  if (bytes.length === text.length || isWellFormed(text)) return bytes
+  throw new SluiceError('SERIALIZATION_FAILED', `${what} ${loneSurrogateMessage}`)
 }
 
 const bytesSerde: Serde<Uint8Array> = { serialize: (value) => value, deserialize: present }
@@ -58,10 +58,10 @@ const utf8Serde: Serde<string> = {
   },
   deserialize: (bytes) => decoding(() => textOf(present(bytes)), 'not UTF-8 text'),
 }
-const stringSerde = named('text', readsOnly(utf8Serde))
+const stringSerde = withFormat('text', markReadOnly(utf8Serde))
 
 function jsonSerde<T>(schema?: StandardSchema<T>): Serde<T> {
-  const created = named<T>('JSON', {
+  const created = withFormat<T>('JSON', {
     serialize: (value) => utf8(checkedJsonText(value, schema)),
     deserialize: (bytes) => {
       const value = decoding(() => parseJson(present(bytes)), 'not JSON')
@@ -69,7 +69,7 @@ function jsonSerde<T>(schema?: StandardSchema<T>): Serde<T> {
       return schema === undefined ? (value as T) : checked(schema, value, 'DESERIALIZATION_FAILED')
     },
   })
-  return schema === undefined ? readsOnly(created) : created // a validator may modify its input
+  return schema === undefined ? markReadOnly(created) : created // a validator may modify its input
 }
 
 /**
@@ -89,8 +89,8 @@ function nullableSerde<T>(inner: Serde<T>): Serde<T | undefined> {
     },
     deserialize: (bytes) => (bytes === undefined ? undefined : inner.deserialize(bytes)),
   }
-  around(created, inner, nullableSerde)
-  return isReader(inner) ? readsOnly(created) : created
+  registerWrapper(created, inner, nullableSerde)
+  return isReader(inner) ? markReadOnly(created) : created
 }
 
 /** The basic serdes. `app/sdk/serde.ts` adds the schema registry serdes, and has the public documentation of each. */

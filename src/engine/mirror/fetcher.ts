@@ -10,7 +10,7 @@
  */
 import { type Moment } from '../../base/ages.ts'
 import { assert } from '../../base/assert.ts'
-import { type Budget } from '../../base/budget.ts'
+import { type RateLimiter } from '../../base/budget.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
 import { nextOffsetOf, withEpochRanges } from '../../core/mirror/history.ts'
@@ -40,7 +40,7 @@ import { orFault, type SourceLink } from './source-link.ts'
 
 /** The dependencies shared by all fetchers of one mirror on one broker. */
 export interface FetcherDeps extends MirrorDeps {
-  readonly budget: Budget
+  readonly budget: RateLimiter
   /** This broker's share of the mirror's bandwidth limit, or `Infinity` if there is none. */
   readonly bytesPerSecond: () => number
   /** Called when the source's metadata appears to be stale. */

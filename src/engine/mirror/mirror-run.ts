@@ -3,7 +3,7 @@
  * leads, looks up their source leaders, assigns each to the fetcher for that source broker, and seals the partitions
  * that are being promoted.
  */
-import { Budget } from '../../base/budget.ts'
+import { RateLimiter } from '../../base/budget.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type MirrorSettings } from '../../core/api/mirrors.ts'
 import { type Address, addressText } from '../../core/client/address.ts'
@@ -49,7 +49,7 @@ export class MirrorRunner {
     this.coordinator = new MirrorCoordinator(deps, mirror)
     this.#deps = {
       ...deps,
-      budget: new Budget({ spareMs: 250, waitMsMax: 600_000 }),
+      budget: new RateLimiter({ burstMs: 250, waitMsMax: 600_000 }),
       bytesPerSecond: () => this.#bytesPerSecond,
       refreshMetadata: () => {
         this.#isMetadataStale = true
@@ -108,7 +108,7 @@ export class MirrorRunner {
       for (const { leader } of topics.get(topicId)?.partitions ?? [])
         if (phase === 'copying' && leader !== undefined) leaders.add(leader)
     this.#bytesPerSecond = settings.bytesPerSecondMax / Math.max(1, leaders.size)
-    budget.limit(this.#bytesPerSecond)
+    budget.setRate(this.#bytesPerSecond)
   }
 
   async #refreshLoop(signal: AbortSignal): Promise<void> {

@@ -4,7 +4,7 @@
  * the response. A delay cannot slow down parallel requests, so a client whose debt exceeds `debtMsMax` gets no records
  * and has its writes rejected. Replica fetches have no quota.
  */
-import { Budget } from '../../base/budget.ts'
+import { RateLimiter } from '../../base/budget.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import {
   isMutation,
@@ -16,7 +16,7 @@ import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
 import { type FetchResponse } from '../../core/api/fetch.ts'
 import { type ProduceRequest } from '../../core/api/produce.ts'
-import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
+import { localNodePrincipal, type RequestContext } from '../../core/api/request-context.ts'
 import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
 import { type ShareFetchResponse } from '../../core/api/share-groups.ts'
 import {
@@ -33,7 +33,7 @@ import { type RequestHandler } from '../ports/request-handler.ts'
 import { sleep } from '../runtime/sleep.ts'
 
 /** A caller's budgets, one for each quota that applies to it. Callers that share a quota share its budget. */
-type Budgets = Readonly<Partial<Record<ClientQuotaKey, Budget>>>
+type Budgets = Readonly<Partial<Record<ClientQuotaKey, RateLimiter>>>
 
 const callerCountMax = 10_000
 
@@ -41,12 +41,13 @@ const callerCountMax = 10_000
  * Burst and throttle limits of the budgets. A muted connection holds on to the memory of a client that has
  * disconnected, and a client throttled for request time must not miss its heartbeats.
  */
-const budgetLimits: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof Budget>[0]>> = {
-  producer_byte_rate: { spareMs: 1000, waitMsMax: 600_000 },
-  consumer_byte_rate: { spareMs: 1000, waitMsMax: 600_000 },
-  request_percentage: { spareMs: 1000, waitMsMax: 1000 },
-  controller_mutation_rate: { spareMs: 10_000, waitMsMax: 600_000 },
-}
+const budgetLimits: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof RateLimiter>[0]>> =
+  {
+    producer_byte_rate: { burstMs: 1000, waitMsMax: 600_000 },
+    consumer_byte_rate: { burstMs: 1000, waitMsMax: 600_000 },
+    request_percentage: { burstMs: 1000, waitMsMax: 1000 },
+    controller_mutation_rate: { burstMs: 10_000, waitMsMax: 600_000 },
+  }
 
 /**
  * A response is delayed by at most half the usual timeout, and a client that is told to pause for longer may simply
@@ -54,7 +55,7 @@ const budgetLimits: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof
  */
 const debtMsMax = 15_000
 
-const connectionBudgetLimits = { spareMs: 10_000, waitMsMax: 600_000 }
+const connectionBudgetLimits = { burstMs: 10_000, waitMsMax: 600_000 }
 
 /**
  * The amount per second that a quota of 1 allows, in the unit in which it is charged. Request time is charged in ms.
@@ -84,8 +85,8 @@ interface LimitedCall<A extends ApiName> {
 
 export class ClientQuotas {
   readonly #options: ClientQuotasOptions
-  readonly #shared = new RecentMap<string, Budget>(callerCountMax * clientQuotaKeys.length)
-  readonly #addresses = new RecentMap<string, Budget>(callerCountMax)
+  readonly #shared = new RecentMap<string, RateLimiter>(callerCountMax * clientQuotaKeys.length)
+  readonly #addresses = new RecentMap<string, RateLimiter>(callerCountMax)
   #callers = new RecentMap<string, Budgets>(callerCountMax)
   /** The quotas that the cached budgets were derived from. */
   #quotas: MetadataImage['quotas'] | undefined
@@ -163,11 +164,11 @@ export class ClientQuotas {
    */
   #chargeWrite(
     { api, request, context }: LimitedCall<ApiName>,
-    budget: Budget,
+    budget: RateLimiter,
   ): Rejection | undefined {
     const nowMs = this.#options.clock.nowMs()
     const debtMs = budget.waitMs(nowMs)
-    if (debtMs > debtMsMax && context.pause === undefined) {
+    if (debtMs > debtMsMax && context.throttle === undefined) {
       const message = `The produce quota (producer_byte_rate) is exceeded, and nothing was appended: retry in ${debtMs - debtMsMax} ms.`
       return reject('THROTTLED', message)
     }
@@ -179,7 +180,7 @@ export class ClientQuotas {
   async #shareFetch(
     handler: RequestHandler,
     { request, context }: LimitedCall<'share-fetch'>,
-    budget: Budget,
+    budget: RateLimiter,
   ): Promise<Outcome<ShareFetchResponse>> {
     const bytesMax = Math.min(request.bytesMax, Math.ceil(budget.perSecond()))
     const isOverDebtLimit = budget.waitMs(this.#options.clock.nowMs()) > debtMsMax
@@ -194,14 +195,14 @@ export class ClientQuotas {
   async #fetch(
     handler: RequestHandler,
     { request, context }: LimitedCall<'fetch'>,
-    budget: Budget,
+    budget: RateLimiter,
   ): Promise<Outcome<FetchResponse>> {
     const debtMs = budget.waitMs(this.#options.clock.nowMs())
     if (debtMs <= debtMsMax) {
       const bytesMax = Math.min(request.bytesMax, Math.ceil(budget.perSecond()))
       return handler.handle('fetch', { ...request, bytesMax }, context)
     }
-    if (context.pause !== undefined) return { ok: true, value: { partitions: [] } }
+    if (context.throttle !== undefined) return { ok: true, value: { partitions: [] } }
     // The SDK would mistake an empty response for the end of its partitions.
     const message = `The fetch quota (consumer_byte_rate) is exceeded: throttled for ${debtMs} ms.`
     return reject('THROTTLED', message)
@@ -214,7 +215,7 @@ export class ClientQuotas {
   async #mutate(
     handler: RequestHandler,
     { api, request, context }: LimitedCall<MutationName>,
-    budget: Budget,
+    budget: RateLimiter,
   ): Promise<Outcome<Apis[MutationName]['response']>> {
     const { clock, image, viewer } = this.#options
     const nowMs = clock.nowMs()
@@ -226,11 +227,12 @@ export class ClientQuotas {
     for (const [name, count] of mutationsIn(view, request)) {
       const ms = budget.waitMs(nowMs)
       if (ms === 0 || request.pausesAfterwards === true) budget.spend(count, nowMs)
-      else if (context.pause === undefined) return reject('THROTTLED', mutationThrottleMessage(ms))
+      else if (context.throttle === undefined)
+        return reject('THROTTLED', mutationThrottleMessage(ms))
       else rejections.set(name, reject('THROTTLING_QUOTA_EXCEEDED', mutationThrottleMessage(ms)))
     }
     if (rejections.size > 0 || request.pausesAfterwards === true)
-      context.pause?.(budget.waitMs(nowMs))
+      context.throttle?.(budget.waitMs(nowMs))
     const part = withoutThrottled(request, rejections)
     if (part === undefined) return handler.handle(api, request, context)
     if (part.request === undefined) return { ok: true, value: part.complete(undefined) }
@@ -249,9 +251,9 @@ export class ClientQuotas {
     const plain = plainAddress(address) ?? address
     const rate = connectionQuota({ quotas }, plain)
     if (rate === undefined) return 0
-    const budget = this.#addresses.get(plain) ?? new Budget(connectionBudgetLimits)
+    const budget = this.#addresses.get(plain) ?? new RateLimiter(connectionBudgetLimits)
     this.#addresses.set(plain, budget)
-    budget.limit(rate)
+    budget.setRate(rate)
     const nowMs = clock.nowMs()
     const delayMs = budget.waitMs(nowMs)
     if (delayMs === 0) budget.spend(1, nowMs)
@@ -264,7 +266,7 @@ export class ClientQuotas {
     { principal, clientId }: RequestContext,
   ): Budgets | undefined {
     // The default user quota must not throttle the node's internal clients, such as the audit log writer.
-    if (principal === ownNode) return undefined
+    if (principal === localNodePrincipal) return undefined
     if (quotas !== this.#quotas) {
       this.#quotas = quotas
       this.#callers = new RecentMap(callerCountMax)
@@ -277,8 +279,8 @@ export class ClientQuotas {
       const quota = quotaInForce({ quotas }, caller, each)
       if (quota === undefined) return []
       const name = `${each} ${quota.sharedBy}`
-      const budget = this.#shared.get(name) ?? new Budget(budgetLimits[each])
-      budget.limit(quota.value * unitsPerSecond[each])
+      const budget = this.#shared.get(name) ?? new RateLimiter(budgetLimits[each])
+      budget.setRate(quota.value * unitsPerSecond[each])
       this.#shared.set(name, budget)
       return [[each, budget] as const]
     })
@@ -287,15 +289,15 @@ export class ClientQuotas {
     return budgets === noBudgets ? undefined : budgets
   }
 
-  async #pause({ pause, deadlineAtMs, signal }: RequestContext, ms: number): Promise<void> {
+  async #pause({ throttle, deadlineAtMs, signal }: RequestContext, ms: number): Promise<void> {
     if (ms <= 0) return
     const { clock } = this.#options
     // A client that opens a connection per request never feels a pause, so its debt beyond the limit delays the
     // response instead.
-    const heldMs = pause === undefined ? ms : ms - debtMsMax
+    const heldMs = throttle === undefined ? ms : ms - debtMsMax
     const delayMs = Math.max(0, Math.min(heldMs, (deadlineAtMs - clock.nowMs()) / 2))
     if (heldMs > 0) await sleep(clock, delayMs, signal)
-    pause?.(Math.ceil(ms - delayMs))
+    throttle?.(Math.ceil(ms - delayMs))
   }
 }
 
@@ -306,7 +308,7 @@ function mutationThrottleMessage(waitMs: number): string {
   return `The quota for topic changes (controller_mutation_rate) is exceeded: retry in ${waitMs} ms.`
 }
 
-function waitMs(budgets: readonly (Budget | undefined)[], nowMs: number): number {
+function waitMs(budgets: readonly (RateLimiter | undefined)[], nowMs: number): number {
   return Math.max(...budgets.map((budget) => budget?.waitMs(nowMs) ?? 0))
 }
 
@@ -314,7 +316,7 @@ function isWrite(api: ApiName): boolean {
   return api === 'produce' || api === 'restore-records'
 }
 
-function bytesBudget(api: ApiName, budgets: Budgets): Budget | undefined {
+function bytesBudget(api: ApiName, budgets: Budgets): RateLimiter | undefined {
   if (isWrite(api)) return budgets.producer_byte_rate
   return api === 'fetch' || api === 'share-fetch' ? budgets.consumer_byte_rate : undefined
 }

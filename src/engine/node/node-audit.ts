@@ -2,12 +2,16 @@
  * Writes a node's audit log: what each request changed, what was denied, and which authentications failed. A node
  * without the broker role cannot write to the audit topic, so its entries go to the process log.
  */
-import { Budget } from '../../base/budget.ts'
+import { RateLimiter } from '../../base/budget.ts'
 import { type NodeId, type TopicId } from '../../base/id.ts'
 import { type Apis, type ApiName } from '../../core/api/apis.ts'
 import { type ItemError, type Outcome } from '../../core/api/error-code.ts'
 import { type MetadataRequest } from '../../core/api/metadata.ts'
-import { anonymous, ownNode, type RequestContext } from '../../core/api/request-context.ts'
+import {
+  anonymous,
+  localNodePrincipal,
+  type RequestContext,
+} from '../../core/api/request-context.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
 import { auditEvents, deniedEvent, topicMade } from '../../core/access/audit.ts'
 import { type Audit, type AuditRecord } from '../ports/audit.ts'
@@ -33,7 +37,7 @@ export class NodeAudit {
   readonly #nodeId: NodeId
   readonly #authorization: AuthorizationState | undefined
   readonly #isAutoCreateEnabled: () => boolean
-  readonly #anonymousDenials = new Budget({ spareMs: denialBurstMs, waitMsMax: 1000 })
+  readonly #anonymousDenials = new RateLimiter({ burstMs: denialBurstMs, waitMsMax: 1000 })
   #skippedDenialCount = 0
   #audit: Audit | undefined
   #topics: TopicNames | undefined
@@ -49,7 +53,7 @@ export class NodeAudit {
     this.#nodeId = nodeId
     this.#authorization = authorization
     this.#isAutoCreateEnabled = isAutoCreateEnabled
-    this.#anonymousDenials.limit(anonymousDenialsPerSecond)
+    this.#anonymousDenials.setRate(anonymousDenialsPerSecond)
   }
 
   /** Opens the audit log once the inter-broker listener is open. */
@@ -152,7 +156,7 @@ export class NodeAudit {
    * is trusted.
    */
   #isNode({ principal, peer, broker }: RequestContext): boolean {
-    if (principal === ownNode) return true
+    if (principal === localNodePrincipal) return true
     return (
       broker !== undefined &&
       this.#authorization?.authorizer.accessOf(principal, peer) === undefined
@@ -161,13 +165,13 @@ export class NodeAudit {
 
   #withCreationAudit(api: ApiName, context: RequestContext): RequestContext {
     const { principal, peer: host, clientId: client } = context
-    const onTopicMade = (name: string): void => {
+    const onTopicCreated = (name: string): void => {
       const event = topicMade(name, context, this.#authorization?.authorizer)
       this.#write({ principal, host, client, request: api, ...event })
     }
     // In a listener's context these two are getters, which a spread does not copy.
     const { signal, connection } = context
-    return { ...context, ...(signal && { signal }), connection, onTopicMade }
+    return { ...context, ...(signal && { signal }), connection, onTopicCreated }
   }
 
   /**

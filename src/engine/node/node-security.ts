@@ -2,7 +2,7 @@
  * Builds a node's authorizer and authenticator from its settings. Startup fails if other nodes would reject this node's
  * requests, because such a cluster would never become ready.
  */
-import { anonymous, ownNode } from '../../core/api/request-context.ts'
+import { anonymous, localNodePrincipal } from '../../core/api/request-context.ts'
 import { usesSasl, protocolOf } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Authorizer } from '../../core/access/authorizer.ts'
@@ -57,7 +57,7 @@ export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDe
           isReady: isCaughtUp,
           authorizer: new Authorizer({
             image: () => images.current(),
-            superUsers: new Set([...superUsers, ownNode]),
+            superUsers: new Set([...superUsers, localNodePrincipal]),
             allowsUnlisted: settings['allow.everyone.if.no.acl.found'],
           }),
         }

@@ -13,7 +13,7 @@ import { partitionIndex } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { transactionalProducerIdMin } from '../../core/api/producer-ids.ts'
-import { type TopicWithPartitions, type TransactionOf } from '../../core/api/transactions.ts'
+import { type TopicWithPartitions, type TransactionIdentity } from '../../core/api/transactions.ts'
 import {
   isTransactional,
   producerEpoch,
@@ -153,7 +153,7 @@ export class TransactionVerifier {
 
   /** The partitions of one produce request arrive in the same turn, so they share one coordinator request. */
   async #addBatched(
-    producer: TransactionOf,
+    producer: TransactionIdentity,
     added: TopicWithPartitions,
     deadlineAtMs: number,
   ): Promise<Outcome<unknown>> {

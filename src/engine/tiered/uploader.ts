@@ -8,7 +8,7 @@
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
-import { lend, letGo } from '../../base/lent-memory.ts'
+import { trackBuffer, releaseSlice } from '../../base/lent-memory.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type EpochEntry } from '../../core/record/epoch-history.ts'
 import { encodeProducers } from '../../core/replica/producer-snapshot.ts'
@@ -80,7 +80,7 @@ export class Uploader {
     })
     await this.#stored.bucket.put(this.#stored.prefix + name, [...runs, index])
     // Release the buffers only after a response, because a request that timed out may still be reading them.
-    for (const run of runs) letGo(run)
+    for (const run of runs) releaseSlice(run)
     this.#last = { name, producers }
     const maxTimestampMs = Math.max(...blocks.map((block) => block.maxTimestampMs))
     const sizes = { bytes: bytesOf(blocks), indexBytes: index.length }
@@ -133,8 +133,8 @@ export class Uploader {
       left -= read.bytes
     }
     const run = concatBytes(slices)
-    for (const slice of slices) letGo(slice)
-    lend(run.buffer, [run])
+    for (const slice of slices) releaseSlice(slice)
+    trackBuffer(run.buffer, [run])
     return run
   }
 }

@@ -5,7 +5,7 @@
  */
 import { type NodeId, offset } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
-import { type Acknowledgement, type PartitionShare } from '../../core/api/share-groups.ts'
+import { type Acknowledgement, type SharePartitionFetch } from '../../core/api/share-groups.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type QueueContext, type QueuedRecord } from '../../engine/client/queue/queue-options.ts'
@@ -124,7 +124,7 @@ export class QueueMember {
       const { id: topicId, partitions = [] } = cluster.cache.topic(topic) ?? {}
       const { leader } = partitions[this.#random.below(Math.max(1, partitions.length))] ?? {}
       const requested = partitions.flatMap(
-        ({ partition, leader: partitionLeader }): PartitionShare | [] => {
+        ({ partition, leader: partitionLeader }): SharePartitionFetch | [] => {
           if (partitionLeader !== leader || topicId === undefined) return []
           return {
             topicId,
@@ -150,7 +150,7 @@ export class QueueMember {
     leader: NodeId,
     call: {
       readonly member: ShareMember
-      readonly requested: readonly PartitionShare[]
+      readonly requested: readonly SharePartitionFetch[]
       readonly acknowledgements: Map<number, readonly Acknowledgement[]>
     },
   ): Promise<boolean> {

@@ -4,7 +4,7 @@
  */
 import { compareBytes, concatBytes } from '../../base/bytes.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
-import { letGo } from '../../base/lent-memory.ts'
+import { releaseSlice } from '../../base/lent-memory.ts'
 import { type Random } from '../../base/random.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
@@ -234,7 +234,7 @@ export class StorageActor {
       onViolation(`log ${model.index}: wrong bytes from ${from}`)
     if (bytes.length === 0 && from < log.endOffset())
       onViolation(`log ${model.index}: nothing at ${from} of ${log.endOffset()}`)
-    read.slices.forEach(letGo)
+    read.slices.forEach(releaseSlice)
     count('reads')
   }
 

@@ -51,8 +51,8 @@ function hexOf(bytes: Uint8Array | undefined): string | null {
 async function cursorOver(bytes: Uint8Array, at: number): Promise<RecordCursor> {
   const codec = header.compression(bytes, at)
   if (codec === 'none') return new RecordCursor().open(bytes, at)
-  const packed = bytes.subarray(at + header.batchHeaderBytes, at + header.batchBytes(bytes, at))
-  const plain = await nativeCompressor().decompress(codec, packed, plainBytesMax)
+  const compressed = bytes.subarray(at + header.batchHeaderBytes, at + header.batchBytes(bytes, at))
+  const plain = await nativeCompressor().decompress(codec, compressed, plainBytesMax)
   return new RecordCursor().openInflated(bytes, at, plain)
 }
 
@@ -107,7 +107,7 @@ async function readBatch(bytes: Uint8Array, at: number): Promise<unknown> {
 }
 
 /** Expands long values, which the case files store as a repeated string. */
-function unfolded(batch: GoldenBatch): unknown {
+function expandRepeats(batch: GoldenBatch): unknown {
   const records = batch.records.map(({ value, ...record }) => ({
     ...record,
     value: value !== null && typeof value === 'object' ? value.repeat.repeat(value.times) : value,
@@ -130,6 +130,6 @@ test.each(casesIn('batches.json') as readonly BatchesCase[])(
       at += length
     }
     expect(passes).toEqual(valid ?? batches.map(() => true))
-    expect(found).toEqual(batches.map(unfolded))
+    expect(found).toEqual(batches.map(expandRepeats))
   },
 )

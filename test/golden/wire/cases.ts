@@ -46,7 +46,7 @@ export function toHex(bytes: Uint8Array): string {
 
 /** A lossless int64 codec. The production codec clamps at 2^53. */
 const exactInt64: Codec<unknown> = {
-  blank: 0,
+  defaultValue: 0,
   bytesMin: 8,
   read(from) {
     const exact = (BigInt(from.int32()) << 32n) | BigInt(from.int32() >>> 0)
@@ -76,7 +76,7 @@ export function checkCase(
     scalars: exactScalars,
   })
   const expected = valuesOf(fields, json)
-  const decoded = readWhole(exact, hex)
+  const decoded = readFully(exact, hex)
   expect(decoded).toMatchObject(expected)
 
   const encoded = encode(exact, expected)
@@ -89,11 +89,11 @@ export function checkCase(
   else expect(encoded.length / 2).toBe(hex.length / 2 - unknownBytes)
   expect(encode(exact, decoded)).toBe(encoded)
 
-  const ours = codecOf(owner, fields, version)
-  expect(readWhole(ours, hex)).toEqual(saturated(decoded))
+  const production = codecOf(owner, fields, version)
+  expect(readFully(production, hex)).toEqual(clamped(decoded))
 }
 
-function readWhole(codec: { read(from: WireReader): Json }, hex: string): Json {
+function readFully(codec: { read(from: WireReader): Json }, hex: string): Json {
   const from = new WireReader(fromHex(hex))
   const value = codec.read(from)
   expect(from.remaining, 'bytes left over').toBe(0)
@@ -130,18 +130,18 @@ function valueOf(field: Field, json: unknown): unknown {
     return new Uint8Array(Buffer.from(json as string, 'base64'))
   }
   if (type === 'int64' && typeof json === 'string') return BigInt(json)
-  return type === '[]int64' ? (json as (string | number)[]).map(shortest) : json
+  return type === '[]int64' ? (json as (string | number)[]).map(parseInt64) : json
 }
 
-function shortest(value: string | number): number | bigint {
+function parseInt64(value: string | number): number | bigint {
   return typeof value === 'string' ? BigInt(value) : value
 }
 
 /** Clamps integers beyond 2^53 as the production codec does. */
-function saturated(value: unknown): unknown {
+function clamped(value: unknown): unknown {
   if (typeof value === 'bigint')
     return value < 0 ? -Number.MAX_SAFE_INTEGER : Number.MAX_SAFE_INTEGER
-  if (Array.isArray(value)) return value.map(saturated)
+  if (Array.isArray(value)) return value.map(clamped)
   if (value === null || typeof value !== 'object' || value instanceof Uint8Array) return value
-  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, saturated(part)]))
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, clamped(part)]))
 }

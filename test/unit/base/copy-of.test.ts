@@ -1,6 +1,6 @@
 /** Tests of deep copies and defensive serdes. */
 import { expect, test } from 'vitest'
-import { copyOf, copyWith, keeping } from '../../../src/base/copy-of.ts'
+import { copyOf, copyWith, defensiveSerde } from '../../../src/base/copy-of.ts'
 import { type Serde } from '../../../src/base/serde.ts'
 import { serde } from '../../../src/engine/client/serde.ts'
 
@@ -59,19 +59,24 @@ test('the copy of a cyclic object is cyclic', () => {
 test('only serdes that may mutate their input are wrapped with defensive copies', () => {
   const schema = { '~standard': { validate: (value: unknown) => ({ value }) } }
   const [text, json] = [serde.string, serde.json()]
-  const readers: readonly unknown[] = [
+  const readOnlySerdes: readonly unknown[] = [
     text,
     json,
     serde.int64,
     serde.nullable(json),
     serde.windowed(text),
   ]
-  for (const one of readers) {
-    expect(keeping(one as Serde<unknown>)).toBe(one)
+  for (const one of readOnlySerdes) {
+    expect(defensiveSerde(one as Serde<unknown>)).toBe(one)
   }
-  const own: Serde<number> = { serialize: () => undefined, deserialize: () => 0 }
-  const others: readonly unknown[] = [own, serde.bytes, serde.json(schema), serde.nullable(own)]
+  const custom: Serde<number> = { serialize: () => undefined, deserialize: () => 0 }
+  const others: readonly unknown[] = [
+    custom,
+    serde.bytes,
+    serde.json(schema),
+    serde.nullable(custom),
+  ]
   for (const one of others) {
-    expect(keeping(one as Serde<unknown>)).not.toBe(one)
+    expect(defensiveSerde(one as Serde<unknown>)).not.toBe(one)
   }
 })

@@ -6,7 +6,7 @@ import { createReadStream, fstatSync } from 'node:fs'
 import { access, constants, stat } from 'node:fs/promises'
 import { type Readable } from 'node:stream'
 import { concatBytes, utf8 } from '../../../base/bytes.ts'
-import { encodingOf, mayBecomeMark } from '../../../base/encoding.ts'
+import { encodingOf, isBomPrefix } from '../../../base/encoding.ts'
 import { CommandError } from '../../operations/failure.ts'
 
 export interface SplitOptions {
@@ -80,7 +80,7 @@ export async function* toUtf8(
     let bytes = chunk
     if (start !== undefined) {
       start = start.length === 0 ? chunk : concatBytes([start, chunk])
-      if (mayBecomeMark(start)) continue
+      if (isBomPrefix(start)) continue
       ;({ bytes, decoder } = stripByteOrderMark(start, name))
       start = undefined
     }
@@ -137,7 +137,7 @@ function stripByteOrderMark(
       'USAGE',
       `The input ${name} is ${encoding.rejected}: convert it to UTF-8, or send its raw bytes with --format file.`,
     )
-  const bytes = start.subarray(encoding.markBytes)
+  const bytes = start.subarray(encoding.bomBytes)
   if (encoding.name === 'utf-8') return { bytes, decoder: undefined }
   return { bytes, decoder: new TextDecoder(encoding.name, { fatal: true, ignoreBOM: true }) }
 }

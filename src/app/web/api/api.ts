@@ -3,7 +3,7 @@
  * and `http.changes.enable` are enforced here, so that no handler can forget them.
  */
 import { type Endpoint, type EndpointName, endpoints } from '../../../core/web/endpoints.ts'
-import { flag, object, queryObject, type Schema, wrongWith } from '../../../core/web/json-schema.ts'
+import { flag, object, queryObject, type Schema, validate } from '../../../core/web/json-schema.ts'
 import {
   HttpError,
   type Method,
@@ -105,7 +105,7 @@ function validated(
   value: unknown,
   what: string,
 ): Readonly<Record<string, unknown>> {
-  const problem = wrongWith(schema, value, what)
+  const problem = validate(schema, value, what)
   if (problem === undefined) return value as Readonly<Record<string, unknown>>
   throw new HttpError(
     400,

@@ -5,8 +5,8 @@
 import {
   type ChangeName,
   type EndpointName,
-  type Gives,
-  type Takes,
+  type EndpointResponse,
+  type EndpointRequest,
 } from '../../../core/web/endpoints.ts'
 import { type ChangeView } from '../../../core/web/views.ts'
 import { type WebRequest } from '../../../edge/http/routes.ts'
@@ -17,7 +17,7 @@ export interface EndpointCall<E extends EndpointName> {
   /** The path parameter, or an empty string if the path has none. */
   readonly name: string
   /** The query or body, already validated against the endpoint's schema. */
-  readonly input: Takes<E>
+  readonly input: EndpointRequest<E>
   readonly request: WebRequest
   /** Sets a response header of a read-only endpoint, for information that its JSON has no field for. */
   readonly setHeader: (name: string, value: string) => void
@@ -32,7 +32,7 @@ export interface PlannedChange extends Omit<ChangeView, 'isDone'> {
 export type Handlers = {
   readonly [E in EndpointName]: (
     call: EndpointCall<E>,
-  ) => Promise<E extends ChangeName ? PlannedChange : Gives<E>>
+  ) => Promise<E extends ChangeName ? PlannedChange : EndpointResponse<E>>
 }
 
 /** Adapts a change that has no result to report. */

@@ -2,7 +2,7 @@
 import { counted } from '../../../base/counted.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { commandLine, shellWord } from '../../../core/web/command-line.ts'
-import { type Takes } from '../../../core/web/endpoints.ts'
+import { type EndpointRequest } from '../../../core/web/endpoints.ts'
 import { publish } from '../../../edge/grpc/plain/publish.ts'
 import { type PlainRecord } from '../../../edge/grpc/messages.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
@@ -15,7 +15,7 @@ import { readRecords } from '../records/reading.ts'
 import { requirePermission, VisibleStatus } from '../survey/seen-survey.ts'
 import { withoutResult, type Handlers } from './handlers.ts'
 
-type NewRecords = Takes<'POST /topics/{topic}/records'>['records']
+type NewRecords = EndpointRequest<'POST /topics/{topic}/records'>['records']
 
 /** The equivalent CLI command includes the records up to this length. Longer input is referred to as a file. */
 const inlineLengthMax = 2000

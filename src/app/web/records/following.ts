@@ -3,8 +3,8 @@
  * In sample mode it sends the newest records and counts the skipped offsets. Otherwise the excess waits for the next
  * poll.
  */
-import { type Takes } from '../../../core/web/endpoints.ts'
-import { cursorOf, offsetCountOf, type OffsetRange } from '../../../core/web/offset-ranges.ts'
+import { type EndpointRequest } from '../../../core/web/endpoints.ts'
+import { encodeCursor, offsetCountOf, type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { type RecordView, type StepView } from '../../../core/web/views.ts'
 import { HttpError, type WebResponse, type WebRequest } from '../../../edge/http/routes.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
@@ -34,7 +34,7 @@ const idLengthMax = 8000
 export async function followRecords(
   access: ClusterAccess,
   name: string,
-  requested: Takes<'GET /topics/{topic}/records'>,
+  requested: EndpointRequest<'GET /topics/{topic}/records'>,
   { signal, header }: WebRequest,
 ): Promise<WebResponse> {
   const conflicting = (['until', 'order'] as const).find((key) => requested[key] !== undefined)
@@ -83,7 +83,7 @@ class TopicTail {
   }
 
   cursor(): string {
-    return cursorOf(
+    return encodeCursor(
       Array.from(this.#positions, ([partition, at]) => ({ partition, from: at, to: at })),
     )
   }

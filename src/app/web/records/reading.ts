@@ -3,12 +3,12 @@
  * them.
  */
 import { type Outcome } from '../../../core/api/error-code.ts'
-import { type Takes } from '../../../core/web/endpoints.ts'
+import { type EndpointRequest } from '../../../core/web/endpoints.ts'
 import {
-  cursorOf,
+  encodeCursor,
   offsetCountOf,
   type OffsetRange,
-  rangesIn,
+  decodeCursor,
 } from '../../../core/web/offset-ranges.ts'
 import { parseFilter } from '../../../core/web/record-filter.ts'
 import { type StepView } from '../../../core/web/views.ts'
@@ -22,7 +22,7 @@ import { transientErrorMessage, type Search } from './partition-search.ts'
 import { schemaDecoderFor } from './readable.ts'
 import { runStep } from './step.ts'
 
-type RecordsQuery = Takes<'GET /topics/{topic}/records'>
+type RecordsQuery = EndpointRequest<'GET /topics/{topic}/records'>
 
 interface Ranges {
   readonly ranges: readonly OffsetRange[]
@@ -55,7 +55,7 @@ export async function readRecords(
   const left = step.left.filter((range) => range.from < range.to)
   const leftCount = offsetCountOf(left)
   const problems = [...(given === undefined ? known.problems : []), ...step.problems]
-  const cursor = left.length === 0 ? null : cursorOf(left)
+  const cursor = left.length === 0 ? null : encodeCursor(left)
   return {
     records: await (await schemaDecoderFor(access))(step.records),
     cursor,
@@ -159,7 +159,7 @@ function clampRanges(
 }
 
 export function parseCursor(cursor: string, topic: VisibleTopic): readonly OffsetRange[] {
-  const ranges = rangesIn(cursor, topic.partitions.length)
+  const ranges = decodeCursor(cursor, topic.partitions.length)
   if (ranges !== undefined) return ranges
   throw invalid(
     `Invalid cursor for topic ${topic.name}: pass the cursor of the previous response, or omit it.`,

@@ -11,7 +11,7 @@ import {
   type ResourceType,
 } from '../../../core/security/acl.ts'
 import { type DayHistory } from '../../../core/web/day-history.ts'
-import { type Progress, standstillOf } from '../../../core/web/standstill.ts'
+import { type PartitionProgress, diagnoseStuckGroup } from '../../../core/web/standstill.ts'
 import {
   type BrokerView,
   type GroupRow,
@@ -248,14 +248,14 @@ export class VisibleStatus {
         : null
     const summary = { group: groupId, type, lag: sumOf((place) => place.lag), shared }
     if (group.isOld === true) return { ...summary, state: 'Unknown', standstill: null }
-    const standstill = standstillOf({ state, memberCount: members.length }, progress) ?? null
+    const standstill = diagnoseStuckGroup({ state, memberCount: members.length }, progress) ?? null
     return { ...summary, state, standstill }
   }
 
   #progressOf({
     described,
     places: positions,
-  }: PolledGroup): readonly (Progress & { readonly place: GroupPosition })[] {
+  }: PolledGroup): readonly (PartitionProgress & { readonly place: GroupPosition })[] {
     const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
     return positions.flatMap((place) => {
       const { topicId, partition, offset, memberId = '', stillSinceMs } = place

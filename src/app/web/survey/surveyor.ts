@@ -4,7 +4,7 @@
  * one. `VisibleStatus` filters it for each caller.
  */
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
-import { ownNode } from '../../../core/api/request-context.ts'
+import { localNodePrincipal } from '../../../core/api/request-context.ts'
 import { DayHistory } from '../../../core/web/day-history.ts'
 import { pollIntervalMs, pollIntervalMsMin } from '../../../core/web/survey-pace.ts'
 import { type Clock } from '../../../engine/ports/clock.ts'
@@ -127,7 +127,7 @@ export class StatusPoller {
     return pollIntervalMs({
       brokerCount: brokers.size,
       itemCount,
-      tookMs: this.#tookMs,
+      durationMs: this.#tookMs,
       unwatchedMs: this.#clock.nowMs() - this.#requestedAtMs,
     })
   }
@@ -158,7 +158,7 @@ export class StatusPoller {
 
   async #pollOnce(): Promise<ClusterStatus> {
     const done = new AbortController()
-    const caller = { principal: ownNode, clientId: 'console', peer: 'this node:0' }
+    const caller = { principal: localNodePrincipal, clientId: 'console', peer: 'this node:0' }
     // A node that is stopping does not wait for unresponsive brokers.
     const signal = AbortSignal.any([done.signal, this.#lifecycle.signal])
     const access = new ClusterAccess(this.#shared, { caller, signal })

@@ -2,7 +2,7 @@
  * Authorization guards for the share group APIs. Like a consumer, a member needs Read on the group and on its topics.
  */
 import { type ItemError } from '../../api/error-code.ts'
-import { type PartitionShared } from '../../api/share-groups.ts'
+import { type SharePartitionFetched } from '../../api/share-groups.ts'
 import { type Guard, needsGroup, sortPartitions, type TopicIdPartition } from './guard.ts'
 import { needsTopics } from './log.ts'
 
@@ -19,7 +19,7 @@ export const shareFetch: Guard<'share-fetch'> = (access, request) => {
     access,
     'read',
     request.partitions,
-    (topicPartition, error): PartitionShared => {
+    (topicPartition, error): SharePartitionFetched => {
       return {
         ...topicPartition,
         error,

@@ -22,7 +22,7 @@ import {
 } from '../../api/classic-groups.ts'
 import { type GroupState } from '../../api/consumer-groups.ts'
 import { type Outcome, reject, type Rejection } from '../../api/error-code.ts'
-import { type GroupMemberClaim } from '../../api/group-offsets.ts'
+import { type GroupMemberIdentity } from '../../api/group-offsets.ts'
 import {
   chooseProtocol,
   type ClassicMember,
@@ -183,7 +183,7 @@ export class ClassicGroup {
   }
 
   /** Handles Heartbeat, which extends the member's session. */
-  heartbeat(claim: GroupMemberClaim, nowMs: number): Rejection | undefined {
+  heartbeat(claim: GroupMemberIdentity, nowMs: number): Rejection | undefined {
     const memberError = this.#members.validateMember(claim)
     const member = this.#members.get(claim.memberId)
     if (memberError !== undefined || member === undefined) return memberError
@@ -197,7 +197,7 @@ export class ClassicGroup {
    * request names no member.
    */
   validateCommit(
-    claim: GroupMemberClaim | undefined,
+    claim: GroupMemberIdentity | undefined,
     isTransactional: boolean,
     nowMs: number,
   ): Rejection | undefined {
@@ -292,7 +292,7 @@ export class ClassicGroup {
     return reject('GROUP_MAX_SIZE_REACHED', `Group ${this.id} has reached its maximum size.`)
   }
 
-  #validateGeneration(claim: GroupMemberClaim): Rejection | undefined {
+  #validateGeneration(claim: GroupMemberIdentity): Rejection | undefined {
     const memberError = this.#members.validateMember(claim)
     if (memberError !== undefined || claim.memberEpoch === this.#generation) return memberError
     const message = `Group ${this.id} is in generation ${this.#generation}, not ${claim.memberEpoch}. Rejoin the group.`

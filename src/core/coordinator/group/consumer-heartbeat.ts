@@ -8,7 +8,7 @@ import {
   type ConsumerGroupHeartbeatResponse,
   joiningEpoch,
   leavingEpoch,
-  pausingEpoch,
+  staticLeavingEpoch,
 } from '../../api/consumer-groups.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
@@ -72,10 +72,10 @@ function validateRequest(request: ConsumerGroupHeartbeatRequest): Rejection | un
   const { memberEpoch, memberId, instanceId, topicPattern, assignor } = request
   const invalid = (message: string): Rejection => reject('INVALID_REQUEST', message)
   if (request.groupId === '') return reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
-  if (memberEpoch < pausingEpoch) return invalid(`Member epoch ${memberEpoch} is invalid.`)
+  if (memberEpoch < staticLeavingEpoch) return invalid(`Member epoch ${memberEpoch} is invalid.`)
   if (memberId === '' && memberEpoch !== joiningEpoch) return invalid('The member ID is missing.')
   if (instanceId === '') return invalid('The instance ID must not be empty.')
-  if (memberEpoch === pausingEpoch && instanceId === undefined) {
+  if (memberEpoch === staticLeavingEpoch && instanceId === undefined) {
     return invalid('Only a static member can leave temporarily: the instance ID is missing.')
   }
   if (assignor !== undefined && assignor !== '' && !serverAssignors.has(assignor)) {
@@ -134,7 +134,7 @@ export function admitMember(
   const { memberId, instanceId } = identity
   const holder = instanceId === undefined ? undefined : staticMember(group, instanceId)
   if (holder !== undefined && holder.id !== memberId) {
-    if (holder.epoch === pausingEpoch || holder.classic !== undefined || identity.isClassic) {
+    if (holder.epoch === staticLeavingEpoch || holder.classic !== undefined || identity.isClassic) {
       draft.replaceMember(holder, memberId)
       return undefined
     }
@@ -241,7 +241,7 @@ function leave(
   if (memberEpoch === leavingEpoch) draft.removeMember(memberId)
   else {
     const { assigned, epoch: previousEpoch } = member
-    const progress = { epoch: pausingEpoch, previousEpoch, assigned, revoking: noPartitions }
+    const progress = { epoch: staticLeavingEpoch, previousEpoch, assigned, revoking: noPartitions }
     draft.setProgress(memberId, { ...progress, state: 'stable' })
   }
   draft.maybeBumpEpoch()

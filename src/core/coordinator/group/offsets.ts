@@ -15,7 +15,7 @@ import {
   type FetchedOffset,
   type FetchOffsetsRequest,
   type FetchOffsetsResponse,
-  type GroupMemberClaim,
+  type GroupMemberIdentity,
 } from '../../api/group-offsets.ts'
 import { rejectStaleMarker } from '../../api/stale-marker.ts'
 import { decided } from '../../term/machine.ts'
@@ -252,7 +252,7 @@ function validateCommitter(
  */
 function validateMemberClaim(
   group: ConsumerGroup | StreamsGroup,
-  claim: GroupMemberClaim | undefined,
+  claim: GroupMemberIdentity | undefined,
 ): Rejection | undefined {
   if (claim === undefined) {
     if (group.members.size === 0) return undefined

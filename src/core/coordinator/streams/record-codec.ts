@@ -1,6 +1,6 @@
 /** Encodes and decodes the records of streams groups in `__consumer_offsets`, using Kafka's schemas. */
 import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
-import { topologyIn, topologyOut } from '../../wire/apis/streams-topology.ts'
+import { topologyFromWire, topologyToWire } from '../../wire/apis/streams-topology.ts'
 import {
   type CoordinatorRecord,
   decodeRecord,
@@ -55,7 +55,7 @@ function toKafka(record: StreamsRecord): NewKafkaRecord {
     case 'streams-topology': {
       const type = 'streams-group-topology'
       if (record.value === undefined) return { type, key: { groupId } }
-      return { type, key: { groupId }, value: topologyOut(record.value) }
+      return { type, key: { groupId }, value: topologyToWire(record.value) }
     }
     case 'streams-target': {
       const type = 'streams-group-target-assignment-metadata'
@@ -132,7 +132,7 @@ function fromKafka(record: KafkaRecord): StreamsRecord {
       }
     case 'streams-group-topology': {
       const { value } = record
-      return { type: 'streams-topology', groupId, ...(value && { value: topologyIn(value) }) }
+      return { type: 'streams-topology', groupId, ...(value && { value: topologyFromWire(value) }) }
     }
     case 'streams-group-target-assignment-metadata': {
       if (record.value === undefined) return { type: 'streams-target', groupId }

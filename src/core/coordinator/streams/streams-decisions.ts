@@ -2,7 +2,7 @@
  * Handles StreamsGroupHeartbeat (KIP-1071), the one request with which members of a streams group join, report their
  * tasks, receive assignments and leave.
  */
-import { joiningEpoch, pausingEpoch } from '../../api/consumer-groups.ts'
+import { joiningEpoch, staticLeavingEpoch } from '../../api/consumer-groups.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type StreamsGroupHeartbeatRequest,
@@ -116,7 +116,7 @@ function validateRequest(request: StreamsGroupHeartbeatRequest): Rejection | und
   const { groupId, memberId, memberEpoch, rebalanceTimeoutMs, topology, owned } = request
   const invalid = (message: string): Rejection => reject('INVALID_REQUEST', message)
   if (groupId === '') return reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
-  if (memberEpoch < pausingEpoch) return invalid(`Member epoch ${memberEpoch} is invalid.`)
+  if (memberEpoch < staticLeavingEpoch) return invalid(`Member epoch ${memberEpoch} is invalid.`)
   if (memberId === '') return invalid('The member ID is missing.')
   if (memberEpoch !== joiningEpoch) return undefined
   if (rebalanceTimeoutMs === undefined) {

@@ -8,7 +8,7 @@
  */
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { type ProducerIdentity } from '../../api/producer-ids.ts'
-import { type TransactionOf } from '../../api/transactions.ts'
+import { type TransactionIdentity } from '../../api/transactions.ts'
 import { type Transaction } from './transaction.ts'
 
 export function isSameProducer(one: ProducerIdentity, other: ProducerIdentity): boolean {
@@ -30,7 +30,7 @@ export function isAbortedByCoordinator({ state, hasNewEpoch, raisesEpoch }: Tran
 }
 
 /** Rejects a request with an old epoch, and says whether its producer can recover. */
-export function rejectFenced(from: TransactionOf, known: Transaction): Rejection {
+export function rejectFenced(from: TransactionIdentity, known: Transaction): Rejection {
   const { transactionalId: id } = from
   const message = !isCurrentInstance(from, known)
     ? `Another producer has “${id}” now, in epoch ${known.producerEpoch}, so this one is fenced permanently. Close it. Producers that run at the same time need different transactional IDs.`

@@ -25,7 +25,7 @@ import {
   type DescribedTransaction,
   type EndTransactionRequest,
   type EndTransactionResponse,
-  type TransactionOf,
+  type TransactionIdentity,
 } from '../../api/transactions.ts'
 import { decided, type Decision, type StateMachine } from '../../term/machine.ts'
 import {
@@ -183,7 +183,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
    * this ID. `next` is the producer's next transaction, if that has or may have begun.
    */
   decideComplete(
-    { transactionalId, ...ended }: TransactionOf,
+    { transactionalId, ...ended }: TransactionIdentity,
     nowMs: number,
     next?: NextTransaction,
   ): TransactionDecision<boolean> {
@@ -213,7 +213,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
    * Records that the transaction which might have followed this one has not begun, as its partitions have confirmed.
    * Returns false if that is no longer in question.
    */
-  decideNotBegun({ transactionalId, ...last }: TransactionOf): TransactionDecision<boolean> {
+  decideNotBegun({ transactionalId, ...last }: TransactionIdentity): TransactionDecision<boolean> {
     const known = this.#transactions.get(transactionalId)
     const mayHaveBegun = known !== undefined && known.state !== 'ongoing' && isOpen(known)
     if (!mayHaveBegun || !isSameProducer(last, known)) return decided([], false)
@@ -295,7 +295,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
     return [...this.#transactions.keys()].flatMap((id) => this.describe(id) ?? [])
   }
 
-  #find(from: TransactionOf): { readonly ok: true; readonly value: Transaction } | Rejection {
+  #find(from: TransactionIdentity): { readonly ok: true; readonly value: Transaction } | Rejection {
     const { transactionalId } = from
     const known = this.#transactions.get(transactionalId)
     if (known?.nextProducerId === from.producerId) return concurrentTransactions(transactionalId)

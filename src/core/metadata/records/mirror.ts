@@ -3,7 +3,7 @@
  * `metadata.version` 4.
  */
 import {
-  copiedConfigs,
+  mirroredConfigs,
   mirrorTopicPhase,
   mirrorPhase,
   mirrorSettings,
@@ -46,7 +46,7 @@ const mirroredTopic = record('mirrored-topic', 1122, {
   sourceId: text,
   sourceTopicId: optional(text),
   /** The configs as last seen at the source. A local override stays until the source changes that config. */
-  configs: copiedConfigs,
+  configs: mirroredConfigs,
   phase: mirrorTopicPhase,
   /** The promotion does not wait for the source. */
   isNow: flag,

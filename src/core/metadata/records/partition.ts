@@ -2,9 +2,9 @@
 import {
   directoryId,
   either,
-  exactly,
+  literal,
   list,
-  mark,
+  trueOrAbsent,
   nodeId,
   optional,
   partition,
@@ -45,9 +45,9 @@ export const partitionChange = changes('partition-change', 5, {
     addingReplicas: optional(nodeIds),
     removingReplicas: optional(nodeIds),
     directories: optional(list(directoryId)),
-    leader: optional(either(nodeId, exactly('none'))),
+    leader: optional(either(nodeId, literal('none'))),
     /** Set if this election may have lost committed records. */
-    isUnclean: optional(mark),
+    isUnclean: optional(trueOrAbsent),
   },
 })
 export type PartitionChangeRecord = Value<typeof partitionChange>

@@ -1,5 +1,5 @@
 /** The metadata records for ACLs and SCRAM credentials (KIP-801, KIP-900). Since `metadata.version` 3. */
-import { ownBytes, text, type Value } from '../../api/shape.ts'
+import { copiedBytes, text, type Value } from '../../api/shape.ts'
 import {
   mechanismNumbers,
   operationNumbers,
@@ -35,9 +35,9 @@ const credentialKey = {
 export const userScramCredential = record('user-scram-credential', 11, {
   ...credentialKey,
   iterations: times,
-  salt: ownBytes,
-  storedKey: ownBytes,
-  serverKey: ownBytes,
+  salt: copiedBytes,
+  storedKey: copiedBytes,
+  serverKey: copiedBytes,
 })
 export type UserScramCredentialRecord = Value<typeof userScramCredential>
 

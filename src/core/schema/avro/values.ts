@@ -7,7 +7,7 @@
  * accepted as input.
  */
 import { ByteReader, ByteWriter, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
-import { halfCharacter, isWholeText } from '../../../base/whole-text.ts'
+import { loneSurrogateMessage, isWellFormed } from '../../../base/whole-text.ts'
 import { Effort, quoted, SchemaError, stepsOfName } from '../bounds.ts'
 import { isList, isObject, type Json, JsonNumber, shownJson } from '../json-value.ts'
 import { isWholeOf, notFinite } from './parse.ts'
@@ -123,7 +123,9 @@ function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefi
     return first(json.entries(), ([index, item]) => inner(`[${index}]`, schema.of, item))
   if (schema.type === 'map' && isObject(json))
     return first(json, ([key, item]) =>
-      isWholeText(key) ? inner(`.${key}`, schema.of, item) : ` has a key that ${halfCharacter}`,
+      isWellFormed(key)
+        ? inner(`.${key}`, schema.of, item)
+        : ` has a key that ${loneSurrogateMessage}`,
     )
   if (schema.type === 'record' && isObject(json)) {
     const names = new Set(schema.fields.map(({ name }) => name))
@@ -139,7 +141,7 @@ function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefi
     const [only, second] = schema.branches.filter(({ type }) => type !== 'null')
     if (only !== undefined && second === undefined) return inner('', only, json)
   }
-  if (typeof json === 'string' && !isWholeText(json)) return ` ${halfCharacter}`
+  if (typeof json === 'string' && !isWellFormed(json)) return ` ${loneSurrogateMessage}`
   if (isScalarOf(schema, json)) return undefined
   const wanted =
     schema.type === 'enum' ? schema.symbols.slice(0, 8).join(' or ') : shownType(schema)

@@ -7,9 +7,9 @@
  * response is stale and is dropped, because a newer one will follow.
  */
 import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
-import { copyOf, keeping } from '../../../base/copy-of.ts'
+import { copyOf, defensiveSerde } from '../../../base/copy-of.ts'
 import { crc32c } from '../../../base/crc32c.ts'
-import { around, type Serde } from '../../../base/serde.ts'
+import { registerWrapper, type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
 import { type Change, keyOrNone } from '../record.ts'
 import { storeFormat } from '../stores/held-data.ts'
@@ -104,7 +104,7 @@ export class SubscriptionStore<K, KO> {
   constructor(open: StoreBacking, key: Serde<K>, foreignKey: Serde<KO>) {
     this.#key = key
     this.#foreignKey = foreignKey
-    this.#rows = new OrderedRows(open, subscriptionSerde(keeping(key)))
+    this.#rows = new OrderedRows(open, subscriptionSerde(defensiveSerde(key)))
   }
 
   update(rightKey: KO, subscription: Subscription<K>): void {
@@ -249,7 +249,7 @@ export function subscriptionSerde<K>(key: Serde<K>): Serde<Subscription<K>> {
       }
     },
   }
-  return around(serde, key, subscriptionSerde)
+  return registerWrapper(serde, key, subscriptionSerde)
 }
 
 export function responseSerde<V>(value: Serde<V>): Serde<SubscriptionResponse<V>> {
@@ -274,7 +274,7 @@ export function responseSerde<V>(value: Serde<V>): Serde<SubscriptionResponse<V>
       }
     },
   }
-  return around(serde, value, responseSerde)
+  return registerWrapper(serde, value, responseSerde)
 }
 
 /** Returns a function that maps equal keys to the same value, for use with `===` and `Map`. */

@@ -1,6 +1,6 @@
 /** A serde for complete records (timestamp, key, value and headers), used by the stores that buffer records. */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
-import { keeping } from '../../../base/copy-of.ts'
+import { defensiveSerde } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type RecordHeader, type StreamRecord } from '../record.ts'
 
@@ -8,7 +8,7 @@ export function recordSerde<K, V>(
   keySerde: Serde<K>,
   valueSerde: Serde<V>,
 ): Serde<StreamRecord<K, V>> {
-  const [key, value] = [keeping(keySerde), keeping(valueSerde)]
+  const [key, value] = [defensiveSerde(keySerde), defensiveSerde(valueSerde)]
   return {
     serialize: (record) => {
       const writer = new ByteWriter(64).int64(record.timestampMs)

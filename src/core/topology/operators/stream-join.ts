@@ -5,7 +5,7 @@
  * Left and outer joins also emit unmatched records, once no match can arrive: when the stream time, which both sides
  * share, has passed the record's window plus the grace period. A record that arrives later than that is dropped.
  */
-import { copyOf, keeping } from '../../../base/copy-of.ts'
+import { copyOf, defensiveSerde } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
 import { type RecordHeader } from '../record.ts'
@@ -35,7 +35,7 @@ export class JoinStore<K, V> {
     this.#key = config.key
     this.rows = new TimeRows(open, config)
     this.#unmatched = config.keepsUnmatched
-      ? new OrderedRows(open, listSerde(keeping(config.value)))
+      ? new OrderedRows(open, listSerde(defensiveSerde(config.value)))
       : undefined
   }
 

@@ -3,7 +3,7 @@
  * a row changes, its old value is subtracted from its group and its new value is added.
  */
 import { copyOf, copyWith } from '../../../base/copy-of.ts'
-import { around, type Serde } from '../../../base/serde.ts'
+import { registerWrapper, type Serde } from '../../../base/serde.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { type Operator } from '../operator.ts'
 import { type Change, keyOrNone } from '../record.ts'
@@ -113,5 +113,5 @@ export function changeSerde<V>(value: Serde<V>): Serde<Change<V>> {
       return { value: read(reader), old: read(reader), isLatest: true }
     },
   }
-  return around(serde, value, changeSerde)
+  return registerWrapper(serde, value, changeSerde)
 }

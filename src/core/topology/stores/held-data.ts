@@ -3,7 +3,7 @@
  * persisted in changelog headers and checkpoints, so that an application can detect when a changed topology reuses a
  * store name and would misread the rows.
  */
-import { formatOf, leafOf } from '../../../base/serde.ts'
+import { formatOf, innermostSerde } from '../../../base/serde.ts'
 
 interface FormatOptions {
   readonly key: object
@@ -22,9 +22,9 @@ export function storeFormat(
   layout: string,
   { key, value, foreignKey, starts }: FormatOptions,
 ): string {
-  const format = value && formatOf(leafOf(value))
-  const keyFormat = formatOf(leafOf(key))
-  const foreignFormat = foreignKey && formatOf(leafOf(foreignKey))
+  const format = value && formatOf(innermostSerde(value))
+  const keyFormat = formatOf(innermostSerde(key))
+  const foreignFormat = foreignKey && formatOf(innermostSerde(foreignKey))
   return [
     format === undefined ? layout : `${layout} with ${format}`,
     ...(keyFormat === undefined ? [] : [`keys ${keyFormat}`]),

@@ -1,5 +1,5 @@
 /** The key-value store that user-defined processors use. It is backed by `OrderedRows`, so it supports range scans. */
-import { copyWith, keeping } from '../../../base/copy-of.ts'
+import { copyWith, defensiveSerde } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { storeFormat } from './held-data.ts'
 import { bytesFromText, textFromBytes } from './order-text.ts'
@@ -15,9 +15,9 @@ export class KeyValueStore<K, V> {
   readonly #rows: OrderedRows<V>
 
   constructor(open: StoreBacking, key: Serde<K>, value: Serde<V>) {
-    this.#key = keeping(key)
+    this.#key = defensiveSerde(key)
     this.#value = value
-    this.#rows = new OrderedRows(open, keeping(value))
+    this.#rows = new OrderedRows(open, defensiveSerde(value))
   }
 
   /** Returns a copy of the value, or `undefined` if the key is absent. Call `put` to save a change. */

@@ -2,7 +2,7 @@
  * The store that materializes a table: one value and timestamp per key, like `TimestampedKeyValueStore` in Kafka
  * Streams.
  */
-import { copyWith, keeping } from '../../../base/copy-of.ts'
+import { copyWith, defensiveSerde } from '../../../base/copy-of.ts'
 import { int64At, setInt64 } from '../../../base/fields.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type ValueAndTimestamp } from '../record.ts'
@@ -24,7 +24,7 @@ export class TableStore<K, V> {
   readonly #cache: RowCache<K, MemoryRow<V>>
 
   constructor(open: StoreBacking, key: Serde<K>, value: Serde<V>) {
-    this.#key = keeping(key)
+    this.#key = defensiveSerde(key)
     this.#value = value
     this.#codec = timestampedCodec(value)
     this.#cache = new RowCache({ ...open, prefix: new Uint8Array(0), key, codec: this.#codec })
@@ -84,7 +84,7 @@ export function tableStore<K, V>(
 
 /** Encodes a row as an 8-byte timestamp followed by the value. */
 export function timestampedCodec<V>(serde: Serde<V>): RowCodec<ValueAndTimestamp<V>> {
-  const value = keeping(serde)
+  const value = defensiveSerde(serde)
   return {
     write: (row) => {
       const content = value.serialize(row.value) ?? new Uint8Array(0)

@@ -4,7 +4,7 @@
  * buckets are dropped as a unit, like segments in Kafka Streams.
  */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
-import { keeping } from '../../../base/copy-of.ts'
+import { defensiveSerde } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { bytesFromText, timeOfSortKey, timeSortKey, textFromBytes } from './order-text.ts'
 import { RowCache, type RowCodec } from './row-cache.ts'
@@ -197,7 +197,7 @@ export class TimeRows<K, V> {
   ): { readonly key: K; readonly entries: readonly TimeEntry<V>[] } | undefined {
     if (key.length < 8) return undefined
     return {
-      key: keeping(this.#key).deserialize(key.subarray(8)),
+      key: defensiveSerde(this.#key).deserialize(key.subarray(8)),
       entries: this.#codec.read(value),
     }
   }
@@ -324,7 +324,7 @@ function lowerBound(row: readonly TimeEntry<unknown>[], timeMs: number): number 
 }
 
 function entriesCodec<V>(serde: Serde<V>): RowCodec<TimeEntry<V>[]> {
-  const value = keeping(serde)
+  const value = defensiveSerde(serde)
   return {
     write: (row) => {
       const writer = new ByteWriter(64)

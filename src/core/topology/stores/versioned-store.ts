@@ -2,7 +2,7 @@
  * The store of a versioned table (KIP-889). It keeps the latest value of each key, and older versions with their
  * validity intervals, so that a join can look up a row as of a record's timestamp.
  */
-import { copyWith, keeping } from '../../../base/copy-of.ts'
+import { copyWith, defensiveSerde } from '../../../base/copy-of.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type ValueAndTimestamp } from '../record.ts'
 import { storeFormat } from './held-data.ts'
@@ -24,7 +24,7 @@ export class VersionedStore<K, V> {
 
   constructor(open: StoreBacking, config: VersionedStoreConfig<K, V>) {
     const value = withTombstones(config.value)
-    this.#key = keeping(config.key)
+    this.#key = defensiveSerde(config.key)
     this.#value = config.value
     this.#historyMs = config.historyMs
     this.#codec = timestampedCodec(value)

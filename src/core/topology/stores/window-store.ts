@@ -4,7 +4,7 @@
  * indexes the open windows in the order in which they will close.
  */
 import { concatBytes } from '../../../base/bytes.ts'
-import { copyOf, copyWith, keeping } from '../../../base/copy-of.ts'
+import { copyOf, copyWith, defensiveSerde } from '../../../base/copy-of.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from './order-text.ts'
 import { storeFormat } from './held-data.ts'
@@ -179,7 +179,7 @@ function openSerde<K>(key: Serde<K>): Serde<OpenWindow<K>> {
     serialize: (window) =>
       concatBytes([bytesFromText(timeSortKey(window.otherMs)), bytesOf(key, window.key)]),
     deserialize: (bytes = new Uint8Array(8)) => ({
-      key: keeping(key).deserialize(bytes.subarray(8)),
+      key: defensiveSerde(key).deserialize(bytes.subarray(8)),
       otherMs: timeOfSortKey(textFromBytes(bytes.subarray(0, 8))),
     }),
   }

@@ -10,7 +10,7 @@ import {
 } from '../../security/numbers.ts'
 import { type Read } from '../schema.ts'
 import { createAclsApi, deleteAclsApi, describeAclsApi } from '../schemas/security.ts'
-import { byItem } from './by-item.ts'
+import { mapItems } from './by-item.ts'
 import { errorFields, kafkaApi } from './step.ts'
 
 type FilterFields = Read<typeof describeAclsApi.request>
@@ -54,14 +54,14 @@ function fieldsOf(acl: Acl): {
  * Converts a Kafka ACL filter. Returns `none` if it can match only things that Sluice lacks, such as delegation tokens.
  */
 function filterOf(fields: FilterFields): AclFilter | 'none' {
-  const word = <W extends string>(
+  const parseEnum = <W extends string>(
     numbers: Readonly<Record<W, number>>,
     number: number,
   ): W | undefined | 'none' => (number === any ? undefined : (wordOf(numbers, number) ?? 'none'))
-  const resourceType = word(resourceTypeNumbers, fields.resourceTypeFilter)
-  const patternType = word(filterPatternNumbers, fields.patternTypeFilter)
-  const operation = word(operationNumbers, fields.operation)
-  const permission = word(permissionNumbers, fields.permissionType)
+  const resourceType = parseEnum(resourceTypeNumbers, fields.resourceTypeFilter)
+  const patternType = parseEnum(filterPatternNumbers, fields.patternTypeFilter)
+  const operation = parseEnum(operationNumbers, fields.operation)
+  const permission = parseEnum(permissionNumbers, fields.permissionType)
   const { resourceNameFilter: name, principalFilter: principal, hostFilter: host } = fields
   if (resourceType === 'none' || patternType === 'none') return 'none'
   if (operation === 'none' || permission === 'none') return 'none'
@@ -116,7 +116,7 @@ export const describeAcls = kafkaApi(describeAclsApi, {
 export const createAcls = kafkaApi(createAclsApi, {
   needs: ['create-acls'],
   plan: ({ creations }) => {
-    const mapping = byItem(creations, aclOf)
+    const mapping = mapItems(creations, aclOf)
     return {
       operation: 'create-acls',
       // Kafka brokers accept any operation on any resource type, so ACL lists in existing tooling contain such entries.
@@ -124,7 +124,7 @@ export const createAcls = kafkaApi(createAclsApi, {
       request: { acls: mapping.entries, takesAnyOperation: true },
       next: (outcome) => ({
         response: {
-          results: mapping.spread(
+          results: mapping.mapResults(
             outcome,
             ({ results }) => results,
             (_, error) => errorFields(error),
@@ -157,7 +157,7 @@ function aclOf(creation: Creation): Acl | ItemError {
 export const deleteAcls = kafkaApi(deleteAclsApi, {
   needs: ['delete-acls'],
   plan: ({ filters }) => {
-    const mapping = byItem(filters, (fields): AclFilter | ItemError => {
+    const mapping = mapItems(filters, (fields): AclFilter | ItemError => {
       const filter = filterOf(fields)
       if (filter !== 'none') return filter
       return { code: 'INVALID_REQUEST', message: 'the ACL filter is invalid' }
@@ -167,7 +167,7 @@ export const deleteAcls = kafkaApi(deleteAclsApi, {
       request: { filters: mapping.entries },
       next: (outcome) => ({
         response: {
-          filterResults: mapping.spread(
+          filterResults: mapping.mapResults(
             outcome,
             ({ results }) => results.map((result): Deleted => result),
             (_, error, result) => ({

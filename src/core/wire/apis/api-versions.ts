@@ -20,13 +20,13 @@ export const apiVersions = kafkaApi(apiVersionsApi, {
       next: (outcome) => {
         if (!outcome.ok) return { response }
         const { metadataOffset } = outcome.value
-        const own = outcome.value.features.map(({ name, level, min, max }) => ({
+        const sluiceFeatures = outcome.value.features.map(({ name, level, min, max }) => ({
           name,
           level: toKafkaLevel(name, level),
           min: toKafkaLevel(name, min),
           max: toKafkaLevel(name, max),
         }))
-        const features = [...own, ...fixedFeatures]
+        const features = [...sluiceFeatures, ...fixedFeatures]
         return {
           response: {
             ...response,

@@ -6,13 +6,13 @@ import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { topLevelErrorOf } from './step.ts'
 
 /** The entries to send, and the function that maps the results back. */
-export interface ByItem<T, E> {
+export interface ItemMapping<T, E> {
   readonly entries: readonly E[]
   /**
    * Calls `toResponse` for each original item with its error, its result or both, and returns the values in request
    * order.
    */
-  readonly spread: <V, A extends { readonly error?: ItemError }, R>(
+  readonly mapResults: <V, A extends { readonly error?: ItemError }, R>(
     outcome: Outcome<V>,
     resultsIn: (value: V) => readonly A[],
     toResponse: (item: T, error: ItemError | undefined, result: A | undefined) => R,
@@ -20,10 +20,10 @@ export interface ByItem<T, E> {
 }
 
 /** Builds the entries. `entryOf` rejects an item by returning an error. */
-export function byItem<T, E extends object>(
+export function mapItems<T, E extends object>(
   items: readonly T[],
   entryOf: (item: T) => E,
-): ByItem<T, Exclude<E, ItemError>> {
+): ItemMapping<T, Exclude<E, ItemError>> {
   const entries: Exclude<E, ItemError>[] = []
   const slots = items.map((item) => {
     const entry = entryOf(item)
@@ -32,7 +32,7 @@ export function byItem<T, E extends object>(
   })
   return {
     entries,
-    spread: (outcome, resultsIn, toResponse) => {
+    mapResults: (outcome, resultsIn, toResponse) => {
       const results = outcome.ok ? resultsIn(outcome.value) : []
       return slots.map(({ item, asked: indexOrError }) => {
         if (typeof indexOrError !== 'number') return toResponse(item, indexOrError, undefined)

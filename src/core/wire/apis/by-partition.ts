@@ -5,7 +5,7 @@
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { type TopicNames } from '../../api/topic-names.ts'
-import { noTopicId, possiblePartition, topLevelErrorOf, topicIdOf } from './step.ts'
+import { noTopicId, toPartitionIndex, topLevelErrorOf, topicIdOf } from './step.ts'
 
 /** A topic in a request, identified by name or, in later versions, by ID. */
 interface NamedTopic<P = unknown> {
@@ -27,13 +27,13 @@ interface PartitionResults<A> {
 }
 
 /** The entries to send, and the function that maps the results back. */
-export interface ByPartition<T extends NamedTopic, E> {
+export interface PartitionMapping<T extends NamedTopic, E> {
   readonly entries: readonly E[]
   /**
    * Calls `toResponse` for each original partition with its error, its result or both, and returns the values grouped
    * by topic.
    */
-  readonly spread: <A extends { readonly error?: ItemError }, R>(
+  readonly mapResults: <A extends { readonly error?: ItemError }, R>(
     outcome: Outcome<PartitionResults<A>>,
     toResponse: (
       partition: PartitionOf<T>,
@@ -44,19 +44,19 @@ export interface ByPartition<T extends NamedTopic, E> {
 }
 
 /** Builds the entries. `entryOf` rejects a partition by returning an error. */
-export function byPartition<T extends NamedTopic, E extends object>(
+export function mapPartitions<T extends NamedTopic, E extends object>(
   names: TopicNames,
   topics: readonly T[],
   entryOf: (id: TopicId, index: PartitionIndex, partition: PartitionOf<T>) => E,
   indexOf: (partition: PartitionOf<T>) => number,
-): ByPartition<T, Exclude<E, ItemError>> {
+): PartitionMapping<T, Exclude<E, ItemError>> {
   const entries: Exclude<E, ItemError>[] = []
   const slotFor = (
     topic: T,
     id: TopicId | undefined,
     partition: PartitionOf<T>,
   ): PartitionSlot<PartitionOf<T>> => {
-    const index = possiblePartition(indexOf(partition))
+    const index = toPartitionIndex(indexOf(partition))
     if (id === undefined || index === undefined)
       return { partition, indexOrError: unknownTopic(names, topic) }
     const entry = entryOf(id, index, partition)
@@ -69,7 +69,7 @@ export function byPartition<T extends NamedTopic, E extends object>(
   })
   return {
     entries,
-    spread: (outcome, toResponse) =>
+    mapResults: (outcome, toResponse) =>
       slotsByTopic.map(({ topic, places: slots }) => ({
         topic,
         results: slots.map(({ partition, indexOrError }) => {
@@ -77,7 +77,7 @@ export function byPartition<T extends NamedTopic, E extends object>(
             return toResponse(partition, indexOrError, undefined)
           const result = outcome.ok ? outcome.value.partitions[indexOrError] : undefined
           const error = topLevelErrorOf(outcome) ?? result?.error
-          return toResponse(partition, error && asNamed(topic, error), result)
+          return toResponse(partition, error && errorForClient(topic, error), result)
         }),
       })),
   }
@@ -87,12 +87,12 @@ export function byPartition<T extends NamedTopic, E extends object>(
  * Converts topic ID errors to UNKNOWN_TOPIC_OR_PARTITION for a client that identified the topic by name, and so does
  * not expect them.
  */
-export function asNamed(
+export function errorForClient(
   { name, topicId }: Omit<NamedTopic, 'partitions'>,
   error: ItemError,
 ): ItemError {
-  const isOfId = error.code === 'UNKNOWN_TOPIC_ID' || error.code === 'INCONSISTENT_TOPIC_ID'
-  if (!isOfId || topicId !== noTopicId) return error
+  const isTopicIdError = error.code === 'UNKNOWN_TOPIC_ID' || error.code === 'INCONSISTENT_TOPIC_ID'
+  if (!isTopicIdError || topicId !== noTopicId) return error
   return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `topic ${name ?? ''} no longer exists` }
 }
 

@@ -50,8 +50,10 @@ export const joinGroup = kafkaApi(joinGroupApi, {
         const joined = outcome.ok ? outcome.value : undefined
         if (joined === undefined || joined.error !== undefined) {
           const errorCode = coordinatorErrorNumber(outcome.ok ? joined?.error?.code : outcome.code)
-          const nothing = { generationId: -1, protocolName: null, leader: '', members: [] }
-          return { response: { errorCode, memberId: joined?.memberId ?? memberId, ...nothing } }
+          const noGeneration = { generationId: -1, protocolName: null, leader: '', members: [] }
+          return {
+            response: { errorCode, memberId: joined?.memberId ?? memberId, ...noGeneration },
+          }
         }
         return {
           response: {

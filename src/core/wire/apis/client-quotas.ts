@@ -6,7 +6,7 @@ import { type ItemError, type Outcome, reject, type Rejection } from '../../api/
 import { type ConfigResource, type DescribeConfigsResponse } from '../../api/cluster-admin.ts'
 import { type Read, type Written } from '../schema.ts'
 import { alterClientQuotasApi, describeClientQuotasApi } from '../schemas/configs.ts'
-import { byItem } from './by-item.ts'
+import { mapItems } from './by-item.ts'
 import { errorFields, kafkaApi } from './step.ts'
 
 type Entity = Read<typeof alterClientQuotasApi.request>['entries'][number]['entity']
@@ -24,7 +24,7 @@ const matchAny = 2
 export const describeClientQuotas = kafkaApi(describeClientQuotasApi, {
   needs: ['describe-configs'],
   plan: (filter) => {
-    const rejection = wrongIn(filter)
+    const rejection = validateFilter(filter)
     if (rejection !== undefined) return { response: responseOf(rejection, filter) }
     return {
       operation: 'describe-configs',
@@ -39,10 +39,10 @@ function responseOf(
   filter: Filter,
 ): Written<typeof describeClientQuotasApi.response> {
   if (!outcome.ok) return { ...errorFields(outcome), entries: null }
-  const wanted = outcome.value.resources
-    .filter(({ resource }) => isWanted(resource, filter))
+  const matching = outcome.value.resources
+    .filter(({ resource }) => matchesFilter(resource, filter))
     .toSorted((left, right) => componentsOf(left.resource).size - componentsOf(right.resource).size)
-  return { ...errorFields(undefined), entries: wanted.map(entryOf) }
+  return { ...errorFields(undefined), entries: matching.map(entryOf) }
 }
 
 function entryOf({ resource, entries }: Described): {
@@ -83,46 +83,48 @@ function componentsOf({
   return new Map([[type === 'ip' ? type : 'client-id', name]])
 }
 
-function isWanted(resource: ConfigResource, { components, strict }: Filter): boolean {
-  const own = componentsOf(resource)
-  if (strict && own.size !== components.length) return false
+function matchesFilter(resource: ConfigResource, { components, strict }: Filter): boolean {
+  const entityComponents = componentsOf(resource)
+  if (strict && entityComponents.size !== components.length) return false
   return components.every(({ entityType, matchType, match }) => {
-    const name = own.get(entityType as ComponentType)
+    const name = entityComponents.get(entityType as ComponentType)
     if (name === undefined || matchType === matchAny) return name !== undefined
     return name === (match ?? '')
   })
 }
 
 /** Rejects the same invalid filters as Kafka. */
-function wrongIn({ components }: Filter): Rejection | undefined {
+function validateFilter({ components }: Filter): Rejection | undefined {
   const named = components.map(({ entityType }) => entityType)
   for (const { entityType, matchType, match } of components) {
     if (!isKnown(entityType))
       return reject('UNSUPPORTED_VERSION', `unknown quota entity type ${entityType}`)
     if (named.indexOf(entityType) !== named.lastIndexOf(entityType))
       return reject('INVALID_REQUEST', `the filter names ${entityType} twice`)
-    const isSound = matchType === matchExact ? match !== null : match === null
-    if (!isSound || ![matchExact, matchDefault, matchAny].includes(matchType))
+    const isValid = matchType === matchExact ? match !== null : match === null
+    if (!isValid || ![matchExact, matchDefault, matchAny].includes(matchType))
       return reject('INVALID_REQUEST', `the filter by ${entityType} has match type ${matchType}`)
   }
-  return named.includes('ip') && named.length > 1 ? reject('INVALID_REQUEST', ipAlone) : undefined
+  return named.includes('ip') && named.length > 1
+    ? reject('INVALID_REQUEST', ipCombinationMessage)
+    : undefined
 }
 
-const ipAlone = 'an IP quota cannot be combined with a user or a client ID'
+const ipCombinationMessage = 'an IP quota cannot be combined with a user or a client ID'
 
 function isKnown(type: string): type is ComponentType {
-  return types.some((one) => one === type)
+  return types.some((known) => known === type)
 }
 
 export const alterClientQuotas = kafkaApi(alterClientQuotasApi, {
   needs: ['alter-configs'],
   plan: ({ entries, validateOnly }) => {
-    const mapping = byItem(entries, ({ entity, ops }) => {
+    const mapping = mapItems(entries, ({ entity, ops }) => {
       const resource = resourceOf(entity)
       if ('code' in resource) return resource
       const seen = new Set<string>()
-      const twice = ops.find(({ key }) => seen.size === seen.add(key).size)
-      if (twice !== undefined) return invalid(`the request changes ${twice.key} twice`)
+      const duplicate = ops.find(({ key }) => seen.size === seen.add(key).size)
+      if (duplicate !== undefined) return invalid(`the request changes ${duplicate.key} twice`)
       const changes = ops.map(({ key, value, remove }) => ({
         key,
         ...(!remove && { value: String(value) }),
@@ -134,11 +136,11 @@ export const alterClientQuotas = kafkaApi(alterClientQuotasApi, {
       request: { resources: mapping.entries, validateOnly },
       next: (outcome) => ({
         response: {
-          entries: mapping.spread(
+          entries: mapping.mapResults(
             outcome,
             ({ resources }) => resources,
             ({ entity }, error) => ({
-              ...errorFields(error && asKafka(error)),
+              ...errorFields(error && toKafkaError(error)),
               entity: inOrder(entity),
             }),
           ),
@@ -149,7 +151,7 @@ export const alterClientQuotas = kafkaApi(alterClientQuotasApi, {
 })
 
 /** Quotas are not configs in Kafka, so INVALID_CONFIG becomes INVALID_REQUEST. */
-function asKafka({ code, message }: ItemError): ItemError {
+function toKafkaError({ code, message }: ItemError): ItemError {
   return { code: code === 'INVALID_CONFIG' ? 'INVALID_REQUEST' : code, message }
 }
 
@@ -162,7 +164,8 @@ function resourceOf(entity: Entity): ConfigResource | ItemError {
   if (empty !== undefined)
     return invalid(`a ${empty.entityType} must have a name, or null for the default`)
   const [user, clientId, ip] = types.map((type) => names.get(type))
-  if (ip !== undefined) return names.size > 1 ? invalid(ipAlone) : { type: 'ip', name: ip ?? '' }
+  if (ip !== undefined)
+    return names.size > 1 ? invalid(ipCombinationMessage) : { type: 'ip', name: ip ?? '' }
   if (user !== undefined)
     return {
       type: 'user',

@@ -109,12 +109,12 @@ export const describeTopicPartitions = kafkaApi(describeTopicPartitionsApi, {
         return { response: { topics: rejected } }
       }
       const online = onlineOf(outcome.value)
-      let leftCount = Math.max(1, Math.min(responsePartitionLimit, partitionCountMax))
+      let remainingCount = Math.max(1, Math.min(responsePartitionLimit, partitionCountMax))
       const described: ReturnType<typeof detailedFields>[] = []
       for (const topic of outcome.value.topics) {
         if (cursor !== null && topic.name < cursor.topicName) continue
         const from = topic.name === cursor?.topicName ? Math.max(0, cursor.partitionIndex) : 0
-        if (leftCount === 0) {
+        if (remainingCount === 0) {
           return {
             response: {
               topics: described,
@@ -122,8 +122,8 @@ export const describeTopicPartitions = kafkaApi(describeTopicPartitionsApi, {
             },
           }
         }
-        const partitions = topic.partitions.slice(from, from + leftCount)
-        leftCount -= partitions.length
+        const partitions = topic.partitions.slice(from, from + remainingCount)
+        remainingCount -= partitions.length
         described.push({
           ...detailedFields({ ...topic, partitions }, online),
           ...operationsOn(names, topic),

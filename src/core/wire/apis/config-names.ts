@@ -19,8 +19,8 @@ import { isSecret } from '../../config/value.ts'
 
 type ResourceType = ConfigResource['type']
 
-const never = '9223372036854775807'
-const greatest = String(Number.MAX_SAFE_INTEGER)
+const longMax = '9223372036854775807'
+const safeIntegerMax = String(Number.MAX_SAFE_INTEGER)
 
 /** Settings for which -1 means unlimited in Sluice, whereas Kafka accepts no negative value. */
 const unlimited = /(timestamp\.before\.max|max\.compaction\.lag)\.ms$/
@@ -32,9 +32,10 @@ export function toKafka(
   value: string,
 ): { readonly name: string; readonly value: string } {
   const name = namesOf(type).get(key) ?? key
-  if (key === 'flush' || key === 'log.flush') return { name, value: value === 'ack' ? '1' : never }
+  if (key === 'flush' || key === 'log.flush')
+    return { name, value: value === 'ack' ? '1' : longMax }
   const isUnlimited = value === '-1' && unlimited.test(key)
-  return { name, value: isUnlimited || value === greatest ? never : value }
+  return { name, value: isUnlimited || value === safeIntegerMax ? longMax : value }
 }
 
 /**

@@ -16,7 +16,7 @@ import {
   listConfigResourcesApi,
 } from '../schemas/configs.ts'
 import { hidden } from '../../config/value.ts'
-import { byItem } from './by-item.ts'
+import { mapItems } from './by-item.ts'
 import { isList, isShown, toKafka, typeOf } from './config-names.ts'
 import { errorFields, errorNumber, kafkaApi, type Step } from './step.ts'
 
@@ -69,13 +69,13 @@ function resourceOf({ resourceType, resourceName }: NamedResource): ConfigResour
 export const describeConfigs = kafkaApi(describeConfigsApi, {
   needs: ['describe-configs'],
   plan: ({ resources, includeSynonyms, includeDocumentation }) => {
-    const mapping = byItem(resources, resourceOf)
+    const mapping = mapItems(resources, resourceOf)
     return {
       operation: 'describe-configs',
       request: { resources: mapping.entries },
       next: (outcome) => ({
         response: {
-          results: mapping.spread(
+          results: mapping.mapResults(
             outcome,
             ({ resources: described }) => described,
             ({ resourceType, resourceName, configurationKeys }, error, described) => ({
@@ -127,10 +127,10 @@ export function entryFields(type: ConfigResource['type'], entry: ConfigEntry): D
     value: isSensitive ? null : value,
     configSource: sources[source],
     configType: typeOf(type, key),
-    synonyms: synonyms.map((given) => ({
-      ...toKafka(given.source === 'topic' ? 'topic' : 'broker', given.key, given.value),
+    synonyms: synonyms.map((synonym) => ({
+      ...toKafka(synonym.source === 'topic' ? 'topic' : 'broker', synonym.key, synonym.value),
       ...(isSensitive && { value: null }),
-      source: sources[given.source],
+      source: sources[synonym.source],
     })),
   }
 }
@@ -138,11 +138,11 @@ export function entryFields(type: ConfigResource['type'], entry: ConfigEntry): D
 interface AlteredResource extends NamedResource {
   /** Computes the changes from the current effective configs. */
   readonly changes: (
-    now: readonly ConfigEntry[],
+    current: readonly ConfigEntry[],
     type: ConfigResource['type'],
   ) => readonly ConfigChange[]
   /** Kafka names of the configs that the request appends to or subtracts from. */
-  readonly inPart?: readonly string[]
+  readonly listKeys?: readonly string[]
 }
 
 interface AlterResponse {
@@ -154,21 +154,21 @@ type AlteredEntry = Pick<AlteredResource, 'changes'> & { readonly resource: Conf
 /** Alters configs. If the changes depend on the current values, it describes the resources first. */
 function alter(
   resources: readonly AlteredResource[],
-  options: { readonly validateOnly: boolean; readonly dependsOnPresent: boolean },
+  options: { readonly validateOnly: boolean; readonly needsCurrent: boolean },
 ): Step<AlterResponse> {
-  const mapping = byItem(resources, (altered): AlteredEntry | ItemError => {
+  const mapping = mapItems(resources, (altered): AlteredEntry | ItemError => {
     const resource = resourceOf(altered)
     if ('code' in resource) return resource
-    const whole = altered.inPart?.find((name) => !isList(resource.type, name))
-    if (whole === undefined) return { resource, changes: altered.changes }
+    const nonListKey = altered.listKeys?.find((name) => !isList(resource.type, name))
+    if (nonListKey === undefined) return { resource, changes: altered.changes }
     return {
       code: 'INVALID_CONFIG',
-      message: `${whole} is not a list: it can only be set or removed`,
+      message: `${nonListKey} is not a list: it can only be set or removed`,
     }
   })
   const respond = (outcome: Outcome<AlterConfigsResponse>): Step<AlterResponse> => ({
     response: {
-      responses: mapping.spread(
+      responses: mapping.mapResults(
         outcome,
         ({ resources: altered }) => altered,
         ({ resourceType, resourceName }, error) => ({
@@ -179,18 +179,18 @@ function alter(
       ),
     },
   })
-  const apply = (present: DescribeConfigsResponse['resources']): Step<AlterResponse> => ({
+  const apply = (current: DescribeConfigsResponse['resources']): Step<AlterResponse> => ({
     operation: 'alter-configs',
     request: {
       resources: mapping.entries.map(({ resource, changes }, index) => ({
         resource,
-        changes: changes(present[index]?.entries ?? [], resource.type),
+        changes: changes(current[index]?.entries ?? [], resource.type),
       })),
       validateOnly: options.validateOnly,
     },
     next: respond,
   })
-  if (!options.dependsOnPresent) return apply([])
+  if (!options.needsCurrent) return apply([])
   return {
     operation: 'describe-configs',
     request: { resources: mapping.entries.map(({ resource }) => resource) },
@@ -205,10 +205,10 @@ export const alterConfigs = kafkaApi(alterConfigsApi, {
     alter(
       resources.map(({ configs, ...resource }) => ({
         ...resource,
-        changes: (now, type) => {
+        changes: (current, type) => {
           const named = configs.map((config) => fromKafka(type, config))
-          const own = now.filter(({ source }) => source === type)
-          const others = own.filter(({ key }) => !named.some(({ name }) => name === key))
+          const overrides = current.filter(({ source }) => source === type)
+          const others = overrides.filter(({ key }) => !named.some(({ name }) => name === key))
           return [
             ...others.map(({ key }) => ({ key })),
             ...named.map(({ name, value }) =>
@@ -217,13 +217,13 @@ export const alterConfigs = kafkaApi(alterConfigsApi, {
           ]
         },
       })),
-      { validateOnly, dependsOnPresent: true },
+      { validateOnly, needsCurrent: true },
     ),
 })
 
-const removes = 1
-const appends = 2
-const subtracts = 3
+const deleteOperation = 1
+const appendOperation = 2
+const subtractOperation = 3
 
 export const incrementalAlterConfigs = kafkaApi(incrementalAlterConfigsApi, {
   needs: ['alter-configs', 'describe-configs'],
@@ -231,18 +231,18 @@ export const incrementalAlterConfigs = kafkaApi(incrementalAlterConfigsApi, {
     alter(
       resources.map(({ configs, ...resource }) => ({
         ...resource,
-        inPart: configs
-          .filter(({ configOperation }) => configOperation >= appends)
+        listKeys: configs
+          .filter(({ configOperation }) => configOperation >= appendOperation)
           .map(({ name }) => name),
-        changes: (now, type) =>
+        changes: (current, type) =>
           configs.map((config) => {
             const { name: key, configOperation, value } = fromKafka(type, config)
-            if (configOperation === removes || value === null) return { key }
-            if (configOperation < appends) return { key, value }
-            const items = itemsOf(now.find((entry) => entry.key === key)?.value ?? '')
+            if (configOperation === deleteOperation || value === null) return { key }
+            if (configOperation < appendOperation) return { key, value }
+            const items = itemsOf(current.find((entry) => entry.key === key)?.value ?? '')
             const named = new Set(itemsOf(value))
             const after =
-              configOperation === subtracts
+              configOperation === subtractOperation
                 ? items.filter((item) => !named.has(item))
                 : new Set([...items, ...named])
             return { key, value: [...after].join(',') }
@@ -250,8 +250,8 @@ export const incrementalAlterConfigs = kafkaApi(incrementalAlterConfigsApi, {
       })),
       {
         validateOnly,
-        dependsOnPresent: resources.some(({ configs }) =>
-          configs.some(({ configOperation }) => configOperation >= appends),
+        needsCurrent: resources.some(({ configs }) =>
+          configs.some(({ configOperation }) => configOperation >= appendOperation),
         ),
       },
     ),
@@ -265,11 +265,11 @@ export const listConfigResources = kafkaApi(listConfigResourcesApi, {
   needs: ['metadata'],
   plan: ({ resourceTypes }, { version }) => {
     // Version 0 lists only client metrics resources, which Sluice does not have.
-    const isWanted = (type: number): boolean =>
+    const isRequested = (type: number): boolean =>
       version > 0 && (resourceTypes.length === 0 || resourceTypes.includes(type))
     return {
       operation: 'metadata',
-      request: { topics: isWanted(topicType) ? 'all' : 'none' },
+      request: { topics: isRequested(topicType) ? 'all' : 'none' },
       next: (outcome) => {
         if (!outcome.ok)
           return { response: { errorCode: errorNumber(outcome.code), configResources: [] } }
@@ -278,7 +278,7 @@ export const listConfigResources = kafkaApi(listConfigResourcesApi, {
           ...topics.map(({ name }) => ({ resourceName: name, resourceType: topicType })),
           ...brokers.map(({ id }) => ({ resourceName: String(id), resourceType: brokerType })),
         ]
-        const configResources = named.filter(({ resourceType }) => isWanted(resourceType))
+        const configResources = named.filter(({ resourceType }) => isRequested(resourceType))
         return { response: { errorCode: 0, configResources } }
       },
     }

@@ -2,7 +2,7 @@
 import { topicId } from '../../../base/id.ts'
 import { consumerGroupHeartbeatApi } from '../schemas/groups.ts'
 import { coordinatorErrorOf } from './coordinator-error.ts'
-import { kafkaApi, possiblePartition } from './step.ts'
+import { kafkaApi, toPartitionIndex } from './step.ts'
 
 export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
   needs: ['consumer-group-heartbeat'],
@@ -11,7 +11,7 @@ export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
     const { subscribedTopicNames, subscribedTopicRegex, serverAssignor, topicPartitions } = request
     const owned = topicPartitions?.map((topic) => ({
       topicId: topicId(topic.topicId),
-      partitions: topic.partitions.flatMap((index) => possiblePartition(index) ?? []),
+      partitions: topic.partitions.flatMap((index) => toPartitionIndex(index) ?? []),
     }))
     return {
       operation: 'consumer-group-heartbeat',
@@ -33,8 +33,10 @@ export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
           return { response: { ...error, memberEpoch: 0, heartbeatIntervalMs: 0 } }
         }
         const { assignment, ...fields } = outcome.value
-        const isNews = assignment !== undefined && { assignment: { topicPartitions: assignment } }
-        return { response: { errorCode: 0, ...fields, ...isNews } }
+        const assignmentField = assignment !== undefined && {
+          assignment: { topicPartitions: assignment },
+        }
+        return { response: { errorCode: 0, ...fields, ...assignmentField } }
       },
     }
   },

@@ -3,14 +3,14 @@ import { type ErrorCode, isRetriable, type Outcome } from '../../api/error-code.
 import { errorNumber, topLevelErrorOf } from './step.ts'
 
 /** The retriable errors that Kafka's coordinators return. */
-const ofCoordinators: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const coordinatorCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   ...(['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'] as const),
   ...(['CONCURRENT_TRANSACTIONS', 'UNSTABLE_OFFSET_COMMIT'] as const),
   ...(['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID'] as const),
 ])
 
 /** Errors that mean that another broker leads the coordinator's partition. */
-const elsewhere: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const notLeaderCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   ...(['NOT_LEADER_OR_FOLLOWER', 'FENCED_LEADER_EPOCH', 'KAFKA_STORAGE_ERROR'] as const),
 ])
 
@@ -20,8 +20,9 @@ const elsewhere: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
  * rediscover the coordinator and retry.
  */
 export function coordinatorErrorNumber(code: ErrorCode | undefined): number {
-  if (code === undefined || !isRetriable(code) || ofCoordinators.has(code)) return errorNumber(code)
-  return errorNumber(elsewhere.has(code) ? 'NOT_COORDINATOR' : 'COORDINATOR_NOT_AVAILABLE')
+  if (code === undefined || !isRetriable(code) || coordinatorCodes.has(code))
+    return errorNumber(code)
+  return errorNumber(notLeaderCodes.has(code) ? 'NOT_COORDINATOR' : 'COORDINATOR_NOT_AVAILABLE')
 }
 
 /** Returns Kafka's error number for a rejected request, or 0 on success. */

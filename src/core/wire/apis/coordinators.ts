@@ -16,12 +16,12 @@ export const findCoordinator = kafkaApi(findCoordinatorApi, {
     const type = types[keyType]
     const respond = (coordinators: readonly CoordinatorFields[]) => {
       const [first] = coordinators
-      return { response: { ...(first ?? nobody), coordinators } }
+      return { response: { ...(first ?? noCoordinator), coordinators } }
     }
     if (type === undefined) {
       const message = `the coordinator type must be 0 (group) or 1 (transaction), not ${keyType}`
       const error = errorFields({ code: 'INVALID_REQUEST', message })
-      return respond(keys.map((each) => ({ key: each, ...nobody, ...error })))
+      return respond(keys.map((each) => ({ key: each, ...noCoordinator, ...error })))
     }
     return {
       operation: 'find-coordinator',
@@ -30,15 +30,19 @@ export const findCoordinator = kafkaApi(findCoordinatorApi, {
         const rejected = topLevelErrorOf(found)
         if (!found.ok)
           return respond(
-            keys.map((each) => ({ key: each, ...nobody, ...coordinatorErrorFields(rejected) })),
+            keys.map((each) => ({
+              key: each,
+              ...noCoordinator,
+              ...coordinatorErrorFields(rejected),
+            })),
           )
         return {
           operation: 'metadata',
           request: { topics: 'none' },
           next: (cluster) =>
             respond(
-              found.value.coordinators.map((one) =>
-                fieldsOf(one, cluster.ok ? cluster.value : undefined),
+              found.value.coordinators.map((coordinator) =>
+                fieldsOf(coordinator, cluster.ok ? cluster.value : undefined),
               ),
             ),
         }
@@ -56,7 +60,7 @@ interface CoordinatorFields {
   readonly errorMessage: string | null
 }
 
-const nobody = { nodeId: -1, host: '', port: -1, errorCode: 0, errorMessage: null }
+const noCoordinator = { nodeId: -1, host: '', port: -1, errorCode: 0, errorMessage: null }
 
 function fieldsOf(
   { key, nodeId, error }: FindCoordinatorResponse['coordinators'][number],
@@ -66,7 +70,7 @@ function fieldsOf(
   if (broker === undefined) {
     const message = `the coordinator of ${key} is not known yet`
     const unknown = { code: 'COORDINATOR_NOT_AVAILABLE', message } as const
-    return { key, ...nobody, ...coordinatorErrorFields(error ?? unknown) }
+    return { key, ...noCoordinator, ...coordinatorErrorFields(error ?? unknown) }
   }
   const { host, port } = brokerFields(broker)
   return { key, nodeId: broker.id, host, port, ...coordinatorErrorFields(error) }

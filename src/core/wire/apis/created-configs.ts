@@ -28,26 +28,26 @@ type ConfigFields = Pick<
  * broker's settings.
  */
 export function createdConfigs(
-  { name, configs: own }: NewTopic,
+  { name, configs: overrides }: NewTopic,
   { replicationFactor = 1 }: CreatedTopic,
-  ofBroker: Outcome<DescribeConfigsResponse>,
+  brokerConfigs: Outcome<DescribeConfigsResponse>,
 ): ConfigFields {
-  const found = ofBroker.ok ? ofBroker.value.resources[0] : undefined
+  const found = brokerConfigs.ok ? brokerConfigs.value.resources[0] : undefined
   if (found === undefined || found.error !== undefined)
     return { configs: null, topicConfigErrorCode: errorNumber('TOPIC_AUTHORIZATION_FAILED') }
-  const inForce = new Map(found.entries.map((entry) => [entry.key, entry]))
+  const effective = new Map(found.entries.map((entry) => [entry.key, entry]))
   const configs = topicSettingKeys.flatMap((key) => {
-    const ofNode = inForce.get(topicSettings[key])
-    if (ofNode === undefined) return []
-    const value = own[key]
+    const nodeEntry = effective.get(topicSettings[key])
+    if (nodeEntry === undefined) return []
+    const value = overrides[key]
     const entry: ConfigEntry =
-      value === undefined ? { ...ofNode, key } : { ...ofNode, key, value, source: 'topic' }
+      value === undefined ? { ...nodeEntry, key } : { ...nodeEntry, key, value, source: 'topic' }
     if (!isShown(entry)) return []
     if (key !== 'min.insync.replicas') return entryFields('topic', entry)
-    const ofCluster = ofNode.source === 'cluster' && { [key]: ofNode.value }
+    const clusterDefault = nodeEntry.source === 'cluster' && { [key]: nodeEntry.value }
     const layers = new Map([
-      [topicResource(name), own],
-      [clusterResource, { ...ofCluster }],
+      [topicResource(name), overrides],
+      [clusterResource, { ...clusterDefault }],
     ])
     const count = minInsyncReplicas({ configs: layers }, { name, replicaCount: replicationFactor })
     return entryFields('topic', { ...entry, value: String(count) })

@@ -3,7 +3,7 @@ import { offset } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
 import { type DeleteRecordsRequest } from '../../api/delete-records.ts'
 import { deleteRecordsApi } from '../schemas/log.ts'
-import { byPartition } from './by-partition.ts'
+import { mapPartitions } from './by-partition.ts'
 import { errorNumber, kafkaApi, noTopicId } from './step.ts'
 
 type Deletion = DeleteRecordsRequest['partitions'][number]
@@ -11,7 +11,7 @@ type Deletion = DeleteRecordsRequest['partitions'][number]
 export const deleteRecords = kafkaApi(deleteRecordsApi, {
   needs: ['delete-records'],
   plan: ({ topics: named, timeoutMs }, { topics }) => {
-    const mapping = byPartition(
+    const mapping = mapPartitions(
       topics,
       named.map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition, { offset: end }): Deletion | ItemError => {
@@ -27,7 +27,7 @@ export const deleteRecords = kafkaApi(deleteRecordsApi, {
       next: (outcome) => ({
         response: {
           topics: mapping
-            .spread(outcome, ({ partitionIndex }, error, deleted) => ({
+            .mapResults(outcome, ({ partitionIndex }, error, deleted) => ({
               partitionIndex,
               lowWatermark: error === undefined ? (deleted?.lowWatermark ?? -1) : -1,
               errorCode: errorNumber(error?.code),

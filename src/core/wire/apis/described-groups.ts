@@ -3,7 +3,7 @@ import { type DescribedGroup, type GroupType } from '../../api/consumer-groups.t
 import { type Outcome } from '../../api/error-code.ts'
 import { topLevelErrorOf } from './step.ts'
 
-interface Described {
+interface GroupResult {
   readonly groupId: string
   readonly group?: DescribedGroup
   readonly error?: DescribedGroup['error']
@@ -13,13 +13,13 @@ interface Described {
  * Returns the result for each requested group. A group of another type gets GROUP_ID_NOT_FOUND, after which clients try
  * that type's API.
  */
-export function described(
+export function groupsOfType(
   groupIds: readonly string[],
   outcome: Outcome<{ readonly groups: readonly DescribedGroup[] }>,
   type: GroupType,
-): readonly Described[] {
+): readonly GroupResult[] {
   const rejection = topLevelErrorOf(outcome)
-  return groupIds.map((groupId, index): Described => {
+  return groupIds.map((groupId, index): GroupResult => {
     const group = outcome.ok ? outcome.value.groups[index] : undefined
     const error = rejection ?? group?.error
     if (error !== undefined) return { groupId, error }

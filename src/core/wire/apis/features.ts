@@ -46,12 +46,12 @@ export const updateFeatures = kafkaApi(updateFeaturesApi, {
 
 /** Rejects updates that would change the level of a fixed feature. */
 function rejectFixedChanges(updates: readonly FeatureUpdate[]): Rejection | undefined {
-  const wrong = updates.find(({ feature, maxVersionLevel }) => {
+  const invalid = updates.find(({ feature, maxVersionLevel }) => {
     const fixed = fixedLevelOf(feature)
     return fixed !== undefined && fixed !== maxVersionLevel
   })
-  if (wrong === undefined) return undefined
-  const { feature, maxVersionLevel } = wrong
-  const sentence = `${feature} cannot be set to ${maxVersionLevel}: it is always at ${fixedLevelOf(feature) ?? 0}. Nothing was changed. Use --feature to update the other features.`
-  return reject('INVALID_UPDATE_VERSION', sentence)
+  if (invalid === undefined) return undefined
+  const { feature, maxVersionLevel } = invalid
+  const message = `${feature} cannot be set to ${maxVersionLevel}: it is always at ${fixedLevelOf(feature) ?? 0}. Nothing was changed. Use --feature to update the other features.`
+  return reject('INVALID_UPDATE_VERSION', message)
 }

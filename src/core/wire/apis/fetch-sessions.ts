@@ -12,32 +12,32 @@ type FetchMessage = Read<typeof fetchApi.request>
 type FetchedTopic = FetchMessage['topics'][number]
 
 /** A partition that the consumer is fetching. */
-export interface WantedPartition {
+export interface SessionPartition {
   readonly topic: string
   readonly topicId: string
   readonly request: FetchedTopic['partitions'][number]
 }
 
 /** The partitions to read for one request, like Kafka's `FetchContext`. */
-export interface OpenedFetch {
+export interface FetchContext {
   /** 0 for a sessionless fetch. */
   readonly sessionId: number
   /** If true, the response omits partitions that have nothing new. */
   readonly isIncremental: boolean
-  readonly wanted: readonly WantedPartition[]
+  readonly partitions: readonly SessionPartition[]
 }
 
 /** A connection has at most one session, so all sessions can use the same ID. */
 const onlySessionId = 1
 /** Maximum partitions in a session. A client with more falls back to sessionless fetches. */
 const partitionCountMax = 10_000
-const notFound = 70
-const wrongEpoch = 71
+const sessionNotFound = 70
+const invalidSessionEpoch = 71
 const epochMax = 2_147_483_647
 
 interface FetchSession {
   epoch: number
-  readonly partitions: Map<string, WantedPartition>
+  readonly partitions: Map<string, SessionPartition>
 }
 
 export class FetchSessions {
@@ -47,27 +47,27 @@ export class FetchSessions {
    * Applies a request to the session. Returns the partitions to read, or a Kafka error number that makes the client
    * start a new session.
    */
-  open(request: FetchMessage): OpenedFetch | number {
+  open(request: FetchMessage): FetchContext | number {
     const { sessionId, sessionEpoch } = request
-    if (sessionEpoch > 0) return this.#goOn(request)
+    if (sessionEpoch > 0) return this.#continueSession(request)
     if (sessionId === onlySessionId || sessionEpoch === 0) this.#session = undefined
     // As in Kafka, the last entry for a partition wins. Otherwise the response would repeat its records for each entry.
     const partitions = new Map(
       request.topics
-        .flatMap(wantedOf)
+        .flatMap(sessionPartitionsOf)
         .map((entry) => [keyOf(entry, entry.request.partition), entry]),
     )
-    const wanted = [...partitions.values()]
-    if (sessionEpoch < 0 || wanted.length === 0 || wanted.length > partitionCountMax) {
-      return { sessionId: 0, isIncremental: false, wanted }
+    const requested = [...partitions.values()]
+    if (sessionEpoch < 0 || requested.length === 0 || requested.length > partitionCountMax) {
+      return { sessionId: 0, isIncremental: false, partitions: requested }
     }
     this.#session = { epoch: 1, partitions }
-    return { sessionId: onlySessionId, isIncremental: false, wanted }
+    return { sessionId: onlySessionId, isIncremental: false, partitions: requested }
   }
 
   /** Moves a partition whose records were just sent to the end, so that the next response serves the others first. */
-  sent(wanted: WantedPartition): void {
-    const key = keyOf(wanted, wanted.request.partition)
+  markSent(requested: SessionPartition): void {
+    const key = keyOf(requested, requested.request.partition)
     const partitions = this.#session?.partitions
     const known = partitions?.get(key)
     if (known === undefined) return
@@ -75,31 +75,35 @@ export class FetchSessions {
     partitions?.set(key, known)
   }
 
-  #goOn({
+  #continueSession({
     sessionId,
     sessionEpoch,
     topics,
     forgottenTopicsData,
-  }: FetchMessage): OpenedFetch | number {
+  }: FetchMessage): FetchContext | number {
     const session = this.#session
-    if (session === undefined || sessionId !== onlySessionId) return notFound
-    if (sessionEpoch !== session.epoch) return wrongEpoch
+    if (session === undefined || sessionId !== onlySessionId) return sessionNotFound
+    if (sessionEpoch !== session.epoch) return invalidSessionEpoch
     session.epoch = session.epoch === epochMax ? 1 : session.epoch + 1
     for (const topic of forgottenTopicsData) {
       for (const partition of topic.partitions) session.partitions.delete(keyOf(topic, partition))
     }
-    for (const wanted of topics.flatMap(wantedOf)) {
-      session.partitions.set(keyOf(wanted, wanted.request.partition), wanted)
+    for (const requested of topics.flatMap(sessionPartitionsOf)) {
+      session.partitions.set(keyOf(requested, requested.request.partition), requested)
     }
     if (session.partitions.size > partitionCountMax) {
       this.#session = undefined
-      return notFound
+      return sessionNotFound
     }
-    return { sessionId, isIncremental: true, wanted: [...session.partitions.values()] }
+    return { sessionId, isIncremental: true, partitions: [...session.partitions.values()] }
   }
 }
 
-function wantedOf({ topic, topicId, partitions }: FetchedTopic): readonly WantedPartition[] {
+function sessionPartitionsOf({
+  topic,
+  topicId,
+  partitions,
+}: FetchedTopic): readonly SessionPartition[] {
   return partitions.map((request) => ({ topic, topicId, request }))
 }
 

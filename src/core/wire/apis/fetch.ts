@@ -4,15 +4,15 @@ import { type ItemError } from '../../api/error-code.ts'
 import { type PartitionFetch, type PartitionFetched } from '../../api/fetch.ts'
 import { type Written } from '../schema.ts'
 import { fetchApi } from '../schemas/log.ts'
-import { asNamed, unknownTopic } from './by-partition.ts'
-import { type OpenedFetch, type WantedPartition } from './fetch-sessions.ts'
+import { errorForClient, unknownTopic } from './by-partition.ts'
+import { type FetchContext, type SessionPartition } from './fetch-sessions.ts'
 import {
   errorNumber,
   kafkaApi,
-  possiblePartition,
+  toPartitionIndex,
   topLevelErrorOf,
   type Step,
-  type Surroundings,
+  type PlanContext,
   topicIdOf,
 } from './step.ts'
 
@@ -22,10 +22,14 @@ type PartitionResponse = KafkaFetchResponse['responses'][number]['partitions'][n
 export const fetch = kafkaApi(fetchApi, {
   needs: ['fetch', 'list-offsets'],
   versions: '4-17',
-  plan(request, surroundings) {
-    const opened = surroundings.sessions.open(request)
-    if (typeof opened === 'number') return { response: { errorCode: opened, responses: [] } }
-    const asked = opened.wanted.map((wanted) => ({ wanted, entry: entryOf(wanted, surroundings) }))
+  plan(request, context) {
+    const fetchContext = context.sessions.open(request)
+    if (typeof fetchContext === 'number')
+      return { response: { errorCode: fetchContext, responses: [] } }
+    const asked = fetchContext.partitions.map((requested) => ({
+      wanted: requested,
+      entry: entryOf(requested, context),
+    }))
     const entries = asked.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
     const hasErrors = entries.length < asked.length
     return {
@@ -33,7 +37,7 @@ export const fetch = kafkaApi(fetchApi, {
       request: {
         waitMsMax: hasErrors ? 0 : Math.max(0, request.maxWaitMs),
         bytesMin: request.minBytes,
-        bytesMax: Math.min(Math.max(0, request.maxBytes), surroundings.responseBytesMax),
+        bytesMax: Math.min(Math.max(0, request.maxBytes), context.responseBytesMax),
         isolation: request.isolationLevel === 1 ? 'committed' : 'uncommitted',
         skipsAborted: true,
         partitions: entries,
@@ -42,18 +46,18 @@ export const fetch = kafkaApi(fetchApi, {
       next: (outcome) => {
         const error = topLevelErrorOf(outcome)
         const fetched = new Map(
-          outcome.ok ? outcome.value.partitions.map((news) => [keyOf(news), news]) : [],
+          outcome.ok ? outcome.value.partitions.map((update) => [keyOf(update), update]) : [],
         )
-        const results = asked.map(({ wanted, entry }): PartitionResult => {
-          if ('code' in entry) return { wanted, response: failed(wanted, entry) }
-          if (error !== undefined) return { wanted, response: failed(wanted, error) }
-          const news = fetched.get(keyOf(entry))
-          if (news === undefined) return { wanted, entry }
-          if (news.records.length > 0) surroundings.sessions.sent(wanted)
-          return { wanted, response: responseOf(wanted, news) }
+        const results = asked.map(({ wanted: requested, entry }): PartitionResult => {
+          if ('code' in entry) return { requested, response: failed(requested, entry) }
+          if (error !== undefined) return { requested, response: failed(requested, error) }
+          const update = fetched.get(keyOf(entry))
+          if (update === undefined) return { requested, entry }
+          if (update.records.length > 0) context.sessions.markSent(requested)
+          return { requested, response: responseOf(requested, update) }
         })
-        if (opened.isIncremental) return respond(opened, results)
-        return withEnds(opened, results)
+        if (fetchContext.isIncremental) return respond(fetchContext, results)
+        return respondWithWatermarks(fetchContext, results)
       },
     }
   },
@@ -61,7 +65,7 @@ export const fetch = kafkaApi(fetchApi, {
 
 /** A requested partition and its response, which is absent if the partition has nothing new. */
 interface PartitionResult {
-  readonly wanted: WantedPartition
+  readonly requested: SessionPartition
   readonly response?: PartitionResponse
   readonly entry?: PartitionFetch
 }
@@ -70,67 +74,67 @@ interface PartitionResult {
  * A full (non-incremental) response must list every partition, including those with nothing new, because clients use
  * the watermarks to detect that they have read everything.
  */
-function withEnds(
-  opened: OpenedFetch,
+function respondWithWatermarks(
+  fetchContext: FetchContext,
   results: readonly PartitionResult[],
 ): Step<KafkaFetchResponse> {
-  const quiet = results.flatMap(({ entry }) => entry ?? [])
-  if (quiet.length === 0) return respond(opened, results)
+  const idle = results.flatMap(({ entry }) => entry ?? [])
+  if (idle.length === 0) return respond(fetchContext, results)
   return {
     operation: 'list-offsets',
     request: {
       isolation: 'committed',
-      partitions: quiet.flatMap(({ topicId, partition }) => [
+      partitions: idle.flatMap(({ topicId, partition }) => [
         { topicId, partition, question: { type: 'earliest' } },
         { topicId, partition, question: { type: 'latest' } },
       ]),
     },
     next: (outcome) => {
       const listed = outcome.ok ? outcome.value.partitions : []
-      const indexes = new Map(quiet.map((entry, index) => [entry, 2 * index]))
-      const all = results.map(({ wanted, response, entry }) => {
-        if (entry === undefined) return { wanted, ...(response && { response }) }
+      const indexes = new Map(idle.map((entry, index) => [entry, 2 * index]))
+      const all = results.map(({ requested, response, entry }) => {
+        if (entry === undefined) return { requested, ...(response && { response }) }
         const startIndex = indexes.get(entry) ?? 0
         const [start, end] = listed.slice(startIndex, startIndex + 2)
         const error = topLevelErrorOf(outcome) ?? start?.error ?? end?.error
         if (error !== undefined || start === undefined || end === undefined)
-          return { wanted, response: failed(wanted, error) }
+          return { requested, response: failed(requested, error) }
         const { highWatermark, offset: lastStableOffset = highWatermark } = end
-        const ends = { highWatermark, lastStableOffset, logStartOffset: start.offset ?? -1 }
-        return { wanted, response: { ...failed(wanted, undefined), ...ends } }
+        const watermarks = { highWatermark, lastStableOffset, logStartOffset: start.offset ?? -1 }
+        return { requested, response: { ...failed(requested, undefined), ...watermarks } }
       })
-      return respond(opened, all)
+      return respond(fetchContext, all)
     },
   }
 }
 
 function respond(
-  opened: OpenedFetch,
+  fetchContext: FetchContext,
   results: readonly PartitionResult[],
 ): Step<KafkaFetchResponse> {
   const topics = new Map<
     string,
     { topic: string; topicId: string; partitions: PartitionResponse[] }
   >()
-  for (const { wanted, response } of results) {
+  for (const { requested, response } of results) {
     if (response === undefined) continue
-    const { topic, topicId } = wanted
+    const { topic, topicId } = requested
     const key = topic + topicId
     const group = topics.get(key)
     if (group === undefined) topics.set(key, { topic, topicId, partitions: [response] })
     else group.partitions.push(response)
   }
-  const { sessionId } = opened
+  const { sessionId } = fetchContext
   return { response: { errorCode: 0, sessionId, responses: [...topics.values()] } }
 }
 
 function entryOf(
-  { topic, topicId, request }: WantedPartition,
-  { topics }: Surroundings,
+  { topic, topicId, request }: SessionPartition,
+  { topics }: PlanContext,
 ): PartitionFetch | ItemError {
   const named = { name: topic, topicId }
   const id = topicIdOf(topics, named)
-  const partition = possiblePartition(request.partition)
+  const partition = toPartitionIndex(request.partition)
   if (id === undefined || partition === undefined) return unknownTopic(topics, named)
   if (request.fetchOffset < 0) {
     return { code: 'OFFSET_OUT_OF_RANGE', message: `there is no offset ${request.fetchOffset}` }
@@ -148,25 +152,25 @@ function keyOf({ topicId, partition }: Pick<PartitionFetch, 'topicId' | 'partiti
   return `${partition}/${topicId}`
 }
 
-function errorNumberOf({ topic, topicId }: WantedPartition, error: ItemError | undefined): number {
-  return errorNumber(error && asNamed({ name: topic, topicId }, error).code)
+function errorNumberOf({ topic, topicId }: SessionPartition, error: ItemError | undefined): number {
+  return errorNumber(error && errorForClient({ name: topic, topicId }, error).code)
 }
 
-function failed(wanted: WantedPartition, error: ItemError | undefined): PartitionResponse {
+function failed(requested: SessionPartition, error: ItemError | undefined): PartitionResponse {
   return {
-    partitionIndex: wanted.request.partition,
-    errorCode: errorNumberOf(wanted, error),
+    partitionIndex: requested.request.partition,
+    errorCode: errorNumberOf(requested, error),
     highWatermark: -1,
     abortedTransactions: null,
     records: [],
   }
 }
 
-function responseOf(wanted: WantedPartition, news: PartitionFetched): PartitionResponse {
-  const { error, highWatermark, lastStableOffset, logStartOffset, records, aborted } = news
+function responseOf(requested: SessionPartition, update: PartitionFetched): PartitionResponse {
+  const { error, highWatermark, lastStableOffset, logStartOffset, records, aborted } = update
   return {
-    partitionIndex: wanted.request.partition,
-    errorCode: errorNumberOf(wanted, error),
+    partitionIndex: requested.request.partition,
+    errorCode: errorNumberOf(requested, error),
     highWatermark,
     lastStableOffset,
     logStartOffset,

@@ -20,7 +20,7 @@ import {
 } from '../schemas/groups.ts'
 import { authorizedOperations } from './authorized-operations.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
-import { clientHostOf, described } from './described-groups.ts'
+import { clientHostOf, groupsOfType } from './described-groups.ts'
 import { kafkaApi, topLevelErrorOf } from './step.ts'
 
 const groupTypes: readonly GroupType[] = ['consumer', 'classic', 'streams', 'share']
@@ -53,8 +53,8 @@ export const listGroups = kafkaApi(listGroupsApi, {
 
 /** Returns the known names that a filter selects, ignoring case as Kafka does. Unknown names match nothing. */
 function namedIn<T extends string>(known: readonly T[], names: readonly string[]): readonly T[] {
-  const wanted = new Set(names.map((name) => name.toLowerCase()))
-  return known.filter((each) => wanted.has(each.toLowerCase()))
+  const requested = new Set(names.map((name) => name.toLowerCase()))
+  return known.filter((each) => requested.has(each.toLowerCase()))
 }
 
 /** The first version that returns an error for an unknown group. Earlier versions describe it as Dead. */
@@ -67,7 +67,7 @@ export const describeGroups = kafkaApi(describeGroupsApi, {
     request: { groupIds },
     next: (outcome) => ({
       response: {
-        groups: described(groupIds, outcome, 'classic').map(({ groupId, group, error }) => {
+        groups: groupsOfType(groupIds, outcome, 'classic').map(({ groupId, group, error }) => {
           const isNotFound = error?.code === 'GROUP_ID_NOT_FOUND' && version < notFoundFrom
           return {
             errorCode: isNotFound ? 0 : coordinatorErrorNumber(error?.code),
@@ -99,7 +99,7 @@ export const consumerGroupDescribe = kafkaApi(consumerGroupDescribeApi, {
     request: { groupIds },
     next: (outcome) => ({
       response: {
-        groups: described(groupIds, outcome, 'consumer').map(({ groupId, group, error }) => ({
+        groups: groupsOfType(groupIds, outcome, 'consumer').map(({ groupId, group, error }) => ({
           errorCode: coordinatorErrorNumber(error?.code),
           errorMessage: error?.message ?? null,
           groupId,

@@ -3,13 +3,13 @@
 /** Groups a flat list by topic, in order of first appearance. */
 export function groupByTopic<T extends { readonly topic: string }, R>(
   items: readonly T[],
-  make: (item: T) => R,
+  toPartition: (item: T) => R,
 ): readonly { readonly topic: string; readonly partitions: readonly R[] }[] {
   const topics = new Map<string, R[]>()
   for (const item of items) {
     const partitions = topics.get(item.topic)
-    if (partitions === undefined) topics.set(item.topic, [make(item)])
-    else partitions.push(make(item))
+    if (partitions === undefined) topics.set(item.topic, [toPartition(item)])
+    else partitions.push(toPartition(item))
   }
   return [...topics].map(([topic, partitions]) => ({ topic, partitions }))
 }

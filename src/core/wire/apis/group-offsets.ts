@@ -13,7 +13,7 @@ import {
 import { type TopicNames } from '../../api/topic-names.ts'
 import { type Read, type Written } from '../schema.ts'
 import { offsetCommitApi, offsetDeleteApi, offsetFetchApi } from '../schemas/offsets.ts'
-import { type ByPartition, byPartition } from './by-partition.ts'
+import { type PartitionMapping, mapPartitions } from './by-partition.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { groupByTopic } from './group-by-topic.ts'
 import { errorNumber, kafkaApi, noTopicId, topLevelErrorOf, type Step } from './step.ts'
@@ -28,7 +28,7 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
   needs: ['commit-offsets'],
   plan: (request, { topics, version }) => {
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: memberEpoch } = request
-    const mapping = byPartition(
+    const mapping = mapPartitions(
       topics,
       request.topics,
       (topicId, partition, { committedOffset, committedLeaderEpoch, committedMetadata }) => ({
@@ -57,7 +57,7 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
       next: (outcome) => ({
         response: {
           topics: mapping
-            .spread(outcome, ({ partitionIndex }, error) => ({
+            .mapResults(outcome, ({ partitionIndex }, error) => ({
               partitionIndex,
               errorCode: coordinatorErrorNumber(
                 error?.code === 'STALE_MEMBER_EPOCH' && version < memberEpochsFrom
@@ -104,7 +104,7 @@ export const offsetFetch = kafkaApi(offsetFetchApi, {
   },
 })
 
-interface FetchFacts {
+interface FetchOptions {
   readonly isStableRequired: boolean
   readonly topics: TopicNames
 }
@@ -112,14 +112,14 @@ interface FetchFacts {
 /** Fetches the groups' offsets sequentially, with one operation per group. */
 function fetchEach(
   groups: readonly GroupRequest[],
-  facts: FetchFacts,
+  options: FetchOptions,
   respond: (results: readonly GroupResponse[]) => Step<OffsetFetchResponse>,
   results: GroupResponse[] = [],
 ): Step<OffsetFetchResponse> {
   const group = groups[results.length]
   if (group === undefined) return respond(results)
   const { groupId, memberId, memberEpoch } = group
-  const mapping = group.topics === null ? undefined : mapTopics(facts.topics, group.topics)
+  const mapping = group.topics === null ? undefined : mapTopics(options.topics, group.topics)
   const isMember = memberId !== null && memberEpoch >= 0
   return {
     operation: 'fetch-offsets',
@@ -127,13 +127,16 @@ function fetchEach(
       groupId,
       ...(isMember && { member: { memberId, memberEpoch } }),
       partitions: mapping?.entries ?? 'all',
-      isStableRequired: facts.isStableRequired,
+      isStableRequired: options.isStableRequired,
     },
     next: (outcome) => {
       const errorCode = coordinatorErrorOf(outcome)
-      const topics = mapping === undefined ? allOf(facts.topics, outcome) : spread(mapping, outcome)
+      const topics =
+        mapping === undefined
+          ? allOffsets(options.topics, outcome)
+          : requestedOffsets(mapping, outcome)
       results.push({ groupId, errorCode, topics })
-      return fetchEach(groups, facts, respond, results)
+      return fetchEach(groups, options, respond, results)
     },
   }
 }
@@ -141,13 +144,13 @@ function fetchEach(
 type RequestedTopic = NonNullable<GroupRequest['topics']>[number] & {
   readonly partitions: readonly number[]
 }
-type OffsetMapping = ByPartition<
+type OffsetMapping = PartitionMapping<
   RequestedTopic,
   Exclude<FetchOffsetsRequest['partitions'], 'all'>[number]
 >
 
 function mapTopics(names: TopicNames, topics: NonNullable<GroupRequest['topics']>): OffsetMapping {
-  return byPartition(
+  return mapPartitions(
     names,
     topics.map((topic): RequestedTopic => ({ ...topic, partitions: topic.partitionIndexes })),
     (topicId, partition) => ({ topicId, partition }),
@@ -155,19 +158,22 @@ function mapTopics(names: TopicNames, topics: NonNullable<GroupRequest['topics']
   )
 }
 
-function spread(
+function requestedOffsets(
   mapping: OffsetMapping,
   outcome: Outcome<FetchOffsetsResponse>,
 ): GroupResponse['topics'] {
   return mapping
-    .spread(outcome, (partition, error, result: FetchedOffset | undefined) =>
+    .mapResults(outcome, (partition, error, result: FetchedOffset | undefined) =>
       offsetFields(partition, error, result?.committed),
     )
     .map(({ topic: { name, topicId }, results }) => ({ name, topicId, partitions: results }))
 }
 
 /** Converts the result of a request for all of a group's offsets. */
-function allOf(names: TopicNames, outcome: Outcome<FetchOffsetsResponse>): GroupResponse['topics'] {
+function allOffsets(
+  names: TopicNames,
+  outcome: Outcome<FetchOffsetsResponse>,
+): GroupResponse['topics'] {
   if (!outcome.ok) return []
   const found = outcome.value.partitions.map((result) => ({ ...result, topic: result.topicId }))
   return groupByTopic(found, ({ partition, error, committed }) =>
@@ -197,7 +203,7 @@ function offsetFields(
 export const offsetDelete = kafkaApi(offsetDeleteApi, {
   needs: ['delete-offsets'],
   plan: ({ groupId, topics: named }, { topics }) => {
-    const mapping = byPartition(
+    const mapping = mapPartitions(
       topics,
       named.map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition) => ({ topicId, partition }),
@@ -210,7 +216,7 @@ export const offsetDelete = kafkaApi(offsetDeleteApi, {
         if (topLevelErrorOf(outcome) !== undefined) {
           return { response: { errorCode: coordinatorErrorOf(outcome), topics: [] } }
         }
-        const result = mapping.spread(outcome, ({ partitionIndex }, error) => ({
+        const result = mapping.mapResults(outcome, ({ partitionIndex }, error) => ({
           partitionIndex,
           errorCode: coordinatorErrorNumber(error?.code),
         }))

@@ -2,7 +2,7 @@
 import { epoch } from '../../../base/id.ts'
 import { type OffsetQuestion } from '../../api/list-offsets.ts'
 import { listOffsetsApi } from '../schemas/log.ts'
-import { byPartition } from './by-partition.ts'
+import { mapPartitions } from './by-partition.ts'
 import { errorNumber, kafkaApi, noTopicId } from './step.ts'
 
 /** The local log start offset, excluding tiered storage (KIP-405). */
@@ -19,7 +19,7 @@ export const listOffsets = kafkaApi(listOffsetsApi, {
   needs: ['list-offsets'],
   versions: '1-8',
   plan(request, { topics }) {
-    const mapping = byPartition(
+    const mapping = mapPartitions(
       topics,
       request.topics.map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition, { timestamp, currentLeaderEpoch }) => ({
@@ -43,7 +43,7 @@ export const listOffsets = kafkaApi(listOffsetsApi, {
       next: (outcome) => ({
         response: {
           topics: mapping
-            .spread(outcome, ({ partitionIndex }, error, result) => ({
+            .mapResults(outcome, ({ partitionIndex }, error, result) => ({
               partitionIndex,
               errorCode: errorNumber(error?.code),
               ...(error === undefined && {

@@ -1,8 +1,8 @@
 /** DescribeLogDirs and AlterReplicaLogDirs, which apply to the directories of the receiving broker. */
 import { alterReplicaLogDirsApi, describeLogDirsApi } from '../schemas/topics.ts'
-import { byItem } from './by-item.ts'
+import { mapItems } from './by-item.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { errorNumber, kafkaApi, possiblePartition } from './step.ts'
+import { errorNumber, kafkaApi, toPartitionIndex } from './step.ts'
 
 export const describeLogDirs = kafkaApi(describeLogDirsApi, {
   needs: ['describe-log-dirs'],
@@ -40,13 +40,13 @@ export const describeLogDirs = kafkaApi(describeLogDirsApi, {
 export const alterReplicaLogDirs = kafkaApi(alterReplicaLogDirsApi, {
   needs: ['alter-replica-log-dirs'],
   plan: ({ dirs }) => {
-    const wanted = dirs.flatMap(({ path, topics }) =>
+    const items = dirs.flatMap(({ path, topics }) =>
       topics.flatMap(({ name, partitions }) =>
         partitions.map((index) => ({ path, topic: name, index })),
       ),
     )
-    const requested = byItem(wanted, ({ path, topic, index }) => {
-      const partition = possiblePartition(index)
+    const requested = mapItems(items, ({ path, topic, index }) => {
+      const partition = toPartitionIndex(index)
       if (partition !== undefined) return { path, topic, partition }
       const message = `there is no partition ${topic}-${index}`
       return { code: 'UNKNOWN_TOPIC_OR_PARTITION' as const, message }
@@ -55,7 +55,7 @@ export const alterReplicaLogDirs = kafkaApi(alterReplicaLogDirsApi, {
       operation: 'alter-replica-log-dirs',
       request: { moves: requested.entries },
       next: (outcome) => {
-        const moved = requested.spread(
+        const moved = requested.mapResults(
           outcome,
           ({ moves }) => moves,
           ({ topic, index }, error) => ({ topic, index, errorCode: errorNumber(error?.code) }),

@@ -3,7 +3,7 @@ import { epoch } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
 import { type OffsetForLeaderEpochRequest } from '../../api/offset-for-leader-epoch.ts'
 import { offsetForLeaderEpochApi } from '../schemas/log.ts'
-import { byPartition } from './by-partition.ts'
+import { mapPartitions } from './by-partition.ts'
 import { errorNumber, kafkaApi, noTopicId } from './step.ts'
 
 type EpochQuery = OffsetForLeaderEpochRequest['partitions'][number]
@@ -11,7 +11,7 @@ type EpochQuery = OffsetForLeaderEpochRequest['partitions'][number]
 export const offsetForLeaderEpoch = kafkaApi(offsetForLeaderEpochApi, {
   needs: ['offset-for-leader-epoch'],
   plan: ({ topics: named }, { topics }) => {
-    const mapping = byPartition(
+    const mapping = mapPartitions(
       topics,
       named.map((topic) => ({ ...topic, name: topic.topic, topicId: noTopicId })),
       (topicId, partition, { leaderEpoch, currentLeaderEpoch }): EpochQuery | ItemError => {
@@ -28,7 +28,7 @@ export const offsetForLeaderEpoch = kafkaApi(offsetForLeaderEpochApi, {
       next: (outcome) => ({
         response: {
           topics: mapping
-            .spread(outcome, ({ partition }, error, result) => ({
+            .mapResults(outcome, ({ partition }, error, result) => ({
               errorCode: errorNumber(error?.code),
               partition,
               leaderEpoch: result?.end?.epoch ?? -1,

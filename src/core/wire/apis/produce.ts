@@ -2,7 +2,7 @@
 import { type ItemError } from '../../api/error-code.ts'
 import { type Acks, type PartitionProduce } from '../../api/produce.ts'
 import { produceApi } from '../schemas/log.ts'
-import { byPartition } from './by-partition.ts'
+import { mapPartitions } from './by-partition.ts'
 import { errorFields, kafkaApi } from './step.ts'
 
 const acksByNumber = new Map<number, Acks>([
@@ -21,7 +21,7 @@ export const produce = kafkaApi(produceApi, {
   advertisedMinVersion: 0,
   plan(request, { topics, version }) {
     const acks = acksByNumber.get(request.acks)
-    const mapping = byPartition(
+    const mapping = mapPartitions(
       topics,
       request.topicData.map((topic) => ({ ...topic, partitions: topic.partitionData })),
       (topicId, partition, { records }): PartitionProduce | ItemError => {
@@ -46,7 +46,7 @@ export const produce = kafkaApi(produceApi, {
       },
       timeoutMs: request.timeoutMs,
       next: (outcome) => {
-        const responses = mapping.spread(outcome, ({ index }, error, result) => {
+        const responses = mapping.mapResults(outcome, ({ index }, error, result) => {
           return {
             index,
             ...errorFields(
@@ -61,10 +61,10 @@ export const produce = kafkaApi(produceApi, {
           }
         })
         if (acks === 0) {
-          const isDone = responses.every(({ results }) =>
+          const isSuccess = responses.every(({ results }) =>
             results.every(({ errorCode }) => errorCode === 0),
           )
-          return { end: isDone ? 'silent' : 'close' }
+          return { end: isSuccess ? 'silent' : 'close' }
         }
         return {
           response: {

@@ -20,11 +20,11 @@ export const initProducerId = kafkaApi(initProducerIdApi, {
       },
       next: (outcome) => {
         if (outcome.ok) return { response: { errorCode: 0, ...outcome.value } }
-        const ofCoordinator = producerErrorOf(outcome, version >= fencedFrom)
+        const coordinatorError = producerErrorOf(outcome, version >= fencedFrom)
         // Without a transactional ID there is no coordinator to rediscover, so the error must make the client retry
         // this broker.
         const isLoading = transactionalId === null && isRetriable(outcome.code)
-        const errorCode = isLoading ? errorNumber('COORDINATOR_LOAD_IN_PROGRESS') : ofCoordinator
+        const errorCode = isLoading ? errorNumber('COORDINATOR_LOAD_IN_PROGRESS') : coordinatorError
         return { response: { errorCode, producerEpoch: -1 } }
       },
     }

@@ -5,9 +5,9 @@
 import { nodeId, type PartitionIndex } from '../../../base/id.ts'
 import { alterPartitionReassignmentsApi, listPartitionReassignmentsApi } from '../schemas/topics.ts'
 import { unregisterBrokerApi } from '../schemas/cluster.ts'
-import { byItem } from './by-item.ts'
+import { mapItems } from './by-item.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { errorFields, kafkaApi, possiblePartition } from './step.ts'
+import { errorFields, kafkaApi, toPartitionIndex } from './step.ts'
 
 export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsApi, {
   needs: ['alter-reassignments'],
@@ -15,8 +15,8 @@ export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsA
     const items = topics.flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partitionIndex: index, replicas }) => ({ topic, index, replicas })),
     )
-    const mapping = byItem(items, ({ topic, index, replicas }) => {
-      const partition = possiblePartition(index)
+    const mapping = mapItems(items, ({ topic, index, replicas }) => {
+      const partition = toPartitionIndex(index)
       if (partition === undefined) {
         const message = `there is no partition ${topic}-${index}`
         return { code: 'UNKNOWN_TOPIC_OR_PARTITION' as const, message }
@@ -32,7 +32,7 @@ export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsA
       request: { partitions: mapping.entries, ...(!mayChange && { keepsReplicaCount: true }) },
       timeoutMs,
       next: (outcome) => {
-        const results = mapping.spread(
+        const results = mapping.mapResults(
           outcome,
           ({ partitions }) => partitions,
           ({ topic, index }, error) => ({ topic, index, ...errorFields(error) }),
@@ -42,8 +42,10 @@ export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsA
           errorCode,
           errorMessage,
         })).map(({ topic, partitions }) => ({ name: topic, partitions }))
-        const whole = errorFields(outcome.ok ? undefined : outcome)
-        return { response: { allowReplicationFactorChange: mayChange, ...whole, responses } }
+        const topLevelError = errorFields(outcome.ok ? undefined : outcome)
+        return {
+          response: { allowReplicationFactorChange: mayChange, ...topLevelError, responses },
+        }
       },
     }
   },
@@ -54,7 +56,7 @@ export const listPartitionReassignments = kafkaApi(listPartitionReassignmentsApi
   plan: ({ topics, timeoutMs }) => {
     const partitions = topics?.flatMap(({ name: topic, partitionIndexes }) =>
       partitionIndexes.flatMap((index): { topic: string; partition: PartitionIndex }[] => {
-        const partition = possiblePartition(index)
+        const partition = toPartitionIndex(index)
         return partition === undefined ? [] : [{ topic, partition }]
       }),
     )
@@ -73,9 +75,9 @@ export const listPartitionReassignments = kafkaApi(listPartitionReassignmentsApi
           }),
         )
         const error = errorFields(outcome.ok ? undefined : outcome)
-        const named = listed.map(({ topic, partitions: moves }) => ({
+        const named = listed.map(({ topic, partitions: reassignments }) => ({
           name: topic,
-          partitions: moves,
+          partitions: reassignments,
         }))
         return { response: { ...error, topics: named } }
       },

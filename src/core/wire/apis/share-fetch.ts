@@ -6,8 +6,8 @@ import { offset, topicId as topicIdOf } from '../../../base/id.ts'
 import { type ErrorCode, isRetriable, type ItemError } from '../../api/error-code.ts'
 import {
   type Acknowledgement,
-  type PartitionShare,
-  type PartitionShared,
+  type SharePartitionFetch,
+  type SharePartitionFetched,
   type ShareFetchRequest,
 } from '../../api/share-groups.ts'
 import { type Read } from '../schema.ts'
@@ -20,7 +20,7 @@ import {
   type SessionError,
   type ShareTopicPartition,
 } from './share-sessions.ts'
-import { errorFields, kafkaApi, possiblePartition, type Step, type Surroundings } from './step.ts'
+import { errorFields, kafkaApi, toPartitionIndex, type Step, type PlanContext } from './step.ts'
 
 type AcknowledgeMessage = Read<typeof shareAcknowledgeApi.request>
 type Batch =
@@ -30,33 +30,33 @@ type ErrorFields = ReturnType<typeof errorFields>
 /** A partition to fetch from or acknowledge in, or both. */
 interface RequestPartition extends ShareTopicPartition {
   readonly batches: readonly Batch[]
-  readonly isWanted: boolean
+  readonly isFetched: boolean
 }
 
 /** The result for a partition, before it is converted to a ShareFetch or ShareAcknowledge response. */
-interface PartitionResult extends Pick<PartitionShared, 'acquired' | 'records'> {
+interface PartitionResult extends Pick<SharePartitionFetched, 'acquired' | 'records'> {
   readonly topic: string
   readonly partitionIndex: number
   readonly fetched: ErrorFields
   readonly acknowledged: ErrorFields
 }
 
-type FetchBounds = Pick<
+type FetchLimits = Pick<
   ShareFetchRequest,
   'waitMsMax' | 'bytesMax' | 'recordCountMax' | 'takesWholeBatches'
 >
 
-const acknowledgeOnly: FetchBounds = { waitMsMax: 0, bytesMax: 0, recordCountMax: 0 }
+const acknowledgeOnly: FetchLimits = { waitMsMax: 0, bytesMax: 0, recordCountMax: 0 }
 const recordLimitMode = 1
 /** No leader hint is returned. Clients find the leader through a metadata refresh. */
 const currentLeader = { leaderId: -1, leaderEpoch: -1 }
 
 export const shareFetch = kafkaApi(shareFetchApi, {
   needs: ['share-fetch'],
-  plan: (request, surroundings) => {
+  plan: (request, context) => {
     const limits = {
       waitMsMax: Math.max(0, request.maxWaitMs),
-      bytesMax: Math.min(Math.max(0, request.maxBytes), surroundings.responseBytesMax),
+      bytesMax: Math.min(Math.max(0, request.maxBytes), context.responseBytesMax),
       recordCountMax:
         request.isRenewAck || request.maxBytes === 0 ? 0 : Math.max(0, request.maxRecords),
       ...(request.shareAcquireMode !== recordLimitMode && { takesWholeBatches: true as const }),
@@ -64,7 +64,7 @@ export const shareFetch = kafkaApi(shareFetchApi, {
     const forgotten = request.forgottenTopicsData.flatMap(({ topicId, partitions }) =>
       partitions.map((partitionIndex) => ({ topicId, partitionIndex })),
     )
-    return exchange(request, { surroundings, limits, forgotten }, (result) => ({
+    return planShareRequest(request, { surroundings: context, limits, forgotten }, (result) => ({
       partitionIndex: result.partitionIndex,
       ...result.fetched,
       acknowledgeErrorCode: result.acknowledged.errorCode,
@@ -84,8 +84,8 @@ export const shareFetch = kafkaApi(shareFetchApi, {
 
 export const shareAcknowledge = kafkaApi(shareAcknowledgeApi, {
   needs: ['share-fetch'],
-  plan: (request, surroundings) =>
-    exchange(request, { surroundings }, ({ partitionIndex, acknowledged }) => {
+  plan: (request, context) =>
+    planShareRequest(request, { surroundings: context }, ({ partitionIndex, acknowledged }) => {
       return { partitionIndex, ...acknowledged, currentLeader }
     }),
 })
@@ -100,11 +100,11 @@ interface ShareResponse<P> extends ErrorFields {
  * Plans a request of either API. Without `limits` it is a ShareAcknowledge, which does not change the session's
  * partitions.
  */
-function exchange<P>(
+function planShareRequest<P>(
   request: AcknowledgeMessage,
-  how: {
-    readonly surroundings: Surroundings
-    readonly limits?: FetchBounds
+  options: {
+    readonly surroundings: PlanContext
+    readonly limits?: FetchLimits
     readonly forgotten?: readonly ShareTopicPartition[]
   },
   fieldsOf: (result: PartitionResult) => P,
@@ -117,14 +117,14 @@ function exchange<P>(
       response: { ...error, acquisitionLockTimeoutMs: lockMs, responses, nodeEndpoints: [] },
     }
   }
-  const requestPartitions = partitionsOf(request, how)
+  const requestPartitions = partitionsOf(request, options)
   if ('errorCode' in requestPartitions) return respond(requestPartitions)
   const items = requestPartitions.map((requestPartition) => ({
     place: requestPartition,
-    entry: entryOf(requestPartition, how.surroundings),
+    entry: entryOf(requestPartition, options.surroundings),
   }))
   const partitions = items.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
-  const limits = how.limits ?? acknowledgeOnly
+  const limits = options.limits ?? acknowledgeOnly
   return {
     operation: 'share-fetch',
     request: {
@@ -138,9 +138,12 @@ function exchange<P>(
     timeoutMs: limits.waitMsMax + 30_000,
     next: (outcome) => {
       if (!outcome.ok && !isRetriable(outcome.code)) return respond(errorFields(outcome))
-      const { lockMs = 0, partitions: news = [] } = outcome.ok ? outcome.value : {}
+      const { lockMs = 0, partitions: update = [] } = outcome.ok ? outcome.value : {}
       const byKey = new Map(
-        news.map((one) => [partitionKey({ ...one, partitionIndex: one.partition }), one]),
+        update.map((result) => [
+          partitionKey({ ...result, partitionIndex: result.partition }),
+          result,
+        ]),
       )
       const results = items.flatMap(({ place: requestPartition, entry }) => {
         const error = 'code' in entry ? entry : outcome.ok ? undefined : outcome
@@ -157,7 +160,7 @@ function exchange<P>(
  */
 function partitionsOf(
   { groupId, memberId, shareSessionEpoch, topics }: AcknowledgeMessage,
-  { surroundings, limits, forgotten = [] }: Parameters<typeof exchange>[1],
+  { surroundings: context, limits, forgotten = [] }: Parameters<typeof planShareRequest>[1],
 ): readonly RequestPartition[] | SessionError {
   const named = topics.flatMap(({ topicId, partitions }) =>
     partitions.map(({ partitionIndex, acknowledgementBatches: batches }) => {
@@ -173,24 +176,29 @@ function partitionsOf(
         errorMessage: 'The first request of a share session must not contain acknowledgements.',
       }
   }
-  const claim = { groupId: groupId ?? '', memberId: memberId ?? '', shareSessionEpoch }
-  const read = surroundings.shareSessions.step(claim, { added: limits ? named : [], forgotten })
-  if ('errorCode' in read) return read
+  const sessionId = { groupId: groupId ?? '', memberId: memberId ?? '', shareSessionEpoch }
+  const sessionPartitions = context.shareSessions.advance(sessionId, {
+    added: limits ? named : [],
+    forgotten,
+  })
+  if ('errorCode' in sessionPartitions) return sessionPartitions
   const requestPartitions = new Map<string, RequestPartition>()
-  for (const requestPartition of limits === undefined || limits.recordCountMax === 0 ? [] : read)
+  for (const requestPartition of limits === undefined || limits.recordCountMax === 0
+    ? []
+    : sessionPartitions)
     requestPartitions.set(partitionKey(requestPartition), {
       ...requestPartition,
       batches: [],
-      isWanted: true,
+      isFetched: true,
     })
   for (const requestPartition of named) {
-    const { batches = [], isWanted = false } =
+    const { batches = [], isFetched = false } =
       requestPartitions.get(partitionKey(requestPartition)) ?? {}
     if (requestPartition.batches.length > 0 || limits === undefined)
       requestPartitions.set(partitionKey(requestPartition), {
         ...requestPartition,
         batches: [...batches, ...requestPartition.batches],
-        isWanted,
+        isFetched,
       })
   }
   return [...requestPartitions.values()]
@@ -198,16 +206,16 @@ function partitionsOf(
 
 function entryOf(
   requestPartition: RequestPartition,
-  { topics }: Surroundings,
-): PartitionShare | ItemError {
-  const partition = possiblePartition(requestPartition.partitionIndex)
+  { topics }: PlanContext,
+): SharePartitionFetch | ItemError {
+  const partition = toPartitionIndex(requestPartition.partitionIndex)
   if (partition === undefined || topics.nameOf(requestPartition.topicId) === undefined)
     return {
       code: 'UNKNOWN_TOPIC_ID',
       message: `there is no topic with the ID ${requestPartition.topicId}`,
     }
   const acknowledgements: Acknowledgement[] = []
-  if (!requestPartition.batches.every((batch) => addWords(acknowledgements, batch))) {
+  if (!requestPartition.batches.every((batch) => addAcknowledgements(acknowledgements, batch))) {
     const message =
       'An acknowledgement must have one type from 0 to 4, or one for each of its offsets.'
     return { code: 'INVALID_REQUEST', message }
@@ -217,7 +225,7 @@ function entryOf(
     topicId,
     partition,
     acknowledgements,
-    ...(!requestPartition.isWanted && { wantsNothing: true }),
+    ...(!requestPartition.isFetched && { wantsNothing: true }),
   }
 }
 
@@ -225,45 +233,48 @@ function entryOf(
 const types = ['accept', 'accept', 'release', 'reject', 'renew'] as const
 
 /** Appends one acknowledgement for each run of equal types in a batch. Returns false if the batch is invalid. */
-function addWords(words: Acknowledgement[], batch: Batch): boolean {
+function addAcknowledgements(acknowledgements: Acknowledgement[], batch: Batch): boolean {
   const { firstOffset, lastOffset, acknowledgeTypes: numbers } = batch
-  const isOne = numbers.length === 1
+  const hasSingleType = numbers.length === 1
   if (firstOffset < 0 || lastOffset < firstOffset) return false
-  if (!isOne && numbers.length !== lastOffset - firstOffset + 1) return false
+  if (!hasSingleType && numbers.length !== lastOffset - firstOffset + 1) return false
   let first = firstOffset
   for (const [index, number] of numbers.entries()) {
     const type = types[number]
     if (type === undefined) return false
     if (numbers[index + 1] === number) continue
-    const last = isOne ? lastOffset : firstOffset + index
-    words.push({ first: offset(first), last: offset(last), type })
+    const last = hasSingleType ? lastOffset : firstOffset + index
+    acknowledgements.push({ first: offset(first), last: offset(last), type })
     first = last + 1
   }
   return true
 }
 
-const tooLate = {
+const invalidRecordState = {
   errorCode: 121,
   errorMessage: 'The member does not hold these records: their acquisition locks have expired.',
 }
 
 function resultOf(
-  { topicId: topic, partitionIndex, batches, isWanted }: RequestPartition,
-  news: PartitionShared | ItemError | undefined,
+  { topicId: topic, partitionIndex, batches, isFetched }: RequestPartition,
+  update: SharePartitionFetched | ItemError | undefined,
 ): readonly PartitionResult[] {
-  if (news === undefined && isWanted) return []
-  const isError = news !== undefined && 'code' in news
+  if (update === undefined && isFetched) return []
+  const isError = update !== undefined && 'code' in update
   const {
     error,
     acknowledgeError,
     lost = [],
     acquired = [],
     records = [],
-  }: Partial<PartitionShared> = isError ? { error: news, acknowledgeError: news } : (news ?? {})
-  const isOfWords = error?.code === 'INVALID_REQUEST'
-  const fetched = leaderErrorFields(isWanted && !isOfWords ? error : undefined)
-  const said = leaderErrorFields(batches.length > 0 ? acknowledgeError : undefined)
-  const acknowledged = said.errorCode === 0 && lost.length > 0 ? tooLate : said
+  }: Partial<SharePartitionFetched> = isError
+    ? { error: update, acknowledgeError: update }
+    : (update ?? {})
+  const isAcknowledgeError = error?.code === 'INVALID_REQUEST'
+  const fetched = leaderErrorFields(isFetched && !isAcknowledgeError ? error : undefined)
+  const acknowledgeFields = leaderErrorFields(batches.length > 0 ? acknowledgeError : undefined)
+  const acknowledged =
+    acknowledgeFields.errorCode === 0 && lost.length > 0 ? invalidRecordState : acknowledgeFields
   return [{ topic, partitionIndex, fetched, acknowledged, acquired, records }]
 }
 
@@ -271,12 +282,13 @@ function resultOf(
  * The retriable partition errors that Kafka's share consumer handles. Others would make its `poll` throw, so they
  * become NOT_LEADER_OR_FOLLOWER.
  */
-const known: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const shareConsumerCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   ...(['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID'] as const),
   ...(['KAFKA_STORAGE_ERROR', 'CORRUPT_MESSAGE'] as const),
 ])
 
 function leaderErrorFields(error: ItemError | undefined): ErrorFields {
-  const isForeign = error !== undefined && isRetriable(error.code) && !known.has(error.code)
-  return errorFields(isForeign ? { ...error, code: 'NOT_LEADER_OR_FOLLOWER' } : error)
+  const isUnexpected =
+    error !== undefined && isRetriable(error.code) && !shareConsumerCodes.has(error.code)
+  return errorFields(isUnexpected ? { ...error, code: 'NOT_LEADER_OR_FOLLOWER' } : error)
 }

@@ -12,9 +12,9 @@ import {
   shareGroupDescribeApi,
   shareGroupHeartbeatApi,
 } from '../schemas/share-groups.ts'
-import { byPartition, unknownTopic } from './by-partition.ts'
+import { mapPartitions, unknownTopic } from './by-partition.ts'
 import { coordinatorErrorNumber } from './coordinator-error.ts'
-import { described } from './described-groups.ts'
+import { groupsOfType } from './described-groups.ts'
 import { memberFields, operationsOn } from './group-admin.ts'
 import { groupByTopic } from './group-by-topic.ts'
 import { errorFields, kafkaApi, noTopicId, topLevelErrorOf, type Step } from './step.ts'
@@ -50,7 +50,7 @@ export const shareGroupDescribe = kafkaApi(shareGroupDescribeApi, {
     operation: 'describe-groups',
     request: { groupIds },
     next: (outcome) => {
-      const groups = described(groupIds, outcome, 'share').map(({ groupId, group, error }) => {
+      const groups = groupsOfType(groupIds, outcome, 'share').map(({ groupId, group, error }) => {
         const { state = '', epoch = 0, assignor = '', members = [] } = group ?? {}
         return {
           ...groupErrorFields(error),
@@ -101,15 +101,17 @@ function offsetsOf(
   names: TopicNames,
 ): GroupResponse {
   if (!outcome.ok) return { groupId, topics: [], ...groupErrorFields(outcome) }
-  const all = outcome.value.partitions.map((one) => ({
-    ...one,
-    topic: names.nameOf(one.topicId) ?? '',
+  const all = outcome.value.partitions.map((progress) => ({
+    ...progress,
+    topic: names.nameOf(progress.topicId) ?? '',
   }))
-  const progressByPartition = new Map(all.map((one) => [`${one.partition}/${one.topic}`, one]))
-  const wanted =
+  const progressByPartition = new Map(
+    all.map((progress) => [`${progress.partition}/${progress.topic}`, progress]),
+  )
+  const selected =
     requested?.map(({ topicName, partitions }) => ({ topic: topicName, partitions })) ??
     groupByTopic(all, ({ partition }) => partition)
-  const topics = wanted.map(({ topic, partitions }) => {
+  const topics = selected.map(({ topic, partitions }) => {
     const error = names.rejectionTo?.('describe', { type: 'topic', name: topic })
     if (error !== undefined) names.onDenied?.(error)
     return {
@@ -129,7 +131,7 @@ function offsetsOf(
 export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
   needs: ['alter-share-offsets'],
   plan: ({ groupId, topics }, { topics: names }) => {
-    const requested = byPartition(
+    const requested = mapPartitions(
       names,
       topics.map(({ topicName: name, partitions }) => ({ name, topicId: noTopicId, partitions })),
       (topicId, partition, { startOffset }) =>
@@ -143,7 +145,7 @@ export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
       request: { groupId, partitions: requested.entries },
       next: (outcome) => {
         const responses = requested
-          .spread(outcome, ({ partitionIndex }, error) => ({
+          .mapResults(outcome, ({ partitionIndex }, error) => ({
             partitionIndex,
             ...errorFields(error),
           }))
@@ -169,9 +171,9 @@ export const deleteShareGroupOffsets = kafkaApi(deleteShareGroupOffsetsApi, {
     return {
       operation: 'metadata',
       request: { topics: topics.map(({ topicName }) => topicName), createsNothing: true },
-      next: (known) => {
-        if (!known.ok) return rejected(known)
-        const partitions = known.value.topics.flatMap(({ id: topicId, partitions: all }) =>
+      next: (metadata) => {
+        if (!metadata.ok) return rejected(metadata)
+        const partitions = metadata.value.topics.flatMap(({ id: topicId, partitions: all }) =>
           topicId === undefined
             ? []
             : all.map((_, at) => ({ topicId, partition: partitionOf(at) })),
@@ -182,8 +184,10 @@ export const deleteShareGroupOffsets = kafkaApi(deleteShareGroupOffsetsApi, {
           next: (outcome) => {
             if (!outcome.ok) return rejected(outcome)
             const failed = outcome.value.partitions.filter(({ error }) => error !== undefined)
-            const firstErrors = new Map(failed.toReversed().map((one) => [one.topicId, one.error]))
-            const responses = known.value.topics.map(({ name, id }) => {
+            const firstErrors = new Map(
+              failed.toReversed().map((progress) => [progress.topicId, progress.error]),
+            )
+            const responses = metadata.value.topics.map(({ name, id }) => {
               const error =
                 id === undefined
                   ? unknownTopic(names, { name, topicId: noTopicId })

@@ -9,7 +9,7 @@ export interface ShareTopicPartition {
 }
 
 /** The fields of ShareFetch and ShareAcknowledge that identify a session and its epoch. */
-export interface SessionClaim {
+export interface ShareSessionId {
   readonly groupId: string
   readonly memberId: string
   readonly shareSessionEpoch: number
@@ -32,9 +32,12 @@ const epochMax = 2_147_483_647
 const sessionCountMax = 1000
 const partitionCountMax = 10_000
 
-const notFound = { errorCode: 122, errorMessage: 'This connection has no such share session.' }
-const wrongEpoch = { errorCode: 123, errorMessage: 'The share session epoch is invalid.' }
-const tooMany = {
+const sessionNotFound = {
+  errorCode: 122,
+  errorMessage: 'This connection has no such share session.',
+}
+const invalidSessionEpoch = { errorCode: 123, errorMessage: 'The share session epoch is invalid.' }
+const sessionLimitReached = {
   errorCode: 133,
   errorMessage: `A connection can have at most ${sessionCountMax} share sessions with ${partitionCountMax} partitions in total.`,
 }
@@ -46,8 +49,8 @@ export class ShareSessions {
    * Validates and bumps the session epoch, applies the changes and returns the session's partitions. Returns none if
    * the request closes the session.
    */
-  step(
-    { groupId, memberId, shareSessionEpoch: epoch }: SessionClaim,
+  advance(
+    { groupId, memberId, shareSessionEpoch: epoch }: ShareSessionId,
     changes: {
       readonly added: readonly ShareTopicPartition[]
       readonly forgotten: readonly ShareTopicPartition[]
@@ -56,12 +59,12 @@ export class ShareSessions {
     const key = `${groupId.length}:${groupId}${memberId}`
     if (epoch === openingEpoch) this.#sessions.set(key, { epoch, partitions: new Map() })
     const session = this.#sessions.get(key)
-    if (session === undefined) return notFound
+    if (session === undefined) return sessionNotFound
     if (epoch === closingEpoch) {
       this.#sessions.delete(key)
       return []
     }
-    if (epoch !== session.epoch) return wrongEpoch
+    if (epoch !== session.epoch) return invalidSessionEpoch
     session.epoch = epoch === epochMax ? 1 : epoch + 1
     for (const { topicId, partitionIndex } of changes.added)
       session.partitions.set(partitionKey({ topicId, partitionIndex }), { topicId, partitionIndex })
@@ -71,7 +74,7 @@ export class ShareSessions {
     if (this.#sessions.size <= sessionCountMax && partitionCount <= partitionCountMax)
       return [...session.partitions.values()]
     this.#sessions.delete(key)
-    return tooMany
+    return sessionLimitReached
   }
 }
 

@@ -20,7 +20,7 @@ import { type FetchSessions } from './fetch-sessions.ts'
 import { type ShareSessions } from './share-sessions.ts'
 
 /** The inputs of a plan other than its request. */
-export interface Surroundings {
+export interface PlanContext {
   readonly version: number
   /** ID of the responding node. */
   readonly nodeId: NodeId
@@ -75,7 +75,7 @@ export interface KafkaApi {
   readonly advertisedMinVersion?: number
   /** The operations that the plan uses. A listener serves the API only if it has all of them. */
   readonly needs: readonly ApiName[]
-  readonly plan: (request: never, surroundings: Surroundings) => Step<unknown>
+  readonly plan: (request: never, context: PlanContext) => Step<unknown>
 }
 
 /** Defines an API, and infers the plan's request and response types from the schema. */
@@ -84,7 +84,7 @@ export function kafkaApi<A extends Api>(
   api: Omit<KafkaApi, 'schema' | 'plan'> & {
     readonly plan: (
       request: Read<A['request']>,
-      surroundings: Surroundings,
+      context: PlanContext,
     ) => Step<Written<A['response']>>
   },
 ): KafkaApi {
@@ -113,7 +113,7 @@ export function topLevelErrorOf<T>(outcome: Outcome<T>): ItemError | undefined {
 }
 
 /** Returns undefined for a negative index. */
-export function possiblePartition(index: number): PartitionIndex | undefined {
+export function toPartitionIndex(index: number): PartitionIndex | undefined {
   return index < 0 ? undefined : partitionIndex(index)
 }
 

@@ -15,9 +15,9 @@ import {
 import { type Read, type Written } from '../schema.ts'
 import { streamsGroupDescribeApi, streamsGroupHeartbeatApi } from '../schemas/streams-groups.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
-import { clientHostOf, described } from './described-groups.ts'
-import { kafkaApi, possiblePartition } from './step.ts'
-import { topicOut, topologyIn } from './streams-topology.ts'
+import { clientHostOf, groupsOfType } from './described-groups.ts'
+import { kafkaApi, toPartitionIndex } from './step.ts'
+import { topicToWire, topologyFromWire } from './streams-topology.ts'
 
 type HeartbeatMessage = Read<typeof streamsGroupHeartbeatApi.request>
 type TaskIds = NonNullable<HeartbeatMessage['activeTasks']>
@@ -36,7 +36,7 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
       ...(request.instanceId !== null && { instanceId: request.instanceId }),
       ...(request.rackId !== null && { rackId: request.rackId }),
       ...(request.rebalanceTimeoutMs >= 0 && { rebalanceTimeoutMs: request.rebalanceTimeoutMs }),
-      ...(request.topology !== null && { topology: topologyIn(request.topology) }),
+      ...(request.topology !== null && { topology: topologyFromWire(request.topology) }),
       ...ownedIn(request),
       ...(request.processId !== null && { processId: request.processId }),
       ...(request.userEndpoint !== null && { endpoint: request.userEndpoint }),
@@ -49,9 +49,9 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
       const { endpointInformationEpoch } = request
       if (!outcome.ok) {
         const error = { errorCode: coordinatorErrorOf(outcome), errorMessage: outcome.message }
-        const nothing = { acceptableRecoveryLag: 0, taskOffsetIntervalMs, status: null }
+        const defaults = { acceptableRecoveryLag: 0, taskOffsetIntervalMs, status: null }
         const member = { memberId: request.memberId, memberEpoch: 0, heartbeatIntervalMs: 0 }
-        return { response: { ...error, ...member, ...nothing, endpointInformationEpoch } }
+        return { response: { ...error, ...member, ...defaults, endpointInformationEpoch } }
       }
       const { assignment, statuses, recoveryLagMax, ...fields } = outcome.value
       const status = statuses.map(({ type, detail }) => {
@@ -91,7 +91,7 @@ export const streamsGroupDescribe = kafkaApi(streamsGroupDescribeApi, {
     request: { groupIds },
     next: (outcome) => ({
       response: {
-        groups: described(groupIds, outcome, 'streams').map(({ groupId, group, error }) => ({
+        groups: groupsOfType(groupIds, outcome, 'streams').map(({ groupId, group, error }) => ({
           errorCode: coordinatorErrorNumber(error?.code),
           errorMessage: error?.message ?? null,
           groupId,
@@ -112,9 +112,12 @@ type Endpoints = Written<typeof streamsGroupHeartbeatApi.response>['partitionsBy
 function endpointsIn({ topology, members }: DescribedGroup): Endpoints {
   const partitionsOf = (lists: readonly TaskList[]) =>
     lists.flatMap(({ subtopologyId, partitions }) => {
-      const part = topology?.subtopologies.find(({ id }) => id === subtopologyId)
-      const own = part?.repartitionSourceTopics.map(({ name }) => name) ?? []
-      return [...(part?.sourceTopics ?? []), ...own].map((topic) => ({ topic, partitions }))
+      const subtopology = topology?.subtopologies.find(({ id }) => id === subtopologyId)
+      const repartitionTopics = subtopology?.repartitionSourceTopics.map(({ name }) => name) ?? []
+      return [...(subtopology?.sourceTopics ?? []), ...repartitionTopics].map((topic) => ({
+        topic,
+        partitions,
+      }))
     })
   return members.flatMap(({ streams }) => {
     if (streams?.endpoint === undefined) return []
@@ -127,12 +130,12 @@ function endpointsIn({ topology, members }: DescribedGroup): Endpoints {
 type DescribedFields = Written<typeof streamsGroupDescribeApi.response>['groups'][number]
 
 function topologyFields({ epoch, subtopologies }: TopologySpec): DescribedFields['topology'] {
-  const parts = subtopologies.map((part) => ({
-    subtopologyId: part.id,
-    sourceTopics: part.sourceTopics,
-    repartitionSinkTopics: part.repartitionSinkTopics,
-    stateChangelogTopics: part.changelogTopics.map(topicOut),
-    repartitionSourceTopics: part.repartitionSourceTopics.map(topicOut),
+  const parts = subtopologies.map((subtopology) => ({
+    subtopologyId: subtopology.id,
+    sourceTopics: subtopology.sourceTopics,
+    repartitionSinkTopics: subtopology.repartitionSinkTopics,
+    stateChangelogTopics: subtopology.changelogTopics.map(topicToWire),
+    repartitionSourceTopics: subtopology.repartitionSourceTopics.map(topicToWire),
   }))
   return { epoch, subtopologies: parts }
 }
@@ -176,7 +179,7 @@ function ownedIn({ activeTasks, standbyTasks, warmupTasks }: HeartbeatMessage): 
     (lists ?? []).map(({ subtopologyId, partitions }) => {
       return {
         subtopologyId,
-        partitions: partitions.flatMap((one) => possiblePartition(one) ?? []),
+        partitions: partitions.flatMap((index) => toPartitionIndex(index) ?? []),
       }
     })
   const active = listsIn(activeTasks)

@@ -16,30 +16,33 @@ type WireSubtopology = WireTopology['subtopologies'][number]
 type WireTopic = WireSubtopology['stateChangelogTopics'][number]
 
 /** Indexes that are out of range are dropped. */
-export function topologyIn({ epoch, subtopologies }: WireTopology): TopologySpec {
-  return { epoch, subtopologies: subtopologies.map(subtopologyIn) }
+export function topologyFromWire({ epoch, subtopologies }: WireTopology): TopologySpec {
+  return { epoch, subtopologies: subtopologies.map(subtopologyFromWire) }
 }
 
-function subtopologyIn(part: WireSubtopology): SubtopologySpec {
-  const { sourceTopics, sourceTopicRegex: sourcePatterns } = part
-  const own = part.repartitionSourceTopics.map(({ name }) => name)
+function subtopologyFromWire(subtopology: WireSubtopology): SubtopologySpec {
+  const { sourceTopics, sourceTopicRegex: sourcePatterns } = subtopology
+  const repartitionTopics = subtopology.repartitionSourceTopics.map(({ name }) => name)
   const at = (names: readonly string[], indexes: readonly number[]): readonly string[] =>
     indexes.flatMap((index) => names[index] ?? [])
   return {
-    id: part.subtopologyId,
+    id: subtopology.subtopologyId,
     sourceTopics,
     sourcePatterns,
-    repartitionSinkTopics: part.repartitionSinkTopics,
-    repartitionSourceTopics: part.repartitionSourceTopics.map(topicIn),
-    changelogTopics: part.stateChangelogTopics.map(topicIn),
-    copartitionGroups: part.copartitionGroups.map((group) => ({
-      topics: [...at(sourceTopics, group.sourceTopics), ...at(own, group.repartitionSourceTopics)],
+    repartitionSinkTopics: subtopology.repartitionSinkTopics,
+    repartitionSourceTopics: subtopology.repartitionSourceTopics.map(topicFromWire),
+    changelogTopics: subtopology.stateChangelogTopics.map(topicFromWire),
+    copartitionGroups: subtopology.copartitionGroups.map((group) => ({
+      topics: [
+        ...at(sourceTopics, group.sourceTopics),
+        ...at(repartitionTopics, group.repartitionSourceTopics),
+      ],
       patterns: at(sourcePatterns, group.sourceTopicRegex),
     })),
   }
 }
 
-function topicIn({
+function topicFromWire({
   name,
   partitions,
   replicationFactor,
@@ -53,32 +56,32 @@ function topicIn({
   }
 }
 
-export function topologyOut({ epoch, subtopologies }: TopologySpec): Written<Schema> {
-  return { epoch, subtopologies: subtopologies.map(subtopologyOut) }
+export function topologyToWire({ epoch, subtopologies }: TopologySpec): Written<Schema> {
+  return { epoch, subtopologies: subtopologies.map(subtopologyToWire) }
 }
 
-function subtopologyOut(part: SubtopologySpec): Written<Schema>['subtopologies'][number] {
-  const { sourceTopics, sourcePatterns, repartitionSourceTopics } = part
-  const own = repartitionSourceTopics.map(({ name }) => name)
-  const indexesIn = (names: readonly string[], some: readonly string[]): readonly number[] =>
-    some.map((name) => names.indexOf(name)).filter((index) => index >= 0)
+function subtopologyToWire(subtopology: SubtopologySpec): Written<Schema>['subtopologies'][number] {
+  const { sourceTopics, sourcePatterns, repartitionSourceTopics } = subtopology
+  const repartitionTopics = repartitionSourceTopics.map(({ name }) => name)
+  const indexesIn = (names: readonly string[], selected: readonly string[]): readonly number[] =>
+    selected.map((name) => names.indexOf(name)).filter((index) => index >= 0)
   return {
-    subtopologyId: part.id,
+    subtopologyId: subtopology.id,
     sourceTopics,
     sourceTopicRegex: sourcePatterns,
-    stateChangelogTopics: part.changelogTopics.map(topicOut),
-    repartitionSinkTopics: part.repartitionSinkTopics,
-    repartitionSourceTopics: repartitionSourceTopics.map(topicOut),
-    copartitionGroups: part.copartitionGroups.map(({ topics, patterns }) => ({
+    stateChangelogTopics: subtopology.changelogTopics.map(topicToWire),
+    repartitionSinkTopics: subtopology.repartitionSinkTopics,
+    repartitionSourceTopics: repartitionSourceTopics.map(topicToWire),
+    copartitionGroups: subtopology.copartitionGroups.map(({ topics, patterns }) => ({
       sourceTopics: indexesIn(sourceTopics, topics),
       sourceTopicRegex: indexesIn(sourcePatterns, patterns),
-      repartitionSourceTopics: indexesIn(own, topics),
+      repartitionSourceTopics: indexesIn(repartitionTopics, topics),
     })),
   }
 }
 
 /** Converts a repartition or changelog topic. */
-export function topicOut(topic: InternalTopicSpec): WireTopic {
+export function topicToWire(topic: InternalTopicSpec): WireTopic {
   const { name, partitionCount = 0, replicationFactor = 0, configs } = topic
   const topicConfigs = Object.entries(configs).map(([key, value]) => ({ key, value }))
   return { name, partitions: partitionCount, replicationFactor, topicConfigs }

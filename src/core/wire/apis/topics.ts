@@ -17,7 +17,7 @@ import {
   deleteTopicsApi,
   electLeadersApi,
 } from '../schemas/topics.ts'
-import { byItem } from './by-item.ts'
+import { mapItems } from './by-item.ts'
 import { unknownTopic } from './by-partition.ts'
 import { createdConfigs } from './created-configs.ts'
 import { groupByTopic } from './group-by-topic.ts'
@@ -26,7 +26,7 @@ import {
   errorNumber,
   kafkaApi,
   noTopicId,
-  possiblePartition,
+  toPartitionIndex,
   type Step,
 } from './step.ts'
 
@@ -43,27 +43,27 @@ const quotaErrorsFrom = { createTopics: 6, deleteTopics: 5, createPartitions: 3 
 export const createTopics = kafkaApi(createTopicsApi, {
   needs: ['create-topics', 'describe-configs'],
   plan: ({ topics, validateOnly, timeoutMs }, { version, nodeId: self }) => {
-    const mapping = byItem(topics, newTopicOf)
+    const mapping = mapItems(topics, newTopicOf)
     const byName = new Map(mapping.entries.toReversed().map((entry) => [entry.name, entry]))
     const respond = (
       outcome: Outcome<CreateTopicsResponse>,
-      ofBroker?: Outcome<DescribeConfigsResponse>,
+      brokerConfigs?: Outcome<DescribeConfigsResponse>,
     ): Step<Written<typeof createTopicsApi.response>> => ({
       response: {
-        topics: mapping.spread(
+        topics: mapping.mapResults(
           outcome,
           ({ topics: created }) => created,
           ({ name }, error, created) => {
             const entry = byName.get(name)
-            const isMade = error === undefined && created !== undefined && entry !== undefined
+            const isCreated = error === undefined && created !== undefined && entry !== undefined
             return {
               name,
               topicId: created?.topicId ?? noTopicId,
               ...errorFields(error),
               numPartitions: created?.partitionCount ?? -1,
               replicationFactor: created?.replicationFactor ?? -1,
-              ...(isMade && ofBroker !== undefined
-                ? createdConfigs(entry, created, ofBroker)
+              ...(isCreated && brokerConfigs !== undefined
+                ? createdConfigs(entry, created, brokerConfigs)
                 : { configs: [] }),
             }
           },
@@ -83,7 +83,7 @@ export const createTopics = kafkaApi(createTopicsApi, {
         return {
           operation: 'describe-configs',
           request: { resources: [{ type: 'broker', name: String(self) }] },
-          next: (ofBroker) => respond(outcome, ofBroker),
+          next: (brokerConfigs) => respond(outcome, brokerConfigs),
         }
       },
     }
@@ -126,7 +126,7 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
   needs: ['delete-topics'],
   plan: ({ topics, topicNames, timeoutMs }, { topics: names, version }) => {
     const byName = topicNames.map((name) => ({ name, topicId: noTopicId }))
-    const mapping = byItem([...topics, ...byName], (topic) => {
+    const mapping = mapItems([...topics, ...byName], (topic) => {
       const name = topic.name ?? names.nameOf(topic.topicId)
       return name === undefined ? unknownTopic(names, topic) : { name }
     })
@@ -139,7 +139,7 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
       timeoutMs,
       next: (outcome) => ({
         response: {
-          responses: mapping.spread(
+          responses: mapping.mapResults(
             outcome,
             ({ topics: deleted }) => deleted,
             ({ name, topicId }, error, deleted) => ({
@@ -157,7 +157,7 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
 export const createPartitions = kafkaApi(createPartitionsApi, {
   needs: ['create-partitions'],
   plan: ({ topics, validateOnly, timeoutMs }, { version }) => {
-    const mapping = byItem(topics, ({ name, count, assignments }) => {
+    const mapping = mapItems(topics, ({ name, count, assignments }) => {
       if (assignments === null) return { name, partitionCount: count }
       const replicas = replicasOf(assignments)
       return 'code' in replicas ? replicas : { name, partitionCount: count, assignments: replicas }
@@ -172,7 +172,7 @@ export const createPartitions = kafkaApi(createPartitionsApi, {
       timeoutMs,
       next: (outcome) => ({
         response: {
-          results: mapping.spread(
+          results: mapping.mapResults(
             outcome,
             ({ topics: changed }) => changed,
             ({ name }, error) => ({ name, ...errorFields(error) }),
@@ -195,7 +195,7 @@ export const electLeaders = kafkaApi(electLeadersApi, {
     }
     const partitions = topicPartitions?.flatMap(({ topic, partitions: indexes }) =>
       indexes.flatMap((index) => {
-        const partition = possiblePartition(index)
+        const partition = toPartitionIndex(index)
         return partition === undefined ? [] : [{ topic, partition }]
       }),
     )

@@ -11,9 +11,9 @@ import {
   listTransactionsApi,
   writeTxnMarkersApi,
 } from '../schemas/transactions.ts'
-import { byPartition } from './by-partition.ts'
+import { mapPartitions } from './by-partition.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
-import { errorFields, errorNumber, kafkaApi, noTopicId, possiblePartition } from './step.ts'
+import { errorFields, errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './step.ts'
 
 /** Converts a state to Kafka's spelling: `prepare-commit` becomes `PrepareCommit`. */
 function nameOf(state: TransactionState): string {
@@ -80,7 +80,7 @@ export const describeTransactions = kafkaApi(describeTransactionsApi, {
 export const describeProducers = kafkaApi(describeProducersApi, {
   needs: ['describe-producers'],
   plan: ({ topics: named }, { topics, wallMs }) => {
-    const mapping = byPartition(
+    const mapping = mapPartitions(
       topics,
       named.map(({ name, partitionIndexes: partitions }) => ({
         name,
@@ -96,7 +96,7 @@ export const describeProducers = kafkaApi(describeProducersApi, {
       next: (outcome) => ({
         response: {
           topics: mapping
-            .spread(outcome, (partitionIndex, error, result) => ({
+            .mapResults(outcome, (partitionIndex, error, result) => ({
               partitionIndex,
               ...errorFields(error),
               activeProducers: (result?.producers ?? []).map((producer) => ({
@@ -121,7 +121,7 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
     operation: 'write-transaction-markers',
     request: {
       markers: markers
-        .filter(isPossible)
+        .filter(isValidMarker)
         .map(({ producerId, producerEpoch, transactionResult, coordinatorEpoch, topics }) => ({
           producerId,
           producerEpoch,
@@ -129,7 +129,7 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
           coordinatorEpoch: Math.max(0, coordinatorEpoch),
           topics: topics.map(({ name, partitionIndexes }) => ({
             topic: name,
-            partitions: partitionIndexes.flatMap((index) => possiblePartition(index) ?? []),
+            partitions: partitionIndexes.flatMap((index) => toPartitionIndex(index) ?? []),
           })),
         })),
     },
@@ -142,7 +142,7 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
       )
       const errorOf = (marker: RequestedMarker, topic: string, partition: number): number => {
         if (!outcome.ok) return errorNumber(outcome.code)
-        if (!isPossible(marker) || partition < 0) return errorNumber('INVALID_REQUEST')
+        if (!isValidMarker(marker) || partition < 0) return errorNumber('INVALID_REQUEST')
         return errorNumber(failed.get(`${marker.producerId} ${partition} ${topic}`))
       }
       const results = markers.map((marker) => ({
@@ -162,6 +162,6 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
 
 type RequestedMarker = Read<typeof writeTxnMarkersApi.request>['markers'][number]
 
-function isPossible({ producerId, producerEpoch }: RequestedMarker): boolean {
+function isValidMarker({ producerId, producerEpoch }: RequestedMarker): boolean {
   return producerId >= 0 && producerEpoch >= 0
 }

@@ -12,9 +12,9 @@ import {
   endTxnApi,
   txnOffsetCommitApi,
 } from '../schemas/transactions.ts'
-import { byPartition } from './by-partition.ts'
+import { mapPartitions } from './by-partition.ts'
 import { coordinatorErrorNumber, producerErrorOf } from './coordinator-error.ts'
-import { errorNumber, kafkaApi, noTopicId, possiblePartition } from './step.ts'
+import { errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './step.ts'
 
 /** The first version of these APIs whose clients understand PRODUCER_FENCED. */
 const fencedFrom = 2
@@ -37,7 +37,7 @@ export const addPartitionsToTxn = kafkaApi(addPartitionsToTxnApi, {
   ) => {
     const topics = requested.map(({ name, partitions }): TopicWithPartitions => ({
       topic: name,
-      partitions: partitions.flatMap((index) => possiblePartition(index) ?? []),
+      partitions: partitions.flatMap((index) => toPartitionIndex(index) ?? []),
     }))
     return {
       operation: 'add-partitions-to-transaction',
@@ -75,11 +75,16 @@ export const addOffsetsToTxn = kafkaApi(addOffsetsToTxnApi, {
 
 export const endTxn = kafkaApi(endTxnApi, {
   needs: ['end-transaction'],
-  plan: ({ committed: isCommit, ...of }, { version }) => {
+  plan: ({ committed: isCommit, ...identity }, { version }) => {
     const raisesEpoch = version >= endTxnRaisesEpochFrom
     return {
       operation: 'end-transaction',
-      request: { ...of, isCommit, raisesEpoch, ...(raisesEpoch && { acceptsEarlierAbort: true }) },
+      request: {
+        ...identity,
+        isCommit,
+        raisesEpoch,
+        ...(raisesEpoch && { acceptsEarlierAbort: true }),
+      },
       next: (outcome) => ({
         response: {
           errorCode: producerErrorOf(outcome, version >= fencedFrom),
@@ -100,7 +105,7 @@ export const txnOffsetCommit = kafkaApi(txnOffsetCommitApi, {
   needs: ['commit-offsets'],
   plan(request, { topics, version }) {
     const { transactionalId, producerId, producerEpoch, groupId, memberId, generationId } = request
-    const requested = byPartition(
+    const requested = mapPartitions(
       topics,
       request.topics.map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition, committed): CommitOffsetsRequest['partitions'][number] | ItemError => {
@@ -140,7 +145,7 @@ export const txnOffsetCommit = kafkaApi(txnOffsetCommitApi, {
       next: (outcome) => ({
         response: {
           topics: requested
-            .spread(outcome, ({ partitionIndex }, error) => ({
+            .mapResults(outcome, ({ partitionIndex }, error) => ({
               partitionIndex,
               errorCode: commitErrorNumber(error?.code, version),
             }))

@@ -42,14 +42,14 @@ export const alterUserScramCredentials = kafkaApi(alterUserScramCredentialsApi, 
     const changes = [
       ...deletions.map((deletion) => ({ ...deletion, credentialBy: undefined })),
       ...upsertions.map((upsertion) => ({ ...upsertion, credentialBy: upsertion })),
-    ].flatMap(({ name, mechanism: number, credentialBy }): readonly UserChange[] => {
+    ].flatMap(({ name, mechanism: number, credentialBy: salted }): readonly UserChange[] => {
       const mechanism = wordOf(mechanismNumbers, number)
       if (mechanism === undefined) {
         unsupportedUsers.add(name)
         return []
       }
-      if (credentialBy === undefined) return [{ name, mechanism }]
-      return [{ name, mechanism, credential: credentialOf(digests, mechanism, credentialBy) }]
+      if (salted === undefined) return [{ name, mechanism }]
+      return [{ name, mechanism, credential: credentialOf(digests, mechanism, salted) }]
     })
     const unsupported: ItemError = {
       code: 'UNSUPPORTED_SASL_MECHANISM',

@@ -4,7 +4,7 @@
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
-import { letGo } from '../../../base/lent-memory.ts'
+import { releaseSlice } from '../../../base/lent-memory.ts'
 import { readItemError, rejectionMessage } from './refusal-codec.ts'
 import { readPartition, readTopicId } from './named.ts'
 import {
@@ -61,7 +61,7 @@ export function fetchedMessage<F extends Fetched>(
       if (error !== undefined) writer.message(3, error)
       specific.write(writer, fetched)
       writer.slices(7, recordBytes, fetched.records)
-      for (const slice of fetched.records) letGo(slice)
+      for (const slice of fetched.records) releaseSlice(slice)
       specific.writeLast?.(writer, fetched)
     }
   })

@@ -56,14 +56,14 @@ function newScheduledTopic({ viewer: { settings }, metadata }: BrokerDeps): NewT
 export async function createTopics(
   deps: BrokerDeps,
   topics: readonly NewTopic[],
-  context: Pick<RequestContext, 'deadlineAtMs' | 'signal' | 'onTopicMade'>,
+  context: Pick<RequestContext, 'deadlineAtMs' | 'signal' | 'onTopicCreated'>,
 ): Promise<ReadonlyMap<string, ItemError>> {
   const names = topics.map(({ name }) => name)
   const outcome = await forward(deps, 'create-topics', { topics, validateOnly: false }, context)
   if (!outcome.ok) return new Map(names.map((name) => [name, outcome]))
   const rejected = new Map<string, ItemError>()
   for (const { name, error } of outcome.value.topics)
-    if (error === undefined) context.onTopicMade?.(name)
+    if (error === undefined) context.onTopicCreated?.(name)
     else if (error.code !== 'TOPIC_ALREADY_EXISTS') rejected.set(name, error)
   const created = names.filter((name) => !rejected.has(name))
   const { clock } = deps.ports

@@ -13,7 +13,7 @@ import {
   type TopicId,
 } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
-import { ownNode } from '../../../core/api/request-context.ts'
+import { localNodePrincipal } from '../../../core/api/request-context.ts'
 import { type GroupConfig, validateDeadLetterTopic } from '../../../core/config/group-settings.ts'
 import { baseOffset, lastOffset } from '../../../core/record/batch-header.ts'
 import { headerCountMax, type RecordView } from '../../../core/record/batch-reader.ts'
@@ -79,7 +79,7 @@ async function writeBatch(
   due: ArchivedRange,
 ): Promise<ItemError | undefined> {
   const { clock } = deps.ports
-  const caller = { principal: ownNode, listener: '', clientId: '', peer: '' }
+  const caller = { principal: localNodePrincipal, listener: '', clientId: '', peer: '' }
   const context = { ...caller, deadlineAtMs: clock.nowMs() + timeoutMs, signal }
   const read = await share.read({ from: due.first, bytesMax: 1, isolation: 'uncommitted' }, context)
   if (read === undefined) return { code: 'NOT_READY', message: 'its record cannot be read now' }

@@ -7,7 +7,10 @@ import { type ItemError } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { type ClaimShareStateRequest, type PartitionShare } from '../../../core/api/share-groups.ts'
+import {
+  type ClaimShareStateRequest,
+  type SharePartitionFetch,
+} from '../../../core/api/share-groups.ts'
 import { groupConfig, type GroupConfig, startRuleOf } from '../../../core/config/group-settings.ts'
 import { type MetadataImage } from '../../../core/metadata/image/image.ts'
 import { partitionKey } from '../../../core/replica/fetch-plan.ts'
@@ -71,7 +74,7 @@ export class LeaderShareGroup {
 
   /** Returns the share-partition, or an error, for each entry. Claims those that are not loaded. */
   async open(
-    entries: readonly PartitionShare[],
+    entries: readonly SharePartitionFetch[],
     isolation: Isolation,
     context: RequestContext,
   ): Promise<readonly (LeaderSharePartition | ItemError)[]> {
@@ -107,7 +110,7 @@ export class LeaderShareGroup {
   }
 
   /** Returns undefined if this broker leads the partition but has not claimed its state. */
-  #find(entry: PartitionShare): LeaderSharePartition | ItemError | undefined {
+  #find(entry: SharePartitionFetch): LeaderSharePartition | ItemError | undefined {
     const hosted = this.#deps.partitions.find(entry)
     if (hosted === undefined) return notHosted(this.#deps, entry)
     const code = checkLeadership(this.#deps, hosted)
@@ -119,7 +122,7 @@ export class LeaderShareGroup {
 
   /** Resolves the start offset to use if the group has no state for the partition. */
   async #prepare(
-    { topicId, partition, from }: PartitionShare,
+    { topicId, partition, from }: SharePartitionFetch,
     isolation: Isolation,
     context: RequestContext,
   ): Promise<Unclaimed | ItemError> {

@@ -12,8 +12,8 @@ import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
   type OffsetRange,
-  type PartitionShare,
-  type PartitionShared,
+  type SharePartitionFetch,
+  type SharePartitionFetched,
   type ShareFetchRequest,
   type ShareFetchResponse,
 } from '../../../core/api/share-groups.ts'
@@ -42,7 +42,7 @@ const saveMarginMs = 250
 
 /** The progress of one partition of a request. */
 interface PartitionCall {
-  readonly entry: PartitionShare
+  readonly entry: SharePartitionFetch
   readonly share: LeaderSharePartition | undefined
   error: ItemError | undefined
   acknowledgeError: ItemError | undefined
@@ -96,7 +96,10 @@ export class SharePartitionManager {
     }
   }
 
-  async #serve(group: LeaderShareGroup, call: ShareCall): Promise<readonly PartitionShared[]> {
+  async #serve(
+    group: LeaderShareGroup,
+    call: ShareCall,
+  ): Promise<readonly SharePartitionFetched[]> {
     const { request, context, holder, isolation } = call
     const opened = await group.open(request.partitions, isolation, context)
     const partitionCalls = request.partitions.map((entry, at) => partitionCallOf(entry, opened[at]))
@@ -200,7 +203,7 @@ export class SharePartitionManager {
 }
 
 function partitionCallOf(
-  entry: PartitionShare,
+  entry: SharePartitionFetch,
   opened: LeaderSharePartition | ItemError | undefined,
 ): PartitionCall {
   const [share, error] =
@@ -237,7 +240,7 @@ function acknowledge(item: PartitionCall, holder: Holder, config: GroupConfig): 
 }
 
 function validateAcks(
-  acks: PartitionShare['acknowledgements'],
+  acks: SharePartitionFetch['acknowledgements'],
   mayRenew: boolean,
 ): ItemError | undefined {
   const code = 'INVALID_REQUEST'
@@ -270,7 +273,7 @@ async function acquireFrom(
 function responseOf(
   item: PartitionCall,
   { holder, context }: ShareCall,
-): readonly PartitionShared[] {
+): readonly SharePartitionFetched[] {
   const { entry, share, lost } = item
   const unsaved = share?.saveError(item.version)
   let { acquisition } = item

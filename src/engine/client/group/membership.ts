@@ -9,10 +9,10 @@ import {
   type ConsumerGroupHeartbeatResponse,
   joiningEpoch,
   leavingEpoch,
-  pausingEpoch,
+  staticLeavingEpoch,
 } from '../../../core/api/consumer-groups.ts'
 import { isRetriable, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
-import { type GroupMemberClaim } from '../../../core/api/group-offsets.ts'
+import { type GroupMemberIdentity } from '../../../core/api/group-offsets.ts'
 import { backgroundOf, keepAlive } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { type ClientPorts, type ClusterView } from '../cluster-view.ts'
@@ -123,7 +123,7 @@ export class Membership {
   }
 
   /** The member ID and epoch for commits. Undefined while the member is not in the group. */
-  identity(): GroupMemberClaim | undefined {
+  identity(): GroupMemberIdentity | undefined {
     if (this.#epoch === joiningEpoch) return undefined
     return { ...this.#identity(), memberEpoch: this.#epoch }
   }
@@ -194,7 +194,7 @@ export class Membership {
   async leave(timeoutMs: number): Promise<void> {
     if (this.#epoch === joiningEpoch) return
     this.#epoch = joiningEpoch
-    const memberEpoch = this.#options.instanceId === undefined ? leavingEpoch : pausingEpoch
+    const memberEpoch = this.#options.instanceId === undefined ? leavingEpoch : staticLeavingEpoch
     const report = {
       groupId: this.#options.groupId,
       ...this.#identity(),

@@ -3,7 +3,7 @@
  * transaction commits, and are redelivered if it does not.
  */
 import { type Offset } from '../../../base/id.ts'
-import { type TransactionOf } from '../../../core/api/transactions.ts'
+import { type TransactionIdentity } from '../../../core/api/transactions.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import { withDeadline, type Deadline } from '../waiting.ts'
 import { type CommitDeps, type OffsetCommitter, epochWaitMs } from './commits.ts'
@@ -51,7 +51,7 @@ export class TransactionalOffsets {
   }
 
   /** Adds the offsets to the transaction. They take effect when it commits. */
-  async commitIn(transaction: TransactionOf, deadline: Deadline): Promise<void> {
+  async commitIn(transaction: TransactionIdentity, deadline: Deadline): Promise<void> {
     const { calls, ports, membership, hasLostWork, commits } = this.#deps
     if (this.isEmpty()) return
     if (commits !== undefined) {

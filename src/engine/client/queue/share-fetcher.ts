@@ -7,8 +7,8 @@ import { type NodeId } from '../../../base/id.ts'
 import { isRetriable, type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import {
   type Acknowledgement,
-  type PartitionShare,
-  type PartitionShared,
+  type SharePartitionFetch,
+  type SharePartitionFetched,
   type ShareFetchRequest,
   type ShareFetchResponse,
 } from '../../../core/api/share-groups.ts'
@@ -247,7 +247,7 @@ export class ShareFetcher<K, V> {
       })
       if (signal.aborted) return
       const responses = byKey(outcome)
-      const unopened = new Map<SharedPartition<K, V>, PartitionShared>()
+      const unopened = new Map<SharedPartition<K, V>, SharePartitionFetched>()
       for (const partition of targets) {
         const response = responses.get(partition.source.key)
         const error = outcome.ok ? response?.error : outcome
@@ -268,7 +268,7 @@ export class ShareFetcher<K, V> {
    * schema registry stalls. Otherwise the worker could start, minutes later, records that other workers have finished.
    */
   async #open(
-    unopened: Map<SharedPartition<K, V>, PartitionShared>,
+    unopened: Map<SharedPartition<K, V>, SharePartitionFetched>,
     signal: AbortSignal,
   ): Promise<void> {
     const { cluster, arrived } = this.#deps
@@ -367,18 +367,18 @@ export function lifecycleOf(fail: (cause: unknown) => void): Lifecycle {
 function entryOf<K, V>(
   { source: { topicId, partition }, from }: SharedPartition<K, V>,
   acknowledgements: readonly Acknowledgement[],
-): PartitionShare {
+): SharePartitionFetch {
   return { topicId, partition, from, acknowledgements }
 }
 
-function byKey(outcome: Outcome<ShareFetchResponse>): ReadonlyMap<string, PartitionShared> {
+function byKey(outcome: Outcome<ShareFetchResponse>): ReadonlyMap<string, SharePartitionFetched> {
   return new Map(outcome.ok ? outcome.value.partitions.map((one) => [partitionKey(one), one]) : [])
 }
 
 function partitionKey({
   topicId,
   partition,
-}: Pick<PartitionShare, 'topicId' | 'partition'>): string {
+}: Pick<SharePartitionFetch, 'topicId' | 'partition'>): string {
   return `${topicId}/${partition}`
 }
 

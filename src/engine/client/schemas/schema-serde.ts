@@ -4,7 +4,13 @@
  * topology's operators keep the original serde, so a Streams application binds that serde itself for as long as it
  * runs. An unbound serde throws, except in the test driver.
  */
-import { isRehearsed, leafOf, named, rebuilt, type Serde } from '../../../base/serde.ts'
+import {
+  isOfflineAllowed,
+  innermostSerde,
+  withFormat,
+  withInnermostSerde,
+  type Serde,
+} from '../../../base/serde.ts'
 import { schemaIdAt, subjectOf } from '../../../core/schema/framing.ts'
 import { type SchemaCodec } from '../../ports/schema-codec.ts'
 import { SluiceError } from '../errors.ts'
@@ -32,12 +38,12 @@ export function schemaSerde<T>(codec: SchemaCodec<T>, options: RegistryOptions):
   const binding = new SchemaBinding(codec, options)
   bindings.set(binding.serde, binding as SchemaBinding<unknown>)
   isAnyCreated = true
-  return named(`${codec.type} of the registry`, binding.serde)
+  return withFormat(`${codec.type} of the registry`, binding.serde)
 }
 
 /** Returns the schema binding inside a serde, if it has one. */
 export function bindingOf(serde: object): SchemaBinding<unknown> | undefined {
-  return bindings.get(leafOf(serde))
+  return bindings.get(innermostSerde(serde))
 }
 
 export function hasAnySchemaSerde(): boolean {
@@ -63,7 +69,7 @@ export function boundSerde<T>(
   if (binding === undefined) return serde
   const bound = bind(binding)
   bindings.set(bound, binding)
-  return rebuilt(serde, bound)
+  return withInnermostSerde(serde, bound)
 }
 
 /** The Streams applications, all of one cluster, that hold a serde. */
@@ -156,7 +162,7 @@ export class SchemaBinding<T> {
 
   #effective(code: 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED'): Serde<T> {
     if (this.#holders !== undefined) return this.#holders.bound
-    if (!isRehearsed(this.serde)) throw unbound(code)
+    if (!isOfflineAllowed(this.serde)) throw unbound(code)
     this.#testSerde ??= this.bound(() => noId, [])
     return this.#testSerde
   }

@@ -6,7 +6,7 @@
  * Invariant: a range fails only if it also fails when read alone.
  */
 import { present } from '../../../base/assert.ts'
-import { lend } from '../../../base/lent-memory.ts'
+import { trackBuffer } from '../../../base/lent-memory.ts'
 import { SemaphoreFullError } from '../../runtime/gate.ts'
 import { type SegmentFiles } from './segment-files.ts'
 
@@ -57,7 +57,7 @@ export class ReadScheduler {
       const others = neighbours.map((range) =>
         bytes.subarray(range.position - from, range.end - from),
       )
-      lend(bytes.buffer, [slice, ...others])
+      trackBuffer(bytes.buffer, [slice, ...others])
       for (const [index, range] of neighbours.entries())
         range.resolve({ bytes: present(others[index], 'the bytes of a neighbour') })
       return slice

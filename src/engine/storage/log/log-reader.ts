@@ -6,7 +6,7 @@
  * is set. If a check or the read fails although the log did not change meanwhile, the data is corrupt. The range is
  * then quarantined before the caller gets the error, so the log can always report it.
  */
-import { hold } from '../../../base/lent-memory.ts'
+import { retainSlice } from '../../../base/lent-memory.ts'
 import { type Offset } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { ReadScheduler } from '../files/segment-reads.ts'
@@ -78,7 +78,7 @@ export class LogReader {
       const bound = { upTo: diskEndOf(log, query), bytesMax: query.bytesMax - bytes }
       const more = recent && sliceRun(recent.bytes, nextOffset, { ...bound, atLeastOne: false })
       if (more === undefined || more.slice.length === 0) break
-      hold(more.slice)
+      retainSlice(more.slice)
       slices.push(more.slice)
       nextOffset = more.next
       bytes += more.slice.length
@@ -334,7 +334,7 @@ function lengthOf(extents: readonly Extent[]): number {
 function sliceRead(bytes: Uint8Array, { from, bytesMax }: LogQuery, upTo: Offset): LogRead {
   const found = sliceRun(bytes, from, { upTo, bytesMax, atLeastOne: true })
   if (found === undefined) return emptyRead(from)
-  hold(found.slice)
+  retainSlice(found.slice)
   return { slices: [found.slice], nextOffset: found.next, bytes: found.slice.length }
 }
 

@@ -6,7 +6,7 @@
  * began.
  */
 import { Defect } from '../../../base/assert.ts'
-import { letGo } from '../../../base/lent-memory.ts'
+import { releaseSlice } from '../../../base/lent-memory.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
@@ -67,7 +67,7 @@ export class Prefetcher {
       const isSame = ahead.layout === log.layout && ahead.damaged === log.damaged
       const isInRange = query.from >= log.start && read.nextOffset <= (query.upTo ?? log.end)
       if (isSame && isInRange && read.bytes > 0 && read.bytes <= query.bytesMax) return read
-      read.slices.forEach(letGo)
+      read.slices.forEach(releaseSlice)
       return undefined
     })
   }

@@ -4,7 +4,7 @@
  * found in the log.
  */
 import { present } from '../../../base/assert.ts'
-import { letGo } from '../../../base/lent-memory.ts'
+import { releaseSlice } from '../../../base/lent-memory.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type LogState } from './log-state.ts'
 
@@ -59,7 +59,7 @@ export class ReadCache {
     while (this.#isOverLimit()) {
       const { bytes } = present(this.#ranges.shift(), 'a range to drop')
       this.#cachedBytes -= bytes.length
-      letGo(bytes)
+      releaseSlice(bytes)
     }
   }
 

@@ -9,7 +9,7 @@ import { settings } from '../../../../src/core/config/settings.ts'
 import { isList, typeOf } from '../../../../src/core/wire/apis/config-names.ts'
 import { createTopics } from '../../../../src/core/wire/apis/topics.ts'
 import { ControllerHarness } from '../../../golden/controller/clerk.ts'
-import { planned } from '../wire/planned.ts'
+import { runPlan } from '../wire/planned.ts'
 
 const protocols = ['the SDK', 'the Kafka protocol'] as const
 type Protocol = (typeof protocols)[number]
@@ -41,7 +41,7 @@ function create(
 ): string {
   const topic = { name: 'new', numPartitions: 1, replicationFactor: 1, assignments: [] }
   const requested = { topics: [{ ...topic, configs: [{ name, value }] }], validateOnly: false }
-  const [request] = planned(createTopics, requested, {
+  const [request] = runPlan(createTopics, requested, {
     ok: true,
     value: { topics: [{ name: 'new' }] },
   })

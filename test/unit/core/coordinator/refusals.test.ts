@@ -5,8 +5,8 @@
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type ConsumerGroupHeartbeatRequest } from '../../../../src/core/api/consumer-groups.ts'
-import { type GroupMemberClaim } from '../../../../src/core/api/group-offsets.ts'
-import { type TransactionOf } from '../../../../src/core/api/transactions.ts'
+import { type GroupMemberIdentity } from '../../../../src/core/api/group-offsets.ts'
+import { type TransactionIdentity } from '../../../../src/core/api/transactions.ts'
 import { ClassicGroup } from '../../../../src/core/coordinator/group/classic-group.ts'
 import { decideConsumerGroupHeartbeat } from '../../../../src/core/coordinator/group/consumer-decisions.ts'
 import {
@@ -43,8 +43,8 @@ function heartbeat(fixture: CoordinatorFixture, request: ConsumerGroupHeartbeatR
 function commit(
   fixture: CoordinatorFixture,
   partition: number,
-  member?: GroupMemberClaim,
-  transaction?: TransactionOf,
+  member?: GroupMemberIdentity,
+  transaction?: TransactionIdentity,
 ): string | undefined {
   const place = { topicId: topicIdOf('a'), partition: partitionIndex(partition) }
   const partitions = [{ ...place, offset: offset(7), metadata: '' }]

@@ -10,7 +10,7 @@ import { registered, PartitionFixture } from './stage.ts'
 
 test('bytes beyond the budget cause a proportional delay', () => {
   const budget = replicationBudget()
-  budget.limit(1_000_000)
+  budget.setRate(1_000_000)
   expect(budget.waitMs(10_000)).toBe(0)
   budget.spend(500_000, 10_000)
   expect(budget.waitMs(10_000)).toBe(400)
@@ -20,7 +20,7 @@ test('bytes beyond the budget cause a proportional delay', () => {
 
 test('idle time earns a burst of at most 100 ms', () => {
   const budget = replicationBudget()
-  budget.limit(1000)
+  budget.setRate(1000)
   budget.spend(100, 1_000_000)
   expect(budget.waitMs(1_000_000)).toBe(0)
   budget.spend(100, 1_000_000)
@@ -29,7 +29,7 @@ test('idle time earns a burst of at most 100 ms', () => {
 
 test('the delay is capped at ten minutes', () => {
   const budget = replicationBudget()
-  budget.limit(1)
+  budget.setRate(1)
   budget.spend(1_000_000, 0)
   expect(budget.waitMs(0)).toBe(600_000)
   expect(budget.waitMs(600_000)).toBe(0)
@@ -37,13 +37,13 @@ test('the delay is capped at ten minutes', () => {
 
 test('changing or removing the rate takes effect immediately', () => {
   const budget = replicationBudget()
-  budget.limit(1)
+  budget.setRate(1)
   budget.spend(1_000_000, 10_000)
-  budget.limit(1000)
+  budget.setRate(1000)
   expect(budget.waitMs(10_000)).toBe(0)
   budget.spend(1100, 10_000)
   expect(budget.waitMs(10_000)).toBe(1000)
-  budget.limit(undefined)
+  budget.setRate(undefined)
   budget.spend(1_000_000, 10_000)
   expect(budget.waitMs(10_000)).toBe(0)
 })

@@ -1,15 +1,19 @@
 /** Tests the diagnosis of stuck consumer groups. */
 import { expect, test } from 'vitest'
-import { type Progress, standstillOf, stillMsMax } from '../../../../src/core/web/standstill.ts'
+import {
+  type PartitionProgress,
+  diagnoseStuckGroup,
+  stuckAfterMs,
+} from '../../../../src/core/web/standstill.ts'
 
-const stuck: Progress = {
+const stuck: PartitionProgress = {
   topic: 'orders',
   partition: 0,
   offset: 5,
   end: 9,
   lastStableOffset: 9,
   owner: 'app',
-  stillMs: stillMsMax,
+  stillMs: stuckAfterMs,
 }
 
 test.each([
@@ -22,8 +26,10 @@ test.each([
   ['PreparingRebalance', 2, {}, 'rebalance'],
   ['Empty', 0, { stillMs: 0 }, 'no-members'],
   ['Empty', 0, { offset: 9 }, undefined],
-])('%s with %d members and %j: %s', (state, memberCount, facts, cause) => {
-  expect(standstillOf({ state, memberCount }, [{ ...stuck, ...facts }])?.cause).toBe(cause)
+])('%s with %d members and %j: %s', (state, memberCount, overrides, cause) => {
+  expect(diagnoseStuckGroup({ state, memberCount }, [{ ...stuck, ...overrides }])?.cause).toBe(
+    cause,
+  )
 })
 
 test('the stuck partition with the largest lag is reported', () => {
@@ -32,7 +38,7 @@ test('the stuck partition with the largest lag is reported', () => {
     { ...stuck, partition: 1, offset: 2 },
     { ...stuck, partition: 2, offset: 0, stillMs: 0 },
   ]
-  expect(standstillOf({ state: 'Stable', memberCount: 1 }, partitions)).toMatchObject({
+  expect(diagnoseStuckGroup({ state: 'Stable', memberCount: 1 }, partitions)).toMatchObject({
     partition: 1,
     offset: 2,
   })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { pollIntervalMs } from '../../../../src/core/web/survey-pace.ts'
 
 const minute = 60_000
-const unwatched = { tookMs: 100, unwatchedMs: Infinity }
+const unwatched = { durationMs: 100, unwatchedMs: Infinity }
 
 test('the total polling rate does not grow with the cluster', () => {
   expect(pollIntervalMs({ ...unwatched, brokerCount: 3, itemCount: 100 })).toBe(minute)
@@ -13,7 +13,7 @@ test('the total polling rate does not grow with the cluster', () => {
 
 test('a broker polls more often for an hour after its console is used', () => {
   const large = { brokerCount: 30, itemCount: 10_000 }
-  expect(pollIntervalMs({ ...large, tookMs: 100, unwatchedMs: 59 * minute })).toBe(minute)
-  expect(pollIntervalMs({ ...large, tookMs: 6000, unwatchedMs: 0 })).toBe(5 * minute)
-  expect(pollIntervalMs({ ...large, tookMs: 100, unwatchedMs: 61 * minute })).toBe(100 * minute)
+  expect(pollIntervalMs({ ...large, durationMs: 100, unwatchedMs: 59 * minute })).toBe(minute)
+  expect(pollIntervalMs({ ...large, durationMs: 6000, unwatchedMs: 0 })).toBe(5 * minute)
+  expect(pollIntervalMs({ ...large, durationMs: 100, unwatchedMs: 61 * minute })).toBe(100 * minute)
 })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { authorizedOperations } from '../../../../src/core/wire/apis/authorized-operations.ts'
 import { describeCluster, metadata } from '../../../../src/core/wire/apis/cluster.ts'
 import { type RequestOperation } from '../../../../src/core/security/acl.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 /** Returns the operation codes that are set in a bit field. */
 function numbersIn(bits: number): readonly number[] {
@@ -36,7 +36,7 @@ test('authorized operations are returned only if the client requests them', () =
       topics: [{ name: 't' }],
       includeTopicAuthorizedOperations: isRequested,
     }
-    return planned(metadata, metadataRequest, { ok: true, value }, { topics: names }).at(-1)
+    return runPlan(metadata, metadataRequest, { ok: true, value }, { topics: names }).at(-1)
   }
   const operations = (1 << 3) | (1 << 8)
   expect(responseFor(true)).toMatchObject({
@@ -45,7 +45,7 @@ test('authorized operations are returned only if the client requests them', () =
   expect(responseFor(false)).not.toHaveProperty('response.topics.0.topicAuthorizedOperations')
   const request = { endpointType: 1, includeClusterAuthorizedOperations: true }
   const outcome = { ok: true, value } as const
-  expect(planned(describeCluster, request, outcome, { topics: names }).at(-1)).toMatchObject({
+  expect(runPlan(describeCluster, request, outcome, { topics: names }).at(-1)).toMatchObject({
     response: { clusterAuthorizedOperations: 1 << 8 },
   })
 })

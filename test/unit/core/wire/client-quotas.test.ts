@@ -5,7 +5,7 @@ import {
   alterClientQuotas,
   describeClientQuotas,
 } from '../../../../src/core/wire/apis/client-quotas.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 const all = 2
 const set = { key: 'producer_byte_rate', value: 1, remove: false }
@@ -26,11 +26,11 @@ test('an entity is a user, a client ID, both, or an IP address, and an invalid e
     [],
   ]
   const entries = entities.map((entity) => ({ entity, ops: [set] }))
-  const twice = { entity: [named('user', 'ann')], ops: [set, { ...set, remove: true }] }
+  const duplicate = { entity: [named('user', 'ann')], ops: [set, { ...set, remove: true }] }
   const error = { code: 'INVALID_CONFIG', message: 'no' } as const
   const outcome = { ok: true, value: { resources: [{}, { error }, {}] } } as const
-  const request = { entries: [...entries, twice], validateOnly: true }
-  const [operation, response] = planned(alterClientQuotas, request, outcome)
+  const request = { entries: [...entries, duplicate], validateOnly: true }
+  const [operation, response] = runPlan(alterClientQuotas, request, outcome)
   expect(operation).toMatchObject({
     validateOnly: true,
     resources: [
@@ -45,7 +45,7 @@ test('an entity is a user, a client ID, both, or an IP address, and an invalid e
   })
 })
 
-const owners: readonly ConfigResource[] = [
+const quotaEntities: readonly ConfigResource[] = [
   { type: 'user', name: 'ann' },
   { type: 'user', name: '' },
   { type: 'user', name: 'ann', clientId: 'c' },
@@ -58,7 +58,7 @@ function selected(
   components: readonly (readonly [entityType: string, matchType: number, match?: string])[],
   strict = false,
 ): unknown {
-  const resources = owners.map((resource, index) => ({
+  const resources = quotaEntities.map((resource, index) => ({
     resource,
     entries: [{ key: 'q', value: String(index), source: resource.type }],
   }))
@@ -67,7 +67,7 @@ function selected(
     matchType,
     match,
   }))
-  const steps = planned(
+  const steps = runPlan(
     describeClientQuotas,
     { components: filter, strict },
     {
@@ -104,11 +104,14 @@ test('a filter selects by type and name, and a strict filter excludes entities w
 test('a response lists entity components and quotas in Kafka’s order', () => {
   const keys = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage']
   const entries = keys.map((key) => ({ key, value: '1', source: 'user' }))
-  const outcome = { ok: true, value: { resources: [{ resource: owners[2], entries }] } } as const
+  const outcome = {
+    ok: true,
+    value: { resources: [{ resource: quotaEntities[2], entries }] },
+  } as const
   const entity = [named('client-id', 'c'), named('user', 'ann')]
   const values = [1, 2, 0].map((index) => ({ key: keys[index] }))
   expect(
-    planned(describeClientQuotas, { components: [], strict: false }, outcome)[1],
+    runPlan(describeClientQuotas, { components: [], strict: false }, outcome)[1],
   ).toMatchObject({ response: { entries: [{ entity, values }] } })
 })
 

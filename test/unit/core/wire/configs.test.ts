@@ -10,13 +10,13 @@ import { createdConfigs } from '../../../../src/core/wire/apis/created-configs.t
 import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
 import { describeConfigs, incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
 import { settingsWith } from '../../../golden/controller/clerk.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 const [boolean, text, int, long, double, list] = [1, 2, 3, 5, 6, 7]
-const never = '9223372036854775807'
+const longMax = '9223372036854775807'
 
 /** Every topic setting of any Kafka release, with its type and default. */
-const kafkas: Readonly<Record<string, readonly [number | undefined, string]>> = {
+const kafkaSettings: Readonly<Record<string, readonly [number | undefined, string]>> = {
   'cleanup.policy': [list, 'delete'],
   'compression.gzip.level': [int, '-1'],
   'compression.lz4.level': [int, '9'],
@@ -25,20 +25,20 @@ const kafkas: Readonly<Record<string, readonly [number | undefined, string]>> = 
   'delete.retention.ms': [long, '86400000'],
   'errors.deadletterqueue.group.enable': [boolean, 'false'],
   'file.delete.delay.ms': [long, '60000'],
-  'flush.messages': [long, never],
-  'flush.ms': [long, never],
+  'flush.messages': [long, longMax],
+  'flush.ms': [long, longMax],
   'follower.replication.throttled.replicas': [list, ''],
   'index.interval.bytes': [int, '4096'],
   'leader.replication.throttled.replicas': [list, ''],
   'local.retention.bytes': [long, '-2'],
   'local.retention.ms': [long, '-2'],
-  'max.compaction.lag.ms': [long, never],
+  'max.compaction.lag.ms': [long, longMax],
   'max.message.bytes': [int, '1048588'],
   'message.downconversion.enable': [boolean, 'true'],
   'message.format.version': [text, '3.0-IV1'],
   'message.timestamp.after.max.ms': [long, '3600000'],
-  'message.timestamp.before.max.ms': [long, never],
-  'message.timestamp.difference.max.ms': [long, never],
+  'message.timestamp.before.max.ms': [long, longMax],
+  'message.timestamp.difference.max.ms': [long, longMax],
   'message.timestamp.type': [text, 'CreateTime'],
   'min.cleanable.dirty.ratio': [double, '0.5'],
   'min.compaction.lag.ms': [long, '0'],
@@ -57,7 +57,7 @@ const kafkas: Readonly<Record<string, readonly [number | undefined, string]>> = 
 }
 
 /** Defaults that deliberately differ from Kafka's. */
-const ownDefaults = {
+const sluiceDefaults = {
   'flush.messages': '1', // Records are fsynced before they are acknowledged.
   'max.message.bytes': '1048576',
   'min.insync.replicas': '2', // With three replicas.
@@ -96,7 +96,7 @@ function described(
   ]
   const request = { resources, includeSynonyms: true, includeDocumentation: false }
   const outcome = { ok: true, value: { resources: [{ resource, entries }] } } as const
-  const [, last] = planned(describeConfigs, request, outcome)
+  const [, last] = runPlan(describeConfigs, request, outcome)
   const { response } = last as {
     readonly response: { readonly results: readonly { readonly configs: readonly Described[] }[] }
   }
@@ -104,20 +104,22 @@ function described(
 }
 
 test('every Kafka topic setting is accepted, and described with its type and value', () => {
-  const stored = Object.entries(kafkas).map(([kafkasName, [, kafkasValue]]) => {
-    const { name, value } = fromKafka('topic', { name: kafkasName, value: kafkasValue })
+  const stored = Object.entries(kafkaSettings).map(([kafkaName, [, kafkaValue]]) => {
+    const { name, value } = fromKafka('topic', { name: kafkaName, value: kafkaValue })
     const checked = checkConfig(topic, name, value)
     return [name, checked.ok ? checked.value : checked.message]
   })
   const shown = described({ 'topic/t': Object.fromEntries(stored) as Record<string, string> })
   const rows = shown.map(({ name, value, configType }) => [name, [configType, value]])
   // The topic has three replicas.
-  expect(Object.fromEntries(rows)).toEqual({ ...kafkas, 'min.insync.replicas': [int, '1'] })
+  expect(Object.fromEntries(rows)).toEqual({ ...kafkaSettings, 'min.insync.replicas': [int, '1'] })
 })
 
 test('defaults match Kafka’s, apart from the listed exceptions', () => {
-  const different = described({}).filter(({ name, value }) => kafkas[name]?.[1] !== value)
-  expect(Object.fromEntries(different.map(({ name, value }) => [name, value]))).toEqual(ownDefaults)
+  const different = described({}).filter(({ name, value }) => kafkaSettings[name]?.[1] !== value)
+  expect(Object.fromEntries(different.map(({ name, value }) => [name, value]))).toEqual(
+    sluiceDefaults,
+  )
 })
 
 test('synonyms list the overridden values under Kafka’s names', () => {
@@ -166,7 +168,7 @@ test.each([
       { resourceType: 2, resourceName: 't', configs: [{ name, configOperation, value }] },
     ]
     const outcome = { ok: true, value: { resources: [{ resource: topic, entries }] } } as const
-    const [, next] = planned(incrementalAlterConfigs, { resources, validateOnly: false }, outcome)
+    const [, next] = runPlan(incrementalAlterConfigs, { resources, validateOnly: false }, outcome)
     const { request } = next as { readonly request: { readonly resources: readonly unknown[] } }
     expect(request.resources).toEqual(
       after === undefined ? [] : [{ resource: topic, changes: [{ key: name, value: after }] }],
@@ -177,13 +179,13 @@ test.each([
 test('CreateTopics returns the same configs as DescribeConfigs', () => {
   const configs = { 'cluster/': { 'log.retention.ms': '5' }, 'topic/t': { 'segment.ms': '7' } }
   const entries = describeNodeConfig({ configs: new Map(Object.entries(configs)) }, viewer)
-  const ofBroker = {
+  const brokerConfigs = {
     ok: true,
     value: { resources: [{ resource: { type: 'broker', name: '1' }, entries }] },
   } as const
   const newTopic = { name: 't', configs: configs['topic/t'] }
   const returned =
-    createdConfigs(newTopic, { name: 't', replicationFactor: 3 }, ofBroker).configs ?? []
+    createdConfigs(newTopic, { name: 't', replicationFactor: 3 }, brokerConfigs).configs ?? []
   const row = ({ name, value }: { readonly name: string; readonly value: string | null }) => [
     name,
     value,
@@ -204,8 +206,8 @@ test.each([
 ])('%s (%i) have no configs, and describing them returns error %i', (_, type, code) => {
   const resources = [{ resourceType: type, resourceName: 'x', configurationKeys: null }]
   const request = { resources, includeSynonyms: false, includeDocumentation: false }
-  const nothing = { ok: true, value: { resources: [] } } as const
-  expect(planned(describeConfigs, request, nothing).at(-1)).toMatchObject({
+  const emptyOutcome = { ok: true, value: { resources: [] } } as const
+  expect(runPlan(describeConfigs, request, emptyOutcome).at(-1)).toMatchObject({
     response: { results: [{ resourceType: type, errorCode: code, configs: [] }] },
   })
 })

@@ -1,7 +1,7 @@
 /** Tests UpdateFeatures as `kafka-features.sh upgrade --release-version` sends it. */
 import { expect, test } from 'vitest'
 import { updateFeatures } from '../../../../src/core/wire/apis/features.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 const done = { ok: true, value: { changedCount: 0 } } as const
 
@@ -22,7 +22,7 @@ test('an upgrade to a release raises the mutable features and accepts the fixed 
     { name: 'metadata.version', level: 4, mayLower: false },
     { name: 'transaction.version', level: 2, mayLower: false },
   ]
-  expect(planned(updateFeatures, updatesOf({ ...levels, ...fixed }), done)).toMatchObject([
+  expect(runPlan(updateFeatures, updatesOf({ ...levels, ...fixed }), done)).toMatchObject([
     { updates, validateOnly: false },
     { response: { errorCode: 0 } },
   ])
@@ -32,7 +32,7 @@ test.each([
   [{ 'metadata.version': 30, 'share.version': 2 }, /^share.version cannot .* always at 1/],
   [{ 'group.version': 0 }, /^group.version cannot .* always at 1/],
 ])('nothing changes if a fixed feature is set to another level: %j', (levels, errorMessage) => {
-  expect(planned(updateFeatures, updatesOf(levels), done)).toMatchObject([
+  expect(runPlan(updateFeatures, updatesOf(levels), done)).toMatchObject([
     { response: { errorCode: 95, errorMessage: expect.stringMatching(errorMessage) as string } },
   ])
 })

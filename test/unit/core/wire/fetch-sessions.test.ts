@@ -1,6 +1,6 @@
 /** Tests of incremental fetch sessions (KIP-227). */
 import { expect, test } from 'vitest'
-import { FetchSessions, type OpenedFetch } from '../../../../src/core/wire/apis/fetch-sessions.ts'
+import { FetchSessions, type FetchContext } from '../../../../src/core/wire/apis/fetch-sessions.ts'
 
 const noTopicId = 'A'.repeat(22)
 
@@ -40,8 +40,8 @@ function partitionOf(partition: number) {
   }
 }
 
-function partitionsOf(opened: OpenedFetch | number): readonly number[] {
-  return typeof opened === 'number' ? [] : opened.wanted.map(({ request }) => request.partition)
+function partitionsOf(opened: FetchContext | number): readonly number[] {
+  return typeof opened === 'number' ? [] : opened.partitions.map(({ request }) => request.partition)
 }
 
 test('a session keeps its partitions, and applies added and forgotten ones', () => {
@@ -57,7 +57,7 @@ test('a session keeps its partitions, and applies added and forgotten ones', () 
 test('a partition whose records were sent comes last in the next fetch', () => {
   const sessions = new FetchSessions()
   const opened = sessions.open(requestOf(0, 0, { named: [0, 1, 2] }))
-  if (typeof opened !== 'number' && opened.wanted[0]) sessions.sent(opened.wanted[0])
+  if (typeof opened !== 'number' && opened.partitions[0]) sessions.markSent(opened.partitions[0])
   expect(partitionsOf(sessions.open(requestOf(1, 1)))).toEqual([1, 2, 0])
 })
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { fetch } from '../../../../src/core/wire/apis/fetch.ts'
 import { topicIdOf } from '../coordinator/group-clerk.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 test('an empty fetch returns the log start offset, the high watermark and the last stable offset', () => {
   const partitions = [
@@ -28,11 +28,11 @@ test('an empty fetch returns the log start offset, the high watermark and the la
     topics: [{ topic: 'a', topicId: 'A'.repeat(22), partitions }],
   }
   const topics = { idOf: topicIdOf, nameOf: () => 'a' }
-  const nothing = { ok: true, value: { partitions: [] } } as const
-  const [, step] = planned(fetch, request, nothing, { topics })
-  const ends = [3, 5].map((offset) => ({ offset, highWatermark: 7 }))
+  const emptyOutcome = { ok: true, value: { partitions: [] } } as const
+  const [, step] = runPlan(fetch, request, emptyOutcome, { topics })
+  const offsets = [3, 5].map((offset) => ({ offset, highWatermark: 7 }))
   const { next } = step as { readonly next: (outcome: Outcome<unknown>) => unknown }
-  expect(next({ ok: true, value: { partitions: ends } })).toMatchObject({
+  expect(next({ ok: true, value: { partitions: offsets } })).toMatchObject({
     response: {
       responses: [
         {

@@ -12,13 +12,13 @@ import {
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { offsetCommit, offsetFetch } from '../../../../src/core/wire/apis/group-offsets.ts'
 import { CoordinatorFixture, topicIdOf } from '../coordinator/group-clerk.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 const topics = {
   idOf: (name: string) => (name === 'a' ? topicIdOf('a') : undefined),
   nameOf: () => 'a',
 }
-const nothing = reject('NOT_READY', '')
+const unusedOutcome = reject('NOT_READY', '')
 
 /** Returns the coordinator after a commit whose records were encoded, decoded and replayed. */
 function committed(committedOffset: number, retentionTimeMs: number): CoordinatorFixture {
@@ -33,15 +33,15 @@ function committed(committedOffset: number, retentionTimeMs: number): Coordinato
     retentionTimeMs,
     topics: [{ name: 'a', topicId: 'A'.repeat(22), partitions }],
   }
-  const [operation] = planned(offsetCommit, request, nothing, { topics })
-  const clerk = new CoordinatorFixture()
-  clerk.setTopic('a', 1)
-  const decision = decideCommitOffsets(clerk.view(), operation as CommitOffsetsRequest)
+  const [operation] = runPlan(offsetCommit, request, unusedOutcome, { topics })
+  const fixture = new CoordinatorFixture()
+  fixture.setTopic('a', 1)
+  const decision = decideCommitOffsets(fixture.view(), operation as CommitOffsetsRequest)
   for (const record of decision.ok ? decision.records : []) {
     const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
-    if (read !== undefined) clerk.groups.replay(read)
+    if (read !== undefined) fixture.groups.replay(read)
   }
-  return clerk
+  return fixture
 }
 
 test.each([
@@ -50,16 +50,18 @@ test.each([
   [-1, -1], // KafkaJS: reset to latest.
   [-2, -2], // KafkaJS: reset to earliest.
 ])('committing offset %i reads back as %i', (offset, read) => {
-  const clerk = committed(offset, -1)
+  const fixture = committed(offset, -1)
   const request = {
     groupId: 'g',
     groups: [],
     requireStable: false,
     topics: [{ name: 'a', partitionIndexes: [0] }],
   }
-  const [operation] = planned(offsetFetch, request, nothing, { topics })
-  const found = clerk.execute((view) => decideFetchOffsets(view, operation as FetchOffsetsRequest))
-  expect(planned(offsetFetch, request, found, { topics })[1]).toMatchObject({
+  const [operation] = runPlan(offsetFetch, request, unusedOutcome, { topics })
+  const found = fixture.execute((view) =>
+    decideFetchOffsets(view, operation as FetchOffsetsRequest),
+  )
+  expect(runPlan(offsetFetch, request, found, { topics })[1]).toMatchObject({
     response: { topics: [{ partitions: [{ committedOffset: read, errorCode: 0 }] }] },
   })
 })

@@ -4,17 +4,17 @@ import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { FetchSessions } from '../../../../src/core/wire/apis/fetch-sessions.ts'
 import { ShareSessions } from '../../../../src/core/wire/apis/share-sessions.ts'
 import { systemPasswords } from '../../../../src/edge/system/system-passwords.ts'
-import { type KafkaApi, type Surroundings } from '../../../../src/core/wire/apis/step.ts'
+import { type KafkaApi, type PlanContext } from '../../../../src/core/wire/apis/step.ts'
 
 /**
  * Returns the plan's first operation request and the step that follows `outcome`. If the plan needs no operation,
  * returns only its final step.
  */
-export function planned(
+export function runPlan(
   api: KafkaApi,
   request: unknown,
   outcome: Outcome<unknown>,
-  facts: Partial<Surroundings> = {},
+  overrides: Partial<PlanContext> = {},
 ): readonly unknown[] {
   const step = api.plan(request as never, {
     version: 1,
@@ -26,7 +26,7 @@ export function planned(
     served: [],
     digests: systemPasswords,
     topics: { idOf: () => undefined, nameOf: () => undefined },
-    ...facts,
+    ...overrides,
   })
   if (!('operation' in step)) return [step]
   const next: (outcome: never) => unknown = step.next

@@ -14,7 +14,7 @@ import { initProducerId } from '../../../../src/core/wire/apis/producer-ids.ts'
 import { type KafkaApi } from '../../../../src/core/wire/apis/step.ts'
 import { endTxn } from '../../../../src/core/wire/apis/transactions.ts'
 import { errorNumbers } from '../../../../src/core/wire/error-numbers.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 const transactionalId = 'ledger'
 const none = { producerId: -1, producerEpoch: -1 }
@@ -25,14 +25,16 @@ type Response = ProducerIdentity & { readonly errorCode: number }
  * failover.
  */
 function withOpenTransaction(version: number) {
-  const machine = new TransactionStateMachine()
+  const stateMachine = new TransactionStateMachine()
   let lastProducerId = 0
   const apply = <T>(decision: Decision<TransactionRecord, T>) => {
     if (!decision.ok) return decision
     for (const record of decision.records)
-      machine.replay(transactionCodec.decode(transactionCodec.encode(record)) as TransactionRecord)
+      stateMachine.replay(
+        transactionCodec.decode(transactionCodec.encode(record)) as TransactionRecord,
+      )
     const value = decision.reply(offset(0))
-    for (const ending of machine.ending()) apply(machine.decideComplete(ending, 0))
+    for (const ending of stateMachine.ending()) apply(stateMachine.decideComplete(ending, 0))
     return { ok: true, value } as const
   }
   const send = (
@@ -40,7 +42,7 @@ function withOpenTransaction(version: number) {
     request: object,
     decide: (operation: never) => Decision<TransactionRecord, unknown>,
   ) => {
-    const [operation] = planned(api, request, reject('NOT_READY', ''), { version })
+    const [operation] = runPlan(api, request, reject('NOT_READY', ''), { version })
     const full = {
       ...(operation as object),
       timeoutMs: 1000,
@@ -48,27 +50,27 @@ function withOpenTransaction(version: number) {
     } as never
     let outcome = apply(decide(full))
     if (outcome.ok && outcome.value === 'aborting') outcome = apply(decide(full))
-    return (planned(api, request, outcome, { version })[1] as { response: Response }).response
+    return (runPlan(api, request, outcome, { version })[1] as { response: Response }).response
   }
   const init = (from: ProducerIdentity) =>
     send(initProducerId, { ...from, transactionalId }, (operation) =>
-      machine.decideInit(operation, 0),
+      stateMachine.decideInit(operation, 0),
     )
   const abort = (from: ProducerIdentity) =>
     send(endTxn, { ...from, transactionalId, committed: false }, (operation) =>
-      machine.decideEnd(operation, 0),
+      stateMachine.decideEnd(operation, 0),
     )
   const add = (from: ProducerIdentity): boolean => {
     const topics = [{ topic: 'orders', partitions: [partitionIndex(0)] }]
-    return apply(machine.decideAdd({ ...from, transactionalId, topics }, 0)).ok
+    return apply(stateMachine.decideAdd({ ...from, transactionalId, topics }, 0)).ok
   }
   const old = init(none)
   add(old)
   const causes = {
     'newer instance': () => init(none),
-    timeout: () => apply(machine.decideTimeouts(() => Infinity, 0)),
-    'operator abort': () => apply(machine.decideAbort(transactionalId, 0)),
-    expiry: () => apply(machine.decideExpire(1, () => Infinity)),
+    timeout: () => apply(stateMachine.decideTimeouts(() => Infinity, 0)),
+    'operator abort': () => apply(stateMachine.decideAbort(transactionalId, 0)),
+    expiry: () => apply(stateMachine.decideExpire(1, () => Infinity)),
     'lost response': () => init(old),
   }
   return { old, init, abort, add, causes }

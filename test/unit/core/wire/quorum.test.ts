@@ -1,7 +1,7 @@
 /** Tests of DescribeQuorum. */
 import { expect, test } from 'vitest'
 import { describeQuorum } from '../../../../src/core/wire/apis/quorum.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 test('DescribeQuorum returns the voters, the observers and the voters’ endpoints', () => {
   const replica = { directoryId: 'd', logEndOffset: 9, lagMs: 0, lastFetchMs: 0 }
@@ -9,7 +9,7 @@ test('DescribeQuorum returns the voters, the observers and the voters’ endpoin
   const voters = [{ ...replica, nodeId: 1, endpoint }]
   const observers = [{ ...replica, nodeId: 2 }]
   const value = { leaderId: 1, epoch: 3, highWatermark: 9, voters, observers }
-  const [, response] = planned(describeQuorum, { topics: [] }, { ok: true, value })
+  const [, response] = runPlan(describeQuorum, { topics: [] }, { ok: true, value })
   expect(response).toMatchObject({
     response: {
       errorCode: 0,

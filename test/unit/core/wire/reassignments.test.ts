@@ -5,7 +5,7 @@ import {
   alterPartitionReassignments,
   listPartitionReassignments,
 } from '../../../../src/core/wire/apis/reassignments.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 test('null replicas cancel a reassignment, and each partition has its own result', () => {
   const partitions = [
@@ -16,7 +16,7 @@ test('null replicas cancel a reassignment, and each partition has its own result
   const request = { allowReplicationFactorChange: false, topics: [{ name: 't', partitions }] }
   const error = reject('NO_REASSIGNMENT_IN_PROGRESS', 'no')
   const value = { partitions: [{}, { error }] }
-  expect(planned(alterPartitionReassignments, request, { ok: true, value })).toMatchObject([
+  expect(runPlan(alterPartitionReassignments, request, { ok: true, value })).toMatchObject([
     {
       keepsReplicaCount: true,
       partitions: [
@@ -38,7 +38,7 @@ test('null replicas cancel a reassignment, and each partition has its own result
 test('reassignments in progress are grouped by topic', () => {
   const lists = { replicas: [1, 4, 2], addingReplicas: [4], removingReplicas: [1] }
   const value = { partitions: [{ topic: 't', partition: 3, ...lists }] }
-  expect(planned(listPartitionReassignments, { topics: null }, { ok: true, value })).toMatchObject([
+  expect(runPlan(listPartitionReassignments, { topics: null }, { ok: true, value })).toMatchObject([
     {},
     { response: { topics: [{ name: 't', partitions: [{ partitionIndex: 3, ...lists }] }] } },
   ])

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { createAcls, deleteAcls, describeAcls } from '../../../../src/core/wire/apis/acls.ts'
 import { alterUserScramCredentials } from '../../../../src/core/wire/apis/users.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 const acl = {
   resourceType: 'topic',
@@ -15,7 +15,7 @@ const acl = {
   permission: 'allow',
 } as const
 const entry = { principal: 'User:ann', host: '*', operation: 3, permissionType: 3 }
-const every = {
+const matchAll = {
   resourceTypeFilter: 1,
   resourceNameFilter: null,
   patternTypeFilter: 1,
@@ -28,15 +28,20 @@ const every = {
 test('DescribeAcls groups ACLs by resource, and translates ANY and MATCH filters', () => {
   const write = { ...acl, operation: 'write' } as const
   const outcome = { ok: true, value: { acls: [acl, write] } } as const
-  const [operation, response] = planned(describeAcls, every, outcome)
+  const [operation, response] = runPlan(describeAcls, matchAll, outcome)
   expect(operation).toEqual({ filter: {} })
   const resource = { resourceType: 2, resourceName: 'or', patternType: 4 }
   expect(response).toMatchObject({
     response: { errorCode: 0, resources: [{ ...resource, acls: [entry, { operation: 4 }] }] },
   })
-  const match = { ...every, patternTypeFilter: 2, resourceTypeFilter: 2, resourceNameFilter: 'o' }
+  const match = {
+    ...matchAll,
+    patternTypeFilter: 2,
+    resourceTypeFilter: 2,
+    resourceNameFilter: 'o',
+  }
   const disabled = reject('SECURITY_DISABLED', 'off')
-  const [filter, rejected] = planned(describeAcls, match, disabled)
+  const [filter, rejected] = runPlan(describeAcls, match, disabled)
   expect(filter).toEqual({ filter: { resourceType: 'topic', patternType: 'match', name: 'o' } })
   expect(rejected).toMatchObject({ response: { errorCode: 54, resources: [] } })
 })
@@ -45,11 +50,11 @@ test('ACLs on unsupported resource types are rejected, and the others are create
   const creation = { ...entry, resourceType: 2, resourceName: 'or', resourcePatternType: 4 }
   const token = { ...creation, resourceType: 6 }
   const outcome = { ok: true, value: { results: [{}] } } as const
-  const [operation, response] = planned(createAcls, { creations: [token, creation] }, outcome)
+  const [operation, response] = runPlan(createAcls, { creations: [token, creation] }, outcome)
   expect(operation).toEqual({ acls: [acl], takesAnyOperation: true })
   expect(response).toMatchObject({ response: { results: [{ errorCode: 42 }, { errorCode: 0 }] } })
   const deleted = { ok: true, value: { results: [{ deleted: [acl] }] } } as const
-  expect(planned(deleteAcls, { filters: [every] }, deleted)[1]).toMatchObject({
+  expect(runPlan(deleteAcls, { filters: [matchAll] }, deleted)[1]).toMatchObject({
     response: { filterResults: [{ errorCode: 0, matchingAcls: [entry] }] },
   })
 })
@@ -65,7 +70,7 @@ test('a salted password is converted to a SCRAM credential and is not forwarded'
   }
   const error = { code: 'RESOURCE_NOT_FOUND', message: 'no' } as const
   const outcome = { ok: true, value: { users: [{ name: 'bob', error }, { name: 'ann' }] } } as const
-  const [operation, response] = planned(alterUserScramCredentials, request, outcome)
+  const [operation, response] = runPlan(alterUserScramCredentials, request, outcome)
   expect(operation).toMatchObject({
     changes: [
       { name: 'bob', mechanism: 'SCRAM-SHA-512' },

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { kafkaApis } from '../../../../src/core/wire/apis/table.ts'
 
 /** The version ranges that differ from Kafka's, each with the reason why clients are unaffected. */
-const others = {
+const differences = {
   AddPartitionsToTxn: '0-3', // Later versions are for brokers.
   DescribeLogDirs: '1-4', // Version 5 reports cordoned directories.
   Fetch: '4-17', // Version 18 is for followers.
@@ -20,32 +20,35 @@ test('the advertised versions match Kafka’s, apart from the listed differences
     return {
       name: schema.name,
       advertised: `${advertisedMinVersion ?? min}-${max}`,
-      kafkas: schema.versions,
+      kafkaVersions: schema.versions,
     }
   })
   const different = advertised.filter(
-    ({ advertised: ours, kafkas }) => ours !== kafkas && ours !== `${kafkas}-${kafkas}`,
+    ({ advertised: ours, kafkaVersions }) =>
+      ours !== kafkaVersions && ours !== `${kafkaVersions}-${kafkaVersions}`,
   )
   expect(Object.fromEntries(different.map(({ name, advertised: ours }) => [name, ours]))).toEqual(
-    others,
+    differences,
   )
 })
 
 /** The Kafka broker APIs that Sluice does not serve. They are not advertised, so clients never send them. */
 const unserved = [
   ...['AddRaftVoter', 'RemoveRaftVoter'], // `sluice quorum` changes the voters instead.
-  ...['Create', 'Describe', 'Expire', 'Renew'].map((act) => `${act}DelegationToken`),
+  ...['Create', 'Describe', 'Expire', 'Renew'].map((verb) => `${verb}DelegationToken`),
   ...['GetTelemetrySubscriptions', 'PushTelemetry'], // Kafka advertises these only with a plugin.
   // Kafka's brokers send these only to each other.
-  ...['Delete', 'Initialize', 'Read', 'Write'].map((act) => `${act}ShareGroupState`),
+  ...['Delete', 'Initialize', 'Read', 'Write'].map((verb) => `${verb}ShareGroupState`),
   'ReadShareGroupStateSummary',
 ]
 
 test('every Kafka broker API either has a schema with Kafka’s versions or is listed as unserved', () => {
   const golden = new URL('../../../golden/wire/apis-of-kafka-4.3.txt', import.meta.url)
-  const [, ...kafkas] = readFileSync(golden, 'utf8').trim().split('\n')
+  const [, ...kafkaVersions] = readFileSync(golden, 'utf8').trim().split('\n')
   const ours = kafkaApis.map(({ schema }) => `${schema.name} ${schema.versions}`)
-  const missing = kafkas.filter((line) => !ours.includes(line)).map((line) => line.split(' ')[0])
+  const missing = kafkaVersions
+    .filter((line) => !ours.includes(line))
+    .map((line) => line.split(' ')[0])
   expect(missing).toEqual(unserved.toSorted())
-  expect(ours.filter((line) => !kafkas.includes(line))).toEqual([])
+  expect(ours.filter((line) => !kafkaVersions.includes(line))).toEqual([])
 })

@@ -4,24 +4,24 @@ import { topicId as topicIdOf } from '../../../../src/base/id.ts'
 import { type ErrorCode, errorCodes, isRetriable } from '../../../../src/core/api/error-code.ts'
 import { shareAcknowledge, shareFetch } from '../../../../src/core/wire/apis/share-fetch.ts'
 import { ShareSessions } from '../../../../src/core/wire/apis/share-sessions.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 const topicId = topicIdOf('B'.repeat(21) + 'A')
-const nothing = { lost: [], acquired: [], records: [] }
+const emptyResult = { lost: [], acquired: [], records: [] }
 
 /**
  * Returns a function that sends requests over one connection. Each call returns the requested operation, if any, and
  * the response.
  */
 function connection() {
-  const facts = {
+  const context = {
     shareSessions: new ShareSessions(),
     topics: { idOf: () => topicId, nameOf: () => 'jobs' },
   }
   return (
     api: typeof shareFetch,
     shareSessionEpoch: number,
-    more: object = {},
+    overrides: object = {},
     partitions: readonly object[] = [],
   ) => {
     const limits = {
@@ -38,14 +38,22 @@ function connection() {
       topics: [],
       forgottenTopicsData: [],
       ...limits,
-      ...more,
+      ...overrides,
     }
-    const steps = planned(api, request, { ok: true, value: { lockMs: 30_000, partitions } }, facts)
+    const steps = runPlan(
+      api,
+      request,
+      { ok: true, value: { lockMs: 30_000, partitions } },
+      context,
+    )
     return steps.map((step) => (step as { readonly response?: unknown }).response ?? step)
   }
 }
 
-function naming(acknowledgementBatches: readonly object[], ...indexes: readonly number[]): object {
+function withPartitions(
+  acknowledgementBatches: readonly object[],
+  ...indexes: readonly number[]
+): object {
   const partitions = indexes.map((partitionIndex) => ({ partitionIndex, acknowledgementBatches }))
   return { topics: [{ topicId, partitions }] }
 }
@@ -53,7 +61,7 @@ function naming(acknowledgementBatches: readonly object[], ...indexes: readonly 
 test('a session keeps its partitions, shares its epoch between both APIs, and releases its records on close', () => {
   const send = connection()
   expect(send(shareFetch, 1).at(-1)).toMatchObject({ errorCode: 122 })
-  send(shareFetch, 0, naming([], 0, 1))
+  send(shareFetch, 0, withPartitions([], 0, 1))
   const forgottenTopicsData = [{ topicId, partitions: [0] }]
   expect(send(shareFetch, 1, { forgottenTopicsData })[0]).toMatchObject({
     partitions: [{ partition: 1 }],
@@ -66,13 +74,13 @@ test('a session keeps its partitions, shares its epoch between both APIs, and re
 
 test('acknowledgements are merged into runs of one type, and a late one gets INVALID_RECORD_STATE', () => {
   const send = connection()
-  send(shareFetch, 0, naming([], 0))
+  send(shareFetch, 0, withPartitions([], 0))
   const batches = [
     { firstOffset: 0, lastOffset: 3, acknowledgeTypes: [1, 1, 2, 3] },
     { firstOffset: 7, lastOffset: 9, acknowledgeTypes: [4] },
   ]
-  const late = { topicId, partition: 0, ...nothing, lost: [{ first: 7, last: 7 }] }
-  const [operation, response] = send(shareAcknowledge, 1, naming(batches, 0), [late])
+  const late = { topicId, partition: 0, ...emptyResult, lost: [{ first: 7, last: 7 }] }
+  const [operation, response] = send(shareAcknowledge, 1, withPartitions(batches, 0), [late])
   const acknowledgements = [
     { first: 0, last: 1, type: 'accept' },
     { first: 2, last: 2, type: 'release' },
@@ -81,16 +89,16 @@ test('acknowledgements are merged into runs of one type, and a late one gets INV
   ]
   expect(operation).toMatchObject({ partitions: [{ acknowledgements }] })
   expect(response).toMatchObject({ responses: [{ partitions: [{ errorCode: 121 }] }] })
-  const odd = naming([{ firstOffset: 0, lastOffset: 2, acknowledgeTypes: [1, 1] }], 0)
-  expect(send(shareAcknowledge, 2, odd).at(-1)).toMatchObject({
+  const invalid = withPartitions([{ firstOffset: 0, lastOffset: 2, acknowledgeTypes: [1, 1] }], 0)
+  expect(send(shareAcknowledge, 2, invalid).at(-1)).toMatchObject({
     responses: [{ partitions: [{ errorCode: 42 }] }],
   })
 })
 
 test('every retriable partition error maps to a code that Kafka’s share consumer retries', () => {
   const numberOf = (code: ErrorCode): unknown => {
-    const failed = { topicId, partition: 0, ...nothing, error: { code, message: '' } }
-    const response = connection()(shareFetch, 0, naming([], 0), [failed]).at(-1)
+    const failed = { topicId, partition: 0, ...emptyResult, error: { code, message: '' } }
+    const response = connection()(shareFetch, 0, withPartitions([], 0), [failed]).at(-1)
     return (response as { responses: { partitions: { errorCode: number }[] }[] }).responses[0]
       ?.partitions[0]?.errorCode
   }
@@ -98,6 +106,6 @@ test('every retriable partition error maps to a code that Kafka’s share consum
 })
 
 test('a request with maxBytes 0 acquires no records, as in Kafka', () => {
-  const [operation] = connection()(shareFetch, 0, { ...naming([], 0), maxBytes: 0 })
+  const [operation] = connection()(shareFetch, 0, { ...withPartitions([], 0), maxBytes: 0 })
   expect(operation).toMatchObject({ recordCountMax: 0 })
 })

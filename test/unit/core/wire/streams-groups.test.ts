@@ -128,8 +128,8 @@ function joinResponse(): Step<unknown> {
 
 test('copartition indexes resolve to topic names, and an out-of-range index is dropped', () => {
   const request: StreamsGroupHeartbeatRequest = join().request
-  const [part] = request.topology?.subtopologies ?? []
-  expect(part?.copartitionGroups).toEqual([
+  const [subtopology] = request.topology?.subtopologies ?? []
+  expect(subtopology?.copartitionGroups).toEqual([
     { topics: ['users', 'words-repartition'], patterns: [] },
   ])
 })

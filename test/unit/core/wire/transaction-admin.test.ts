@@ -7,7 +7,7 @@ import {
   describeTransactions,
   listTransactions,
 } from '../../../../src/core/wire/apis/transaction-admin.ts'
-import { planned } from './planned.ts'
+import { runPlan } from './planned.ts'
 
 const topic = topicId('BBBBBBBBBBBBBBBBBBBBBB')
 const open = { transactionalId: 'ledger', producerId: 7, producerEpoch: 2 }
@@ -19,7 +19,7 @@ test('ListTransactions uses Kafka’s state names, and reports unknown state fil
     durationFilter: 5,
   }
   const transactions = [{ ...open, state: 'prepare-commit' }]
-  expect(planned(listTransactions, request, { ok: true, value: { transactions } })).toEqual([
+  expect(runPlan(listTransactions, request, { ok: true, value: { transactions } })).toEqual([
     { states: ['prepare-commit'], runsLongerThanMs: 5 },
     {
       response: {
@@ -39,7 +39,7 @@ test('DescribeTransactions returns a transaction’s partitions, or an error for
   const error = reject('TRANSACTIONAL_ID_NOT_FOUND', 'no')
   const value = { transactions: [{ transactionalId: 'ledger', transaction }, { error }] }
   const request = { transactionalIds: ['ledger', 'other'] }
-  expect(planned(describeTransactions, request, { ok: true, value })[1]).toMatchObject({
+  expect(runPlan(describeTransactions, request, { ok: true, value })[1]).toMatchObject({
     response: {
       transactionStates: [
         { errorCode: 0, transactionState: 'Ongoing', transactionStartTimeMs: 5, topics },
@@ -59,10 +59,10 @@ test('DescribeProducers returns each producer’s last timestamp and open transa
     ],
   }
   const idOf = (name: string): TopicId | undefined => (name === 'orders' ? topic : undefined)
-  const facts = { wallMs: () => 5000, topics: { idOf, nameOf: () => undefined } }
+  const context = { wallMs: () => 5000, topics: { idOf, nameOf: () => undefined } }
   const outcome = { ok: true, value: { partitions: [{ producers }] } } as const
   const expected = { producerId: 7, producerEpoch: 2, lastTimestamp: 4900, coordinatorEpoch: -1 }
-  expect(planned(describeProducers, request, outcome, facts)).toMatchObject([
+  expect(runPlan(describeProducers, request, outcome, context)).toMatchObject([
     { partitions: [{ topicId: topic, partition: 3 }] },
     {
       response: {

@@ -3,7 +3,7 @@
  */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
-import { lend } from '../../../../src/base/lent-memory.ts'
+import { trackBuffer } from '../../../../src/base/lent-memory.ts'
 import { pair, topic } from './fixture.ts'
 
 test('concurrent large responses arrive intact, and their read buffers are freed', async () => {
@@ -18,7 +18,7 @@ test('concurrent large responses arrive intact, and their read buffers are freed
   await using both = await pair({
     fetch: async ({ partitions: [requested] }) => {
       const read = new Uint8Array(bytesMax).fill(requested?.fetchOffset ?? 0)
-      lend(read.buffer, [read])
+      trackBuffer(read.buffer, [read])
       reads.push(read)
       const partitions = [{ ...topicPartition, ...offsets, records: [read] }]
       return Promise.resolve({ ok: true, value: { partitions } })

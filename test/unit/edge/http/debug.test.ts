@@ -11,10 +11,10 @@ import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 const server = new WebServer({
   rules: {
     requiresCredentials: false,
-    needsCertificate: false,
+    requiresCertificate: false,
     allowsAnonymous: false,
     hasTls: false,
-    opensToOthers: true,
+    allowsRemoteAccess: true,
     allowsPlaintextAuth: false,
     hostNames: ['sluice.example.com'],
   },

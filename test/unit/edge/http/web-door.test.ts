@@ -86,10 +86,10 @@ async function serve(
 ): Promise<WebFixture> {
   const rules = {
     requiresCredentials: false,
-    needsCertificate: false,
+    requiresCertificate: false,
     allowsAnonymous: false,
     hasTls: tls !== undefined,
-    opensToOthers: false,
+    allowsRemoteAccess: false,
     allowsPlaintextAuth: false,
     hostNames: ['sluice.example.com'],
     ...overrides,
@@ -242,7 +242,7 @@ test('with authentication, API routes require credentials, remote clients requir
 })
 
 test('if the cluster requires client certificates, local clients need one too', async () => {
-  await using server = await serve({ needsCertificate: true })
+  await using server = await serve({ requiresCertificate: true })
   expect((await server.call('/all')).text).toBe('{"all":"CERTIFICATE_REQUIRED"}')
   expect((await server.call('/livez')).status).toBe(200)
 })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { offsetsTopic, transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
-import { type TransactionOf } from '../../../../src/core/api/transactions.ts'
+import { type TransactionIdentity } from '../../../../src/core/api/transactions.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
 
@@ -17,7 +17,7 @@ interface CoordinatorCluster {
   readonly followers: readonly number[]
   /** A broker that has none of these roles. */
   readonly other: number
-  readonly producer: TransactionOf
+  readonly producer: TransactionIdentity
   /** Cuts or heals one direction of the network links between brokers. */
   readonly setLinks: (
     action: 'cut' | 'heal',

@@ -10,7 +10,7 @@ import { Authorizer } from '../../../../src/core/access/authorizer.ts'
 import { guards } from '../../../../src/core/access/guards/table.ts'
 import { type ApiName, apis } from '../../../../src/core/api/apis.ts'
 import { apiNames, apisOfBrokers } from '../../../../src/core/api/operations.ts'
-import { ownNode } from '../../../../src/core/api/request-context.ts'
+import { localNodePrincipal } from '../../../../src/core/api/request-context.ts'
 import { type Kind } from '../../../../src/core/api/shape.ts'
 import { quotaResource } from '../../../../src/core/config/client-quotas.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
@@ -127,7 +127,7 @@ async function broker(current = image): Promise<{
     openAudit: () => ({ tell: (line: AuditRecord) => records.push(line) }),
     listeners: { listen: async (listen: ListenOptions) => Promise.resolve(opened.push(listen)) },
   } as never
-  const superUsers = new Set([ownNode])
+  const superUsers = new Set([localNodePrincipal])
   const authorizer = new Authorizer({ image: () => current, superUsers, allowsUnlisted: false })
   const authorization = { authorizer, isReady: () => true }
   const part = (): never => ({ handle }) as never
@@ -237,7 +237,7 @@ test.each(
   const everyUser = quotaResource({ type: 'user', name: '' })
   const quotas = image.quotas.set(everyUser, { [quota]: '100' })
   const { send, sleepsMs } = await broker({ ...image, quotas })
-  await send(path, ownNode, api, sample(apis[api].request))
+  await send(path, localNodePrincipal, api, sample(apis[api].request))
   expect(sleepsMs).toEqual([])
   await send(path, 'User:ann', api, sample(apis[api].request))
   expect(Math.max(...sleepsMs)).toBeGreaterThan(5000)

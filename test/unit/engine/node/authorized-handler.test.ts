@@ -4,7 +4,10 @@ import { offset, partitionIndex, topicId } from '../../../../src/base/id.ts'
 import { PersistentMap } from '../../../../src/base/persistent-map.ts'
 import { type Apis, type ApiName } from '../../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
-import { ownNode, type RequestContext } from '../../../../src/core/api/request-context.ts'
+import {
+  localNodePrincipal,
+  type RequestContext,
+} from '../../../../src/core/api/request-context.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
 import { type MetadataImage } from '../../../../src/core/metadata/image/image.ts'
 import { type Acl, aclKey } from '../../../../src/core/security/acl.ts'
@@ -77,7 +80,7 @@ class Fixture {
       isReady: () => this.isReady,
       authorizer: new Authorizer({
         image: () => this.image,
-        superUsers: new Set(['User:admin', ownNode]),
+        superUsers: new Set(['User:admin', localNodePrincipal]),
         allowsUnlisted: false,
       }),
     }).handle(api, request, context)
@@ -178,5 +181,7 @@ test('a starting node rejects all callers but super users until it has loaded th
   const stage = new Fixture()
   stage.isReady = false
   expect(await stage.request('describe-features', {})).toMatchObject({ code: 'NOT_READY' })
-  expect(await stage.request('describe-features', {}, ownNode)).toMatchObject({ ok: true })
+  expect(await stage.request('describe-features', {}, localNodePrincipal)).toMatchObject({
+    ok: true,
+  })
 })

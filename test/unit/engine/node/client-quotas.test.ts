@@ -77,11 +77,16 @@ function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) 
 }
 
 test('a producer over its quota is throttled until its bytes are paid off, and may burst one second of quota after idling', async () => {
-  const { ask: send, pauses, pause, time } = quotas([client('a'), 'producer_byte_rate', '1000'])
-  await send('produce', { pause })
-  await send('produce', { pause })
+  const {
+    ask: send,
+    pauses,
+    pause: throttle,
+    time,
+  } = quotas([client('a'), 'producer_byte_rate', '1000'])
+  await send('produce', { throttle })
+  await send('produce', { throttle })
   time.nowMs += 60 * second
-  await send('produce', { pause })
+  await send('produce', { throttle })
   expect(pauses).toEqual([2 * second, 5 * second, 2 * second])
 })
 
@@ -95,16 +100,24 @@ test('a client that cannot be told to pause gets a delayed response, but before 
 test('a producer that evades throttling by reconnecting gets delayed responses once it is 15 s over its quota', async () => {
   const { ask: send, pauses } = quotas([client('a'), 'producer_byte_rate', '500'])
   const escape = (): void => undefined
-  for (let count = 0; count < 4; count++) await send('produce', { pause: escape })
+  for (let count = 0; count < 4; count++) await send('produce', { throttle: escape })
   expect(pauses).toEqual([2 * second, 8 * second])
 })
 
 test('a fetch returns at most one second of quota, and nothing while the consumer is over the debt limit', async () => {
-  const { ask: send, handled, pause, time } = quotas([client('a'), 'consumer_byte_rate', '10'])
+  const {
+    ask: send,
+    handled,
+    pause: throttle,
+    time,
+  } = quotas([client('a'), 'consumer_byte_rate', '10'])
   const request = { bytesMax: 1_000_000 }
   await send('fetch', {}, request) // a batch of 600 bytes is returned in full
   expect(await send('fetch', {}, request)).toMatchObject({ code: 'THROTTLED' })
-  expect(await send('fetch', { pause }, request)).toEqual({ ok: true, value: { partitions: [] } })
+  expect(await send('fetch', { throttle }, request)).toEqual({
+    ok: true,
+    value: { partitions: [] },
+  })
   expect(handled).toEqual([{ api: 'fetch', request: { bytesMax: 10 } }])
   time.nowMs += 50 * second
   await send('fetch', {}, request)
@@ -171,10 +184,10 @@ test('a user quota is shared by all its client IDs, and a user and client quota 
 })
 
 test('request_percentage limits a user’s request time, and throttles for at most a second', async () => {
-  const { ask: send, pauses, pause } = quotas([user('ann'), 'request_percentage', '10'])
-  await send('metadata', { pause, costMs: 50 })
-  await send('metadata', { pause, costMs: 100 })
-  await send('metadata', { pause, costMs: 900 })
+  const { ask: send, pauses, pause: throttle } = quotas([user('ann'), 'request_percentage', '10'])
+  await send('metadata', { throttle, costMs: 50 })
+  await send('metadata', { throttle, costMs: 100 })
+  await send('metadata', { throttle, costMs: 900 })
   expect(pauses).toEqual([400, second])
 })
 
@@ -187,11 +200,11 @@ test('topic mutations beyond the quota are rejected individually, with a throttl
   const {
     ask: send,
     pauses,
-    pause,
+    pause: throttle,
     handled,
     time,
   } = quotas([user('ann'), 'controller_mutation_rate', '0.5'])
-  const outcome = await send('create-topics', { pause }, topics('x', 'y', 'z'))
+  const outcome = await send('create-topics', { throttle }, topics('x', 'y', 'z'))
   expect(outcome).toMatchObject({
     value: {
       topics: [{ name: 'done' }, { name: 'z', error: { code: 'THROTTLING_QUOTA_EXCEEDED' } }],
@@ -202,7 +215,7 @@ test('topic mutations beyond the quota are rejected individually, with a throttl
   expect(pauses).toEqual([2 * second])
   time.nowMs += 12 * second
   const removal = { names: ['old'] }
-  for (let count = 0; count < 3; count++) await send('delete-topics', { pause }, removal)
+  for (let count = 0; count < 3; count++) await send('delete-topics', { throttle }, removal)
   expect(handled).toHaveLength(3)
 })
 
@@ -210,11 +223,11 @@ test('an old client has all topics created and is then throttled, and a client t
   const {
     ask: send,
     pauses,
-    pause,
+    pause: throttle,
     handled,
   } = quotas([user('ann'), 'controller_mutation_rate', '1'])
   const many = topics(...Array.from({ length: 10 }, (_, index) => `t${index}`))
-  await send('create-topics', { pause }, { ...many, pausesAfterwards: true })
+  await send('create-topics', { throttle }, { ...many, pausesAfterwards: true })
   expect(handled[0]?.request).toMatchObject(many)
   expect(pauses).toEqual([20 * second])
   expect(await send('create-topics', {}, topics('x'))).toMatchObject({ code: 'THROTTLED' })

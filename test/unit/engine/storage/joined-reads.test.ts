@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
-import { letGo } from '../../../../src/base/lent-memory.ts'
+import { releaseSlice } from '../../../../src/base/lent-memory.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { type FileStore } from '../../../../src/engine/ports/file-store.ts'
@@ -110,7 +110,8 @@ test('a reader that releases its buffers does not affect other readers', async (
     const read = async (log: PartitionLog): Promise<LogRead> =>
       log.read({ from: offset(0), bytesMax: 1e6 })
     const reads = await Promise.all(logs.flatMap((log) => [read(log), read(log)]))
-    for (const [index, { slices }] of reads.entries()) if (index % 2 === 0) slices.forEach(letGo)
+    for (const [index, { slices }] of reads.entries())
+      if (index % 2 === 0) slices.forEach(releaseSlice)
     const kept = reads.filter((_, index) => index % 2 === 1)
     const written = logs.map((_, index) => batchOf(index))
     expect(kept.map(({ slices }) => concatBytes(slices))).toEqual(written)

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
-import { letGo } from '../../../../src/base/lent-memory.ts'
+import { releaseSlice } from '../../../../src/base/lent-memory.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { type LogQuery } from '../../../../src/engine/storage/log-query.ts'
 import { type PartitionLog } from '../../../../src/engine/storage/partition-log.ts'
@@ -41,7 +41,7 @@ async function read(log: PartitionLog, at: number, more?: Partial<LogQuery>): Pr
   const query = { from: offset(at), bytesMax: 1_000_000, readsAhead: true, ...more }
   const { slices } = await log.read(query)
   const text = textOf(concatBytes(slices))
-  slices.forEach(letGo)
+  slices.forEach(releaseSlice)
   return text
 }
 

@@ -9,7 +9,7 @@ import {
 } from '../../../../core/controller/placement/even-out.ts'
 import { countHosts } from '../../../../core/metadata/machines.ts'
 import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
-import { decodeLoosely, decodeText } from '../../../../base/encoding.ts'
+import { decodeLeniently, decodeText } from '../../../../base/encoding.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { areDown, brokersDown } from '../../unavailable-nodes.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
@@ -135,7 +135,7 @@ export async function readPlan(
   const decoded = decodeText(bytes)
   // Topic names are ASCII, so a comment in another encoding is harmless. UTF-16 without a byte-order mark cannot be
   // parsed.
-  const text = decodeLoosely(bytes)
+  const text = decodeLeniently(bytes)
   if (!decoded.ok && text.includes('\0'))
     throw new CommandError('USAGE', `${where} ${decoded.reason}.`)
   const entries = entriesIn(text, where)

@@ -9,7 +9,7 @@ import { concatBytes, textOf } from '../../../../../src/base/bytes.ts'
 import { epoch, nodeId, offset, partitionIndex } from '../../../../../src/base/id.ts'
 import {
   type Acknowledgement,
-  type PartitionShared,
+  type SharePartitionFetched,
   type ShareFetchRequest,
 } from '../../../../../src/core/api/share-groups.ts'
 import { verifyBatch } from '../../../../../src/core/record/batch-header.ts'
@@ -21,7 +21,7 @@ type FetchOptions = Partial<ShareFetchRequest> & { readonly acks?: readonly Ackn
 type Fetch = (
   memberId: string,
   options?: FetchOptions,
-) => Promise<Partial<PartitionShared> & { got: string[] }>
+) => Promise<Partial<SharePartitionFetched> & { got: string[] }>
 
 function ack(type: Acknowledgement['type'], first: number, last = first): FetchOptions {
   return { acks: [{ type, first: offset(first), last: offset(last) }], recordCountMax: 0 }
