@@ -6,7 +6,7 @@ import { type Setting } from '../../src/core/config/define.ts'
 import { groupSettings } from '../../src/core/config/group-settings.ts'
 import { httpSettings } from '../../src/core/config/http-settings.ts'
 import { logSettings } from '../../src/core/config/log-settings.ts'
-import { machineSettings } from '../../src/core/config/machine-settings.ts'
+import { processSettings } from '../../src/core/config/machine-settings.ts'
 import { memorySettings } from '../../src/core/config/memory-settings.ts'
 import { mirrorNodeSettings } from '../../src/core/config/mirror-settings.ts'
 import { nodeSettings } from '../../src/core/config/node-settings.ts'
@@ -19,14 +19,18 @@ import { securitySettings } from '../../src/core/config/security-settings.ts'
 import { settings } from '../../src/core/config/settings.ts'
 import { shareSettings } from '../../src/core/config/share-settings.ts'
 import { throttleSettings } from '../../src/core/config/throttle-settings.ts'
-import { idleDoc, idleTopicSettings, topicSettings } from '../../src/core/config/topic-settings.ts'
+import {
+  ignoredDoc,
+  ignoredTopicSettings,
+  topicSettings,
+} from '../../src/core/config/topic-settings.ts'
 import { printSettingValue } from '../../src/core/config/value.ts'
 import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
 
 type Entries = readonly (readonly [string, Setting])[]
 
 const sections: Readonly<Record<string, Readonly<Record<string, Setting>>>> = {
-  'Node and listeners': { ...nodeSettings, ...machineSettings },
+  'Node and listeners': { ...nodeSettings, ...processSettings },
   'Topics, logs and retention': logSettings,
   Replication: { ...replicationSettings, ...throttleSettings },
   'Controller and metadata quorum': quorumSettings,
@@ -68,7 +72,7 @@ ${table(
 export function configurationPage(): Page {
   const ofTopics: Entries = [
     ...Object.entries(topicSettings).map(([key, nodeKey]) => [key, settings[nodeKey]] as const),
-    ...Object.entries(idleTopicSettings).filter(([, { doc }]) => doc !== idleDoc),
+    ...Object.entries(ignoredTopicSettings).filter(([, { doc }]) => doc !== ignoredDoc),
   ]
   const ofGroups = Object.entries(groupSettings)
   const quotas = Object.entries({ ...clientQuotas, ...addressQuotas })

@@ -4,10 +4,10 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { idleKafkaKey, kafkaMeanings } from '../../src/core/config/kafka-keys.ts'
+import { classifyKafkaKey, kafkaAliases } from '../../src/core/config/kafka-keys.ts'
 import { missingProtection } from '../../src/core/config/kafka-security-keys.ts'
 import { parseSettings } from '../../src/core/config/parse.ts'
-import { idleDoc, idleTopicSettings } from '../../src/core/config/topic-settings.ts'
+import { ignoredDoc, ignoredTopicSettings } from '../../src/core/config/topic-settings.ts'
 import { printSettingValue } from '../../src/core/config/value.ts'
 import { kafkaApis } from '../../src/core/wire/apis/table.ts'
 import {
@@ -139,7 +139,7 @@ function otherSettings(): readonly string[] {
   })
   const withoutEffect = goldenRows('broker')
     .map(([key = '']) => key)
-    .filter((key) => idleKafkaKey(key) !== undefined)
+    .filter((key) => classifyKafkaKey(key) !== undefined)
   const rejected = withoutEffect.filter(
     (key) => missingProtection(key, 'custom', secured) !== undefined,
   )
@@ -147,7 +147,7 @@ function otherSettings(): readonly string[] {
     '### Settings with another name',
     table(
       ['Kafka', 'Sluice'],
-      Object.entries(kafkaMeanings).map(([key, meaning]) => [code(key), code(meaning.key)]),
+      Object.entries(kafkaAliases).map(([key, meaning]) => [code(key), code(meaning.key)]),
     ),
     'A topic’s `segment.bytes` or `max.message.bytes` outside Sluice’s range is stored as the nearest valid value.',
     '### Settings that stop a node',
@@ -156,7 +156,9 @@ function otherSettings(): readonly string[] {
     '### Ignored topic settings',
     'These are stored and returned by DescribeConfigs, but have no effect.',
     list(
-      Object.entries(idleTopicSettings).flatMap(([key, { doc }]) => (doc === idleDoc ? key : [])),
+      Object.entries(ignoredTopicSettings).flatMap(([key, { doc }]) =>
+        doc === ignoredDoc ? key : [],
+      ),
     ),
     '### Ignored broker settings',
     'These are accepted but have no effect. A node lists the ones in its configuration when it starts. One exception: through Kafka’s admin API, `log.flush.interval.messages` sets `log.flush`.',

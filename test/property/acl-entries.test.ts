@@ -14,7 +14,7 @@ import {
   resourceTypes,
 } from '../../src/core/security/acl.ts'
 import { AclIndex } from '../../src/core/security/acl-index.ts'
-import { plainAddress } from '../../src/core/security/address.ts'
+import { normalizeAddress } from '../../src/core/security/address.ts'
 
 const entry: Acl = {
   resourceType: 'topic',
@@ -104,7 +104,7 @@ test('an IPv6 address is normalized to Node’s canonical form', () => {
     fc.property(fc.ipV6(), (address) => {
       const spelled = new URL(`http://[${address}]`).hostname.slice(1, -1)
       fc.pre(!spelled.startsWith('::ffff:'))
-      expect(plainAddress(address)).toBe(spelled)
+      expect(normalizeAddress(address)).toBe(spelled)
     }),
     { numRuns: 3000 },
   )

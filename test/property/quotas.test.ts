@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import {
   type QuotaEntity,
   quotaEntityOf,
-  quotaInForce,
+  effectiveQuota,
   quotaResource,
 } from '../../src/core/config/client-quotas.ts'
 
@@ -35,7 +35,7 @@ test('the most specific quota applies: user before client ID, and an exact name 
       const layer = entities.map(
         (entity, value) => [quotaResource(entity), { request_percentage: String(value) }] as const,
       )
-      const found = quotaInForce(
+      const found = effectiveQuota(
         { quotas: new Map(layer) },
         { user, clientId },
         'request_percentage',

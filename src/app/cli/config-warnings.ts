@@ -1,8 +1,8 @@
 /** Warns when a setting that was just changed is ignored, is stored in another form, or weakens durability. */
 import { ownEntry } from '../../base/own-entry.ts'
-import { isIdleAtRunTime } from '../../core/config/kafka-keys.ts'
+import { isIgnoredDynamicKey } from '../../core/config/kafka-keys.ts'
 import { topicConfigOf } from '../../core/config/kafka-names.ts'
-import { idleDoc, idleTopicSettings } from '../../core/config/topic-settings.ts'
+import { ignoredDoc, ignoredTopicSettings } from '../../core/config/topic-settings.ts'
 import { type Shell } from './shell.ts'
 
 /** Prints a note for each such setting in `changes`, which apply to a topic, a broker or the cluster. */
@@ -12,7 +12,9 @@ export function printConfigWarnings(
   changes: Readonly<Record<string, string | undefined>>,
 ): void {
   const isIgnored = (key: string): boolean =>
-    type === 'topic' ? ownEntry(idleTopicSettings, key)?.doc === idleDoc : isIdleAtRunTime(key)
+    type === 'topic'
+      ? ownEntry(ignoredTopicSettings, key)?.doc === ignoredDoc
+      : isIgnoredDynamicKey(key)
   const keys = Object.keys(changes).filter((key) => changes[key] !== undefined && isIgnored(key))
   if (keys.length > 0)
     shell.note(`Accepted for compatibility with Kafka, but ignored: ${keys.join(', ')}.`)

@@ -10,7 +10,7 @@ import {
   sourceMechanisms,
   type SourceTls,
 } from '../../core/api/mirrors.ts'
-import { readProperties, remarksOnEscapes } from '../../core/config/properties.ts'
+import { readProperties, escapeWarnings } from '../../core/config/properties.ts'
 import { unquoted } from '../../core/config/value.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
 import { readJaasOptions } from '../../core/security/node-login.ts'
@@ -45,7 +45,7 @@ export function sourceAccessOf(
   shell: Pick<Shell, 'note'>,
 ): SourceAccess {
   const text = fromConfig === undefined ? '' : readText(fromConfig)
-  for (const note of remarksOnEscapes(text, fromConfig ?? '')) shell.note(note)
+  for (const note of escapeWarnings(text, fromConfig ?? '')) shell.note(note)
   const properties = withoutQuotes(readProperties(text), shell)
   const addresses = given ?? properties['bootstrap.servers']
   if (addresses === undefined) throw usageError('Specify the source cluster: --from HOST:PORT.')

@@ -3,7 +3,7 @@
  * controller's advertised address. It also validates `listener.security.protocol.map`.
  */
 import { type SettingLayer, type SourcedSetting } from '../../core/config/parse.ts'
-import { wrongProtocolMap } from '../../core/config/security-protocol.ts'
+import { validateProtocolMap } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 
 interface Parsed {
@@ -21,7 +21,7 @@ export function applyKafkaDefaults(
   const rawOf = (key: string): string =>
     layers.find(({ values }) => values[key] !== undefined)?.values[key] ?? ''
   const names = settings.listeners.map(nameOf)
-  const problem = wrongProtocolMap(settings, names)
+  const problem = validateProtocolMap(settings, names)
   if (problem !== undefined) return { ok: false, message: `${problem}.` }
   const changes: Changes = {
     ...brokerListener({ settings, sourced }, names),

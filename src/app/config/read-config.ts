@@ -9,7 +9,7 @@ import {
   type SettingLayer,
   type SourcedSetting,
 } from '../../core/config/parse.ts'
-import { readProperties, remarksOnEscapes } from '../../core/config/properties.ts'
+import { readProperties, escapeWarnings } from '../../core/config/properties.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { decodeText } from '../../base/encoding.ts'
@@ -67,7 +67,7 @@ export async function readConfig(input: ConfigInput): Promise<LoadedConfig> {
   if (!adapted.ok) throw invalid(adapted.message)
   checkRoles(adapted.settings)
   const listenerWarnings = advertisedListenerWarnings(adapted.settings)
-  return { ...adapted, remarks: [...notes, ...parsed.remarks, ...listenerWarnings] }
+  return { ...adapted, remarks: [...notes, ...parsed.warnings, ...listenerWarnings] }
 }
 
 /** Splits `key=value` at the first `=`. */
@@ -86,7 +86,7 @@ async function fileLayer(
   const text = decoded.text.replaceAll(/\r\n?/g, '\n') // a lone CR would not end a YAML comment
   const isYaml = /\.ya?ml$/i.test(path)
   const values = isYaml ? await readYaml(text, path) : readProperties(text)
-  const notes = isYaml ? [] : remarksOnEscapes(text, path)
+  const notes = isYaml ? [] : escapeWarnings(text, path)
   return { layer: { source: 'file', where: path, values }, remarks: notes }
 }
 

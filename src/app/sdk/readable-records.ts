@@ -1,6 +1,6 @@
 /** Converts keys and values between their schema registry encoding and JSON, for the CLI and the console. */
 import { RecentMap } from '../../base/recent-map.ts'
-import { type Effort } from '../../core/schema/bounds.ts'
+import { type StepBudget } from '../../core/schema/bounds.ts'
 import { schemaIdAt } from '../../core/schema/framing.ts'
 import { recordJson, type RecordJson } from '../../edge/schema/record-json.ts'
 import { type ClusterView } from '../../engine/client/cluster-view.ts'
@@ -40,7 +40,10 @@ export class ReadableRecords {
   }
 
   /** Returns undefined if no registered schema can decode the bytes, or if decoding exceeds `effort`. Never rejects. */
-  async read(bytes: Uint8Array | undefined, effort?: Effort): Promise<ReadableValue | undefined> {
+  async read(
+    bytes: Uint8Array | undefined,
+    effort?: StepBudget,
+  ): Promise<ReadableValue | undefined> {
     const id = this.#uncachedId(bytes)
     try {
       if (id !== undefined) await this.#loadConverter(id)
@@ -56,7 +59,7 @@ export class ReadableRecords {
   }
 
   /** Like `read`, but uses only cached schemas. */
-  readCached(bytes: Uint8Array | undefined, effort?: Effort): ReadableValue | undefined {
+  readCached(bytes: Uint8Array | undefined, effort?: StepBudget): ReadableValue | undefined {
     const schemaId = bytes && schemaIdAt(bytes)
     if (bytes === undefined || schemaId === undefined) return undefined
     const converter = this.#converters.get(schemaId)

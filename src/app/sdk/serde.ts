@@ -4,7 +4,7 @@
  */
 import { markReadOnly, type Serde } from '../../base/serde.ts'
 import { avroCodec } from '../../edge/schema/avro-codec.ts'
-import { jsonCheck, jsonCodec } from '../../edge/schema/json-codec.ts'
+import { jsonValidator, jsonCodec } from '../../edge/schema/json-codec.ts'
 import { generatedCodec, textCodec } from '../../edge/schema/protobuf-codec.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type RegistryOptions, schemaSerde } from '../../engine/client/schemas/schema-serde.ts'
@@ -87,7 +87,10 @@ function json<T>(schema?: object, options: SchemaOptions = {}): Serde<T> {
 }
 
 function ofJsonSchema<T>(text: string): SchemaCodec<T> {
-  const [checkWrite, checkRead] = [jsonCheck(text, {}), jsonCheck(text, { fillsDefaults: true })]
+  const [checkWrite, checkRead] = [
+    jsonValidator(text, {}),
+    jsonValidator(text, { fillsDefaults: true }),
+  ]
   const { deserialize } = plain.json<T>()
   const checked = (value: T, check: typeof checkRead): T => {
     const violation = check(value)

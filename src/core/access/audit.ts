@@ -6,7 +6,7 @@ import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
 import { type ErrorCode, type ItemError, type Outcome } from '../api/error-code.ts'
 import { type Authorizer } from './authorizer.ts'
-import { type AuditedChange, changesOf, entryText, onTopic } from './deeds.ts'
+import { type AuditedChange, changesOf, formatAcl, onTopic } from './deeds.ts'
 
 /** One administrative change or one denied access. */
 export interface AuditEvent {
@@ -51,19 +51,23 @@ export function auditEvents<A extends ApiName>(
   const changes = changesOf(api, { request, response: outcome.value, nameOf })
   return [
     ...deniedItemEvents(outcome.value),
-    ...changes.map((change) => allowed(change, completed, authorizer)),
+    ...changes.map((change) => allowedEvent(change, completed, authorizer)),
   ]
 }
 
 /**
  * The event for a topic that was created automatically because the caller used it or named it in a Streams topology.
  */
-export function topicMade(
+export function topicCreatedEvent(
   name: string,
   caller: Caller,
   authorizer: Authorizer | undefined,
 ): AuditEvent {
-  return allowed(onTopic('create', name, 'created automatically on first use'), caller, authorizer)
+  return allowedEvent(
+    onTopic('create', name, 'created automatically on first use'),
+    caller,
+    authorizer,
+  )
 }
 
 /** Returns an event for each item in the response's arrays that has an authorization error. */
@@ -78,18 +82,18 @@ function deniedItemEvents(response: object): readonly AuditEvent[] {
   return events
 }
 
-function allowed(
+function allowedEvent(
   { operation, resource, detail }: AuditedChange,
   { principal, peer }: Caller,
   authorizer: Authorizer | undefined,
 ): AuditEvent {
-  const found = authorizer?.reasonFor({ principal, peer, operation, resource }) ?? 'no authorizer'
+  const grant = authorizer?.reasonFor({ principal, peer, operation, resource }) ?? 'no authorizer'
   return {
     isAllowed: true,
     operation,
     resource: resource.type === 'cluster' ? 'cluster' : `${resource.type} ${resource.name}`,
     ...(detail !== undefined && { detail }),
-    by: typeof found === 'string' ? found : entryText(found),
+    by: typeof grant === 'string' ? grant : formatAcl(grant),
   }
 }
 
@@ -103,7 +107,7 @@ const missingPermissionPattern =
  */
 export function deniedEvent({ message }: Pick<ItemError, 'message'>): AuditEvent {
   const reason = message.replace(/\. (?:To grant it, run|This grants it): .*$/s, '')
-  const [, operation, what = ''] = missingPermissionPattern.exec(reason) ?? []
-  const resource = what.replace(/^transactional id/, 'transactional-id')
+  const [, operation, resourceText = ''] = missingPermissionPattern.exec(reason) ?? []
+  const resource = resourceText.replace(/^transactional id/, 'transactional-id')
   return { isAllowed: false, ...(operation !== undefined && { operation, resource }), reason }
 }

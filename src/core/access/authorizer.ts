@@ -17,13 +17,13 @@ import {
   wildcard,
 } from '../security/acl.ts'
 import { AclIndex, type Caller } from '../security/acl-index.ts'
-import { plainAddress } from '../security/address.ts'
+import { normalizeAddress } from '../security/address.ts'
 
 export interface AuthorizerOptions {
   readonly image: () => Pick<MetadataImage, 'acls' | 'topics' | 'topicIds'>
   readonly superUsers: ReadonlySet<string>
   /** `allow.everyone.if.no.acl.found`: whether any user may access a resource that has no ACL. */
-  readonly allowsUnlisted: boolean
+  readonly allowsIfNoAcl: boolean
 }
 
 /** Maximum number of callers in the cache. The most recent ones are kept. */
@@ -35,7 +35,7 @@ export class Authorizer {
   #index = new AclIndex([])
   /** True if any ACL is restricted to one host. */
   #dependsOnHost = false
-  #known = new RecentMap<string, Access>(callerCountMax)
+  #cache = new RecentMap<string, Access>(callerCountMax)
   /** The caller of the previous request, which often also sends the next one. */
   #last: (Caller & { readonly access: Access | undefined }) | undefined
 
@@ -46,7 +46,7 @@ export class Authorizer {
   /** Returns the permissions of a caller, or undefined for a super user. `peer` is the caller's address and port. */
   accessOf(principal: string, peer: string): Access | undefined {
     const { acls } = this.#options.image()
-    if (acls !== this.#acls) this.#learn(acls)
+    if (acls !== this.#acls) this.#rebuildIndex(acls)
     const host = this.#dependsOnHost ? hostOf(peer) : ''
     const last = this.#last
     if (last?.principal === principal && last.host === host) return last.access
@@ -75,24 +75,24 @@ export class Authorizer {
     const caller = { principal, host: hostOf(peer) }
     // The Create permission on the cluster also allows creating any topic.
     const entry =
-      this.#index.allowing(caller, operation, resource) ??
-      this.#index.allowing(caller, operation, { type: 'cluster', name: clusterName })
+      this.#index.findAllowAcl(caller, operation, resource) ??
+      this.#index.findAllowAcl(caller, operation, { type: 'cluster', name: clusterName })
     return entry ?? 'no entry is about it'
   }
 
   #accessOf(caller: Caller): Access {
     const key = `${caller.host} ${caller.principal}`
-    const access = this.#known.get(key) ?? new Access(caller, this.#index, this.#options)
-    this.#known.set(key, access)
+    const access = this.#cache.get(key) ?? new Access(caller, this.#index, this.#options)
+    this.#cache.set(key, access)
     return access
   }
 
-  #learn(acls: MetadataImage['acls']): void {
+  #rebuildIndex(acls: MetadataImage['acls']): void {
     const entries = [...acls.values()]
     this.#acls = acls
     this.#index = new AclIndex(entries)
     this.#dependsOnHost = entries.some(({ host }) => host !== wildcard)
-    this.#known = new RecentMap(callerCountMax)
+    this.#cache = new RecentMap(callerCountMax)
     this.#last = undefined
   }
 }
@@ -119,7 +119,7 @@ export class Access {
   /** Returns the authorization error for an operation, or undefined if the caller may perform it. */
   denial(operation: RequestOperation, resource: Resource): Rejection | undefined {
     if (resource.name === scheduledTopic && resource.type === 'topic') {
-      if (this.#mayPassThrough(operation, resource)) return undefined
+      if (this.#maySchedule(operation, resource)) return undefined
       // `__scheduled` holds records of every topic, so reading it also requires Alter on the cluster. A caller with
       // that permission could grant itself any other.
       const denial = this.denial('alter', { type: 'cluster', name: clusterName })
@@ -127,7 +127,7 @@ export class Access {
     }
     const verdict = this.#index.decide(this.caller, operation, resource)
     if (verdict === 'allowed') return undefined
-    if (verdict === 'none' && this.#options.allowsUnlisted) return undefined
+    if (verdict === 'none' && this.#options.allowsIfNoAcl) return undefined
     return authorizationError(this.caller.principal, operation, resource)
   }
 
@@ -149,8 +149,8 @@ export class Access {
   }
 
   /** Whether the caller may perform the operation on at least one resource of this type. */
-  maySome(operation: RequestOperation, type: ResourceType): boolean {
-    return this.#options.allowsUnlisted || this.#index.allowsSome(this.caller, operation, type)
+  mayOnAny(operation: RequestOperation, type: ResourceType): boolean {
+    return this.#options.allowsIfNoAcl || this.#index.allowsAny(this.caller, operation, type)
   }
 
   /** Whether the topic does not exist and the caller may auto-create it. */
@@ -170,15 +170,15 @@ export class Access {
    * Scheduling a record needs no ACL on `__scheduled`. The leader of that partition authorizes the record's target
    * topic instead.
    */
-  #mayPassThrough(operation: RequestOperation, resource: Resource): boolean {
+  #maySchedule(operation: RequestOperation, resource: Resource): boolean {
     if (operation !== 'write' && operation !== 'describe') return false
     return (
-      this.maySome(operation, 'topic') && !this.#index.forbids(this.caller, operation, resource)
+      this.mayOnAny(operation, 'topic') && !this.#index.forbids(this.caller, operation, resource)
     )
   }
 }
 
-const codes: Readonly<Record<ResourceType, ErrorCode>> = {
+const errorCodes: Readonly<Record<ResourceType, ErrorCode>> = {
   topic: 'TOPIC_AUTHORIZATION_FAILED',
   group: 'GROUP_AUTHORIZATION_FAILED',
   cluster: 'CLUSTER_AUTHORIZATION_FAILED',
@@ -191,11 +191,11 @@ function authorizationError(
   operation: RequestOperation,
   { type, name }: Resource,
 ): Rejection {
-  const what = type === 'cluster' ? 'the cluster' : `the ${type.replace('-', ' ')} ${name}`
+  const resourceText = type === 'cluster' ? 'the cluster' : `the ${type.replace('-', ' ')} ${name}`
   const command = grantCommand(principal, operation, { type, name })
   return reject(
-    codes[type],
-    `${principal} lacks the permission ${operation} on ${what}. To grant it, run: ${command}`,
+    errorCodes[type],
+    `${principal} lacks the permission ${operation} on ${resourceText}. To grant it, run: ${command}`,
   )
 }
 
@@ -205,17 +205,17 @@ export function grantCommand(
   operation: RequestOperation,
   { type, name }: Resource,
 ): string {
-  const command = `sluice acl add --principal ${quoted(principal)} --operation ${operation}`
-  return type === 'cluster' ? `${command} --cluster` : `${command} --${type} ${quoted(name)}`
+  const command = `sluice acl add --principal ${shellQuote(principal)} --operation ${operation}`
+  return type === 'cluster' ? `${command} --cluster` : `${command} --${type} ${shellQuote(name)}`
 }
 
 /** Quotes an argument for a POSIX shell, if necessary. */
-function quoted(text: string): string {
+function shellQuote(text: string): string {
   return /^[\w.:@%+,/-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
 }
 
 /** Strips the port: `10.0.0.1:9092` becomes `10.0.0.1`, and `[::1]:9092` or `::1:9092` becomes `::1`. */
 export function hostOf(peer: string): string {
   const host = peer.slice(0, peer.lastIndexOf(':')).replaceAll(/^\[|\]$|%.*$/g, '')
-  return plainAddress(host) ?? host
+  return normalizeAddress(host) ?? host
 }

@@ -44,9 +44,12 @@ function onCluster(operation: RequestOperation, detail: string): AuditedChange {
 function onSubject(
   operation: RequestOperation,
   subject: string | undefined,
-  what: string,
+  description: string,
 ): AuditedChange {
-  const [topic, detail] = [topicOfSubject(subject ?? ''), `${subject ?? 'all subjects'}: ${what}`]
+  const [topic, detail] = [
+    topicOfSubject(subject ?? ''),
+    `${subject ?? 'all subjects'}: ${description}`,
+  ]
   return topic === undefined ? onCluster('alter', detail) : onTopic(operation, topic, detail)
 }
 
@@ -55,11 +58,11 @@ function onGroup(operation: RequestOperation, name: string, detail?: string): Au
 }
 
 /** Returns the request items that succeeded. `results` is in the same order as the items. */
-function done<T>(items: readonly T[], results: readonly Item[]): readonly T[] {
+function succeeded<T>(items: readonly T[], results: readonly Item[]): readonly T[] {
   return items.slice(0, results.length).filter((_, index) => results[index]?.error === undefined)
 }
 
-interface MovedOffset {
+interface ChangedOffset {
   readonly topicId: TopicId
   readonly partition: number
   readonly offset?: number | undefined
@@ -71,7 +74,7 @@ interface MovedOffset {
  */
 function onOffsets(
   operation: RequestOperation,
-  moved: readonly MovedOffset[],
+  changed: readonly ChangedOffset[],
   {
     request,
     nameOf,
@@ -79,25 +82,25 @@ function onOffsets(
     readonly request: { readonly groupId: string }
   },
 ): readonly AuditedChange[] {
-  const words = moved.map(({ topicId, partition, offset }) => {
+  const descriptions = changed.map(({ topicId, partition, offset }) => {
     const to = offset === undefined ? 'removed' : `to ${offset}`
     return `${nameOf(topicId) ?? topicId}-${partition} ${to}`
   })
-  return words.length === 0
+  return descriptions.length === 0
     ? []
-    : [onGroup(operation, request.groupId, `offsets: ${words.join(', ')}`)]
+    : [onGroup(operation, request.groupId, `offsets: ${descriptions.join(', ')}`)]
 }
 
 /** Routine client traffic is not audited. */
-const everyday = (): readonly AuditedChange[] => []
+const notAudited = (): readonly AuditedChange[] => []
 /** Requests that only nodes may send are not audited: they carry out changes that were already requested. */
-const amongNodes = everyday
+const interNode = notAudited
 
 const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
-  produce: everyday,
-  'init-producer-id': everyday,
+  produce: notAudited,
+  'init-producer-id': notAudited,
   'delete-records': ({ request, response, nameOf }) =>
-    done(request.partitions, response.partitions).map(({ topicId, partition, before }) =>
+    succeeded(request.partitions, response.partitions).map(({ topicId, partition, before }) =>
       onTopic('delete', nameOf(topicId) ?? topicId, `partition ${partition} before ${before}`),
     ),
   // Only the last request for each partition is audited. The earlier ones are as frequent as produce requests.
@@ -106,14 +109,14 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
       ? []
       : [onTopic('write', nameOf(topicId) ?? topicId, `partition ${partition} restored`)],
 
-  'consumer-group-heartbeat': everyday,
-  'streams-group-heartbeat': everyday,
-  'join-group': everyday,
-  'sync-group': everyday,
-  heartbeat: everyday,
+  'consumer-group-heartbeat': notAudited,
+  'streams-group-heartbeat': notAudited,
+  'join-group': notAudited,
+  'sync-group': notAudited,
+  heartbeat: notAudited,
   // An operator removes a static member by its instance ID, without a member ID.
   'leave-group': ({ request, response }) =>
-    done(request.members, response.members)
+    succeeded(request.members, response.members)
       .filter(({ memberId }) => memberId === '')
       .map(({ instanceId = '' }) => onGroup('read', request.groupId, `${instanceId} removed`)),
   // An offset reset is a commit by a non-member. Kafka consumers with manually assigned partitions send the same
@@ -121,33 +124,33 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   'commit-offsets': (completed) => {
     const { member, transaction, partitions } = completed.request
     if (member !== undefined || transaction !== undefined) return []
-    return onOffsets('read', done(partitions, completed.response.partitions), completed)
+    return onOffsets('read', succeeded(partitions, completed.response.partitions), completed)
   },
   'delete-offsets': (completed) =>
     onOffsets(
       'delete',
-      done(completed.request.partitions, completed.response.partitions),
+      succeeded(completed.request.partitions, completed.response.partitions),
       completed,
     ),
   'delete-groups': ({ request, response }) =>
-    done(request.groupIds, response.groups).map((name) => onGroup('delete', name)),
+    succeeded(request.groupIds, response.groups).map((name) => onGroup('delete', name)),
 
-  'share-group-heartbeat': everyday,
-  'share-fetch': everyday,
+  'share-group-heartbeat': notAudited,
+  'share-fetch': notAudited,
   'alter-share-offsets': (completed) => {
-    const moved = done(completed.request.partitions, completed.response.partitions).map(
+    const changed = succeeded(completed.request.partitions, completed.response.partitions).map(
       ({ startOffset: offset, ...topicPartition }) => ({ ...topicPartition, offset }),
     )
-    const isSet = moved.some(({ offset }) => offset !== undefined)
-    return onOffsets(isSet ? 'read' : 'delete', moved, completed)
+    const isSet = changed.some(({ offset }) => offset !== undefined)
+    return onOffsets(isSet ? 'read' : 'delete', changed, completed)
   },
-  'claim-share-state': amongNodes,
-  'save-share-state': amongNodes,
-  'reset-share-state': amongNodes,
+  'claim-share-state': interNode,
+  'save-share-state': interNode,
+  'reset-share-state': interNode,
 
-  'add-partitions-to-transaction': everyday,
-  'add-offsets-to-transaction': everyday,
-  'end-transaction': everyday,
+  'add-partitions-to-transaction': notAudited,
+  'add-offsets-to-transaction': notAudited,
+  'end-transaction': notAudited,
   'abort-transaction': ({ request: { transactionalId: name } }) => [
     { operation: 'write', resource: { type: 'transactional-id', name }, detail: 'abort' },
   ],
@@ -159,12 +162,12 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
       ),
     )
     return request.markers.flatMap(({ producerId, isCommit, topics }) => {
-      const what = `transaction of producer ${producerId} ${isCommit ? 'committed' : 'aborted'}`
+      const description = `transaction of producer ${producerId} ${isCommit ? 'committed' : 'aborted'}`
       return topics.flatMap(({ topic, partitions }) =>
         partitions
           .filter((index) => !failed.has(`${producerId} ${index} ${topic}`))
           .map((index) =>
-            onCluster(isCommit ? 'cluster-action' : 'alter', `${topic}-${index}: ${what}`),
+            onCluster(isCommit ? 'cluster-action' : 'alter', `${topic}-${index}: ${description}`),
           ),
       )
     })
@@ -195,15 +198,17 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   ],
 
   'create-topics': ({ request: { topics, validateOnly }, response }) =>
-    done(validateOnly ? [] : topics, response.topics).map(({ name }) => onTopic('create', name)),
+    succeeded(validateOnly ? [] : topics, response.topics).map(({ name }) =>
+      onTopic('create', name),
+    ),
   'delete-topics': ({ request, response }) =>
-    done(request.names, response.topics).map((name) => onTopic('delete', name)),
+    succeeded(request.names, response.topics).map((name) => onTopic('delete', name)),
   'create-partitions': ({ request: { topics, validateOnly }, response }) =>
-    done(validateOnly ? [] : topics, response.topics).map(({ name, partitionCount }) =>
+    succeeded(validateOnly ? [] : topics, response.topics).map(({ name, partitionCount }) =>
       onTopic('alter', name, `${partitionCount} partitions`),
     ),
   'alter-configs': ({ request: { resources, validateOnly }, response }) =>
-    done(validateOnly ? [] : resources, response.resources).map(
+    succeeded(validateOnly ? [] : resources, response.resources).map(
       ({ resource: { type, name }, changes }) => {
         const keys = changes.map(({ key }) => key).join(', ')
         return type === 'topic' || type === 'group'
@@ -212,11 +217,11 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
       },
     ),
   'alter-replica-log-dirs': ({ request, response }) =>
-    done(request.moves, response.moves).map(({ topic, partition, path }) =>
+    succeeded(request.moves, response.moves).map(({ topic, partition, path }) =>
       onCluster('alter', `${topic}-${partition} to ${path}`),
     ),
   'alter-reassignments': ({ request, response }) =>
-    done(request.partitions, response.partitions).map(({ topic, partition, replicas }) =>
+    succeeded(request.partitions, response.partitions).map(({ topic, partition, replicas }) =>
       onCluster(
         'alter',
         `${topic}-${partition} to ${replicas?.join(', ') ?? 'its original replicas'}`,
@@ -232,15 +237,15 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   'update-features': ({ request: { updates, validateOnly } }) =>
     (validateOnly ? [] : updates).map(({ name, level }) => onCluster('alter', `${name}=${level}`)),
   'create-acls': ({ request, response }) =>
-    done(request.acls, response.results).map((acl) =>
-      onCluster('alter', `added: ${entryText(acl)}`),
+    succeeded(request.acls, response.results).map((acl) =>
+      onCluster('alter', `added: ${formatAcl(acl)}`),
     ),
   'delete-acls': ({ response }) =>
     response.results.flatMap(({ deleted }) =>
-      deleted.map((acl) => onCluster('alter', `removed: ${entryText(acl)}`)),
+      deleted.map((acl) => onCluster('alter', `removed: ${formatAcl(acl)}`)),
     ),
   'alter-users': ({ request, response }) =>
-    done(request.changes, response.users).map(({ name, mechanism, credential }) =>
+    succeeded(request.changes, response.users).map(({ name, mechanism, credential }) =>
       onCluster(
         'alter',
         `user ${name}: ${mechanism} ${credential === undefined ? 'removed' : 'set'}`,
@@ -253,20 +258,20 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   'alter-mirror': ({ request: { sourceId, action, topics } }) => [
     onCluster('alter', `mirror of ${sourceId}: ${[action, ...topics].join(' ')}`),
   ],
-  'sync-mirror': amongNodes,
-  'note-copies': amongNodes,
+  'sync-mirror': interNode,
+  'note-copies': interNode,
 
   'add-voter': ({ request }) => [onCluster('alter', `voter ${request.nodeId} added`)],
   'remove-voter': ({ request }) => [onCluster('alter', `voter ${request.nodeId} removed`)],
-  vote: amongNodes,
-  'begin-quorum-epoch': amongNodes,
-  'end-quorum-epoch': amongNodes,
-  'quorum-fetch': amongNodes,
-  'replica-fetch': amongNodes,
-  'register-broker': amongNodes,
-  'broker-heartbeat': amongNodes,
-  'alter-partition': amongNodes,
-  'allocate-producer-ids': amongNodes,
+  vote: interNode,
+  'begin-quorum-epoch': interNode,
+  'end-quorum-epoch': interNode,
+  'quorum-fetch': interNode,
+  'replica-fetch': interNode,
+  'register-broker': interNode,
+  'broker-heartbeat': interNode,
+  'alter-partition': interNode,
+  'allocate-producer-ids': interNode,
 }
 
 export function changesOf<A extends ApiName>(
@@ -278,8 +283,8 @@ export function changesOf<A extends ApiName>(
 }
 
 /** Formats an ACL, such as `User:ann allow read topic orders`. */
-export function entryText({ principal, permission, operation, host, ...of }: Acl): string {
-  const name = of.patternType === 'prefixed' ? `${of.name}*` : of.name
+export function formatAcl({ principal, permission, operation, host, ...pattern }: Acl): string {
+  const name = pattern.patternType === 'prefixed' ? `${pattern.name}*` : pattern.name
   const from = host === '*' ? '' : ` from ${host}`
-  return `${principal} ${permission} ${operation} ${of.resourceType} ${name}${from}`
+  return `${principal} ${permission} ${operation} ${pattern.resourceType} ${name}${from}`
 }

@@ -7,7 +7,7 @@ import { type ApiName, type Apis } from '../api/apis.ts'
 import { type NewTopic } from '../api/cluster-admin.ts'
 import { type Rejection } from '../api/error-code.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
-import { type AllowedPart, sortOut } from './guards/guard.ts'
+import { type AllowedPart, splitAllowed } from './guards/guard.ts'
 
 /** The metadata and the setting that the counts depend on. */
 export interface MutationView {
@@ -29,7 +29,7 @@ export function mutationsIn(
   request: Apis[MutationName]['request'],
 ): ReadonlyMap<string, number> {
   if ('names' in request)
-    return new Map(request.names.map((name) => [name, presentCount(view, name)]))
+    return new Map(request.names.map((name) => [name, existingCount(view, name)]))
   if (request.validateOnly) return new Map()
   return new Map(request.topics.map((topic) => [topic.name, newCount(view, topic)]))
 }
@@ -39,10 +39,10 @@ function newCount(
   topic: Pick<NewTopic, 'name' | 'partitionCount' | 'assignments'>,
 ): number {
   const count = topic.partitionCount ?? topic.assignments?.length ?? view.partitionCount()
-  return Math.max(0, count - presentCount(view, topic.name))
+  return Math.max(0, count - existingCount(view, topic.name))
 }
 
-function presentCount({ image }: MutationView, name: string): number {
+function existingCount({ image }: MutationView, name: string): number {
   const id = image.topicIds.get(name)
   return id === undefined ? 0 : (image.topics.get(id)?.partitions.length ?? 0)
 }
@@ -54,19 +54,19 @@ export function withoutThrottled(
 ): AllowedPart<Apis[MutationName]['request'], Apis[MutationName]['response']> | undefined {
   if (rejections.size === 0) return undefined
   const names = 'names' in request ? request.names : request.topics.map(({ name }) => name)
-  const sorted = sortOut(
+  const split = splitAllowed(
     names,
     (name) => rejections.get(name),
     (name, error) => ({ name, error }),
   )
-  if (sorted === undefined) return undefined
-  const { allowed, weave } = sorted
+  if (split === undefined) return undefined
+  const { allowed, merge } = split
   const part =
     'names' in request
       ? { names: allowed }
       : { ...request, topics: request.topics.filter(({ name }) => !rejections.has(name)) }
   return {
     ...(allowed.length > 0 && { request: part as Apis[MutationName]['request'] }),
-    complete: (response) => ({ topics: weave(response?.topics ?? []) }),
+    complete: (response) => ({ topics: merge(response?.topics ?? []) }),
   }
 }

@@ -8,7 +8,7 @@ import {
   type RequestOperation,
   requestOperations,
   clusterName,
-  everybody,
+  wildcardPrincipal,
   type Resource,
   type ResourceType,
   resourceTypes,
@@ -30,13 +30,13 @@ export interface Suggestion {
 }
 
 export class Suggestions {
-  readonly #entries: AclIndex
+  readonly #acls: AclIndex
   readonly #principal: string | undefined
   readonly #byCommand = new Map<string, Suggestion>()
 
   /** `acls` are the current ACLs. If `principal` is undefined, the denials of all principals are collected. */
   constructor(acls: readonly Acl[], principal: string | undefined) {
-    this.#entries = new AclIndex(acls)
+    this.#acls = new AclIndex(acls)
     this.#principal = principal
   }
 
@@ -46,7 +46,7 @@ export class Suggestions {
     if (denial === undefined) return
     const { principal, operation, resource } = denial
     if (principal !== (this.#principal ?? principal)) return
-    if (this.#entries.decide(denial, operation, resource) === 'allowed') return
+    if (this.#acls.decide(denial, operation, resource) === 'allowed') return
     const command = grantCommand(principal, operation, resource)
     this.#byCommand.set(command, {
       principal,
@@ -54,7 +54,7 @@ export class Suggestions {
       resourceType: resource.type,
       name: resource.name,
       refusalCount: (this.#byCommand.get(command)?.refusalCount ?? 0) + 1,
-      isDenied: this.#entries.isDenied(denial, operation, resource),
+      isDenied: this.#acls.isDenied(denial, operation, resource),
       command,
     })
   }
@@ -73,20 +73,20 @@ interface DeniedAccess extends Caller {
 }
 
 function parseDenial(line: string): DeniedAccess | undefined {
-  const { isAllowed, principal, host, operation: word, resource: text } = fieldsOf(line)
-  if (isAllowed !== false || typeof principal !== 'string' || principal === everybody)
+  const { isAllowed, principal, host, operation: operationName, resource: text } = fieldsOf(line)
+  if (isAllowed !== false || typeof principal !== 'string' || principal === wildcardPrincipal)
     return undefined
   if (typeof host !== 'string' || typeof text !== 'string') return undefined
   // Reject control characters, so that a command stays on one line.
   if (/\p{Cc}/u.test(principal + text)) return undefined
-  const operation = requestOperations.find((name) => name === word)
-  const resource = resourceOf(text)
+  const operation = requestOperations.find((name) => name === operationName)
+  const resource = parseResource(text)
   if (operation === undefined || resource === undefined) return undefined
   return { principal, host: hostOf(host), operation, resource }
 }
 
 /** Rejects the name `*`: a group can have that name, but an ACL for it would match every group. */
-function resourceOf(text: string): Resource | undefined {
+function parseResource(text: string): Resource | undefined {
   if (text === 'cluster') return { type: 'cluster', name: clusterName }
   const type = resourceTypes.find((each) => text.startsWith(`${each} `))
   const name = text.slice(text.indexOf(' ') + 1)

@@ -8,7 +8,7 @@ export interface DerElement {
   readonly tag: number
   readonly value: Uint8Array
   /** The encoded element, including its tag and length. */
-  readonly whole: Uint8Array
+  readonly encoded: Uint8Array
 }
 
 /** Parses the element at the start of `bytes`. Throws `MalformedBytesError`. */
@@ -17,7 +17,11 @@ export function firstElement(bytes: Uint8Array): DerElement {
   const value = valueRangeOf(bytes)
   if (value === undefined) throw new MalformedBytesError('invalid DER length')
   if (value.end > bytes.length) throw new MalformedBytesError('truncated DER')
-  return { tag, value: bytes.subarray(value.start, value.end), whole: bytes.subarray(0, value.end) }
+  return {
+    tag,
+    value: bytes.subarray(value.start, value.end),
+    encoded: bytes.subarray(0, value.end),
+  }
 }
 
 /** Whether `bytes` ends before its first element does. */
@@ -44,7 +48,7 @@ export function elementsOf(value: Uint8Array): readonly DerElement[] {
   for (let at = 0; at < value.length;) {
     const element = firstElement(value.subarray(at))
     elements.push(element)
-    at += element.whole.length
+    at += element.encoded.length
   }
   return elements
 }

@@ -6,7 +6,7 @@ import { MalformedBytesError } from '../../base/bytes.ts'
 import { type DerElement, elementsOf, firstElement, objectIdOf } from './der.ts'
 
 /** The attribute types that have a keyword in RFC 2253. All others are written as OIDs. */
-const words: Readonly<Record<string, string>> = {
+const keywords: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
   '2.5.4.6': 'C',
   '2.5.4.7': 'L',
@@ -22,7 +22,7 @@ const words: Readonly<Record<string, string>> = {
  * Tags of the ASN.1 string types: UTF8String, PrintableString, T61String, IA5String, GeneralString, UniversalString,
  * BMPString.
  */
-const textTags = [0x0c, 0x13, 0x14, 0x16, 0x1b, 0x1c, 0x1e]
+const stringTags = [0x0c, 0x13, 0x14, 0x16, 0x1b, 0x1c, 0x1e]
 const explicitVersionTag = 0xa0
 
 /** Returns the subject name of a DER certificate. Throws `MalformedBytesError`. */
@@ -53,11 +53,11 @@ function attributeOf({ value: attribute }: { readonly value: Uint8Array }): stri
   if (type === undefined || value === undefined)
     throw new MalformedBytesError('a distinguished name with an attribute that has no value')
   const id = objectIdOf(type.value)
-  const word = words[id]
-  if (word !== undefined && textTags.includes(value.tag))
-    return `${word}=${escaped(new TextDecoder().decode(value.value))}`
-  const hex = Array.from(value.whole, (byte) => byte.toString(16).padStart(2, '0')).join('')
-  return `${word ?? id}=#${hex}`
+  const keyword = keywords[id]
+  if (keyword !== undefined && stringTags.includes(value.tag))
+    return `${keyword}=${escaped(new TextDecoder().decode(value.value))}`
+  const hex = Array.from(value.encoded, (byte) => byte.toString(16).padStart(2, '0')).join('')
+  return `${keyword ?? id}=#${hex}`
 }
 
 function escaped(text: string): string {

@@ -13,10 +13,10 @@ export interface PemParts {
  */
 export function pemPartsOf(text: string): PemParts {
   const blocks = [...text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----/gs)].map(
-    ([whole, name = '', body = '']) => ({
+    ([match, name = '', body = '']) => ({
       name,
       // A key in the legacy encrypted format has `Name: value` header lines, whose line breaks must be kept.
-      text: body.includes(':') ? whole : pemOf(name, body),
+      text: body.includes(':') ? match : pemOf(name, body),
     }),
   )
   const withName = (pattern: RegExp): readonly string[] =>

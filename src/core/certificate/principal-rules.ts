@@ -5,20 +5,21 @@
  */
 
 /** Returns the principal name for a certificate's subject, or undefined if no rule matches. */
-export type PrincipalNames = (subject: string) => string | undefined
+export type PrincipalMapper = (subject: string) => string | undefined
 
 /** `DEFAULT`, or `RULE:PATTERN/REPLACEMENT/` with an optional `L` for lower case or `U` for upper case. */
-const ruleText = /\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))?\s*(?:,|$)/y
+const rulePattern =
+  /\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))?\s*(?:,|$)/y
 
 /** Parses the rules. The first rule that matches a subject applies. Returns undefined if any rule is malformed. */
-export function readPrincipalRules(text: string): PrincipalNames | undefined {
-  const rules: PrincipalNames[] = []
+export function readPrincipalRules(text: string): PrincipalMapper | undefined {
+  const rules: PrincipalMapper[] = []
   let at = 0
   while (at < text.length) {
-    ruleText.lastIndex = at
-    const found = ruleText.exec(text)
+    rulePattern.lastIndex = at
+    const found = rulePattern.exec(text)
     if (found === null) return undefined
-    at = ruleText.lastIndex
+    at = rulePattern.lastIndex
     const [, whole, pattern, replacement = '', letters = ''] = found
     if (whole !== undefined) rules.push((subject) => subject)
     if (pattern === undefined) continue
@@ -39,12 +40,12 @@ function ruleOf(rule: {
   readonly pattern: string
   readonly replacement: string
   readonly letters: string
-}): PrincipalNames | undefined {
+}): PrincipalMapper | undefined {
   const { pattern, replacement, letters } = rule
   let whole: RegExp
   let parts: RegExp
   try {
-    const [source, flags] = translated(pattern)
+    const [source, flags] = translateJavaRegex(pattern)
     whole = new RegExp(`^(?:${source})$`, flags)
     parts = new RegExp(source, `${flags}g`)
   } catch {
@@ -58,7 +59,7 @@ function ruleOf(rule: {
         0,
         found.findIndex((one) => typeof one === 'number'),
       )
-      return expanded(
+      return expandGroups(
         replacement,
         groups.map((group) => (typeof group === 'string' ? group : '')),
       )
@@ -72,9 +73,9 @@ function ruleOf(rule: {
  * Translates a Java regular expression to JavaScript source and flags. Java allows a backslash before any punctuation,
  * JavaScript only before metacharacters. `RegExp` rejects the constructs that JavaScript lacks, such as `\A`.
  */
-function translated(pattern: string): readonly [source: string, flags: string] {
-  const source = pattern.replaceAll(/\\([^A-Za-z0-9])/gu, (escaped, sign: string) =>
-    '^$\\.*+?()[]{}|/'.includes(sign) ? escaped : sign === '-' ? '\\x2d' : sign,
+function translateJavaRegex(pattern: string): readonly [source: string, flags: string] {
+  const source = pattern.replaceAll(/\\([^A-Za-z0-9])/gu, (escaped, character: string) =>
+    '^$\\.*+?()[]{}|/'.includes(character) ? escaped : character === '-' ? '\\x2d' : character,
   )
   return source.startsWith('(?i)') ? [source.slice(4), 'iu'] : [source, 'u']
 }
@@ -82,9 +83,9 @@ function translated(pattern: string): readonly [source: string, flags: string] {
 /**
  * Substitutes capture groups for `$1`, `$2` and so on. A reference to a group that does not exist is kept literally.
  */
-function expanded(replacement: string, groups: readonly string[]): string {
-  return replacement.replaceAll(/\\(.)|\$(\d+)/gu, (text, sign?: string, digits?: string) => {
-    if (sign !== undefined) return sign
+function expandGroups(replacement: string, groups: readonly string[]): string {
+  return replacement.replaceAll(/\\(.)|\$(\d+)/gu, (text, character?: string, digits?: string) => {
+    if (character !== undefined) return character
     // With 12 groups, `$123` is group 12 followed by the digit 3.
     for (let length = digits?.length ?? 0; length > 0; length -= 1) {
       const group = groups[Number(digits?.slice(0, length))]

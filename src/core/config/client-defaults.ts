@@ -69,7 +69,7 @@ export const streamsDefaults = {
 } as const
 
 /** The minimum and maximum of each numeric option. */
-export const clientBounds = {
+export const clientLimits = {
   batchBytesMax: { min: 512, max: mib },
   lingerMs: { min: 0, max: 60_000 },
   bufferBytesMax: { min: 1024, max: 64 * 1024 * mib },

@@ -27,15 +27,15 @@ export type QuotaKey = ClientQuotaKey | 'connection_creation_rate'
 
 const intMax = 0x7fffffff
 /** Minimum value of a fractional quota. */
-const least = 0.001
+const fractionMin = 0.001
 
 function rate(doc: string): Setting {
   return int('dynamic', Number.MAX_SAFE_INTEGER, doc, { min: 1 })
 }
 
-function share(doc: string): Setting {
+function fraction(doc: string): Setting {
   return number('dynamic', Number.MAX_SAFE_INTEGER, doc, {
-    min: least,
+    min: fractionMin,
     max: Number.MAX_SAFE_INTEGER,
   })
 }
@@ -44,10 +44,10 @@ function share(doc: string): Setting {
 export const clientQuotas: Readonly<Record<ClientQuotaKey, Setting>> = {
   producer_byte_rate: rate('Maximum produce rate per broker, in bytes per second.'),
   consumer_byte_rate: rate('Maximum fetch rate per broker, in bytes per second.'),
-  request_percentage: share(
+  request_percentage: fraction(
     'Maximum share of a broker’s request-handling time, in percent. 100 is the whole broker.',
   ),
-  controller_mutation_rate: share(
+  controller_mutation_rate: fraction(
     'Maximum number of partitions created or deleted through a broker per second.',
   ),
 }
@@ -102,8 +102,8 @@ export function quotaEntityOf(resource: string): QuotaEntity | undefined {
   if (type === 'client' || type === 'ip') return { type, name: [name, ...rest].join('/') }
   if (type !== 'user') return undefined
   if (rest.length === 0) return { type, name: unescaped(name) }
-  const [word, clientId] = rest
-  if (word !== 'client' || clientId === undefined || rest.length > 2) return undefined
+  const [segment, clientId] = rest
+  if (segment !== 'client' || clientId === undefined || rest.length > 2) return undefined
   return { type, name: unescaped(name), clientId: unescaped(clientId) }
 }
 
@@ -129,26 +129,26 @@ export interface Quota {
 }
 
 /** Returns the caller's quota from the most specific matching entity that defines `key`. */
-export function quotaInForce(
+export function effectiveQuota(
   { quotas }: QuotaLayer,
   { user, clientId }: QuotaCaller,
   key: ClientQuotaKey,
 ): Quota | undefined {
-  const together: QuotaEntity = { type: 'user', name: user, clientId }
-  const alone: QuotaEntity = { type: 'user', name: user }
+  const userAndClient: QuotaEntity = { type: 'user', name: user, clientId }
+  const userOnly: QuotaEntity = { type: 'user', name: user }
   const client: QuotaEntity = { type: 'client', name: clientId }
   const order: readonly (readonly [sharedBy: QuotaEntity, ofWhom: QuotaEntity])[] = [
-    [together, together],
-    [together, { ...together, clientId: '' }],
-    [alone, alone],
-    [together, { ...together, name: '' }],
-    [together, { ...together, name: '', clientId: '' }],
-    [alone, { ...alone, name: '' }],
+    [userAndClient, userAndClient],
+    [userAndClient, { ...userAndClient, clientId: '' }],
+    [userOnly, userOnly],
+    [userAndClient, { ...userAndClient, name: '' }],
+    [userAndClient, { ...userAndClient, name: '', clientId: '' }],
+    [userOnly, { ...userOnly, name: '' }],
     [client, client],
     [client, { ...client, name: '' }],
   ]
-  for (const [sharedBy, ofWhom] of order) {
-    const text = quotas.get(quotaResource(ofWhom))?.[key]
+  for (const [sharedBy, configuredOn] of order) {
+    const text = quotas.get(quotaResource(configuredOn))?.[key]
     if (text !== undefined) return { value: Number(text), sharedBy: quotaResource(sharedBy) }
   }
   return undefined
@@ -167,9 +167,9 @@ export function describeQuotas(
   entity: QuotaEntity,
 ): readonly Omit<EffectiveConfig, 'synonyms'>[] {
   const own = quotas.get(quotaResource(entity))
-  const ofAll = entity.type === 'client' ? quotas.get('client/') : undefined
+  const defaults = entity.type === 'client' ? quotas.get('client/') : undefined
   return Object.entries(quotasOf(entity)).flatMap(([key, { doc }]) => {
-    const value = own?.[key] ?? ofAll?.[key]
+    const value = own?.[key] ?? defaults?.[key]
     if (value === undefined) return []
     const source = own?.[key] === undefined ? 'cluster' : entity.type
     return { key, value, source, isReadOnly: false, doc }

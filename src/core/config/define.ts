@@ -10,14 +10,14 @@
  */
 export type SettingScope = 'static' | 'dynamic' | 'topic'
 
-interface SettingFacts {
+interface SettingBase {
   readonly scope: SettingScope
   /** The description shown to users, including the unit. */
   readonly doc: string
 }
 
 /** An integer in the range from `min` to `max`. */
-export interface IntSetting extends SettingFacts {
+export interface IntSetting extends SettingBase {
   readonly type: 'int'
   readonly default: number
   readonly min: number
@@ -27,20 +27,20 @@ export interface IntSetting extends SettingFacts {
 }
 
 /** A decimal number, such as a ratio or a rate. */
-export interface NumberSetting extends SettingFacts {
+export interface NumberSetting extends SettingBase {
   readonly type: 'number'
   readonly default: number
   readonly min: number
   readonly max: number
 }
 
-export interface BooleanSetting extends SettingFacts {
+export interface BooleanSetting extends SettingBase {
   readonly type: 'boolean'
   readonly default: boolean
 }
 
 /** A string. The empty string means not set. */
-export interface TextSetting extends SettingFacts {
+export interface TextSetting extends SettingBase {
   readonly type: 'text'
   readonly default: string
   /** Marks a password or key, whose value is never shown. */
@@ -48,7 +48,7 @@ export interface TextSetting extends SettingFacts {
 }
 
 /** A comma-separated list of strings. */
-export interface ListSetting extends SettingFacts {
+export interface ListSetting extends SettingBase {
   readonly type: 'list'
   readonly default: readonly string[]
   /** The pattern that each item must match, and its description for error messages. If absent, any item is allowed. */
@@ -56,7 +56,7 @@ export interface ListSetting extends SettingFacts {
 }
 
 /** One of a fixed set of strings. */
-export interface ChoiceSetting<W extends string = string> extends SettingFacts {
+export interface ChoiceSetting<W extends string = string> extends SettingBase {
   readonly type: 'choice'
   readonly default: W
   readonly words: readonly W[]
@@ -92,16 +92,16 @@ export function int(
   scope: SettingScope,
   value: number,
   doc: string,
-  bounds: { readonly min?: number; readonly max?: number; readonly also?: number } = {},
+  limits: { readonly min?: number; readonly max?: number; readonly also?: number } = {},
 ): IntSetting {
   return {
     type: 'int',
     scope,
     default: value,
     doc,
-    min: bounds.min ?? 0,
-    max: bounds.max ?? Number.MAX_SAFE_INTEGER,
-    ...(bounds.also !== undefined && { also: bounds.also }),
+    min: limits.min ?? 0,
+    max: limits.max ?? Number.MAX_SAFE_INTEGER,
+    ...(limits.also !== undefined && { also: limits.also }),
   }
 }
 
@@ -109,9 +109,9 @@ export function number(
   scope: SettingScope,
   value: number,
   doc: string,
-  bounds: { readonly min: number; readonly max: number },
+  limits: { readonly min: number; readonly max: number },
 ): NumberSetting {
-  return { type: 'number', scope, default: value, doc, ...bounds }
+  return { type: 'number', scope, default: value, doc, ...limits }
 }
 
 export function boolean(scope: SettingScope, value: boolean, doc: string): BooleanSetting {

@@ -12,8 +12,8 @@ import { type Setting } from './define.ts'
 import { topicMarkerSetting } from './remote-settings.ts'
 import { settings, type SettingKey, type Settings } from './settings.ts'
 import {
-  idleNodeSetting,
-  idleTopicSettings,
+  ignoredNodeSetting,
+  ignoredTopicSettings,
   isSettingKey,
   topicSettingKeys,
   topicSettings,
@@ -23,7 +23,7 @@ import {
 import {
   parseSettingValue,
   printSettingValue,
-  shownSettingValue,
+  displaySettingValue,
   type SettingValue,
 } from './value.ts'
 
@@ -51,7 +51,7 @@ export function brokerResource(id: number): string {
 }
 
 /** The node for which a config is resolved, with its static settings. */
-export interface ConfigViewer {
+export interface NodeConfigContext {
   readonly nodeId: number
   readonly settings: Settings
 }
@@ -69,7 +69,7 @@ type ConfigSource =
   | 'default'
 
 /** A value of a setting from one source. Kafka calls this a config synonym. */
-export interface GivenValue {
+export interface ConfigSynonym {
   /** The key in that source. For example, a topic has `retention.ms` where its broker has `log.retention.ms`. */
   readonly key: string
   readonly value: string
@@ -77,19 +77,23 @@ export interface GivenValue {
 }
 
 /** The effective value of one setting. */
-export interface EffectiveConfig extends GivenValue {
+export interface EffectiveConfig extends ConfigSynonym {
   /** True for a static setting, which only a restart can change. */
   readonly isReadOnly: boolean
   readonly doc: string
   /** The values from all sources, in order of precedence: the first is effective and the last is the default. */
-  readonly synonyms: readonly GivenValue[]
+  readonly synonyms: readonly ConfigSynonym[]
 }
 
 /** The effective config of a topic on this node. */
-export function topicConfig(layers: ConfigLayers, viewer: ConfigViewer, name: string): TopicConfig {
+export function topicConfig(
+  layers: ConfigLayers,
+  node: NodeConfigContext,
+  name: string,
+): TopicConfig {
   const values = topicSettingKeys.map((key) => [
     key,
-    topicValues(layers, viewer, { name, key })[0]?.value,
+    topicValues(layers, node, { name, key })[0]?.value,
   ])
   // The settings table gives each key its type, which `Object.fromEntries` cannot express.
   return Object.fromEntries(values) as TopicConfig
@@ -98,11 +102,11 @@ export function topicConfig(layers: ConfigLayers, viewer: ConfigViewer, name: st
 /** The current value of a dynamic setting on this node. */
 export function dynamicSetting<K extends SettingKey>(
   layers: ConfigLayers,
-  viewer: ConfigViewer,
+  node: NodeConfigContext,
   key: K,
 ): Settings[K] {
   // The value was validated against this key's declaration when it was set.
-  return nodeValues(layers, viewer, key)[0]?.value as Settings[K]
+  return nodeValues(layers, node, key)[0]?.value as Settings[K]
 }
 
 /**
@@ -137,19 +141,23 @@ export function isCordoned(layers: ConfigLayers, brokerId: number): boolean {
  */
 export function describeTopicConfig(
   layers: ConfigLayers,
-  viewer: ConfigViewer,
+  node: NodeConfigContext,
   topic: { readonly name: string; readonly replicaCount: number },
 ): readonly EffectiveConfig[] {
-  const own = layers.configs.get(topicResource(topic.name)) ?? {}
-  const idle = Object.entries(idleTopicSettings).flatMap(([key, setting]) => {
-    const value = own[key]
+  const overrides = layers.configs.get(topicResource(topic.name)) ?? {}
+  const ignored = Object.entries(ignoredTopicSettings).flatMap(([key, setting]) => {
+    const value = overrides[key]
     if (value === undefined) return []
-    const unset = { key, value: printSettingValue(setting.default), source: 'default' } as const
-    return effective([{ key, value, source: 'topic' }, unset], setting)
+    const defaultValue = {
+      key,
+      value: printSettingValue(setting.default),
+      source: 'default',
+    } as const
+    return effective([{ key, value, source: 'topic' }, defaultValue], setting)
   })
   const known = topicSettingKeys.map((key) => {
     const setting = settings[topicSettings[key]]
-    const given = topicValues(layers, viewer, { name: topic.name, key })
+    const given = topicValues(layers, node, { name: topic.name, key })
     const found = effective(
       given.map(({ value, ...where }) => ({ ...where, value: printSettingValue(value) })),
       setting,
@@ -159,7 +167,7 @@ export function describeTopicConfig(
     const synonyms = found.synonyms.map((one) => (one.value === '-1' ? { ...one, value } : one))
     return { ...found, key, value, synonyms }
   })
-  return [...known, ...idle]
+  return [...known, ...ignored]
 }
 
 /**
@@ -168,40 +176,40 @@ export function describeTopicConfig(
  */
 export function describeNodeConfig(
   layers: ConfigLayers,
-  viewer: ConfigViewer,
+  node: NodeConfigContext,
 ): readonly EffectiveConfig[] {
   const known = Object.keys(settings)
     .filter(isSettingKey)
     .map((key) => {
       const setting = settings[key]
-      const given = nodeValues(layers, viewer, key)
+      const synonyms = nodeValues(layers, node, key)
       return effective(
-        given.map(({ value, ...where }) => ({
+        synonyms.map(({ value, ...where }) => ({
           ...where,
-          value: shownSettingValue(setting, value),
+          value: displaySettingValue(setting, value),
         })),
         setting,
       )
     })
-  const ofBroker = layers.configs.get(brokerResource(viewer.nodeId)) ?? {}
+  const ofBroker = layers.configs.get(brokerResource(node.nodeId)) ?? {}
   const ofCluster = layers.configs.get(clusterResource) ?? {}
-  const idle = Object.entries({ ...ofCluster, ...ofBroker })
+  const ignored = Object.entries({ ...ofCluster, ...ofBroker })
     .filter(([key]) => !isSettingKey(key))
     .map(([key, value]) => {
       const source = key in ofBroker ? 'broker' : 'cluster'
-      return effective([{ key, value, source }], topicMarkerSetting(key) ?? idleNodeSetting)
+      return effective([{ key, value, source }], topicMarkerSetting(key) ?? ignoredNodeSetting)
     })
-  return [...known, ...idle]
+  return [...known, ...ignored]
 }
 
 function effective(
-  synonyms: readonly GivenValue[],
+  synonyms: readonly ConfigSynonym[],
   { doc, scope }: Pick<Setting, 'doc' | 'scope'>,
 ): EffectiveConfig {
   return { ...present(synonyms[0], 'the default'), isReadOnly: scope === 'static', doc, synonyms }
 }
 
-interface Sourced {
+interface SourcedValue {
   readonly key: string
   readonly value: SettingValue
   readonly source: ConfigSource
@@ -210,38 +218,38 @@ interface Sourced {
 /** The values of a topic setting in order of precedence, ending with the default. */
 function topicValues(
   layers: ConfigLayers,
-  viewer: ConfigViewer,
+  node: NodeConfigContext,
   { name, key }: { readonly name: string; readonly key: TopicSettingKey },
-): readonly Sourced[] {
-  const own = layers.configs.get(topicResource(name))?.[key]
+): readonly SourcedValue[] {
+  const overrides = layers.configs.get(topicResource(name))?.[key]
   const setting = topicSettings[key]
-  const ofNode = nodeValues(layers, viewer, setting)
-  if (own === undefined) return ofNode
-  return [{ key, value: parsed(settings[setting], own), source: 'topic' }, ...ofNode]
+  const ofNode = nodeValues(layers, node, setting)
+  if (overrides === undefined) return ofNode
+  return [{ key, value: parseOrDefault(settings[setting], overrides), source: 'topic' }, ...ofNode]
 }
 
 /** The values of a node setting in order of precedence, ending with the default. */
 function nodeValues(
   layers: ConfigLayers,
-  { nodeId, settings: ofNode }: ConfigViewer,
+  { nodeId, settings: ofNode }: NodeConfigContext,
   key: SettingKey,
-): readonly Sourced[] {
-  const values: Sourced[] = []
+): readonly SourcedValue[] {
+  const values: SourcedValue[] = []
   const add = (text: string | undefined, source: ConfigSource): void => {
-    if (text !== undefined) values.push({ key, value: parsed(settings[key], text), source })
+    if (text !== undefined) values.push({ key, value: parseOrDefault(settings[key], text), source })
   }
   if (key !== minIsrKey) add(layers.configs.get(brokerResource(nodeId))?.[key], 'broker')
   add(layers.configs.get(clusterResource)?.[key], 'cluster')
-  const unset = settings[key].default
+  const defaultValue = settings[key].default
   const value = ofNode[key]
-  if (key !== minIsrKey && printSettingValue(value) !== printSettingValue(unset))
+  if (key !== minIsrKey && printSettingValue(value) !== printSettingValue(defaultValue))
     values.push({ key, value, source: 'static' })
-  values.push({ key, value: unset, source: 'default' })
+  values.push({ key, value: defaultValue, source: 'default' })
   return values
 }
 
 // Falls back to the default if an older release stored a value that this release no longer accepts.
-function parsed(setting: Setting, text: string): SettingValue {
+function parseOrDefault(setting: Setting, text: string): SettingValue {
   const result = parseSettingValue(setting, text)
   return result.ok ? result.value : setting.default
 }

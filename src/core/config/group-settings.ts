@@ -5,7 +5,7 @@
 import { boolean, choice, int, type Setting, text, type ValuesOf } from './define.ts'
 import {
   type ConfigLayers,
-  type ConfigViewer,
+  type NodeConfigContext,
   dynamicSetting,
   type EffectiveConfig,
   topicResource,
@@ -14,7 +14,7 @@ import { shareSettings } from './share-settings.ts'
 import { parseSettingValue, printSettingValue, type SettingValue } from './value.ts'
 
 /** The group configs of Kafka 4.3. */
-const ofKafka = {
+const kafka43Settings = {
   'consumer.session.timeout.ms': int(
     'dynamic',
     45_000,
@@ -49,7 +49,7 @@ const ofKafka = {
   'share.session.timeout.ms': shareSettings['group.share.session.timeout.ms'],
 } as const
 
-const waitBounds = { max: 60_000 }
+const backoffLimits = { max: 60_000 }
 
 /** Group configs from later Kafka releases. They are described only if the group sets them. */
 const laterKafkaSettings = {
@@ -63,13 +63,13 @@ const laterKafkaSettings = {
     'dynamic',
     1000,
     'Initial backoff of a released record, in ms.',
-    waitBounds,
+    backoffLimits,
   ),
   'share.release.backoff.max.ms': int(
     'dynamic',
     60_000,
     'Maximum backoff of a released record, in ms.',
-    waitBounds,
+    backoffLimits,
   ),
   'errors.deadletterqueue.topic.name': text(
     'dynamic',
@@ -83,7 +83,7 @@ const laterKafkaSettings = {
   ),
 } as const
 
-const declared = { ...ofKafka, ...laterKafkaSettings }
+const declared = { ...kafka43Settings, ...laterKafkaSettings }
 
 export const groupSettings: Readonly<Record<string, Setting>> = declared
 
@@ -100,13 +100,14 @@ export function groupResource(groupId: string): string {
 /** The effective config of a group on this node. */
 export function groupConfig(
   layers: ConfigLayers,
-  viewer: ConfigViewer,
+  node: NodeConfigContext,
   groupId: string,
 ): GroupConfig {
-  const own = layers.configs.get(groupResource(groupId))
+  const overrides = layers.configs.get(groupResource(groupId))
   const values = Object.entries(groupSettings).map(([key, setting]) => {
-    const parsed = own?.[key] === undefined ? undefined : parseSettingValue(setting, own[key])
-    return [key, parsed?.ok === true ? parsed.value : defaultOf(layers, viewer, [key, setting])]
+    const parsed =
+      overrides?.[key] === undefined ? undefined : parseSettingValue(setting, overrides[key])
+    return [key, parsed?.ok === true ? parsed.value : defaultOf(layers, node, [key, setting])]
   })
   // The settings table gives each key its type, which `Object.fromEntries` cannot express.
   return Object.fromEntries(values) as GroupConfig
@@ -115,29 +116,30 @@ export function groupConfig(
 /** Describes the configs of a group with their sources. */
 export function describeGroupConfig(
   layers: ConfigLayers,
-  viewer: ConfigViewer,
+  node: NodeConfigContext,
   groupId: string,
 ): readonly EffectiveConfig[] {
-  const own = layers.configs.get(groupResource(groupId)) ?? {}
+  const overrides = layers.configs.get(groupResource(groupId)) ?? {}
   return Object.entries(groupSettings).flatMap(([key, setting]) => {
-    const given = own[key]
+    const given = overrides[key]
     if (given === undefined && key in laterKafkaSettings) return []
-    const value = printSettingValue(defaultOf(layers, viewer, [key, setting]))
-    const unset = { key, value, source: 'default' } as const
-    const inForce = given === undefined ? unset : ({ key, value: given, source: 'group' } as const)
-    const synonyms = given === undefined ? [unset] : [inForce, unset]
-    return { ...inForce, isReadOnly: false, doc: setting.doc, synonyms }
+    const value = printSettingValue(defaultOf(layers, node, [key, setting]))
+    const defaultValue = { key, value, source: 'default' } as const
+    const effective =
+      given === undefined ? defaultValue : ({ key, value: given, source: 'group' } as const)
+    const synonyms = given === undefined ? [defaultValue] : [effective, defaultValue]
+    return { ...effective, isReadOnly: false, doc: setting.doc, synonyms }
   })
 }
 
 function defaultOf(
   layers: ConfigLayers,
-  viewer: ConfigViewer,
+  node: NodeConfigContext,
   [key, setting]: readonly [string, Setting],
 ): SettingValue {
-  const ofNode = `group.${key}`
-  const hasOne = isShareSetting(ofNode) || ofNode === 'group.consumer.session.timeout.ms'
-  return hasOne ? dynamicSetting(layers, viewer, ofNode) : setting.default
+  const nodeKey = `group.${key}`
+  const hasNodeDefault = isShareSetting(nodeKey) || nodeKey === 'group.consumer.session.timeout.ms'
+  return hasNodeDefault ? dynamicSetting(layers, node, nodeKey) : setting.default
 }
 
 function isShareSetting(key: string): key is keyof typeof shareSettings {
@@ -151,7 +153,7 @@ const duration =
   /^by_duration:P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i
 
 /** Parses `share.auto.offset.reset`. Returns undefined if the value is invalid. */
-export function startRuleOf(value: string): ShareStartRule | undefined {
+export function parseStartRule(value: string): ShareStartRule | undefined {
   if (value === 'earliest' || value === 'latest') return value
   const match = duration.exec(value)
   if (match === null) return undefined
@@ -164,7 +166,7 @@ export function startRuleOf(value: string): ShareStartRule | undefined {
  * The backoff before a record is redelivered, after a Kafka share consumer released it on delivery number
  * `deliveryCount`.
  */
-export function releaseWaitMs(config: GroupConfig, deliveryCount: number): number {
+export function releaseBackoffMs(config: GroupConfig, deliveryCount: number): number {
   const mode = config['share.release.backoff.mode']
   if (mode === 'none') return 0
   const factor = mode === 'fixed' ? 1 : 2 ** Math.min(deliveryCount - 1, 20)

@@ -2,13 +2,17 @@
  * Lists the Kafka broker keys that are not Sluice settings, so that a node can start with an unmodified
  * server.properties. Some are aliases of a setting, possibly in another unit. The others are accepted but ignored.
  */
-import { isKafkaSecurityKey, kafkaSecurityKeys, plainKey } from './kafka-security-keys.ts'
-import { listenerSettingOf } from './listener-settings.ts'
+import {
+  isKafkaSecurityKey,
+  kafkaSecurityKeys,
+  stripListenerPrefix,
+} from './kafka-security-keys.ts'
+import { parseListenerKey } from './listener-settings.ts'
 import { type SettingKey } from './settings.ts'
 import { isSettingKey } from './topic-settings.ts'
 
 /** The Sluice setting that a Kafka key is an alias of. */
-export interface KafkaMeaning {
+export interface KafkaAlias {
   readonly key: SettingKey
   /**
    * Converts Kafka's value to the setting's unit. A non-numeric value is returned unchanged, so that the parser rejects
@@ -29,7 +33,7 @@ const hour = 3_600_000
  * If several keys are aliases of one setting, the first one that is set wins. As in Kafka, ms takes precedence over
  * minutes, and minutes over hours.
  */
-export const kafkaMeanings: Readonly<Record<string, KafkaMeaning>> = {
+export const kafkaAliases: Readonly<Record<string, KafkaAlias>> = {
   'broker.id': { key: 'node.id', convert: same },
   'log.dir': { key: 'log.dirs', convert: same },
   'log.retention.minutes': { key: 'log.retention.ms', convert: times(60_000) },
@@ -53,7 +57,7 @@ export const kafkaMeanings: Readonly<Record<string, KafkaMeaning>> = {
  * Keys that are accepted but ignored: thread pools, buffers, indexes, ZooKeeper and the formats of older releases.
  * Remove a key from this list when it becomes a setting.
  */
-const idle = `
+const ignoredKeyList = `
   add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms advertised.host.name
   advertised.port alter.log.dirs.replication.quota.window.num
   alter.log.dirs.replication.quota.window.size.seconds auto.include.jmx.reporter background.threads
@@ -132,15 +136,17 @@ const idle = `
   zookeeper.connection.timeout.ms zookeeper.max.in.flight.requests zookeeper.metadata.migration.enable
   zookeeper.session.timeout.ms zookeeper.set.acl zookeeper.sync.time.ms`
 
-const idleKeys: ReadonlySet<string> = new Set(idle.split(/\s+/).filter((key) => key !== ''))
+const ignoredKeys: ReadonlySet<string> = new Set(
+  ignoredKeyList.split(/\s+/).filter((key) => key !== ''),
+)
 
 /** Prefixes of keys that are accepted but ignored. */
-const idlePrefixes = ['remote.log.', 'zookeeper.ssl.']
+const ignoredPrefixes = ['remote.log.', 'zookeeper.ssl.']
 
 /** All Kafka keys known here, used to suggest a correction for a misspelled key. */
 export const kafkaKeys: readonly string[] = [
-  ...Object.keys(kafkaMeanings),
-  ...idleKeys,
+  ...Object.keys(kafkaAliases),
+  ...ignoredKeys,
   ...kafkaSecurityKeys,
 ]
 
@@ -150,26 +156,26 @@ export const kafkaKeys: readonly string[] = [
  * - `needless`: the type of a keystore or truststore, which Sluice detects from the file.
  * - `idle`: the key is accepted but ignored.
  */
-export function idleKafkaKey(text: string): 'idle' | 'security' | 'needless' | undefined {
-  if (isOfNode(text) || listenerSettingOf(text) !== undefined) return undefined
-  const { key, isOfListener } = plainKey(text)
+export function classifyKafkaKey(text: string): 'idle' | 'security' | 'needless' | undefined {
+  if (isSettingOrAlias(text) || parseListenerKey(text) !== undefined) return undefined
+  const { key, hasListenerPrefix } = stripListenerPrefix(text)
   if (/^ssl\.(key|trust)store\.type$/.test(key)) return 'needless'
   if (isKafkaSecurityKey(text)) return 'security'
-  const isIdle = idleKeys.has(key) || idlePrefixes.some((prefix) => key.startsWith(prefix))
+  const isIgnored = ignoredKeys.has(key) || ignoredPrefixes.some((prefix) => key.startsWith(prefix))
   // Kafka accepts any setting with a listener prefix, but applies only a few of them per listener.
-  return isIdle || (isOfListener && isOfNode(key)) ? 'idle' : undefined
+  return isIgnored || (hasListenerPrefix && isSettingOrAlias(key)) ? 'idle' : undefined
 }
 
 /**
  * Whether an ignored key may be stored as a dynamic config. Any user who may describe configs can read the value, so
  * this excludes secrets and keys that appear to restrict access.
  */
-export function isIdleAtRunTime(text: string): boolean {
-  const { key } = plainKey(text)
+export function isIgnoredDynamicKey(text: string): boolean {
+  const { key } = stripListenerPrefix(text)
   if (/^sasl\.(kerberos|login\.refresh)\./.test(key)) return true
-  return idleKafkaKey(text) === 'idle' && !key.endsWith('password')
+  return classifyKafkaKey(text) === 'idle' && !key.endsWith('password')
 }
 
-function isOfNode(key: string): boolean {
-  return isSettingKey(key) || Object.hasOwn(kafkaMeanings, key)
+function isSettingOrAlias(key: string): boolean {
+  return isSettingKey(key) || Object.hasOwn(kafkaAliases, key)
 }

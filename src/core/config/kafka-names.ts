@@ -7,15 +7,15 @@ import { settings } from './settings.ts'
 import { topicSettings } from './topic-settings.ts'
 
 /** Maps Sluice's name to Kafka's name where the two differ, for topic configs and for node settings. */
-const namesOfTopics = new Map([['flush', 'flush.messages']])
-const namesOfNodes = new Map([
+const topicConfigNames = new Map([['flush', 'flush.messages']])
+const nodeConfigNames = new Map([
   ['log.flush', 'log.flush.interval.messages'],
   ['file.delete.delay.ms', 'log.segment.delete.delay.ms'],
 ])
 
 /** Maps Sluice's names to Kafka's names for a resource type. */
 export function namesOf(type: string): ReadonlyMap<string, string> {
-  return type === 'topic' ? namesOfTopics : namesOfNodes
+  return type === 'topic' ? topicConfigNames : nodeConfigNames
 }
 
 interface NamedConfig {
@@ -25,7 +25,8 @@ interface NamedConfig {
 
 /** Translates a config from a Kafka client to Sluice's name and value. */
 export function fromKafka<C extends NamedConfig>(type: string, config: C): C {
-  const name = [...namesOf(type)].find(([, kafkas]) => kafkas === config.name)?.[0] ?? config.name
+  const name =
+    [...namesOf(type)].find(([, kafkaName]) => kafkaName === config.name)?.[0] ?? config.name
   return { ...config, name, value: config.value === null ? null : valueFrom(name, config.value) }
 }
 

@@ -10,37 +10,37 @@ import { securitySettings } from './security-settings.ts'
 import { type Settings } from './settings.ts'
 
 /** A Kafka security feature that Sluice does not support. */
-interface Missing {
+interface UnsupportedFeature {
   /** The values that leave the feature off or at Kafka's default. */
   readonly idleValues: readonly string[]
   /** Whether the feature would apply, given the node's other settings. */
-  readonly counts: (settings: Settings) => boolean
+  readonly applies: (settings: Settings) => boolean
   /** The end of the error message: what Sluice offers instead, and which setting to change. */
   readonly instead: string
 }
 
 const kafka = 'org.apache.kafka.common.security'
 
-const missing: Readonly<Record<string, Missing>> = {
+const unsupportedFeatures: Readonly<Record<string, UnsupportedFeature>> = {
   'alter.config.policy.class.name': {
     idleValues: [''],
-    counts: () => true,
+    applies: () => true,
     instead: 'only the AlterConfigs permission controls who can change configs. Remove the setting',
   },
   'config.providers': {
     idleValues: [''],
-    counts: () => true,
+    applies: () => true,
     instead:
       'a password such as ${file:…} would be used literally. Specify the value directly or in an environment variable',
   },
   'create.topic.policy.class.name': {
     idleValues: [''],
-    counts: () => true,
+    applies: () => true,
     instead: 'only the Create permission controls who can create topics. Remove the setting',
   },
   'principal.builder.class': {
     idleValues: ['', `${kafka}.authenticator.DefaultKafkaPrincipalBuilder`],
-    counts: (settings) => settings['authorizer.class.name'] !== '',
+    applies: (settings) => settings['authorizer.class.name'] !== '',
     instead: 'use ssl.principal.mapping.rules to map certificates to principals',
   },
   'sasl.server.callback.handler.class': {
@@ -49,7 +49,7 @@ const missing: Readonly<Record<string, Missing>> = {
       `${kafka}.oauthbearer.OAuthBearerValidatorCallbackHandler`,
       `${kafka}.oauthbearer.secured.OAuthBearerValidatorCallbackHandler`,
     ],
-    counts: (settings) => hasListener(settings, usesSasl),
+    applies: (settings) => hasListener(settings, usesSasl),
     instead: 'users are stored in the cluster metadata. Remove the setting',
   },
   'sasl.oauthbearer.jwt.validator.class': {
@@ -58,21 +58,21 @@ const missing: Readonly<Record<string, Missing>> = {
       `${kafka}.oauthbearer.DefaultJwtValidator`,
       `${kafka}.oauthbearer.BrokerJwtValidator`,
     ],
-    counts: (settings) => settings['sasl.enabled.mechanisms'].includes('OAUTHBEARER'),
+    applies: (settings) => settings['sasl.enabled.mechanisms'].includes('OAUTHBEARER'),
     instead:
       'tokens are validated by signature, validity period, issuer and audience. Remove the setting',
   },
   'ssl.engine.factory.class': {
     idleValues: ['', `${kafka}.ssl.DefaultSslEngineFactory`],
-    counts: (settings) => hasListener(settings, isEncrypted),
+    applies: (settings) => hasListener(settings, isEncrypted),
     instead: 'configure TLS with the ssl.keystore… and ssl.truststore… settings',
   },
 }
 
 /** The security settings. Those that cannot be set per listener apply to all listeners. */
-const ofAllListeners = { ...securitySettings, ...accessSettings }
+const allSecuritySettings = { ...securitySettings, ...accessSettings }
 
-const idleKeys: ReadonlySet<string> = new Set(
+const ignoredKeys: ReadonlySet<string> = new Set(
   `connection.failed.authentication.delay.ms early.start.listeners sasl.client.callback.handler.class sasl.mechanism
   sasl.mechanism.controller.protocol sasl.mechanism.inter.broker.protocol sasl.server.max.receive.size security.providers
   sasl.oauthbearer.header.urlencode sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope
@@ -81,7 +81,7 @@ const idleKeys: ReadonlySet<string> = new Set(
   ssl.secure.random.implementation ssl.trustmanager.algorithm`.split(/\s+/),
 )
 
-const idlePrefixes = [
+const ignoredPrefixes = [
   'config.providers.',
   ...['delegation.token.', 'password.encoder.'],
   ...['sasl.kerberos.', 'sasl.login.'],
@@ -93,28 +93,37 @@ const idlePrefixes = [
 ]
 
 /** The keys that are listed by full name, used to resolve environment variables and to suggest corrections. */
-export const kafkaSecurityKeys: readonly string[] = [...Object.keys(missing), ...idleKeys]
+export const kafkaSecurityKeys: readonly string[] = [
+  ...Object.keys(unsupportedFeatures),
+  ...ignoredKeys,
+]
 
 /**
  * The SASL mechanism prefix that Kafka allows after a listener prefix: `listener.name.inside.plain.sasl.jaas.config`.
  */
-const mechanism = /^(?:scram-sha-256|scram-sha-512|plain|gssapi|oauthbearer)\./
+const mechanismPrefix = /^(?:scram-sha-256|scram-sha-512|plain|gssapi|oauthbearer)\./
 
 /** Strips the listener prefix and the SASL mechanism prefix from a key. */
-export function plainKey(key: string): { readonly key: string; readonly isOfListener: boolean } {
+export function stripListenerPrefix(key: string): {
+  readonly key: string
+  readonly hasListenerPrefix: boolean
+} {
   const [start = ''] = /^listener\.name\.[^.]+\./.exec(key) ?? []
   const rest = key.slice(start.length)
-  return { key: start === '' ? rest : rest.replace(mechanism, ''), isOfListener: start !== '' }
+  return {
+    key: start === '' ? rest : rest.replace(mechanismPrefix, ''),
+    hasListenerPrefix: start !== '',
+  }
 }
 
 /** Whether a key, with or without a listener prefix, is one that this file handles. */
 export function isKafkaSecurityKey(text: string): boolean {
-  const { key, isOfListener } = plainKey(text)
+  const { key, hasListenerPrefix } = stripListenerPrefix(text)
   return (
-    Object.hasOwn(missing, key) ||
-    idleKeys.has(key) ||
-    idlePrefixes.some((prefix) => key.startsWith(prefix)) ||
-    (isOfListener && Object.hasOwn(ofAllListeners, key))
+    Object.hasOwn(unsupportedFeatures, key) ||
+    ignoredKeys.has(key) ||
+    ignoredPrefixes.some((prefix) => key.startsWith(prefix)) ||
+    (hasListenerPrefix && Object.hasOwn(allSecuritySettings, key))
   )
 }
 
@@ -124,20 +133,22 @@ export function missingProtection(
   value: string,
   settings: Settings,
 ): string | undefined {
-  const { key } = plainKey(text)
-  if (Object.hasOwn(ofAllListeners, key))
-    return value.trim() === String(settings[key as keyof typeof ofAllListeners])
+  const { key } = stripListenerPrefix(text)
+  if (Object.hasOwn(allSecuritySettings, key))
+    return value.trim() === String(settings[key as keyof typeof allSecuritySettings])
       ? undefined
       : `cannot be set per listener: use ${key} for all listeners`
-  const protection = missing[key]
-  const isIdle = protection === undefined || protection.idleValues.includes(value.trim())
-  if (isIdle || !protection.counts(settings)) return undefined
+  const protection = unsupportedFeatures[key]
+  const isDefault = protection === undefined || protection.idleValues.includes(value.trim())
+  if (isDefault || !protection.applies(settings)) return undefined
   return `requires a feature that Sluice does not support: ${protection.instead}`
 }
 
 function hasListener(
   settings: Settings,
-  is: (protocol: ReturnType<typeof protocolOf>) => boolean,
+  predicate: (protocol: ReturnType<typeof protocolOf>) => boolean,
 ): boolean {
-  return settings.listeners.some((text) => is(protocolOf(settings, text.split('://')[0] ?? '')))
+  return settings.listeners.some((text) =>
+    predicate(protocolOf(settings, text.split('://')[0] ?? '')),
+  )
 }

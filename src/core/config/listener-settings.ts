@@ -22,12 +22,12 @@ export function listenerKeyName(listener: string): string {
   return listener.toLowerCase().replaceAll('-', '_')
 }
 
-const form =
+const keyPattern =
   /^listener\.name\.([^.]+|[^.]+\.(?:plain|scram[-_]sha[-_](?:256|512))(?=\.con))\.(ssl\..+|connections\.max\.reauth\.ms)$/
 
 /** Parses `listener.name.NAME.KEY`. Returns undefined for any other key. */
-export function listenerSettingOf(text: string): ListenerSetting | undefined {
-  const [, listener = '', key = ''] = form.exec(text) ?? []
+export function parseListenerKey(text: string): ListenerSetting | undefined {
+  const [, listener = '', key = ''] = keyPattern.exec(text) ?? []
   return isSettingKey(key) ? { listener, key } : undefined
 }
 
@@ -86,7 +86,7 @@ export function respelledListeners(settings: Settings): Partial<Settings> {
   const own = settings.listeners.map(nameOf)
   const spelled = (name: string): string => findListener(own, name) ?? name
   const advertised = settings['advertised.listeners'].map(nameOf)
-  const spelledIfUntold = (name: string): string =>
+  const spelledIfUnadvertised = (name: string): string =>
     advertised.includes(spelled(name)) ? name : spelled(name)
   const controllers = settings['controller.listener.names']
   // A name that differs in case turns a broker listener into a controller listener only if the controller would
@@ -96,7 +96,7 @@ export function respelledListeners(settings: Settings): Partial<Settings> {
     !controllers.some((name) => own.includes(name))
   return {
     'advertised.listeners': settings['advertised.listeners'].map((text) =>
-      text.replace(/^[^:]+/, spelledIfUntold),
+      text.replace(/^[^:]+/, spelledIfUnadvertised),
     ),
     'controller.listener.names': lacksListener ? controllers.map(spelled) : controllers,
     'inter.broker.listener.name': spelled(settings['inter.broker.listener.name']),
@@ -106,14 +106,14 @@ export function respelledListeners(settings: Settings): Partial<Settings> {
 /**
  * Returns a warning for each set of listeners whose names differ only in case. Kafka would treat them as one listener.
  */
-export function remarksOnListenerCase(settings: Settings): readonly string[] {
+export function listenerCaseWarnings(settings: Settings): readonly string[] {
   const names = [
     ...new Set([...settings.listeners.map(nameOf), ...settings['controller.listener.names']]),
   ]
-  return [...new Set(names.map((name) => name.toLowerCase()))].flatMap((small) => {
-    const alike = names.filter((name) => name.toLowerCase() === small)
+  return [...new Set(names.map((name) => name.toLowerCase()))].flatMap((lowerCase) => {
+    const alike = names.filter((name) => name.toLowerCase() === lowerCase)
     if (alike.length === 1) return []
-    return `The listeners ${alike.join(' and ')} differ only in case: they are separate, but share their protocol and all of listener.name.${small}.*. Only a name spelt as in controller.listener.names serves the quorum.`
+    return `The listeners ${alike.join(' and ')} differ only in case: they are separate, but share their protocol and all of listener.name.${lowerCase}.*. Only a name spelt as in controller.listener.names serves the quorum.`
   })
 }
 

@@ -4,7 +4,7 @@
  */
 import { int } from './define.ts'
 
-export const machineSettings = {
+export const processSettings = {
   'broker.processes': int(
     'static',
     1,

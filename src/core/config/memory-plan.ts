@@ -46,18 +46,20 @@ export interface MemoryPlan {
 
 /** `isConfigured` returns whether a flag, an environment variable or the config file sets a key. */
 export function planMemory(
-  given: Settings,
-  isGiven: (key: (typeof bufferSettings)[number]) => boolean,
+  configured: Settings,
+  isConfigured: (key: (typeof bufferSettings)[number]) => boolean,
   { totalBytes, heapBytes }: MemoryLimits,
 ): MemoryPlan {
-  const processCount = given['process.roles'].includes('broker') ? given['broker.processes'] : 1
+  const processCount = configured['process.roles'].includes('broker')
+    ? configured['broker.processes']
+    : 1
   const processBytes = Math.floor(totalBytes / processCount)
   const scale = Math.min(1, processBytes / fullBytes)
   const sized = bufferSettings
-    .filter((key) => !isGiven(key))
-    .map((key) => [key, Math.max(table[key].min, Math.floor(given[key] * scale))] as const)
+    .filter((key) => !isConfigured(key))
+    .map((key) => [key, Math.max(table[key].min, Math.floor(configured[key] * scale))] as const)
   const brokerHeapMib = Math.floor(Math.min(heapBytes, Math.max(128 * mib, processBytes / 2)) / mib)
-  return { settings: { ...given, ...Object.fromEntries(sized) }, processBytes, brokerHeapMib }
+  return { settings: { ...configured, ...Object.fromEntries(sized) }, processBytes, brokerHeapMib }
 }
 
 export interface ItemLimits {

@@ -5,18 +5,18 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
-import { idleKafkaKey, kafkaKeys, kafkaMeanings } from './kafka-keys.ts'
+import { classifyKafkaKey, kafkaKeys, kafkaAliases } from './kafka-keys.ts'
 import { missingProtection } from './kafka-security-keys.ts'
 import {
   listenerKeyName,
   listenerSettingKey,
-  listenerSettingOf,
+  parseListenerKey,
   namedListeners,
-  remarksOnListenerCase,
+  listenerCaseWarnings,
   respelledListeners,
 } from './listener-settings.ts'
 import { nearestWord } from './nearest.ts'
-import { protocolNamed, wrongBrokerProtocol } from './security-protocol.ts'
+import { protocolNamed, validateInterBrokerProtocol } from './security-protocol.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings, settings } from './settings.ts'
 import { isSettingKey } from './topic-settings.ts'
 import { isSecret, parseSettingValue, type SettingValue, unquoted } from './value.ts'
@@ -50,12 +50,12 @@ export type ParsedSettings =
       readonly settings: Settings
       readonly sourced: readonly SourcedSetting[]
       /** Warnings to print at startup, such as a list of the keys that are ignored. */
-      readonly remarks: readonly string[]
+      readonly warnings: readonly string[]
     }
   | { readonly ok: false; readonly message: string }
 
 /** A raw value and the key under which the user set it. */
-interface Given {
+interface RawValue {
   readonly raw: string
   readonly name: string
 }
@@ -66,7 +66,7 @@ interface Given {
  */
 const credentialsInUrl = /:\/\/[^\s/:@,]+:(?!\d+[/,])\S*@/
 
-function hintsAtKeys(key: string): string {
+function credentialsHint(key: string): string {
   return key.startsWith('remote.')
     ? ' Set the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.'
     : ''
@@ -76,30 +76,36 @@ function hintsAtKeys(key: string): string {
 export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   for (const layer of layers) {
     const unknownKey = Object.keys(layer.values).find((key) => !isKnown(key))
-    if (unknownKey !== undefined) return { ok: false, message: strange(unknownKey, layer) }
+    if (unknownKey !== undefined) return { ok: false, message: unknownKeyError(unknownKey, layer) }
   }
-  const given = layers.map((layer) => ({ layer, values: givenIn(layer) }))
-  const ofNode = parseGiven(Object.keys(settings).filter(isSettingKey), given)
-  if (!ofNode.ok) return ofNode
+  const given = layers.map((layer) => ({ layer, values: rawValuesIn(layer) }))
+  const nodeResult = parseKeys(Object.keys(settings).filter(isSettingKey), given)
+  if (!nodeResult.ok) return nodeResult
   // Per-listener overrides are parsed second, because their keys depend on which listeners exist.
-  const node = settingsOf(ofNode.sourced)
-  const own = layers.map((layer) => ({ layer, values: givenForListeners(layer, node) }))
-  const ofListeners = parseGiven([...new Set(own.flatMap(({ values }) => [...values.keys()]))], own)
-  if (!ofListeners.ok) return ofListeners
-  const sourced = withListenersRespelled([...ofNode.sourced, ...ofListeners.sourced])
+  const node = settingsOf(nodeResult.sourced)
+  const own = layers.map((layer) => ({ layer, values: listenerValuesIn(layer, node) }))
+  const listenerResult = parseKeys(
+    [...new Set(own.flatMap(({ values }) => [...values.keys()]))],
+    own,
+  )
+  if (!listenerResult.ok) return listenerResult
+  const sourced = withListenersRespelled([...nodeResult.sourced, ...listenerResult.sourced])
   const values = settingsOf(sourced)
-  const unmet =
-    layers.map((layer) => unmetIn(layer, values)).find((one) => one !== undefined) ??
-    unmetBetweenBrokers(layers, values)
-  if (unmet !== undefined) return { ok: false, message: unmet }
-  const remarks = [...layers.flatMap(remarksOn), ...remarksOnListenerCase(values)]
-  return { ok: true, settings: values, sourced, remarks }
+  const securityError =
+    layers.map((layer) => securityErrorIn(layer, values)).find((one) => one !== undefined) ??
+    interBrokerError(layers, values)
+  if (securityError !== undefined) return { ok: false, message: securityError }
+  const warnings = [...layers.flatMap(ignoredKeyWarnings), ...listenerCaseWarnings(values)]
+  return { ok: true, settings: values, sourced, warnings }
 }
 
 /** Parses each key from the first layer that sets it, or uses its default. */
-function parseGiven(
+function parseKeys(
   keys: readonly AnyKey[],
-  given: readonly { readonly layer: SettingLayer; readonly values: ReadonlyMap<AnyKey, Given> }[],
+  given: readonly {
+    readonly layer: SettingLayer
+    readonly values: ReadonlyMap<AnyKey, RawValue>
+  }[],
 ):
   | { readonly ok: true; readonly sourced: readonly SourcedSetting[] }
   | { readonly ok: false; readonly message: string } {
@@ -116,7 +122,7 @@ function parseGiven(
     if (!isSecret(setting) && credentialsInUrl.test(one.raw))
       return {
         ok: false,
-        message: `Setting ${one.name} in ${where} must not contain a password in an address, because its value is visible to other users.${hintsAtKeys(key)}`,
+        message: `Setting ${one.name} in ${where} must not contain a password in an address, because its value is visible to other users.${credentialsHint(key)}`,
       }
     const parsed = parseSettingValue(setting, one.raw)
     if (!parsed.ok)
@@ -159,7 +165,7 @@ export function environmentLayer(
   const unknownVariables: string[] = []
   for (const [name, value] of Object.entries(environment)) {
     if (value === undefined || !name.startsWith(prefix) || reserved.includes(name)) continue
-    if (isOfKubernetes(name.slice(prefix.length), value)) continue
+    if (isKubernetesVariable(name.slice(prefix.length), value)) continue
     const word = name.slice(prefix.length).toLowerCase()
     const key = keys.get(word) ?? listenerKeyOf(word, keys) ?? word.replaceAll('_', '.')
     if (isKnown(key) || nearest(key) !== undefined) values[key] = value
@@ -189,10 +195,10 @@ function listenerKeyOf(word: string, keys: ReadonlyMap<string, string>): string 
   const [end] = ends.toSorted((left, right) => right.length - left.length)
   if (end === undefined) return undefined
   const before = rest.slice(0, -end.length - 1)
-  const [, listener = before, way] =
+  const [, listener = before, mechanism] =
     /^(.+)_(scram_sha_256|scram_sha_512|plain|gssapi|oauthbearer)$/.exec(before) ?? []
-  const hasMechanism = way !== undefined && /^(sasl|connections)_/.test(end)
-  const scope = hasMechanism ? `${listener}.${way.replaceAll('_', '-')}` : before
+  const hasMechanism = mechanism !== undefined && /^(sasl|connections)_/.test(end)
+  const scope = hasMechanism ? `${listener}.${mechanism.replaceAll('_', '-')}` : before
   return `listener.name.${scope}.${keys.get(end) ?? ''}`
 }
 
@@ -204,7 +210,7 @@ function variableOf(key: string): string {
  * Matches `SLUICE_SERVICE_HOST`, `SLUICE_PORT=tcp://10.0.0.1:7092`, `SLUICE_PORT_7092_TCP_ADDR` and similar variables,
  * also for a service such as sluice-headless.
  */
-function isOfKubernetes(name: string, value: string): boolean {
+function isKubernetesVariable(name: string, value: string): boolean {
   return (
     /^(.+_)?SERVICE_(HOST|PORT(_.+)?)$/.test(name) ||
     /^(.+_)?PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(name) ||
@@ -214,23 +220,25 @@ function isOfKubernetes(name: string, value: string): boolean {
 
 /** The declaration of a setting. The key can have a listener prefix. */
 export function declarationOf(key: AnyKey): Setting {
-  return settings[isSettingKey(key) ? key : present(listenerSettingOf(key), key).key]
+  return settings[isSettingKey(key) ? key : present(parseListenerKey(key), key).key]
 }
 
 function isKnown(key: string): boolean {
-  if (listenerSettingOf(key) !== undefined) return true
-  return isSettingKey(key) || Object.hasOwn(kafkaMeanings, key) || idleKafkaKey(key) !== undefined
+  if (parseListenerKey(key) !== undefined) return true
+  return (
+    isSettingKey(key) || Object.hasOwn(kafkaAliases, key) || classifyKafkaKey(key) !== undefined
+  )
 }
 
 /**
  * The raw values of a layer by setting. A setting's own key takes precedence over its Kafka aliases, and among those
  * the first in the table wins.
  */
-function givenIn({ values, nameOf = same }: SettingLayer): ReadonlyMap<AnyKey, Given> {
-  const given = new Map<AnyKey, Given>()
+function rawValuesIn({ values, nameOf = identity }: SettingLayer): ReadonlyMap<AnyKey, RawValue> {
+  const given = new Map<AnyKey, RawValue>()
   for (const [name, value] of Object.entries(values))
     if (isSettingKey(name)) given.set(name, { raw: unquoted(value), name: nameOf(name) })
-  for (const [name, { key, convert }] of Object.entries(kafkaMeanings)) {
+  for (const [name, { key, convert }] of Object.entries(kafkaAliases)) {
     const value = values[name]
     if (value === undefined || given.has(key)) continue
     given.set(key, { raw: convert(unquoted(value)), name: nameOf(name) })
@@ -239,43 +247,43 @@ function givenIn({ values, nameOf = same }: SettingLayer): ReadonlyMap<AnyKey, G
 }
 
 /** The per-listener overrides of a layer. */
-function givenForListeners(
-  { values, nameOf = same }: SettingLayer,
+function listenerValuesIn(
+  { values, nameOf = identity }: SettingLayer,
   node: Settings,
-): ReadonlyMap<AnyKey, Given> {
-  const given = new Map<AnyKey, Given>()
+): ReadonlyMap<AnyKey, RawValue> {
+  const given = new Map<AnyKey, RawValue>()
   for (const [name, value] of Object.entries(values)) {
-    const setting = listenerSettingOf(name)
+    const setting = parseListenerKey(name)
     if (setting === undefined) continue
     given.set(listenerSettingKey(setting, node), { raw: unquoted(value), name: nameOf(name) })
   }
   return given
 }
 
-function same(key: string): string {
+function identity(key: string): string {
   return key
 }
 
-function remarksOn({ values, where, nameOf = same }: SettingLayer): readonly string[] {
-  const idle = Object.keys(values).filter((key) =>
-    ['idle', 'security'].includes(idleKafkaKey(key) ?? ''),
+function ignoredKeyWarnings({ values, where, nameOf = identity }: SettingLayer): readonly string[] {
+  const ignored = Object.keys(values).filter((key) =>
+    ['idle', 'security'].includes(classifyKafkaKey(key) ?? ''),
   )
-  if (idle.length === 0) return []
+  if (ignored.length === 0) return []
   return [
-    `Kafka settings in ${where} that are accepted but ignored: ${idle.map(nameOf).join(', ')}.`,
+    `Kafka settings in ${where} that are accepted but ignored: ${ignored.map(nameOf).join(', ')}.`,
   ]
 }
 
 /** Returns an error message if a security key in the layer would not provide the protection that it requests. */
-function unmetIn(
-  { values, where, nameOf = same }: SettingLayer,
+function securityErrorIn(
+  { values, where, nameOf = identity }: SettingLayer,
   settings: Settings,
 ): string | undefined {
   for (const [key, value] of Object.entries(values)) {
-    const stray = strayListener(key, settings)
-    if (stray !== undefined) return `Setting ${nameOf(key)} in ${where} ${stray}`
+    const listenerError = unknownListenerError(key, settings)
+    if (listenerError !== undefined) return `Setting ${nameOf(key)} in ${where} ${listenerError}`
     const missing =
-      idleKafkaKey(key) === 'security'
+      classifyKafkaKey(key) === 'security'
         ? missingProtection(key, unquoted(value), settings)
         : undefined
     if (missing !== undefined) return `Setting ${nameOf(key)} in ${where} ${missing}.`
@@ -287,20 +295,17 @@ function unmetIn(
  * Returns an error message if the inter-broker listener does not satisfy the effective
  * `security.inter.broker.protocol`.
  */
-function unmetBetweenBrokers(
-  layers: readonly SettingLayer[],
-  settings: Settings,
-): string | undefined {
+function interBrokerError(layers: readonly SettingLayer[], settings: Settings): string | undefined {
   const key = 'security.inter.broker.protocol'
   const layer = layers.find(({ values }) => values[key] !== undefined)
   if (layer === undefined) return undefined
-  const { values, where, nameOf = same } = layer
-  const wrong = wrongBrokerProtocol(settings, unquoted(values[key] ?? '').trim())
-  return wrong === undefined ? undefined : `Setting ${nameOf(key)} in ${where} ${wrong}.`
+  const { values, where, nameOf = identity } = layer
+  const problem = validateInterBrokerProtocol(settings, unquoted(values[key] ?? '').trim())
+  return problem === undefined ? undefined : `Setting ${nameOf(key)} in ${where} ${problem}.`
 }
 
 /** Returns an error phrase if a key refers to a listener that no setting names. */
-function strayListener(key: string, settings: Settings): string | undefined {
+function unknownListenerError(key: string, settings: Settings): string | undefined {
   const [, named] = /^listener\.name\.([^.]+)\./.exec(key) ?? []
   if (named === undefined) return undefined
   const names = namedListeners(settings).map(listenerKeyName)
@@ -312,7 +317,7 @@ function strayListener(key: string, settings: Settings): string | undefined {
   return `refers to an unknown listener${hint} Remove the setting, or add ${named} to listeners (or to listener.security.protocol.map if only other nodes have it).`
 }
 
-function strange(key: string, { where, nameOf = same }: SettingLayer): string {
+function unknownKeyError(key: string, { where, nameOf = identity }: SettingLayer): string {
   const near = nearest(key)
   // Do not echo a line that does not look like a key: it could be part of a password or private key.
   const isName = near !== undefined || (/^[\w-]+(\.[\w-]+)+$/.test(key) && key.length <= 100)

@@ -5,10 +5,10 @@
  */
 
 /** The format's whitespace characters. Any other, such as a no-break space, is part of a key or value. */
-const blanks = ' \\t\\f'
-const leadingBlanks = new RegExp(`^[${blanks}]+`)
+const whitespace = ' \\t\\f'
+const leadingWhitespace = new RegExp(`^[${whitespace}]+`)
 const entry = new RegExp(
-  `^((?:\\\\[^]|[^\\\\=:${blanks}])*)[${blanks}]*[=:]?[${blanks}]*([^]*)$`,
+  `^((?:\\\\[^]|[^\\\\=:${whitespace}])*)[${whitespace}]*[=:]?[${whitespace}]*([^]*)$`,
   'u',
 )
 
@@ -26,7 +26,7 @@ const shownKey = /^[a-z]+(\.[a-z0-9_-]+)+$/
  * such a file, but earlier Sluice releases accept it, so it is still read. Values are not shown, because they can be
  * passwords.
  */
-export function remarksOnEscapes(text: string, path: string): readonly string[] {
+export function escapeWarnings(text: string, path: string): readonly string[] {
   const isMalformed = (part: string): boolean =>
     /\\u(?![0-9a-fA-F]{4})/.test(part.replaceAll('\\\\', '.'))
   return entriesIn(text)
@@ -57,18 +57,18 @@ function entriesIn(text: string): readonly (readonly [string, string])[] {
 
 function logicalLines(text: string): readonly string[] {
   const lines: string[] = []
-  let held: string | undefined
+  let continued: string | undefined
   for (const raw of text.split(/\r\n|\r|\n/)) {
-    const line = raw.replace(leadingBlanks, '')
-    if (held === undefined && (line === '' || line.startsWith('#') || line.startsWith('!')))
+    const line = raw.replace(leadingWhitespace, '')
+    if (continued === undefined && (line === '' || line.startsWith('#') || line.startsWith('!')))
       continue
     const backslashes = /\\*$/.exec(line)?.[0].length ?? 0
     const isContinued = backslashes % 2 === 1
-    const joined = (held ?? '') + (isContinued ? line.slice(0, -1) : line)
-    held = isContinued ? joined : undefined
+    const joined = (continued ?? '') + (isContinued ? line.slice(0, -1) : line)
+    continued = isContinued ? joined : undefined
     if (!isContinued) lines.push(joined)
   }
-  if (held !== undefined) lines.push(held)
+  if (continued !== undefined) lines.push(continued)
   return lines
 }
 

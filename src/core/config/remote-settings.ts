@@ -5,8 +5,8 @@
 import { boolean, int, type Setting, text } from './define.ts'
 
 const mib = 1024 * 1024
-const asTotal = { min: -1, also: -2 }
-const rate = { min: 1, also: -1 }
+const localRetentionLimits = { min: -1, also: -2 }
+const rateLimits = { min: 1, also: -1 }
 
 export const remoteSettings = {
   'remote.log.storage.url': text(
@@ -33,13 +33,13 @@ export const remoteSettings = {
     'dynamic',
     -2,
     'Time for which uploaded records are also kept on brokers, in ms. -2 uses retention.ms.',
-    asTotal,
+    localRetentionLimits,
   ),
   'log.local.retention.bytes': int(
     'dynamic',
     -2,
     'Maximum size of a partition on brokers before uploaded records are deleted locally, in bytes. -2 uses retention.bytes.',
-    asTotal,
+    localRetentionLimits,
   ),
   'remote.log.upload.interval.ms': int(
     'dynamic',
@@ -66,13 +66,13 @@ export const remoteSettings = {
     'dynamic',
     -1,
     'Maximum upload rate of a broker, in bytes per second. -1 disables the limit.',
-    rate,
+    rateLimits,
   ),
   'remote.log.manager.fetch.max.bytes.per.second': int(
     'dynamic',
     -1,
     'Maximum rate at which a broker reads from the object store, in bytes per second. -1 disables the limit.',
-    rate,
+    rateLimits,
   ),
   'remote.log.cache.bytes': int(
     'static',

@@ -7,7 +7,7 @@ import { coordinatorSettings } from './coordinator-settings.ts'
 import { type ValuesOf } from './define.ts'
 import { httpSettings } from './http-settings.ts'
 import { logSettings } from './log-settings.ts'
-import { machineSettings } from './machine-settings.ts'
+import { processSettings } from './machine-settings.ts'
 import { memorySettings } from './memory-settings.ts'
 import { mirrorNodeSettings } from './mirror-settings.ts'
 import { nodeSettings } from './node-settings.ts'
@@ -23,7 +23,7 @@ import { type SettingValue } from './value.ts'
 
 export const settings = {
   ...nodeSettings,
-  ...machineSettings,
+  ...processSettings,
   ...securitySettings,
   ...accessSettings,
   ...httpSettings,

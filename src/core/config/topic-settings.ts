@@ -33,7 +33,7 @@ export const topicSettings = {
 } as const satisfies Readonly<Record<string, SettingKey>>
 
 /** The description of every setting that has no effect. */
-export const idleDoc = 'Accepted for compatibility with Kafka tools, but has no effect.'
+export const ignoredDoc = 'Accepted for compatibility with Kafka tools, but has no effect.'
 
 /**
  * Kafka's other topic configs, including those of older releases, with Kafka's defaults. They have no effect, but are
@@ -41,28 +41,28 @@ export const idleDoc = 'Accepted for compatibility with Kafka tools, but has no 
  * have an effect. They are listed here because they have no entry in `topicSettings`, and are described only if a topic
  * sets them.
  */
-export const idleTopicSettings: Readonly<Record<string, Setting>> = {
-  'compression.gzip.level': int('topic', -1, idleDoc, { min: 1, max: 9, also: -1 }),
-  'compression.lz4.level': int('topic', 9, idleDoc, { min: 1, max: 17 }),
-  'compression.zstd.level': int('topic', 3, idleDoc, { min: -131_072, max: 22 }),
+export const ignoredTopicSettings: Readonly<Record<string, Setting>> = {
+  'compression.gzip.level': int('topic', -1, ignoredDoc, { min: 1, max: 9, also: -1 }),
+  'compression.lz4.level': int('topic', 9, ignoredDoc, { min: 1, max: 17 }),
+  'compression.zstd.level': int('topic', 3, ignoredDoc, { min: -131_072, max: 22 }),
   'errors.deadletterqueue.group.enable': boolean(
     'topic',
     false,
     'Whether brokers may write the dead-letter records of share groups to this topic.',
   ),
-  'flush.ms': int('topic', Number.MAX_SAFE_INTEGER, idleDoc),
-  'index.interval.bytes': int('topic', 4096, idleDoc, { max: 2_147_483_647 }),
-  'message.downconversion.enable': boolean('topic', true, idleDoc),
-  'message.format.version': text('topic', '3.0-IV1', idleDoc),
-  'message.timestamp.difference.max.ms': int('topic', Number.MAX_SAFE_INTEGER, idleDoc),
-  preallocate: boolean('topic', false, idleDoc),
-  'segment.index.bytes': int('topic', 10_485_760, idleDoc, { min: 4, max: 2_147_483_647 }),
-  'segment.jitter.ms': int('topic', 0, idleDoc),
+  'flush.ms': int('topic', Number.MAX_SAFE_INTEGER, ignoredDoc),
+  'index.interval.bytes': int('topic', 4096, ignoredDoc, { max: 2_147_483_647 }),
+  'message.downconversion.enable': boolean('topic', true, ignoredDoc),
+  'message.format.version': text('topic', '3.0-IV1', ignoredDoc),
+  'message.timestamp.difference.max.ms': int('topic', Number.MAX_SAFE_INTEGER, ignoredDoc),
+  preallocate: boolean('topic', false, ignoredDoc),
+  'segment.index.bytes': int('topic', 10_485_760, ignoredDoc, { min: 4, max: 2_147_483_647 }),
+  'segment.jitter.ms': int('topic', 0, ignoredDoc),
   ...remoteTopicSettings,
 }
 
 /** The declaration used for any Kafka broker setting that has no effect. */
-export const idleNodeSetting = text('dynamic', '', idleDoc)
+export const ignoredNodeSetting = text('dynamic', '', ignoredDoc)
 
 export type TopicSettingKey = keyof typeof topicSettings
 

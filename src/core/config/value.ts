@@ -13,7 +13,7 @@ export function parseSettingValue(setting: Setting, text: string): ParsedSetting
   const trimmed = text.trim()
   switch (setting.type) {
     case 'int': {
-      const value = isUnlimited(trimmed) ? unlimited(setting) : wholeNumber(trimmed)
+      const value = isUnlimited(trimmed) ? unlimited(setting) : parseInteger(trimmed)
       return value !== undefined && isWithin(value, setting)
         ? { ok: true, value }
         : { ok: false, expected: `an integer ${range(setting)}` }
@@ -35,7 +35,7 @@ export function parseSettingValue(setting: Setting, text: string): ParsedSetting
     }
     case 'list': {
       const items = trimmed.split(',').map(unquoted)
-      if (items.some(hasLooseQuote))
+      if (items.some(hasUnbalancedQuote))
         return { ok: false, expected: 'a list without unbalanced quotes' }
       const value = items.filter((item) => item !== '')
       const { pattern, expected } = setting.items ?? { pattern: /^/, expected: '' }
@@ -44,7 +44,7 @@ export function parseSettingValue(setting: Setting, text: string): ParsedSetting
         : { ok: false, expected: `a list of ${expected}` }
     }
     case 'text':
-      return hasLooseQuote(trimmed) && !isSecret(setting)
+      return hasUnbalancedQuote(trimmed) && !isSecret(setting)
         ? { ok: false, expected: 'a string without unbalanced quotes' }
         : { ok: true, value: trimmed }
   }
@@ -70,11 +70,11 @@ export function unquoted(text: string): string {
   return isQuoted ? inner.trim() : trimmed
 }
 
-function hasLooseQuote(text: string): boolean {
+function hasUnbalancedQuote(text: string): boolean {
   return /^["'“”‘’`]|["“”`]$/.test(text)
 }
 
-function wholeNumber(text: string): number | undefined {
+function parseInteger(text: string): number | undefined {
   return /^-?\d{1,16}$/.test(text) ? Number(text) : undefined
 }
 
@@ -88,7 +88,7 @@ function isUnlimited(text: string): boolean {
 }
 
 /** The value that means "no limit" for a setting, or undefined if the setting has a maximum. */
-function unlimited({ min, max, also }: Bounds): number | undefined {
+function unlimited({ min, max, also }: Limits): number | undefined {
   if (also === -1 || min === -1) return -1
   return max === Number.MAX_SAFE_INTEGER ? max : undefined
 }
@@ -99,7 +99,7 @@ export function printSettingValue(value: SettingValue): string {
 }
 
 /** Prints a value for display. A password or key is replaced with `[hidden]`. */
-export function shownSettingValue(setting: Setting, value: SettingValue): string {
+export function displaySettingValue(setting: Setting, value: SettingValue): string {
   return isSecret(setting) && value !== '' ? hidden : printSettingValue(value)
 }
 
@@ -109,17 +109,17 @@ export function isSecret(setting: Setting): boolean {
   return setting.type === 'text' && setting.isSecret === true
 }
 
-interface Bounds {
+interface Limits {
   readonly min: number
   readonly max: number
   readonly also?: number
 }
 
-function isWithin(value: number, { min, max, also }: Bounds): boolean {
+function isWithin(value: number, { min, max, also }: Limits): boolean {
   return value === also || (value >= min && value <= max)
 }
 
-function range({ min, max, also }: Bounds): string {
-  const bounds = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`
-  return also === undefined ? bounds : `${bounds}, or ${also}`
+function range({ min, max, also }: Limits): string {
+  const limits = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`
+  return also === undefined ? limits : `${limits}, or ${also}`
 }

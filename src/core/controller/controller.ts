@@ -7,7 +7,7 @@
 import { type BrokerEpoch, type ClusterId, type NodeId } from '../../base/id.ts'
 import { type Apis } from '../api/apis.ts'
 import { type HandledBy } from '../api/operations.ts'
-import { type ConfigViewer } from '../config/effective-config.ts'
+import { type NodeConfigContext } from '../config/effective-config.ts'
 import { applyRecords, type LogPosition } from '../metadata/delta/apply.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { type MetadataRecord } from '../metadata/records/record.ts'
@@ -73,13 +73,13 @@ const deciders: Deciders = {
 
 /** The controller's state during one leader term. */
 export class Controller {
-  readonly #viewer: ConfigViewer
+  readonly #viewer: NodeConfigContext
   readonly #context: DecisionContext
   #image: MetadataImage
 
   constructor(options: {
     readonly image: MetadataImage
-    readonly viewer: ConfigViewer
+    readonly viewer: NodeConfigContext
     readonly context: DecisionContext
   }) {
     this.#image = options.image

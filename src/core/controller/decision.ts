@@ -3,7 +3,7 @@
  * returns metadata records, following the rules in `core/state-machine`. A `Draft` lets a decision see the effect of
  * its own earlier records, using the same code that will replay them.
  */
-import { type ConfigViewer } from '../config/effective-config.ts'
+import { type NodeConfigContext } from '../config/effective-config.ts'
 import { applyRecords } from '../metadata/delta/apply.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { type MetadataRecord } from '../metadata/records/record.ts'
@@ -16,7 +16,7 @@ export type Decision<T> = MachineDecision<MetadataRecord, T>
 /** The input of a decision: an image and the settings of the deciding node. */
 export interface ClusterView {
   readonly image: MetadataImage
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   /** Absent when the caller has only an image. Elections then know logs only from broker registrations. */
   readonly logReports?: LogReports | undefined
 }

@@ -1,11 +1,11 @@
 /** Selects the ACLs of the source cluster that a mirror copies. */
-import { type Acl, covers, wildcard } from '../security/acl.ts'
+import { type Acl, matchesResource, wildcard } from '../security/acl.ts'
 import {
   operationNumbers,
   patternTypeNumbers,
   permissionNumbers,
   resourceTypeNumbers,
-  wordOf,
+  nameOfCode,
 } from '../security/numbers.ts'
 import { type Read } from '../wire/schema.ts'
 import { type describeAclsApi } from '../wire/schemas/security.ts'
@@ -32,20 +32,20 @@ export function planAcls(
   const acls: Acl[] = []
   const skipped: string[] = []
   for (const { resourceName: name, acls: entries, ...resource } of resources) {
-    const resourceType = wordOf(resourceTypeNumbers, resource.resourceType)
-    const patternType = wordOf(patternTypeNumbers, resource.patternType)
+    const resourceType = nameOfCode(resourceTypeNumbers, resource.resourceType)
+    const patternType = nameOfCode(patternTypeNumbers, resource.patternType)
     if (resourceType === undefined || resourceType === 'cluster' || patternType === undefined) {
       skipped.push(...entries.map(() => name))
       continue
     }
     const isLiteral = patternType === 'literal'
-    const isCovered: Matches = (topic) => covers({ patternType, name }, topic)
+    const isCovered: Matches = (topic) => matchesResource({ patternType, name }, topic)
     if (resourceType === 'topic' && !selected.topics.some(isCovered)) continue
     if (resourceType === 'group' && isLiteral && name !== wildcard && !selected.groups(name))
       continue
     for (const { principal, host, ...entry } of entries) {
-      const operation = wordOf(operationNumbers, entry.operation)
-      const permission = wordOf(permissionNumbers, entry.permissionType)
+      const operation = nameOfCode(operationNumbers, entry.operation)
+      const permission = nameOfCode(permissionNumbers, entry.permissionType)
       if (operation === undefined || permission === undefined) skipped.push(name)
       else acls.push({ resourceType, patternType, name, principal, host, operation, permission })
     }

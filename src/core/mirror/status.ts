@@ -10,7 +10,7 @@ import {
   type MirrorStatus,
   type TornTransaction,
 } from '../api/mirrors.ts'
-import { type ConfigViewer, topicConfig } from '../config/effective-config.ts'
+import { type NodeConfigContext, topicConfig } from '../config/effective-config.ts'
 import { isCompacted } from '../config/topic-settings.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { mirrorStateAt, topicsOfMirror } from '../metadata/image/mirrors.ts'
@@ -25,7 +25,7 @@ export interface SourceEnds {
 
 export interface StatusContext {
   readonly image: MetadataImage
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   readonly mirror: MirrorRecord
   /** Reports from current leaders only, keyed by `partitionKey`. */
   readonly reports: ReadonlyMap<string, MirrorPartitionReport>

@@ -8,7 +8,7 @@ import { type Authorizer } from '../access/authorizer.ts'
 import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
-import { dynamicSetting, topicConfig, type ConfigViewer } from '../config/effective-config.ts'
+import { dynamicSetting, topicConfig, type NodeConfigContext } from '../config/effective-config.ts'
 import { validationKeys } from '../config/schema-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
 import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
@@ -22,7 +22,7 @@ import { isInDoubt, markInDoubt, type Entry, type Sender } from './entry.ts'
 
 export interface ValidationContext {
   readonly image: MetadataImage
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
 }

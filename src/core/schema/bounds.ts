@@ -20,20 +20,20 @@ export class SchemaError extends Error {
 }
 
 /** Limits the number of steps and the recursion depth of the traversals for one request. */
-export class Effort {
+export class StepBudget {
   readonly #countMax: number
-  #leftCount: number
+  #remainingCount: number
   #depth = 0
 
   constructor(countMax = stepCountMax) {
     this.#countMax = countMax
-    this.#leftCount = countMax
+    this.#remainingCount = countMax
   }
 
   /** Throws `SchemaError` if the budget is exhausted. */
   spend(count = 1): void {
-    this.#leftCount -= count
-    if (this.#leftCount < 0)
+    this.#remainingCount -= count
+    if (this.#remainingCount < 0)
       throw new SchemaError(`checking it takes more than ${this.#countMax} steps: simplify it`)
   }
 
@@ -63,6 +63,6 @@ export function formatPosition(text: string, at: number): string {
 }
 
 /** Quotes a name for an error message, and truncates it if it is long. */
-export function quoted(word: string): string {
-  return JSON.stringify(word.length > 100 ? `${word.slice(0, 100)}…` : word)
+export function quoted(name: string): string {
+  return JSON.stringify(name.length > 100 ? `${name.slice(0, 100)}…` : name)
 }

@@ -3,7 +3,7 @@
  * table of formats.
  */
 import { type SchemaImport } from '../api/schemas.ts'
-import { type Effort } from './bounds.ts'
+import { type StepBudget } from './bounds.ts'
 
 /** A schema's text and the texts that it references. Each import is listed after its own imports. */
 export interface SchemaSource {
@@ -21,12 +21,12 @@ export interface SchemaForms {
 }
 
 /** One reason why a reader schema cannot read data written with a writer schema. */
-export interface Breakage {
+export interface Incompatibility {
   /** The path of the field, such as `Order.items[].price`. */
   readonly path: string
-  readonly why: string
+  readonly reason: string
   /** True if no rule covers the change, so compatibility cannot be determined. */
-  readonly isUnsure?: boolean
+  readonly isUndetermined?: boolean
 }
 
 /** All functions throw `SchemaError` for invalid input. */
@@ -38,6 +38,9 @@ export interface Format<S> {
    * `isNew` is false for a stored schema, which is parsed leniently: another registry may have accepted a schema that
    * this one rejects.
    */
-  readonly parse: (source: SchemaSource, how: { effort: Effort; isNew: boolean }) => S
-  readonly breakages: (pair: { reader: S; writer: S }, effort: Effort) => readonly Breakage[]
+  readonly parse: (source: SchemaSource, options: { budget: StepBudget; isNew: boolean }) => S
+  readonly incompatibilities: (
+    pair: { reader: S; writer: S },
+    budget: StepBudget,
+  ) => readonly Incompatibility[]
 }

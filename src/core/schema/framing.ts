@@ -5,11 +5,11 @@
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { int32At } from '../../base/fields.ts'
 
-export const headBytes = 5
+export const schemaHeaderBytes = 5
 
 /** Reads the schema ID of the `length` bytes at `at`. Returns undefined if they do not start with a valid header. */
 export function schemaIdAt(bytes: Uint8Array, at = 0, length = bytes.length): number | undefined {
-  if (length < headBytes || bytes[at] !== 0) return undefined
+  if (length < schemaHeaderBytes || bytes[at] !== 0) return undefined
   const id = int32At(bytes, at + 1)
   return id < 0 ? undefined : id
 }
@@ -31,7 +31,7 @@ export function messageIndexBytes(indexes: readonly number[]): Uint8Array {
 }
 
 /** The top-level messages of a file, and a function that returns the nested messages of one. */
-interface Nested<M> {
+interface MessageTree<M> {
   readonly nested: (message: M) => readonly M[]
   readonly top: readonly M[]
 }
@@ -43,20 +43,20 @@ interface Nested<M> {
  */
 export function messageAt<M>(
   bytes: Uint8Array,
-  { top, nested }: Nested<M>,
+  { top, nested }: MessageTree<M>,
 ): { readonly message: M | undefined; readonly at: number } {
-  if (bytes[headBytes] === 0) return { message: top[0], at: headBytes + 1 }
-  const unnamed = { message: top[0], at: headBytes }
+  if (bytes[schemaHeaderBytes] === 0) return { message: top[0], at: schemaHeaderBytes + 1 }
+  const fallback = { message: top[0], at: schemaHeaderBytes }
   try {
-    const reader = new ByteReader(bytes, headBytes)
+    const reader = new ByteReader(bytes, schemaHeaderBytes)
     let message: M | undefined
     for (let left = reader.varint(); left > 0; left--) {
       message = (message === undefined ? top : nested(message))[reader.varint()]
-      if (message === undefined) return unnamed
+      if (message === undefined) return fallback
     }
-    return message === undefined ? unnamed : { message, at: reader.at }
+    return message === undefined ? fallback : { message, at: reader.at }
   } catch (cause) {
-    if (cause instanceof MalformedBytesError) return unnamed
+    if (cause instanceof MalformedBytesError) return fallback
     throw cause
   }
 }

@@ -2,7 +2,7 @@
  * A lossless JSON parser and printer. `JSON.parse` is unsuitable for schemas: it rounds 9223372036854775807, a common
  * default in Avro schemas, moves numeric keys to the front, and has no depth limit.
  */
-import { depthMax, type Effort, formatPosition, quoted, SchemaError } from './bounds.ts'
+import { depthMax, type StepBudget, formatPosition, quoted, SchemaError } from './bounds.ts'
 
 /** A number that keeps its source text. */
 export class JsonNumber {
@@ -12,7 +12,7 @@ export class JsonNumber {
     this.text = text
   }
 
-  isWhole(): boolean {
+  isInteger(): boolean {
     return /^-?\d+$/.test(this.text)
   }
 }
@@ -34,13 +34,13 @@ export function itemsOf(json: Json | undefined): readonly Json[] {
 }
 
 /** The strings in an array. */
-export function textsOf(json: Json | undefined): readonly string[] {
+export function stringsOf(json: Json | undefined): readonly string[] {
   return itemsOf(json).filter((item) => typeof item === 'string')
 }
 
 /** Throws `SchemaError` with a line and column. A byte-order mark is skipped, and the last of duplicate keys wins. */
-export function parseJson(text: string, effort?: Effort): Json {
-  return new JsonParser(text, effort).whole()
+export function parseJson(text: string, budget?: StepBudget): Json {
+  return new JsonParser(text, budget).parse()
 }
 
 /** Prints JSON without whitespace. With `isSorted`, the keys of each object are sorted. */
@@ -54,14 +54,14 @@ export function printJson(json: Json, isSorted = false): string {
 }
 
 /** Formats a value for an error message, and truncates it if it is long. */
-export function shownJson(json: Json | undefined): string {
+export function formatJson(json: Json | undefined): string {
   const text = json === undefined ? 'nothing' : printJson(json)
   return text.length > 60 ? `${text.slice(0, 60)}…` : text
 }
 
 const space = /[ \t\r\n\uFEFF]*/y
 const literal = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
-const words = new Map([
+const keywords = new Map([
   ['true', true],
   ['false', false],
   ['null', null],
@@ -69,15 +69,15 @@ const words = new Map([
 
 class JsonParser {
   readonly #text: string
-  readonly #effort: Effort | undefined
+  readonly #budget: StepBudget | undefined
   #at = 0
 
-  constructor(text: string, effort: Effort | undefined) {
+  constructor(text: string, budget: StepBudget | undefined) {
     this.#text = text
-    this.#effort = effort
+    this.#budget = budget
   }
 
-  whole(): Json {
+  parse(): Json {
     const json = this.#value(0)
     if (this.#peek() !== undefined) throw this.#expected('the end of the input')
     return json
@@ -86,7 +86,7 @@ class JsonParser {
   #value(depth: number): Json {
     if (depth > depthMax)
       throw new SchemaError(`the JSON is nested more than ${depthMax} levels deep`)
-    this.#effort?.spend()
+    this.#budget?.spend()
     const first = this.#peek()
     if (first === '"') return this.#string()
     if (first === '[') return this.#items(']', () => this.#value(depth + 1))
@@ -95,24 +95,24 @@ class JsonParser {
     const word = literal.exec(this.#text)?.[0]
     if (word === undefined) throw this.#expected('a value')
     this.#at += word.length
-    const known = words.get(word)
+    const known = keywords.get(word)
     return known === undefined ? new JsonNumber(word) : known
   }
 
   #entry(depth: number): readonly [string, Json] {
     if (this.#peek() !== '"') throw this.#expected('a key in double quotes')
     const key = this.#string()
-    if (!this.#takes(':')) throw this.#expected('a colon')
+    if (!this.#accept(':')) throw this.#expected('a colon')
     return [key, this.#value(depth)]
   }
 
   #items<T>(end: string, item: () => T): T[] {
     const items: T[] = []
     this.#at += 1
-    if (this.#takes(end)) return items
+    if (this.#accept(end)) return items
     do items.push(item())
-    while (this.#takes(','))
-    if (!this.#takes(end)) throw this.#expected(`a comma or ${end}`)
+    while (this.#accept(','))
+    if (!this.#accept(end)) throw this.#expected(`a comma or ${end}`)
     return items
   }
 
@@ -129,7 +129,7 @@ class JsonParser {
     }
   }
 
-  #takes(character: string): boolean {
+  #accept(character: string): boolean {
     if (this.#peek() !== character) return false
     this.#at += 1
     return true

@@ -7,36 +7,41 @@ import { toBase64 } from '../../base/base64.ts'
 import { unreachable } from '../../base/assert.ts'
 import { type Outcome, reject } from '../api/error-code.ts'
 import { type SchemaType } from '../api/schemas.ts'
-import { avroBreakages } from './avro/compatibility.ts'
+import { avroIncompatibilities } from './avro/compatibility.ts'
 import { avroForms } from './avro/forms.ts'
 import { parseAvro } from './avro/parse.ts'
-import { Effort, SchemaError } from './bounds.ts'
-import { type Breakage, type Format } from './format.ts'
-import { jsonBreakages } from './json/compatibility.ts'
+import { StepBudget, SchemaError } from './bounds.ts'
+import { type Incompatibility, type Format } from './format.ts'
+import { jsonIncompatibilities } from './json/compatibility.ts'
 import { jsonForms, parseJsonSchema } from './json/parse.ts'
 import { parseJson, printJson } from './json-value.ts'
-import { protoBreakages } from './protobuf/compatibility.ts'
+import { protoIncompatibilities } from './protobuf/compatibility.ts'
 import { linkProto } from './protobuf/link.ts'
 import { protoForms } from './protobuf/print.ts'
 import { protoText } from './protobuf/read-descriptor.ts'
 import { descriptorOf } from './protobuf/write-descriptor.ts'
-import { type Earlier, type CheckRequest, type TypedSource, type Verdict } from './question.ts'
+import {
+  type EarlierVersion,
+  type CheckRequest,
+  type TypedSource,
+  type CheckResult,
+} from './question.ts'
 
 /** Maximum number of incompatibilities in one result. */
 const problemCountMax = 20
 
 /** Rejects an invalid schema with INVALID_SCHEMA. Throws only if there is a bug. */
-export function checkSchema(request: CheckRequest): Outcome<Verdict> {
+export function checkSchema(request: CheckRequest): Outcome<CheckResult> {
   try {
     return { ok: true, value: { forms: [], texts: [], problems: [], ...execute(request) } }
   } catch (cause) {
     if (!(cause instanceof SchemaError)) throw cause
-    const of = 'schema' in request ? `${request.schema.type} ` : ''
-    return reject('INVALID_SCHEMA', `The ${of}schema is invalid: ${cause.message}.`)
+    const typeSuffix = 'schema' in request ? `${request.schema.type} ` : ''
+    return reject('INVALID_SCHEMA', `The ${typeSuffix}schema is invalid: ${cause.message}.`)
   }
 }
 
-function execute(request: CheckRequest): Partial<Verdict> {
+function execute(request: CheckRequest): Partial<CheckResult> {
   switch (request.type) {
     case 'identify': {
       const { schema } = request
@@ -62,7 +67,7 @@ function execute(request: CheckRequest): Partial<Verdict> {
 }
 
 /** A stored schema that cannot be parsed is equal only to the identical text. */
-function storedForms({ type, text }: Omit<TypedSource, 'imports'>): Verdict['forms'][number] {
+function storedForms({ type, text }: Omit<TypedSource, 'imports'>): CheckResult['forms'][number] {
   try {
     return formats[type].forms(formats[type].stored(text))
   } catch (cause) {
@@ -72,7 +77,7 @@ function storedForms({ type, text }: Omit<TypedSource, 'imports'>): Verdict['for
 }
 
 interface FormatChecker extends Pick<Format<unknown>, 'stored' | 'forms'> {
-  readonly problems: (schema: TypedSource, earlier: readonly Earlier[]) => readonly string[]
+  readonly problems: (schema: TypedSource, earlier: readonly EarlierVersion[]) => readonly string[]
 }
 
 const compact = (text: string): string => printJson(parseJson(text))
@@ -82,13 +87,13 @@ const formats: Readonly<Record<SchemaType, FormatChecker>> = {
     stored: compact,
     forms: avroForms,
     parse: parseAvro,
-    breakages: avroBreakages,
+    incompatibilities: avroIncompatibilities,
   }),
   JSON: checkerFor({
     stored: compact,
     forms: jsonForms,
     parse: parseJsonSchema,
-    breakages: jsonBreakages,
+    incompatibilities: jsonIncompatibilities,
   }),
   PROTOBUF: checkerFor({
     stored: protoText,
@@ -98,23 +103,34 @@ const formats: Readonly<Record<SchemaType, FormatChecker>> = {
       const texts = imports.map((one) => ({ name: one.name, text: protoText(one.text) }))
       return linkProto({ text: protoText(text), imports: texts }, how)
     },
-    breakages: protoBreakages,
+    incompatibilities: protoIncompatibilities,
   }),
 }
 
-function checkerFor<S>({ stored, forms, parse, breakages }: Format<S>): FormatChecker {
+function checkerFor<S>({ stored, forms, parse, incompatibilities }: Format<S>): FormatChecker {
   const problems: FormatChecker['problems'] = (schema, earlier) => {
-    const fresh = parse(schema, { effort: new Effort(), isNew: true })
-    const against = ({ version, source, isRead, isReader }: Earlier): readonly string[] => {
+    const newSchema = parse(schema, { budget: new StepBudget(), isNew: true })
+    const against = ({
+      version,
+      source,
+      isRead: checksBackward,
+      isReader: checksForward,
+    }: EarlierVersion): readonly string[] => {
       if (source.type !== schema.type)
         return [`Version ${version} is ${source.type}, not ${schema.type}.`]
-      const effort = new Effort()
-      const old = parse(source, { effort, isNew: false })
-      const backward = isRead ? breakages({ reader: fresh, writer: old }, effort) : []
-      const forward = isReader ? breakages({ reader: old, writer: fresh }, effort) : []
+      const budget = new StepBudget()
+      const oldSchema = parse(source, { budget, isNew: false })
+      const backward = checksBackward
+        ? incompatibilities({ reader: newSchema, writer: oldSchema }, budget)
+        : []
+      const forward = checksForward
+        ? incompatibilities({ reader: oldSchema, writer: newSchema }, budget)
+        : []
       return [
-        ...backward.map((one) => sentence('the new schema', `version ${version}`, one)),
-        ...forward.map((one) => sentence(`version ${version}`, 'the new schema', one)),
+        ...backward.map((one) =>
+          formatIncompatibility('the new schema', `version ${version}`, one),
+        ),
+        ...forward.map((one) => formatIncompatibility(`version ${version}`, 'the new schema', one)),
       ]
     }
     const all = earlier.flatMap((one) => {
@@ -130,9 +146,13 @@ function checkerFor<S>({ stored, forms, parse, breakages }: Format<S>): FormatCh
   return { stored, forms, problems }
 }
 
-function sentence(reader: string, writer: string, { path, why, isUnsure }: Breakage): string {
-  const field = `${path === '' ? 'the value' : path.replace(/^\./, '')} ${why}`
-  if (isUnsure === true)
+function formatIncompatibility(
+  reader: string,
+  writer: string,
+  { path, reason, isUndetermined }: Incompatibility,
+): string {
+  const field = `${path === '' ? 'the value' : path.replace(/^\./, '')} ${reason}`
+  if (isUndetermined === true)
     return `Cannot determine whether ${reader} can read records of ${writer}: ${field}.`
   return `${reader.charAt(0).toUpperCase()}${reader.slice(1)} cannot read records of ${writer}: ${field}.`
 }

@@ -2,53 +2,59 @@
  * Traverses a reader schema and a writer schema in parallel, and compares each pair of types once. A pair that is
  * reached again while it is being compared is assumed to be compatible, so that recursive types terminate.
  */
-import { type Effort } from './bounds.ts'
-import { type Breakage } from './format.ts'
+import { type StepBudget } from './bounds.ts'
+import { type Incompatibility } from './format.ts'
 
 /**
  * Maximum number of incompatibilities kept for one pair. A type that is used in many places would otherwise multiply
  * them.
  */
-const breakageCountMax = 20
+const incompatibilityCountMax = 20
 
-type Compare<T> = (reader: T, writer: T, walk: PairWalk<T>) => readonly Breakage[]
+type Compare<T> = (reader: T, writer: T, walk: PairWalk<T>) => readonly Incompatibility[]
 
 export class PairWalk<T> {
-  readonly effort: Effort
+  readonly budget: StepBudget
   readonly #compare: Compare<T>
-  readonly #known = new Map<T, Map<T, readonly Breakage[]>>()
+  readonly #results = new Map<T, Map<T, readonly Incompatibility[]>>()
 
-  constructor(compare: Compare<T>, effort: Effort) {
+  constructor(compare: Compare<T>, budget: StepBudget) {
     this.#compare = compare
-    this.effort = effort
+    this.budget = budget
   }
 
   /** The paths in the result are relative to this pair. */
-  compare(reader: T, writer: T): readonly Breakage[] {
-    const ofReader = this.#known.get(reader) ?? new Map<T, readonly Breakage[]>()
-    this.#known.set(reader, ofReader)
+  compare(reader: T, writer: T): readonly Incompatibility[] {
+    const ofReader = this.#results.get(reader) ?? new Map<T, readonly Incompatibility[]>()
+    this.#results.set(reader, ofReader)
     const known = ofReader.get(writer)
-    this.effort.spend()
+    this.budget.spend()
     if (known !== undefined) return known
     ofReader.set(writer, [])
-    const all = this.effort.descend(() => this.#compare(reader, writer, this))
-    const found = all.slice(0, breakageCountMax)
+    const all = this.budget.descend(() => this.#compare(reader, writer, this))
+    const found = all.slice(0, incompatibilityCountMax)
     ofReader.set(writer, found)
     return found
   }
 }
 
 /** An incompatibility at the current pair. */
-export function here(why: string): readonly Breakage[] {
-  return [{ path: '', why }]
+export function incompatible(reason: string): readonly Incompatibility[] {
+  return [{ path: '', reason }]
 }
 
 /** A change that no compatibility rule covers. */
-export function unsure(why: string): readonly Breakage[] {
-  return [{ path: '', why, isUnsure: true }]
+export function undetermined(reason: string): readonly Incompatibility[] {
+  return [{ path: '', reason, isUndetermined: true }]
 }
 
 /** Prefixes the paths of a child's incompatibilities with the step from its parent. */
-export function within(step: string, breakages: readonly Breakage[]): readonly Breakage[] {
-  return breakages.map((breakage) => ({ ...breakage, path: `${step}${breakage.path}` }))
+export function within(
+  step: string,
+  incompatibilities: readonly Incompatibility[],
+): readonly Incompatibility[] {
+  return incompatibilities.map((incompatibility) => ({
+    ...incompatibility,
+    path: `${step}${incompatibility.path}`,
+  }))
 }

@@ -10,7 +10,7 @@ export interface TypedSource extends SchemaSource {
 }
 
 /** An earlier version that a new schema is checked against. */
-export interface Earlier {
+export interface EarlierVersion {
   readonly version: number
   readonly source: TypedSource
   /** Backward compatibility: the new schema must be able to read this version's records. */
@@ -25,12 +25,16 @@ export type CheckRequest =
   /** Returns the canonical forms of each stored schema. */
   | { readonly type: 'forms'; readonly stored: readonly Omit<TypedSource, 'imports'>[] }
   /** Validates the schema and returns its incompatibilities with earlier versions. */
-  | { readonly type: 'compare'; readonly schema: TypedSource; readonly earlier: readonly Earlier[] }
+  | {
+      readonly type: 'compare'
+      readonly schema: TypedSource
+      readonly earlier: readonly EarlierVersion[]
+    }
   /** Returns Protobuf descriptors in base64: those of the imports, then that of the schema under `name`. */
   | { readonly type: 'descriptors'; readonly schema: TypedSource; readonly name: string }
 
 /** The arrays that a request does not produce are empty. */
-export interface Verdict {
+export interface CheckResult {
   readonly texts: readonly string[]
   readonly forms: readonly SchemaForms[]
   readonly problems: readonly string[]

@@ -76,7 +76,7 @@ export const clusterName = 'kafka-cluster'
 export const wildcard = '*'
 
 /** The principal that matches all users. */
-export const everybody = 'User:*'
+export const wildcardPrincipal = 'User:*'
 
 /** Selects ACLs. An ACL must match every field that is set, and an absent field matches any value. */
 export interface AclFilter {
@@ -100,18 +100,20 @@ export interface AclFilter {
 }
 
 /** Whether a pattern matches a resource name. */
-export function covers(
+export function matchesResource(
   { patternType, name }: Omit<ResourcePattern, 'resourceType'>,
-  of: string,
+  resourceName: string,
 ): boolean {
-  return patternType === 'prefixed' ? of.startsWith(name) : name === of || name === wildcard
+  return patternType === 'prefixed'
+    ? resourceName.startsWith(name)
+    : name === resourceName || name === wildcard
 }
 
-export function selects(filter: AclFilter, acl: Acl): boolean {
+export function matchesFilter(filter: AclFilter, acl: Acl): boolean {
   const { patternType, name, ...others } = filter
   const isNamed =
     patternType === 'match'
-      ? name === undefined || covers(acl, name)
+      ? name === undefined || matchesResource(acl, name)
       : (name === undefined || name === acl.name) &&
         (patternType === undefined || patternType === acl.patternType)
   return (

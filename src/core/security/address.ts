@@ -6,7 +6,7 @@
  * Returns an address in the form that Node.js reports for peers, or undefined if the string is not an address (a host
  * name or subnet).
  */
-export function plainAddress(text: string): string | undefined {
+export function normalizeAddress(text: string): string | undefined {
   if (isIpv4(text)) return text
   const groups = groupsOf(text)
   if (groups === undefined) return undefined
@@ -38,12 +38,12 @@ function groupsOf(text: string): readonly number[] | undefined {
   if (ipv4 !== '' && !isIpv4(ipv4)) return undefined
   const [first = 0, second = 0, third = 0, fourth = 0] = ipv4.split('.').map(Number)
   const end = [first * 256 + second, third * 256 + fourth].map((group) => group.toString(16))
-  const whole = ipv4 === '' ? text : start + end.join(':')
-  const halves = whole.split('::')
+  const hexText = ipv4 === '' ? text : start + end.join(':')
+  const halves = hexText.split('::')
   const [left = [], right = []] = halves.map((half) => (half === '' ? [] : half.split(':')))
   const missing = 8 - left.length - right.length
-  const isWhole = halves.length === 1 ? missing === 0 : halves.length === 2 && missing > 0
+  const isComplete = halves.length === 1 ? missing === 0 : halves.length === 2 && missing > 0
   const groups = [...left, ...Array.from({ length: Math.max(0, missing) }, () => '0'), ...right]
-  const isAddress = isWhole && groups.every((group) => /^[\da-f]{1,4}$/i.test(group))
+  const isAddress = isComplete && groups.every((group) => /^[\da-f]{1,4}$/i.test(group))
   return isAddress ? groups.map((group) => Number.parseInt(group, 16)) : undefined
 }

@@ -2,29 +2,29 @@
 import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
 
 /** The key-value separator (`kvsep`). */
-const end = '\u0001'
+const separator = '\u0001'
 
 /** Builds the client's initial response. */
 export function bearerMessage(token: string): Uint8Array {
-  return utf8(`n,,${end}auth=Bearer ${token}${end}${end}`)
+  return utf8(`n,,${separator}auth=Bearer ${token}${separator}${separator}`)
 }
 
 /** The fields of the client's initial response. */
 export interface BearerCredentials {
   readonly token: string
   /** The authorization identity (`authzid`). If absent, the client acts as the token's subject. */
-  readonly actsAs?: string
+  readonly authzid?: string
 }
 
-const form =
+const messagePattern =
   /^[ny],(?:a=([^,\u0001]*))?,\u0001(?:[^\u0001]+\u0001)*?auth=Bearer +([\w.~+/=-]+)\u0001(?:[^\u0001]+\u0001)*\u0001$/i
 
 /** Returns undefined if the message has no token or requests channel binding. */
 export function readBearer(bytes: Uint8Array): BearerCredentials | undefined {
   try {
-    const [, actsAs = '', token] = form.exec(textOf(bytes)) ?? []
+    const [, authzid = '', token] = messagePattern.exec(textOf(bytes)) ?? []
     if (token === undefined) return undefined
-    return actsAs === '' ? { token } : { token, actsAs }
+    return authzid === '' ? { token } : { token, authzid }
   } catch (cause) {
     if (cause instanceof MalformedBytesError) return undefined
     throw cause

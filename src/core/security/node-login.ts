@@ -9,7 +9,7 @@ export interface PasswordCredentials {
  * A word, or `name=value` with a single-quoted, double-quoted or unquoted value. Whitespace, a semicolon or the end
  * must follow, so that `password="a"b"` is rejected, as in Kafka, instead of being read as half a password.
  */
-const part =
+const tokenPattern =
   /\s*(?:([^\s="';]+)\s*=\s*(?:"((?:[^"\\\r\n]|\\.)*)"|'((?:[^'\\\r\n]|\\.)*)'|([^\s;"'][^\s;"]*))|[^\s="';]+)(?=[\s;]|$)/y
 
 /** Matches a comment (group 1), or a quoted string, in which no comment can start. */
@@ -37,19 +37,19 @@ export function readJaasCredentials(text: string): PasswordCredentials | undefin
 }
 
 /** Returns all `name=value` options of a JAAS configuration, or undefined if it is malformed. */
-export function readJaasOptions(whole: string): ReadonlyMap<string, string> | undefined {
+export function readJaasOptions(config: string): ReadonlyMap<string, string> | undefined {
   // In `password=ab//cd;` the slashes do not start a comment. A comment would swallow the semicolon, so Kafka has no
   // valid reading of it.
-  const text = whole.replaceAll(commentOrQuoted, (found, comment: string | undefined) =>
+  const text = config.replaceAll(commentOrQuoted, (found, comment: string | undefined) =>
     comment === undefined ? found : ' ',
   )
   const options = new Map<string, string>()
   let end = 0
   for (;;) {
-    part.lastIndex = end
-    const found = part.exec(text)
+    tokenPattern.lastIndex = end
+    const found = tokenPattern.exec(text)
     if (found === null) break
-    end = part.lastIndex
+    end = tokenPattern.lastIndex
     const [, name, double, single, plain = ''] = found
     if (name !== undefined) options.set(name, unescape(double ?? single) ?? plain)
   }

@@ -33,9 +33,9 @@ export const mechanismNumbers: Readonly<Record<ScramMechanism, number>> = {
 }
 
 /** Returns the name that has a code, or undefined if the code is unknown. */
-export function wordOf<W extends string>(
+export function nameOfCode<W extends string>(
   numbers: Readonly<Record<W, number>>,
   number: number,
 ): W | undefined {
-  return (Object.keys(numbers) as W[]).find((word) => numbers[word] === number)
+  return (Object.keys(numbers) as W[]).find((name) => numbers[name] === number)
 }

@@ -5,8 +5,8 @@ import { type PasswordCredentials } from './node-login.ts'
 /** Returns undefined if the message is malformed or asks to act as another user. */
 export function readPlain(bytes: Uint8Array): PasswordCredentials | undefined {
   try {
-    const [actsAs, username = '', password, ...rest] = textOf(bytes).split('\0')
-    const isSelf = actsAs === '' || actsAs === username
+    const [authzid, username = '', password, ...rest] = textOf(bytes).split('\0')
+    const isSelf = authzid === '' || authzid === username
     if (!isSelf || username === '' || password === undefined || rest.length > 0) return undefined
     return { username, password }
   } catch (cause) {

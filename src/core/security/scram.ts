@@ -22,7 +22,7 @@ export interface Digests {
 }
 
 /** The salt and the iteration count of a salted password. */
-export interface Salting {
+export interface SaltParameters {
   readonly salt: Uint8Array
   readonly iterations: number
 }
@@ -31,7 +31,7 @@ export interface Salting {
  * What a server stores instead of a password. It is not sufficient to authenticate, and reveals the password only by
  * brute force.
  */
-export interface ScramCredential extends Salting {
+export interface ScramCredential extends SaltParameters {
   readonly storedKey: Uint8Array
   readonly serverKey: Uint8Array
 }
@@ -44,7 +44,7 @@ export const iterationsMax = 16_384
 export function credentialOf(
   digests: Digests,
   mechanism: ScramMechanism,
-  { saltedPassword, salt, iterations }: Salting & { readonly saltedPassword: Uint8Array },
+  { saltedPassword, salt, iterations }: SaltParameters & { readonly saltedPassword: Uint8Array },
 ): ScramCredential {
   const clientKey = digests.hmac(mechanism, saltedPassword, utf8('Client Key'))
   return {
@@ -70,12 +70,12 @@ export interface ClientFirst {
  * user.
  */
 export function readClientFirst(bytes: Uint8Array): ClientFirst | undefined {
-  const text = textIn(bytes)
+  const text = decodeUtf8(bytes)
   // The pattern allows no extensions, so it rejects Kafka's `tokenauth=true` (delegation tokens).
   const found = /^([ny],(?:a=([^,]*))?,)(n=([^,]+),r=([\x21-\x2b\x2d-\x7e]+))$/.exec(text ?? '')
-  const [, header = '', actsAs = '', bare = '', name = '', nonce = ''] = found ?? []
+  const [, header = '', authzid = '', bare = '', name = '', nonce = ''] = found ?? []
   if (found === null || /=(?!2C|3D)/.test(name)) return undefined
-  if (actsAs !== '' && actsAs !== name) return undefined
+  if (authzid !== '' && authzid !== name) return undefined
   const username = name.replaceAll('=2C', ',').replaceAll('=3D', '=')
   return { username, nonce, header, bare }
 }
@@ -85,7 +85,7 @@ export class ScramServer {
   readonly #digests: Digests
   readonly #mechanism: ScramMechanism
   readonly #first: ClientFirst
-  readonly #salting: Salting
+  readonly #salting: SaltParameters
   readonly #nonce: string
 
   /** `nonce` must be a fresh random string without a comma. */
@@ -94,7 +94,7 @@ export class ScramServer {
     exchange: {
       readonly mechanism: ScramMechanism
       readonly first: ClientFirst
-      readonly salting: Salting
+      readonly salting: SaltParameters
       readonly nonce: string
     },
   ) {
@@ -116,7 +116,7 @@ export class ScramServer {
    * invalid.
    */
   finish(bytes: Uint8Array, credentials: readonly ScramCredential[]): Uint8Array | undefined {
-    const text = textIn(bytes) ?? ''
+    const text = decodeUtf8(bytes) ?? ''
     const [, bare = '', binding = '', nonce = '', proofText = ''] =
       /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(text) ?? []
     const proof = fromBase64(proofText)
@@ -128,7 +128,8 @@ export class ScramServer {
     for (const { storedKey, serverKey } of credentials) {
       const signature = hmac(mechanism, storedKey, message)
       const clientKey = xor(proof, signature)
-      if (clientKey === undefined || !equalInTime(hash(mechanism, clientKey), storedKey)) continue
+      if (clientKey === undefined || !constantTimeEqual(hash(mechanism, clientKey), storedKey))
+        continue
       return utf8(`v=${toBase64(hmac(mechanism, serverKey, message))}`)
     }
     return undefined
@@ -171,7 +172,7 @@ export class ScramClient {
    * Returns the salt and iteration count of the server-first-message, or undefined if it is invalid or the count is out
    * of range.
    */
-  salting(challenge: Uint8Array): Salting | undefined {
+  salting(challenge: Uint8Array): SaltParameters | undefined {
     const [, nonce = '', saltText = '', count = ''] = readChallenge(challenge)
     const salt = fromBase64(saltText)
     const iterations = Number(count)
@@ -184,11 +185,11 @@ export class ScramClient {
 
   /** Returns the client-final-message, which proves that the client knows the password. */
   finish(challenge: Uint8Array, saltedPassword: Uint8Array): Uint8Array {
-    const [whole = '', nonce = ''] = readChallenge(challenge)
+    const [serverFirst = '', nonce = ''] = readChallenge(challenge)
     const { hash, hmac } = this.#digests
     const mechanism = this.#mechanism
     const bare = `c=${toBase64(utf8('n,,'))},r=${nonce}`
-    const message = utf8(`${this.#bare},${whole},${bare}`)
+    const message = utf8(`${this.#bare},${serverFirst},${bare}`)
     const clientKey = hmac(mechanism, saltedPassword, utf8('Client Key'))
     const signature = hmac(mechanism, hash(mechanism, clientKey), message)
     this.#expected = hmac(mechanism, hmac(mechanism, saltedPassword, utf8('Server Key')), message)
@@ -196,22 +197,22 @@ export class ScramClient {
   }
 
   /** Whether the server-final-message proves that the server knows the credential. */
-  isGenuine(response: Uint8Array): boolean {
-    const signature = fromBase64(/^v=([^,]+)$/.exec(textIn(response) ?? '')?.[1] ?? '')
+  verifyServer(response: Uint8Array): boolean {
+    const signature = fromBase64(/^v=([^,]+)$/.exec(decodeUtf8(response) ?? '')?.[1] ?? '')
     return (
       signature !== undefined &&
       this.#expected !== undefined &&
-      equalInTime(signature, this.#expected)
+      constantTimeEqual(signature, this.#expected)
     )
   }
 }
 
 function readChallenge(challenge: Uint8Array): readonly string[] {
-  return /^r=([^,]+),s=([^,]+),i=(\d{1,9})$/.exec(textIn(challenge) ?? '') ?? []
+  return /^r=([^,]+),s=([^,]+),i=(\d{1,9})$/.exec(decodeUtf8(challenge) ?? '') ?? []
 }
 
 /** Decodes UTF-8, or returns undefined if the bytes are invalid. */
-function textIn(bytes: Uint8Array): string | undefined {
+function decodeUtf8(bytes: Uint8Array): string | undefined {
   try {
     return textOf(bytes)
   } catch (cause) {
@@ -226,6 +227,6 @@ function xor(left: Uint8Array, right: Uint8Array): Uint8Array | undefined {
 }
 
 /** Compares in constant time, so that timing does not reveal how many bytes match. */
-function equalInTime(left: Uint8Array, right: Uint8Array): boolean {
+function constantTimeEqual(left: Uint8Array, right: Uint8Array): boolean {
   return xor(left, right)?.reduce((sum, byte) => sum | byte, 0) === 0
 }

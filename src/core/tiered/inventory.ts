@@ -5,7 +5,7 @@
  */
 import {
   clusterResource,
-  type ConfigViewer,
+  type NodeConfigContext,
   describeTopicConfig,
   topicConfig,
 } from '../config/effective-config.ts'
@@ -34,7 +34,7 @@ export interface Inventory {
 
 export const countedKinds = ['users', 'acls', 'quotas', 'mirrors'] as const
 
-export function inventoryOf(image: MetadataImage, viewer: ConfigViewer): Inventory {
+export function inventoryOf(image: MetadataImage, viewer: NodeConfigContext): Inventory {
   const topics = [...image.topics.values()].map(({ name, id }) => ({
     name,
     id,

@@ -4,7 +4,7 @@ import {
   clusterResource,
   dynamicSetting,
   topicResource,
-  type ConfigViewer,
+  type NodeConfigContext,
 } from '../config/effective-config.ts'
 import { deletedTopicPrefix, generationPrefix } from '../config/remote-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
@@ -60,7 +60,7 @@ function wasRemoteStorageDisabled(image: MetadataImage, topicName: string): bool
 /** Returns undefined for a topic that does not use the object store. */
 export function tierPolicy(
   image: MetadataImage,
-  viewer: ConfigViewer,
+  viewer: NodeConfigContext,
   { name, config }: { readonly name: string; readonly config: TopicConfig },
 ): TierPolicy | undefined {
   const overrides = image.configs.get(topicResource(name)) ?? {}

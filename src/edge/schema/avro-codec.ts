@@ -3,23 +3,23 @@
  * objects, accepts any `Uint8Array` for bytes, and adds the field's path to errors.
  */
 import type * as Avsc from 'avsc'
-import { headBytes } from '../../core/schema/framing.ts'
+import { schemaHeaderBytes } from '../../core/schema/framing.ts'
 import { type SchemaCodec, type WriterSchema } from '../../engine/ports/schema-codec.ts'
-import { library } from './library.ts'
+import { loadLibrary } from './library.ts'
 import {
-  below,
-  holdsFields,
-  type Misfit,
-  misfitAmong,
-  misfitOf,
-  sentenceOf,
-  textMisfit,
+  prefixPath,
+  isRecordLike,
+  type Mismatch,
+  firstMismatch,
+  mismatchOf,
+  formatMismatch,
+  stringMismatch,
 } from './misfit.ts'
 import { RecordMemory } from './record-memory.ts'
 
 /** Throws if the schema is invalid. With `isBig`, every long is a `bigint`. */
 export function avroCodec<T>(text: string, { isBig }: { readonly isBig: boolean }): SchemaCodec<T> {
-  const avsc = library('avsc') as typeof Avsc
+  const avsc = loadLibrary('avsc') as typeof Avsc
   const longs = isBig ? bigLongs(avsc) : undefined
   const typeHook = (schema: Avsc.Schema | string): Avsc.Type | undefined =>
     longs?.(schema) ?? strictType(avsc, schema)
@@ -41,23 +41,25 @@ export function avroCodec<T>(text: string, { isBig }: { readonly isBig: boolean 
       return encode(hasArrays ? withBuffers(value) : value, id)
     } catch (cause) {
       const given = withBuffers(value)
-      const misfit = invalidPartOf(type, given)
-      if (hasArrays || misfit !== undefined)
-        throw new Error(misfit === undefined ? String(cause) : sentenceOf(misfit), { cause })
+      const mismatch = invalidPartOf(type, given)
+      if (hasArrays || mismatch !== undefined)
+        throw new Error(mismatch === undefined ? String(cause) : formatMismatch(mismatch), {
+          cause,
+        })
       hasArrays = true
       return write(value, id)
     }
   }
   const writeChecked = (value: T, id: number): Uint8Array => {
     const bytes = write(value, id) // write first: that rejects circular values
-    const misfit = uncheckedPartOf(type, value)
-    if (misfit !== undefined) throw new Error(sentenceOf(misfit))
+    const mismatch = uncheckedPartOf(type, value)
+    if (mismatch !== undefined) throw new Error(formatMismatch(mismatch))
     return bytes
   }
   return {
     type: 'AVRO',
     file: { text, imports: [] },
-    write: [...parts].some(takesAnyObject) ? writeChecked : write,
+    write: [...parts].some(acceptsAnyObject) ? writeChecked : write,
     readerFor: (writer) =>
       reader(type, writer && resolverFor(type, writerType(avsc, writer))) as (
         bytes: Uint8Array,
@@ -70,7 +72,11 @@ function reader(
   resolver: Avsc.Resolver | undefined,
 ): (bytes: Uint8Array) => unknown {
   return (bytes) => {
-    const body = Buffer.from(bytes.buffer, bytes.byteOffset + headBytes, bytes.length - headBytes)
+    const body = Buffer.from(
+      bytes.buffer,
+      bytes.byteOffset + schemaHeaderBytes,
+      bytes.length - schemaHeaderBytes,
+    )
     try {
       return type.fromBuffer(body, resolver) as unknown
     } catch (cause) {
@@ -148,24 +154,24 @@ function makePlain(given: object, seen: Set<object>): void {
   const type: Composite = given
   if (seen.has(type)) return
   seen.add(type)
-  for (const made of [type.recordConstructor, type._branchConstructor])
-    if (made) made.prototype = Object.prototype
+  for (const valueConstructor of [type.recordConstructor, type._branchConstructor])
+    if (valueConstructor) valueConstructor.prototype = Object.prototype
   const { fields = [], types = [], itemsType, valuesType } = type
   for (const inner of [...fields.map((field) => field.type), ...types, itemsType, valuesType])
     if (inner !== undefined) makePlain(inner, seen)
 }
 
 /** Checks, by type name, for values that have the right JavaScript type but that avsc would silently alter. */
-const scalarChecks = new Map<unknown, (value: unknown) => Misfit | undefined>([
-  ['string', textMisfit],
-  ['float', floatMisfit],
+const scalarChecks = new Map<unknown, (value: unknown) => Mismatch | undefined>([
+  ['string', stringMismatch],
+  ['float', floatMismatch],
 ])
 
 /** A float has 32 bits, so 1e39 would be read back as Infinity. */
-function floatMisfit(value: unknown): Misfit | undefined {
+function floatMismatch(value: unknown): Mismatch | undefined {
   const isTooLarge =
     typeof value === 'number' && Number.isFinite(value) && !Number.isFinite(Math.fround(value))
-  return isTooLarge ? misfitOf(value, '"float" (at most 3.4e38)') : undefined
+  return isTooLarge ? mismatchOf(value, '"float" (at most 3.4e38)') : undefined
 }
 
 /** Wraps a scalar type so that it checks each value while writing it, which avoids a second pass over the record. */
@@ -175,8 +181,8 @@ function strictType(avsc: typeof Avsc, schema: Avsc.Schema | string): Avsc.Type 
   if (check === undefined) return undefined
   const type = avsc.Type.forSchema(name as Avsc.Schema) as Avsc.Type & ScalarWriter
   const write: ScalarWriter['_write'] = (tap, value) => {
-    const misfit = check(value)
-    if (misfit !== undefined) throw new Error(sentenceOf(misfit))
+    const mismatch = check(value)
+    if (mismatch !== undefined) throw new Error(formatMismatch(mismatch))
     type._write(tap, value)
   }
   return Object.create(type, { _write: { value: write } }) as Avsc.Type // avsc freezes its types
@@ -194,17 +200,20 @@ function withBuffers(value: unknown, depth = 0): unknown {
   if (typeof value !== 'object' || value === null || depth > 100) return value
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length)
   if (Array.isArray(value)) return value.map((item) => withBuffers(item, depth + 1))
-  if (!holdsFields(value)) return value
+  if (!isRecordLike(value)) return value
   return Object.fromEntries(
     Object.entries(value).map(([key, item]) => [key, withBuffers(item, depth + 1)]),
   )
 }
 
 /** Finds the first part of a value that avsc or a `strictType` rejects. */
-function invalidPartOf(type: Avsc.Type, value: unknown): Misfit | undefined {
-  let first: Misfit | undefined
-  const errorHook = (path: readonly string[], found: unknown, wanted: Avsc.Type): void => {
-    first ??= { ...misfitOf(found, String(wanted)), path: path.map((one) => `.${one}`).join('') }
+function invalidPartOf(type: Avsc.Type, value: unknown): Mismatch | undefined {
+  let first: Mismatch | undefined
+  const errorHook = (path: readonly string[], found: unknown, expected: Avsc.Type): void => {
+    first ??= {
+      ...mismatchOf(found, String(expected)),
+      path: path.map((one) => `.${one}`).join(''),
+    }
   }
   try {
     type.isValid(value, { errorHook })
@@ -227,7 +236,7 @@ function isObject({ fields, valuesType }: Composite): boolean {
  * True for a map, and for a record whose fields all have defaults. Any other record rejects a `Map` because its fields
  * are missing.
  */
-function takesAnyObject({ valuesType, fields }: Composite): boolean {
+function acceptsAnyObject({ valuesType, fields }: Composite): boolean {
   return (
     valuesType !== undefined || fields?.every((one) => one.defaultValue() !== undefined) === true
   )
@@ -237,22 +246,23 @@ function takesAnyObject({ valuesType, fields }: Composite): boolean {
  * Finds the first mismatch that avsc does not report. For example, it writes a `Map` as an empty map or as a record of
  * defaults.
  */
-function uncheckedPartOf(type: Composite, value: unknown): Misfit | undefined {
+function uncheckedPartOf(type: Composite, value: unknown): Mismatch | undefined {
   const { fields, types, itemsType, valuesType } = type
-  if (type.typeName === 'int' && typeof value !== 'number') return misfitOf(value, '"int"')
+  if (type.typeName === 'int' && typeof value !== 'number') return mismatchOf(value, '"int"')
   if (types !== undefined) return uncheckedBranchOf(type, value)
   if (itemsType !== undefined)
-    return misfitAmong(value as object, (item) => uncheckedPartOf(itemsType, item))
+    return firstMismatch(value as object, (item) => uncheckedPartOf(itemsType, item))
   if (valuesType !== undefined)
-    return holdsFields(value)
-      ? misfitAmong(value, (item) => uncheckedPartOf(valuesType, item))
-      : misfitOf(value, 'a map (a plain object)')
+    return isRecordLike(value)
+      ? firstMismatch(value, (item) => uncheckedPartOf(valuesType, item))
+      : mismatchOf(value, 'a map (a plain object)')
   if (fields === undefined) return scalarChecks.get(type.typeName)?.(value)
-  if (!holdsFields(value) && takesAnyObject(type)) return misfitOf(value, type.branchName ?? '')
+  if (!isRecordLike(value) && acceptsAnyObject(type))
+    return mismatchOf(value, type.branchName ?? '')
   for (const field of fields) {
     const given = (value as Readonly<Record<string, unknown>>)[field.name]
-    const misfit = given === undefined ? undefined : uncheckedPartOf(field.type, given)
-    if (misfit !== undefined) return below(field.name, misfit)
+    const mismatch = given === undefined ? undefined : uncheckedPartOf(field.type, given)
+    if (mismatch !== undefined) return prefixPath(field.name, mismatch)
   }
   return undefined
 }
@@ -261,16 +271,16 @@ function uncheckedPartOf(type: Composite, value: unknown): Misfit | undefined {
 function uncheckedBranchOf(
   { typeName, types = [] }: Composite,
   value: unknown,
-): Misfit | undefined {
+): Mismatch | undefined {
   const branches: readonly Composite[] = types
   if (typeof value === 'number' && branches.some((one) => one.typeName === 'float'))
-    return floatMisfit(value)
-  if (typeof value !== 'object' || value === null) return textMisfit(value)
+    return floatMismatch(value)
+  if (typeof value !== 'object' || value === null) return stringMismatch(value)
   if (value instanceof Uint8Array && types.some(isBytes)) return undefined
   if (typeName === 'union:wrapped') {
     const [name = '', given] = Object.entries(value)[0] ?? []
     const branch = branches.find(({ branchName }) => branchName === name)
-    return branch && below(name, uncheckedPartOf(branch, given))
+    return branch && prefixPath(name, uncheckedPartOf(branch, given))
   }
   const branch = branches.find((one) =>
     Array.isArray(value) ? one.itemsType !== undefined : isObject(one),

@@ -1,9 +1,9 @@
 /** The JSON Schema codec, which writes JSON after the schema ID, and value validation with `ajv`. */
 import type { Ajv, ErrorObject } from 'ajv'
 import { type SchemaImport } from '../../core/api/schemas.ts'
-import { headBytes } from '../../core/schema/framing.ts'
+import { schemaHeaderBytes } from '../../core/schema/framing.ts'
 import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'
-import { library } from './library.ts'
+import { loadLibrary } from './library.ts'
 import { RecordMemory } from './record-memory.ts'
 
 interface Utf8Writer {
@@ -29,7 +29,7 @@ export function jsonCodec<T>(
       const block = memory.block as Buffer & Utf8Writer
       return memory.take(memory.at + block.utf8Write(written, memory.at, bytesMax), id)
     },
-    readerFor: () => (bytes) => json.read(bytes.subarray(headBytes)),
+    readerFor: () => (bytes) => json.read(bytes.subarray(schemaHeaderBytes)),
   }
 }
 
@@ -38,7 +38,7 @@ export function jsonCodec<T>(
  * `fillsDefaults`, it also fills in the defaults of missing properties. Throws if the schema is invalid. A `$ref` is
  * never fetched.
  */
-export function jsonCheck(
+export function jsonValidator(
   text: string,
   {
     imports = [],
@@ -46,7 +46,7 @@ export function jsonCheck(
   }: { readonly imports?: readonly SchemaImport[]; readonly fillsDefaults?: boolean },
 ): (value: unknown) => string | undefined {
   const draft = /"\$schema"\s*:\s*"[^"]*\/(2019|2020)-/.exec(text)?.[1]
-  const loaded = library(draft === undefined ? 'ajv' : `ajv/dist/${draft}.js`) as {
+  const loaded = loadLibrary(draft === undefined ? 'ajv' : `ajv/dist/${draft}.js`) as {
     readonly default: typeof Ajv
   }
   // The registry validates the schema itself. `format` is only an annotation, as specified since draft 2019-09.
@@ -58,10 +58,10 @@ export function jsonCheck(
   })
   for (const one of imports) ajv.addSchema(JSON.parse(one.text) as object, one.name)
   const validate = ajv.compile(JSON.parse(text) as object)
-  return (value) => (validate(value) ? undefined : sentenceOf(validate.errors?.[0]))
+  return (value) => (validate(value) ? undefined : formatError(validate.errors?.[0]))
 }
 
-function sentenceOf(error: ErrorObject | undefined): string {
+function formatError(error: ErrorObject | undefined): string {
   const path = error?.instancePath.slice(1).replaceAll('/', '.') ?? ''
   const unknownProperty: unknown = error?.params['additionalProperty']
   return `${path === '' ? 'the value' : path} ${error?.message ?? 'does not match the schema'}${typeof unknownProperty === 'string' ? `: ${unknownProperty}` : ''}`

@@ -5,7 +5,7 @@
 import { createRequire } from 'node:module'
 
 /** Returns the package's exports. It uses `require`, because serdes are synchronous. */
-export function library(name: string): unknown {
+export function loadLibrary(name: string): unknown {
   try {
     return createRequire(import.meta.url)(name)
   } catch (cause) {

@@ -5,13 +5,13 @@
 import { loneSurrogateMessage, isWellFormed } from '../../base/whole-text.ts'
 
 /** A part of a value that does not match its schema. For `items.2.at is a Date`, `path` is `.items.2.at`. */
-export interface Misfit {
+export interface Mismatch {
   readonly path: string
-  readonly what: string
+  readonly problem: string
 }
 
 /** True for a plain object or an instance of a user's class. False for a `Map`, `Set`, `Date`, array or typed array. */
-export function holdsFields(value: unknown): value is Readonly<Record<string, unknown>> {
+export function isRecordLike(value: unknown): value is Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null) return false
   return (
     Object.getPrototypeOf(value) === Object.prototype ||
@@ -20,39 +20,45 @@ export function holdsFields(value: unknown): value is Readonly<Record<string, un
 }
 
 /** The mismatch for a value where the schema expects `expected`. */
-export function misfitOf(value: unknown, wanted: string): Misfit {
-  return { path: '', what: `${describe(value)}, but the schema expects ${wanted.slice(0, 100)}` }
+export function mismatchOf(value: unknown, expected: string): Mismatch {
+  return {
+    path: '',
+    problem: `${describe(value)}, but the schema expects ${expected.slice(0, 100)}`,
+  }
 }
 
 /** The mismatch for a string with a lone surrogate, which UTF-8 cannot encode. Undefined for any other value. */
-export function textMisfit(value: unknown): Misfit | undefined {
+export function stringMismatch(value: unknown): Mismatch | undefined {
   return typeof value !== 'string' || isWellFormed(value)
     ? undefined
-    : { path: '', what: loneSurrogateMessage }
+    : { path: '', problem: loneSurrogateMessage }
 }
 
 /** Prefixes the path of a child's mismatch with its name in the parent. */
-export function below(name: string | number, misfit: Misfit | undefined): Misfit | undefined {
-  return misfit && { ...misfit, path: `.${name}${misfit.path}` }
+export function prefixPath(
+  name: string | number,
+  mismatch: Mismatch | undefined,
+): Mismatch | undefined {
+  return mismatch && { ...mismatch, path: `.${name}${mismatch.path}` }
 }
 
 /** Finds the first mismatch among the items of an array, or among the keys and values of an object. */
-export function misfitAmong(
+export function firstMismatch(
   items: object,
-  look: (item: unknown) => Misfit | undefined,
-): Misfit | undefined {
+  check: (item: unknown) => Mismatch | undefined,
+): Mismatch | undefined {
   if (!Array.isArray(items) && !Object.keys(items).every(isWellFormed))
-    return { path: '', what: `has a key that ${loneSurrogateMessage}` }
+    return { path: '', problem: `has a key that ${loneSurrogateMessage}` }
   const all: readonly unknown[] = Array.isArray(items) ? items : Object.values(items)
   for (let index = 0; index < all.length; index++) {
-    const misfit = look(all[index])
-    if (misfit !== undefined) return below(Object.keys(items)[index] ?? index, misfit)
+    const mismatch = check(all[index])
+    if (mismatch !== undefined) return prefixPath(Object.keys(items)[index] ?? index, mismatch)
   }
   return undefined
 }
 
-export function sentenceOf({ path, what }: Misfit): string {
-  return `${path === '' ? 'the value' : path.slice(1)} ${what}`
+export function formatMismatch({ path, problem }: Mismatch): string {
+  return `${path === '' ? 'the value' : path.slice(1)} ${problem}`
 }
 
 function describe(value: unknown): string {

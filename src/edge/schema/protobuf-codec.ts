@@ -2,7 +2,7 @@
 import type { DescFile, DescMessage } from '@bufbuild/protobuf'
 import { setInt32 } from '../../base/fields.ts'
 import { type SchemaImport } from '../../core/api/schemas.ts'
-import { headBytes, messageAt, messageIndexBytes } from '../../core/schema/framing.ts'
+import { schemaHeaderBytes, messageAt, messageIndexBytes } from '../../core/schema/framing.ts'
 import { isBuiltIn } from '../../core/schema/protobuf/file.ts'
 import { linkProto } from '../../core/schema/protobuf/link.ts'
 import { ownEntry } from '../../base/own-entry.ts'
@@ -13,7 +13,7 @@ import {
   type SchemaFile,
   type WriterSchema,
 } from '../../engine/ports/schema-codec.ts'
-import { sentenceOf } from './misfit.ts'
+import { formatMismatch } from './misfit.ts'
 import {
   fileDescriptor,
   indexesOf,
@@ -22,7 +22,7 @@ import {
   protobufLibrary,
   wellKnown,
 } from './protobuf-library.ts'
-import { messageMisfit } from './protobuf-misfit.ts'
+import { messageMismatch } from './protobuf-misfit.ts'
 
 /** The codec for a generated type. Its file is registered as a descriptor. */
 export function generatedCodec<T>(message: DescMessage): SchemaCodec<T> {
@@ -73,7 +73,7 @@ export function textCodec<T>(
 function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
   const { create, toBinary, fromBinary } = protobufLibrary()
   const indexBytes = messageIndexBytes(indexesOf(message))
-  const bodyAt = headBytes + indexBytes.length
+  const bodyAt = schemaHeaderBytes + indexBytes.length
   return {
     type: 'PROTOBUF',
     file,
@@ -82,14 +82,14 @@ function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
         throw new Error(
           `a value of type ${message.typeName} must be an object, not ${String(value)}`,
         )
-      const misfit = messageMisfit(message, value)
-      if (misfit !== undefined) throw new Error(sentenceOf(misfit))
+      const mismatch = messageMismatch(message, value)
+      if (mismatch !== undefined) throw new Error(formatMismatch(mismatch))
       const body = toBinary(message, create(message, value as Record<string, unknown>))
       // Not allocated from a `RecordMemory`: in combination with this library's own arrays, that measured 15% slower.
       const record = new Uint8Array(bodyAt + body.length)
       setInt32(record, 1, id)
       for (let index = 0; index < indexBytes.length; index++)
-        record[headBytes + index] = indexBytes[index] ?? 0
+        record[schemaHeaderBytes + index] = indexBytes[index] ?? 0
       record.set(body, bodyAt)
       return record
     },

@@ -5,7 +5,7 @@
  */
 import type { DescExtension, DescField, DescMessage, Registry } from '@bufbuild/protobuf'
 import { ByteReader, MalformedBytesError, textOf } from '../../base/bytes.ts'
-import { type Effort, stepsOfName } from '../../core/schema/bounds.ts'
+import { type StepBudget, stepsOfName } from '../../core/schema/bounds.ts'
 import { protobufLibrary } from './protobuf-library.ts'
 
 const wire = {
@@ -20,24 +20,24 @@ const wire = {
 type Field = DescField | DescExtension
 
 /** Charges one step for each value in the record's JSON. Throws `SchemaError` or `MalformedBytesError`. */
-export function spendOnProtobuf(
+export function chargeProtobufCost(
   message: DescMessage,
   bytes: Uint8Array,
-  parts: { readonly registry: Registry; readonly effort: Effort },
+  parts: { readonly registry: Registry; readonly budget: StepBudget },
 ): void {
-  new RecordWalk(parts.registry, parts.effort).record(message, new ByteReader(bytes))
+  new RecordWalk(parts.registry, parts.budget).record(message, new ByteReader(bytes))
 }
 
 class RecordWalk {
   readonly #registry: Registry
-  readonly #effort: Effort
+  readonly #budget: StepBudget
   #hasAny = false
   /** True if a message field occurs twice, in which case the decoder merges the two values. */
   #hasMerge = false
 
-  constructor(registry: Registry, effort: Effort) {
+  constructor(registry: Registry, budget: StepBudget) {
     this.#registry = registry
-    this.#effort = effort
+    this.#budget = budget
   }
 
   record(type: DescMessage, reader: ByteReader): void {
@@ -49,8 +49,8 @@ class RecordWalk {
 
   /** Reads to the end of `reader`, or to the end of a group. */
   #message(type: DescMessage, reader: ByteReader, isGroup = false): void {
-    this.#effort.descend(() => {
-      for (const { name } of type.fields) this.#effort.spend(1 + stepsOfName(name))
+    this.#budget.descend(() => {
+      for (const { name } of type.fields) this.#budget.spend(1 + stepsOfName(name))
       if (type.typeName === 'google.protobuf.Any') {
         if (isGroup) throw wrongType(wire.startGroup)
         this.#any(reader)
@@ -93,7 +93,7 @@ class RecordWalk {
   #entry(field: Extract<DescField, { fieldKind: 'map' }>, reader: ByteReader): void {
     // A map entry without a value gets the default message.
     if (field.message !== undefined) this.#message(field.message, new ByteReader(new Uint8Array(0)))
-    this.#effort.spend()
+    this.#budget.spend()
     let hasValue = false
     while (reader.remaining > 0) {
       const tag = uint32(reader)
@@ -109,11 +109,11 @@ class RecordWalk {
   }
 
   #scalar(field: Field | undefined, wireType: number, reader: ByteReader): void {
-    this.#effort.spend()
+    this.#budget.spend()
     if (wireType === wire.varint) {
       const number = uint32(reader) | 0
       if (field?.enum !== undefined)
-        this.#effort.spend(stepsOfName(field.enum.value[number]?.name ?? ''))
+        this.#budget.spend(stepsOfName(field.enum.value[number]?.name ?? ''))
     } else if (wireType === wire.fixed32) reader.bytes(4)
     else if (wireType === wire.fixed64) reader.bytes(8)
     else delimited(reader, wireType)

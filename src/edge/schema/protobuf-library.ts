@@ -5,14 +5,14 @@
 import type * as Protobuf from '@bufbuild/protobuf'
 import type * as WellKnown from '@bufbuild/protobuf/wkt'
 import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
-import { library } from './library.ts'
+import { loadLibrary } from './library.ts'
 
 export function protobufLibrary(): typeof Protobuf {
-  return library('@bufbuild/protobuf') as typeof Protobuf
+  return loadLibrary('@bufbuild/protobuf') as typeof Protobuf
 }
 
 export function wellKnown(): typeof WellKnown {
-  return library('@bufbuild/protobuf/wkt') as typeof WellKnown
+  return loadLibrary('@bufbuild/protobuf/wkt') as typeof WellKnown
 }
 
 export function fileDescriptor(bytes: Uint8Array): WellKnown.FileDescriptorProto {

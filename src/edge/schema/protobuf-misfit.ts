@@ -3,7 +3,14 @@
  * types, which a serde created from .proto text does not have.
  */
 import type { DescField, DescMessage, DescOneof } from '@bufbuild/protobuf'
-import { below, holdsFields, type Misfit, misfitAmong, misfitOf, textMisfit } from './misfit.ts'
+import {
+  prefixPath,
+  isRecordLike,
+  type Mismatch,
+  firstMismatch,
+  mismatchOf,
+  stringMismatch,
+} from './misfit.ts'
 
 /** The names of the scalar types, by type number in `descriptor.proto`. */
 const scalarNames: Readonly<Record<number, string>> = {
@@ -28,28 +35,30 @@ const scalarNames: Readonly<Record<number, string>> = {
  * Returns undefined if the value would survive a round trip. An unknown property is allowed, unless it is another
  * spelling of a field.
  */
-export function messageMisfit(message: DescMessage, value: unknown): Misfit | undefined {
-  if (!holdsFields(value)) return misfitOf(value, message.typeName)
+export function messageMismatch(message: DescMessage, value: unknown): Mismatch | undefined {
+  if (!isRecordLike(value)) return mismatchOf(value, message.typeName)
   for (const member of message.members) {
     const given = value[member.localName] ?? undefined
-    const misfit =
+    const mismatch =
       misnamed(member, value) ??
-      (given === undefined ? undefined : below(member.localName, memberMisfit(member, given)))
-    if (misfit !== undefined) return misfit
+      (given === undefined
+        ? undefined
+        : prefixPath(member.localName, memberMismatch(member, given)))
+    if (mismatch !== undefined) return mismatch
   }
   return undefined
 }
 
 /** Finds a field that is given under its .proto name, or outside its oneof, where the library would not read it. */
-function misnamed(member: DescField | DescOneof, value: object): Misfit | undefined {
+function misnamed(member: DescField | DescOneof, value: object): Mismatch | undefined {
   const { name, localName } = member
   if (name !== localName && isGiven(value, name) && !(localName in value))
-    return { path: `.${name}`, what: `must be named ${localName}` }
+    return { path: `.${name}`, problem: `must be named ${localName}` }
   if (member.kind !== 'oneof') return undefined
   for (const field of member.fields) {
     if (!isGiven(value, field.localName) && !isGiven(value, field.name)) continue
-    const what = `belongs to a oneof and must be passed as ${localName}: { case: '${field.localName}', value }`
-    return { path: `.${field.localName}`, what }
+    const problem = `belongs to a oneof and must be passed as ${localName}: { case: '${field.localName}', value }`
+    return { path: `.${field.localName}`, problem }
   }
   return undefined
 }
@@ -58,38 +67,41 @@ function isGiven(value: object, name: string): boolean {
   return Object.hasOwn(value, name) && (Reflect.get(value, name) ?? undefined) !== undefined
 }
 
-function memberMisfit(member: DescField | DescOneof, value: unknown): Misfit | undefined {
-  if (member.kind === 'oneof') return oneofMisfit(member, value)
-  if (member.fieldKind === 'list' && !Array.isArray(value)) return misfitOf(value, 'an array')
-  if (member.fieldKind === 'map' && !holdsFields(value))
-    return misfitOf(value, 'a map (a plain object)')
+function memberMismatch(member: DescField | DescOneof, value: unknown): Mismatch | undefined {
+  if (member.kind === 'oneof') return oneofMismatch(member, value)
+  if (member.fieldKind === 'list' && !Array.isArray(value)) return mismatchOf(value, 'an array')
+  if (member.fieldKind === 'map' && !isRecordLike(value))
+    return mismatchOf(value, 'a map (a plain object)')
   if (member.fieldKind === 'list' || member.fieldKind === 'map')
-    return misfitAmong(value as object, (item) => itemMisfit(member, item))
+    return firstMismatch(value as object, (item) => itemMismatch(member, item))
   // Outside repeated fields, maps and oneofs, a type of wrappers.proto is represented by its bare value.
   const isWrapper = member.message?.file.name === 'google/protobuf/wrappers'
-  return itemMisfit((isWrapper ? member.message.fields[0] : undefined) ?? member, value)
+  return itemMismatch((isWrapper ? member.message.fields[0] : undefined) ?? member, value)
 }
 
-function oneofMisfit({ fields }: DescOneof, value: unknown): Misfit | undefined {
-  if (holdsFields(value) && Object.keys(value).length === 0) return undefined
-  if (!holdsFields(value) || !('case' in value)) return misfitOf(value, '{ case, value }')
+function oneofMismatch({ fields }: DescOneof, value: unknown): Mismatch | undefined {
+  if (isRecordLike(value) && Object.keys(value).length === 0) return undefined
+  if (!isRecordLike(value) || !('case' in value)) return mismatchOf(value, '{ case, value }')
   const chosen = value['case'] ?? undefined
   if (chosen === undefined) return undefined
   const field = fields.find(({ localName }) => localName === chosen)
   return field === undefined
-    ? below('case', misfitOf(chosen, fields.map(({ localName }) => localName).join(' or ')))
-    : below('value', itemMisfit(field, value['value']))
+    ? prefixPath('case', mismatchOf(chosen, fields.map(({ localName }) => localName).join(' or ')))
+    : prefixPath('value', itemMismatch(field, value['value']))
 }
 
 /** Checks one value of a field: its only value, or one item of a repeated field or map. */
-function itemMisfit({ message, scalar, parent }: DescField, value: unknown): Misfit | undefined {
+function itemMismatch(
+  { message, scalar, parent }: DescField,
+  value: unknown,
+): Mismatch | undefined {
   if (message === undefined) {
     const name = scalar === undefined ? 'an enum number' : (scalarNames[scalar] ?? '')
-    return fitsScalar(name, value) ? textMisfit(value) : misfitOf(value, name)
+    return fitsScalar(name, value) ? stringMismatch(value) : mismatchOf(value, name)
   }
   const isJson =
     message.typeName === 'google.protobuf.Struct' && parent.typeName !== 'google.protobuf.Value'
-  return isJson && holdsFields(value) ? jsonMisfit(value) : messageMisfit(message, value)
+  return isJson && isRecordLike(value) ? jsonMismatch(value) : messageMismatch(message, value)
 }
 
 /** The library checks numeric ranges itself. */
@@ -101,9 +113,9 @@ function fitsScalar(name: string, value: unknown): boolean {
   return typeof value === 'bigint' || typeof value === 'string' || Number.isSafeInteger(value)
 }
 
-function jsonMisfit(value: unknown): Misfit | undefined {
-  if (typeof value !== 'object' || value === null) return textMisfit(value)
-  return Array.isArray(value) || holdsFields(value)
-    ? misfitAmong(value, jsonMisfit)
-    : misfitOf(value, 'JSON')
+function jsonMismatch(value: unknown): Mismatch | undefined {
+  if (typeof value !== 'object' || value === null) return stringMismatch(value)
+  return Array.isArray(value) || isRecordLike(value)
+    ? firstMismatch(value, jsonMismatch)
+    : mismatchOf(value, 'JSON')
 }

@@ -7,12 +7,12 @@ import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
 import { setInt32 } from '../../base/fields.ts'
 import { parseAvro } from '../../core/schema/avro/parse.ts'
 import { avroFromJson, avroToJson } from '../../core/schema/avro/values.ts'
-import { Effort } from '../../core/schema/bounds.ts'
-import { headBytes, messageAt, messageIndexBytes } from '../../core/schema/framing.ts'
+import { StepBudget } from '../../core/schema/bounds.ts'
+import { schemaHeaderBytes, messageAt, messageIndexBytes } from '../../core/schema/framing.ts'
 import { parseJson, printJson } from '../../core/schema/json-value.ts'
 import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
-import { jsonCheck } from './json-codec.ts'
-import { spendOnProtobuf } from './protobuf-effort.ts'
+import { jsonValidator } from './json-codec.ts'
+import { chargeProtobufCost } from './protobuf-effort.ts'
 import { indexesOf, messageIn, protobufLibrary, writerFile } from './protobuf-library.ts'
 
 /** Both functions throw an error that describes the mismatch. */
@@ -23,58 +23,59 @@ export interface RecordJson {
    */
   readonly read: (
     bytes: Uint8Array,
-    effort?: Effort,
+    budget?: StepBudget,
   ) => { readonly json: string; readonly message?: string }
   readonly write: (json: string, message: string | undefined) => Uint8Array
 }
 
 /** Throws if the schema is invalid. */
 export function recordJson(id: number, writer: WriterSchema): RecordJson {
-  const { read, write } = { AVRO: ofAvro, JSON: ofJson, PROTOBUF: ofProtobuf }[writer.schema.type](
-    writer,
-  )
-  const head = new Uint8Array(headBytes)
-  setInt32(head, 1, id)
-  return { read, write: (json, message) => concatBytes([head, write(json, message)]) }
+  const { read, write } = { AVRO: avroJson, JSON: plainJson, PROTOBUF: protobufJson }[
+    writer.schema.type
+  ](writer)
+  const header = new Uint8Array(schemaHeaderBytes)
+  setInt32(header, 1, id)
+  return { read, write: (json, message) => concatBytes([header, write(json, message)]) }
 }
 
-function ofAvro({ schema, imports }: WriterSchema): RecordJson {
-  const type = parseAvro({ text: schema.text, imports }, { effort: new Effort(), isNew: false })
+function avroJson({ schema, imports }: WriterSchema): RecordJson {
+  const type = parseAvro({ text: schema.text, imports }, { budget: new StepBudget(), isNew: false })
   return {
-    read: (bytes, effort) => ({
-      json: printJson(avroToJson(type, bytes.subarray(headBytes), effort)),
+    read: (bytes, budget) => ({
+      json: printJson(avroToJson(type, bytes.subarray(schemaHeaderBytes), budget)),
     }),
     write: (json) => avroFromJson(type, parseJson(json)),
   }
 }
 
-function ofJson({ schema, imports }: WriterSchema): RecordJson {
-  let check: ReturnType<typeof jsonCheck> | undefined
+function plainJson({ schema, imports }: WriterSchema): RecordJson {
+  let check: ReturnType<typeof jsonValidator> | undefined
   return {
-    read: (bytes, effort) => ({
-      json: printJson(parseJson(textOf(bytes.subarray(headBytes)), effort)),
+    read: (bytes, budget) => ({
+      json: printJson(parseJson(textOf(bytes.subarray(schemaHeaderBytes)), budget)),
     }),
     write: (json) => {
-      check ??= jsonCheck(schema.text, { imports })
-      const misfit = check(JSON.parse(json))
-      if (misfit !== undefined) throw new Error(misfit)
+      check ??= jsonValidator(schema.text, { imports })
+      const mismatch = check(JSON.parse(json))
+      if (mismatch !== undefined) throw new Error(mismatch)
       return utf8(json)
     },
   }
 }
 
-function ofProtobuf(writer: WriterSchema): RecordJson {
+function protobufJson(writer: WriterSchema): RecordJson {
   const { fromBinary, toBinary, fromJsonString, toJsonString } = protobufLibrary()
   const linked = writerFile(writer)
   const { file, types: registry } = linked
   return {
-    read: (bytes, effort) => {
+    read: (bytes, budget) => {
       const { message, at } = messageAt(bytes, {
         top: file.messages,
         nested: (one) => one.nestedMessages,
       })
       if (message === undefined) throw new Error('the schema has no message')
-      if (effort !== undefined) spendOnProtobuf(message, bytes.subarray(at), { registry, effort })
+      if (budget !== undefined)
+        chargeProtobufCost(message, bytes.subarray(at), { registry, budget })
       const options = { registry, useProtoFieldName: true, alwaysEmitImplicit: true }
       const json = toJsonString(message, fromBinary(message, bytes.subarray(at)), options)
       return message === file.messages[0] ? { json } : { json, message: message.typeName }

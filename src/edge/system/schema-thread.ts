@@ -5,7 +5,7 @@
  */
 import { Worker } from 'node:worker_threads'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
-import { type CheckRequest, type Verdict } from '../../core/schema/question.ts'
+import { type CheckRequest, type CheckResult } from '../../core/schema/question.ts'
 import { type SchemaChecker } from '../../engine/ports/schema-judge.ts'
 import { Semaphore, SemaphoreFullError } from '../../engine/runtime/gate.ts'
 
@@ -14,7 +14,7 @@ const waitingCountMax = 256
 const heapMegabytesMax = 512
 
 /** The thread sends `ready` once, and then one message per request. */
-export type CheckerMessage = 'ready' | Outcome<Verdict>
+export type CheckerMessage = 'ready' | Outcome<CheckResult>
 
 /** `program` is the module that the thread runs. A request's timeout starts once the thread is ready. */
 export function threadSchemaChecker(program: URL, timeoutMs = 5000): SchemaChecker {
@@ -25,7 +25,7 @@ export function threadSchemaChecker(program: URL, timeoutMs = 5000): SchemaCheck
     worker?.terminate().catch(() => undefined) // The thread has already exited.
     worker = undefined
   }
-  const check = async (request: CheckRequest): Promise<Outcome<Verdict>> => {
+  const check = async (request: CheckRequest): Promise<Outcome<CheckResult>> => {
     clearTimeout(idleTimer)
     try {
       if (worker === undefined) {
@@ -38,7 +38,7 @@ export function threadSchemaChecker(program: URL, timeoutMs = 5000): SchemaCheck
       const result = await nextMessage(worker, timeoutMs)
       worker.unref()
       idleTimer = setTimeout(terminate, idleMs).unref()
-      return result as Outcome<Verdict> // decoder: only the first message is `ready`
+      return result as Outcome<CheckResult> // decoder: only the first message is `ready`
     } catch (cause) {
       terminate()
       const reason = cause instanceof Error ? cause.message : String(cause)

@@ -7,7 +7,7 @@ import { createServer as createHttp2Server } from 'node:http2'
 import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import { subjectOf } from '../../core/certificate/distinguished-name.ts'
-import type { PrincipalNames } from '../../core/certificate/principal-rules.ts'
+import type { PrincipalMapper } from '../../core/certificate/principal-rules.ts'
 import type { Settings } from '../../core/config/settings.ts'
 import type { Certificates, LoadedCertificates } from './certificates.ts'
 
@@ -15,7 +15,7 @@ export interface ServerTls {
   readonly certificates: Certificates
   readonly clientAuth: Settings['ssl.client.auth']
   /** Maps a certificate subject to a principal name. A client whose subject matches no rule is rejected. */
-  readonly mapPrincipal: PrincipalNames
+  readonly mapPrincipal: PrincipalMapper
 }
 
 export interface TlsAcceptorOptions extends ServerTls {

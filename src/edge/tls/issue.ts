@@ -128,7 +128,7 @@ function signerOf(
     throw new CertificateError(
       `The CA certificate expired on ${certificate.validToDate.toISOString()}.`,
     )
-  const name = subjectElement(certificate.raw).whole
+  const name = subjectElement(certificate.raw).encoded
   return { signer: { name, key }, keyId: keyIdOf(certificate.publicKey) }
 }
 

@@ -4,7 +4,7 @@
  */
 import { getCiphers } from 'node:tls'
 import { findListener } from '../../base/listener-name.ts'
-import { type PrincipalNames, readPrincipalRules } from '../../core/certificate/principal-rules.ts'
+import { type PrincipalMapper, readPrincipalRules } from '../../core/certificate/principal-rules.ts'
 import { settingOfListener } from '../../core/config/listener-settings.ts'
 import { isEncrypted, protocolOf } from '../../core/config/security-protocol.ts'
 import { type SettingKey, type Settings } from '../../core/config/settings.ts'
@@ -82,7 +82,7 @@ export function openNodeTls(
 }
 
 /** Parses the rules that map certificate subjects to principals. */
-function principalMapperOf(settings: Settings, listener: string): PrincipalNames {
+function principalMapperOf(settings: Settings, listener: string): PrincipalMapper {
   const key = 'ssl.principal.mapping.rules'
   const names = readPrincipalRules(settingOfListener(settings, listener, key))
   if (names !== undefined) return names

@@ -2,7 +2,7 @@
  * Constructs the components of a broker in dependency order. `broker.ts` runs them, and the request handlers use them.
  */
 import { type Offset } from '../../base/id.ts'
-import { dynamicSetting, type ConfigViewer } from '../../core/config/effective-config.ts'
+import { dynamicSetting, type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -87,7 +87,7 @@ interface BaseDeps {
   /** The wall clock that retention and expiry use. */
   readonly time: SteadyTime
   readonly identity: BrokerIdentity
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   readonly directories: LogDirectories
   readonly metadata: MetadataPublisher
   readonly background: Lifecycle

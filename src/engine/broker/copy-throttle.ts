@@ -8,7 +8,7 @@ import { type NodeId } from '../../base/id.ts'
 import {
   dynamicSetting,
   type ConfigLayers,
-  type ConfigViewer,
+  type NodeConfigContext,
 } from '../../core/config/effective-config.ts'
 import { type ThrottleSide } from '../../core/config/throttle-settings.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
@@ -19,7 +19,7 @@ import { type Clock } from '../ports/clock.ts'
 interface ReplicationQuotaManagerDeps {
   readonly clock: Clock
   readonly localId: NodeId
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   /** Called for each request, because the rates are dynamic. */
   readonly layers: () => ConfigLayers
 }

@@ -27,7 +27,7 @@ import {
   minInsyncReplicas,
   topicConfig,
   topicResource,
-  type ConfigViewer,
+  type NodeConfigContext,
 } from '../../core/config/effective-config.ts'
 import { type MovedReplica } from '../../core/api/broker-heartbeat.ts'
 import { emptyImage } from '../../core/metadata/image/empty.ts'
@@ -64,7 +64,7 @@ import { type ReplicaFetcherManager } from './replica-links.ts'
 export interface ReplicaManagerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly identity: BrokerIdentity
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   readonly directories: LogDirectories
   readonly metadata: MetadataPublisher
   readonly background: Lifecycle

@@ -18,7 +18,7 @@ import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type ScheduleDeps } from '../schedule/schedule-parts.ts'
 import { ScheduleManager } from '../schedule/schedules.ts'
-import { inflatedLog } from '../schemas/inflated-log.ts'
+import { decompressedLog } from '../schemas/inflated-log.ts'
 import { SchemaRegistry } from '../schemas/schema-registry.ts'
 import { CoordinatorRuntime } from '../term/coordinator.ts'
 import { type LeaderCalls } from '../term/leader-calls.ts'
@@ -155,7 +155,7 @@ export function createSchemaRegistry(deps: RegistryDeps): SchemaRegistry {
       const { clock, telemetry } = ports
       const coordinator = new CoordinatorRuntime({ plan, clock, telemetry, background })
       partitions.watchTopic(plan.topic, (hosted) => {
-        coordinator.host(inflatedLog(stateMachineLog(deps, hosted), ports))
+        coordinator.host(decompressedLog(stateMachineLog(deps, hosted), ports))
       })
       return coordinator
     },

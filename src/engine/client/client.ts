@@ -4,7 +4,7 @@
  */
 import { parseAddresses } from '../../core/client/address.ts'
 import {
-  clientBounds,
+  clientLimits,
   clientChoices,
   clientDefaults,
   consumerDefaults,
@@ -197,7 +197,7 @@ export function withDefaults<T extends object>(defaults: Required<T>, options: T
 }
 
 function checkRange(name: string, value: unknown): void {
-  const range = Object.entries(clientBounds).find(([key]) => key === name)?.[1]
+  const range = Object.entries(clientLimits).find(([key]) => key === name)?.[1]
   if (range === undefined) return
   if (typeof value === 'number' && value >= range.min && value <= range.max) return
   const message = `${name} is ${String(value)}, it must be between ${range.min} and ${range.max}`

@@ -49,7 +49,7 @@ import { type CoordinatorRuntime } from '../term/coordinator.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { type StateMachineSpec, type CoordinatorShard } from '../term/seat.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
-import { maySee } from '../../core/access/guards/guard.ts'
+import { mayDescribe } from '../../core/access/guards/guard.ts'
 import { type GroupServiceDeps } from './desk-parts.ts'
 import { GroupShardService } from './group-desk.ts'
 import { GroupHistory } from './group-history.ts'
@@ -235,7 +235,7 @@ export class GroupCoordinator {
     const access = this.#options.authorizer?.accessOf(context.principal, context.peer)
     const events = this.#history.of(
       groupId,
-      (topic) => access === undefined || maySee(access, 'topic', topic),
+      (topic) => access === undefined || mayDescribe(access, 'topic', topic),
     )
     if (!described.ok) return described
     const error = described.value.groups[0]?.error

@@ -3,7 +3,7 @@ import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type OffsetShard } from '../../core/api/mirrors.ts'
-import { type ConfigViewer } from '../../core/config/effective-config.ts'
+import { type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { type Appender, type BrokerLiveness } from '../partitions/appender.ts'
 import { type Partitions } from '../partitions/partitions.ts'
@@ -17,7 +17,7 @@ export interface MirrorDeps {
   readonly ports: Ports
   readonly time: SteadyTime
   readonly identity: { readonly nodeId: NodeId; readonly clusterId: ClusterId }
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   readonly metadata: Pick<MetadataPublisher, 'current' | 'published'>
   /** Notified when the local partitions have applied their roles from a metadata image. */
   readonly applied: Notifier

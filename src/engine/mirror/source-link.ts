@@ -175,7 +175,7 @@ export class SourceLink {
     const salting = client.salting(challenge)
     if (salting === undefined) throw this.#fault('rejected', `sent an invalid ${mechanism} message`)
     const proof = client.finish(challenge, await passwords.salted(mechanism, password, salting))
-    if (!client.isGenuine(await send(proof)))
+    if (!client.verifyServer(await send(proof)))
       throw this.#fault('untrusted', `failed SCRAM server verification for the user ${username}`)
   }
 

@@ -23,11 +23,11 @@ import {
   clientQuotaKeys,
   type ClientQuotaKey,
   connectionQuota,
-  quotaInForce,
+  effectiveQuota,
 } from '../../core/config/client-quotas.ts'
-import { type ConfigViewer, dynamicSetting } from '../../core/config/effective-config.ts'
+import { type NodeConfigContext, dynamicSetting } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { plainAddress } from '../../core/security/address.ts'
+import { normalizeAddress } from '../../core/security/address.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { sleep } from '../runtime/sleep.ts'
@@ -71,7 +71,7 @@ export interface ClientQuotasOptions {
   readonly clock: Clock
   /** Called for each request, so that quotas can change. */
   readonly image: () => MetadataImage
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   /** Whether to trust a caller that claims to be a broker. */
   readonly isTrusted: (context: RequestContext) => boolean
 }
@@ -248,7 +248,7 @@ export class ClientQuotas {
     const { image, clock } = this.#options
     const { quotas } = image()
     if (quotas.size === 0) return 0
-    const plain = plainAddress(address) ?? address
+    const plain = normalizeAddress(address) ?? address
     const rate = connectionQuota({ quotas }, plain)
     if (rate === undefined) return 0
     const budget = this.#addresses.get(plain) ?? new RateLimiter(connectionBudgetLimits)
@@ -276,7 +276,7 @@ export class ClientQuotas {
     if (known !== undefined) return known === noBudgets ? undefined : known
     const caller = { user: principal.replace(/^User:/, ''), clientId }
     const found = clientQuotaKeys.flatMap((each) => {
-      const quota = quotaInForce({ quotas }, caller, each)
+      const quota = effectiveQuota({ quotas }, caller, each)
       if (quota === undefined) return []
       const name = `${each} ${quota.sharedBy}`
       const budget = this.#shared.get(name) ?? new RateLimiter(budgetLimits[each])

@@ -6,7 +6,7 @@ import { type Endpoint } from '../../core/api/endpoint.ts'
 import {
   protocolOf,
   type SecurityProtocol,
-  wrongProtocolMap,
+  validateProtocolMap,
 } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { StartFailure } from './start-failure.ts'
@@ -51,7 +51,7 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
   const names = new Set(planned.map(({ endpoint }) => endpoint.listener))
   if (names.size !== planned.length)
     throw invalid('listeners contains the same listener name twice')
-  const problem = wrongProtocolMap(settings, [...names])
+  const problem = validateProtocolMap(settings, [...names])
   if (problem !== undefined) throw invalid(problem)
   const opened = planned.filter(({ role }) => roles.includes(role))
   for (const role of roles) {

@@ -14,7 +14,7 @@ import {
   credentialOf,
   iterationsMin,
   readClientFirst,
-  type Salting,
+  type SaltParameters,
   type ScramCredential,
   type ScramMechanism,
   scramMechanisms,
@@ -49,7 +49,7 @@ interface KnownUser {
 }
 
 interface NodeCredential {
-  readonly salting: Salting
+  readonly salting: SaltParameters
   readonly credential: Promise<ScramCredential>
 }
 
@@ -76,7 +76,7 @@ export class NodeAuthenticator implements Authenticator {
   readonly #acceptsPasswords: boolean
   readonly #hashing = new Semaphore({ concurrencyMax: 1, queueCountMax: hashQueueMax })
   /** Used for the inter-node user while the metadata has no user with that name. */
-  readonly #nodeSalting: Salting
+  readonly #nodeSalting: SaltParameters
   /**
    * The inter-node password is hashed once per salt. Otherwise any client could starve the nodes by authenticating
    * under their name.
@@ -132,7 +132,7 @@ export class NodeAuthenticator implements Authenticator {
     const outcome = await tokens.check(login.token)
     if (outcome.ok) {
       const { name, validMs } = outcome.value
-      if ((login.actsAs ?? name) !== name) return this.#rejectMalformed('OAUTHBEARER')
+      if ((login.authzid ?? name) !== name) return this.#rejectMalformed('OAUTHBEARER')
       return { ok: true, value: { bytes: noBytes, principal: `User:${name}`, validMs } }
     }
     if (outcome.code === 'SASL_AUTHENTICATION_FAILED')
@@ -189,7 +189,7 @@ export class NodeAuthenticator implements Authenticator {
   async #nodeCredential(
     mechanism: ScramMechanism,
     password: string,
-    salting: Salting,
+    salting: SaltParameters,
   ): Promise<ScramCredential> {
     const known = this.#nodeCredentials.get(mechanism)
     if (known?.salting === salting) return known.credential
@@ -244,7 +244,7 @@ export class NodeAuthenticator implements Authenticator {
   async #hash(
     mechanism: ScramMechanism,
     password: string,
-    { salt, iterations }: Salting,
+    { salt, iterations }: SaltParameters,
   ): Promise<ScramCredential> {
     const { passwords } = this.#options
     const saltedPassword = await this.#hashing.run(async () =>

@@ -13,7 +13,7 @@ import {
   type RequestContext,
 } from '../../core/api/request-context.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
-import { auditEvents, deniedEvent, topicMade } from '../../core/access/audit.ts'
+import { auditEvents, deniedEvent, topicCreatedEvent } from '../../core/access/audit.ts'
 import { type Audit, type AuditRecord } from '../ports/audit.ts'
 import { type SaslExchange, type Authenticator } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -166,7 +166,7 @@ export class NodeAudit {
   #withCreationAudit(api: ApiName, context: RequestContext): RequestContext {
     const { principal, peer: host, clientId: client } = context
     const onTopicCreated = (name: string): void => {
-      const event = topicMade(name, context, this.#authorization?.authorizer)
+      const event = topicCreatedEvent(name, context, this.#authorization?.authorizer)
       this.#write({ principal, host, client, request: api, ...event })
     }
     // In a listener's context these two are getters, which a spread does not copy.

@@ -58,7 +58,7 @@ export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDe
           authorizer: new Authorizer({
             image: () => images.current(),
             superUsers: new Set([...superUsers, localNodePrincipal]),
-            allowsUnlisted: settings['allow.everyone.if.no.acl.found'],
+            allowsIfNoAcl: settings['allow.everyone.if.no.acl.found'],
           }),
         }
       : undefined,

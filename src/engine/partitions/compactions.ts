@@ -7,7 +7,7 @@ import { type AgeOf, Ages, storedTimeOf } from '../../base/ages.ts'
 import {
   dynamicSetting,
   type ConfigLayers,
-  type ConfigViewer,
+  type NodeConfigContext,
 } from '../../core/config/effective-config.ts'
 import { isCompacted } from '../../core/config/topic-settings.ts'
 import { planCompaction, type CompactionPlan } from '../../core/replica/compaction-plan.ts'
@@ -23,7 +23,7 @@ export interface LogCleanerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'compressor' | 'entropy'>
   /** The clock that determines record ages. */
   readonly time: SteadyTime
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   readonly layers: () => ConfigLayers
   readonly hosted: () => Iterable<HostedPartition>
   /** Whether the log is being moved to another directory. */

@@ -3,7 +3,7 @@
  * runs it inline.
  */
 import { type Outcome } from '../../core/api/error-code.ts'
-import { type CheckRequest, type Verdict } from '../../core/schema/question.ts'
+import { type CheckRequest, type CheckResult } from '../../core/schema/question.ts'
 
 /** Runs the checks of `core/schema/judge.ts`, one query at a time. A query that takes too long is rejected. */
-export type SchemaChecker = (query: CheckRequest) => Promise<Outcome<Verdict>>
+export type SchemaChecker = (query: CheckRequest) => Promise<Outcome<CheckResult>>

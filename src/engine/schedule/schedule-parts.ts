@@ -1,7 +1,7 @@
 /** The broker components on which scheduled delivery depends. `engine/broker` provides them. */
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
-import { type ConfigViewer } from '../../core/config/effective-config.ts'
+import { type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { EntryValidator } from '../../core/schedule/judge.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -13,7 +13,7 @@ import { type ReplicaLog } from '../term/replica-log.ts'
 export interface ScheduleDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
   readonly background: Lifecycle
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }

@@ -11,12 +11,12 @@ import { type ReplicaLog } from '../term/replica-log.ts'
 /**
  * Replay stops before a batch that cannot be decompressed. Skipping the batch would cause its schema IDs to be reused.
  */
-export function inflatedLog(
+export function decompressedLog(
   log: ReplicaLog,
   { compressor, telemetry }: Pick<Ports, 'compressor' | 'telemetry'>,
 ): ReplicaLog {
   let isLogged = false
-  const inflated = async (batch: Uint8Array): Promise<Uint8Array> => {
+  const decompress = async (batch: Uint8Array): Promise<Uint8Array> => {
     if (compression(batch, 0) === 'none') return batch
     const records = await inflateBatch(compressor, batch, 0)
     return withCompressedRecords(batch, 0, { codec: 'none', records })
@@ -30,7 +30,7 @@ export function inflatedLog(
           batches.push(slice.subarray(at, at + length))
         })
       try {
-        for (const [index, batch] of batches.entries()) batches[index] = await inflated(batch)
+        for (const [index, batch] of batches.entries()) batches[index] = await decompress(batch)
         return batches
       } catch (cause) {
         if (!(cause instanceof StorageFault)) throw cause

@@ -16,7 +16,7 @@ import {
   describeRegistry,
   listVersions,
   schemaWithId,
-  shownVersion,
+  toSubjectVersion,
   sourceOf,
   versionsIn,
 } from '../../core/schema/registry/reads.ts'
@@ -26,11 +26,11 @@ import {
   decideRegister,
   findVersion,
   type LogIncarnation,
-  pinned,
+  pinReferences,
   planCheck,
   validateRegistration,
   validateSubject,
-  sameness,
+  schemaMatcher,
 } from '../../core/schema/registry/registration.ts'
 import { type Registry } from '../../core/schema/registry/registry.ts'
 import { decided } from '../../core/term/machine.ts'
@@ -47,13 +47,13 @@ export interface RegistryServiceDeps {
   readonly checker: SchemaChecker
   readonly life: () => string
   /** Returns an error if the registry must reject all changes now, regardless of its modes. */
-  readonly whyReadOnly: () => Rejection | undefined
+  readonly rejectIfReadOnly: () => Rejection | undefined
 }
 
 type Request<A extends RegistryApi> = Apis[A]['request']
 type RegistryResult<A extends RegistryApi> = Promise<Outcome<Apis[A]['response']>>
 type RequestDeadline = Pick<RequestContext, 'deadlineAtMs'>
-type Sent = Pick<
+type SchemaRequest = Pick<
   Request<'register-schema'>,
   'subject' | 'schema' | 'normalize' | 'id' | 'version'
 > & {
@@ -77,7 +77,7 @@ export class RegistryShardService {
     'get-schema': async (request, caller) => this.#get(request, caller),
     'list-schemas': async (request, caller) => this.#list(request, caller),
     'describe-schema-registry': async ({ subject }, caller) =>
-      this.#read((registry) => done(describeRegistry(registry, subject)), caller),
+      this.#read((registry) => ok(describeRegistry(registry, subject)), caller),
     'delete-schemas': async (request, caller) =>
       this.#change(caller, async () =>
         this.#deps.shard.execute(
@@ -95,38 +95,41 @@ export class RegistryShardService {
     this.#deps = deps
   }
 
-  async #register(request: Sent, caller: RequestDeadline): Promise<Outcome<SubjectVersion>> {
-    const sought = validateSubject(request.subject) ?? (await this.#seek(request, caller))
-    if (!sought.ok) return sought
-    const { candidate, found } = sought.value
-    if (found !== undefined) return done(shownVersion(found))
+  async #register(
+    request: SchemaRequest,
+    caller: RequestDeadline,
+  ): Promise<Outcome<SubjectVersion>> {
+    const lookup = validateSubject(request.subject) ?? (await this.#find(request, caller))
+    if (!lookup.ok) return lookup
+    const { candidate, found } = lookup.value
+    if (found !== undefined) return ok(toSubjectVersion(found))
     return this.#change(caller, async () => this.#add(candidate, request, caller))
   }
 
   async #add(
     candidate: Candidate,
-    request: Sent,
+    request: SchemaRequest,
     caller: RequestDeadline,
   ): Promise<Outcome<SubjectVersion>> {
     const { shard, checker } = this.#deps
     // If any subject already has this schema, its ID is reused, so the forms of all versions are needed.
-    const learned = await this.#learnForms((registry) => registry.allVersions(), caller)
-    if (!learned.ok) return learned
+    const loaded = await this.#loadForms((registry) => registry.allVersions(), caller)
+    if (!loaded.ok) return loaded
     const found = await this.#read(
-      (registry) => done(findVersion(registry, candidate, request)),
+      (registry) => ok(findVersion(registry, candidate, request)),
       caller,
     )
     if (!found.ok) return found
-    if (found.value !== undefined) return done(shownVersion(found.value))
+    if (found.value !== undefined) return ok(toSubjectVersion(found.value))
     const plan = await this.#read(
       (registry) =>
         validateRegistration(registry, candidate, request) ?? planCheck(registry, candidate),
       caller,
     )
     if (!plan.ok) return plan
-    const verdict = await checker(plan.value.checkRequest)
-    if (!verdict.ok) return verdict
-    const { problems } = verdict.value
+    const result = await checker(plan.value.checkRequest)
+    if (!result.ok) return result
+    const { problems } = result.value
     if (problems.length > 0) {
       const rule = `${quoted(request.subject)}, whose compatibility level is ${plan.value.compatibility}`
       return reject(
@@ -145,10 +148,10 @@ export class RegistryShardService {
     caller: RequestDeadline,
   ): RegistryResult<'look-up-schema'> {
     const versions = await this.#read((registry) => versionsIn(registry, request), caller)
-    const sought = versions.ok ? await this.#seek(request, caller) : versions
-    if (!sought.ok) return sought
-    const { found } = sought.value
-    if (found !== undefined) return done({ found: shownVersion(found) })
+    const lookup = versions.ok ? await this.#find(request, caller) : versions
+    if (!lookup.ok) return lookup
+    const { found } = lookup.value
+    if (found !== undefined) return ok({ found: toSubjectVersion(found) })
     return reject(
       'SCHEMA_NOT_FOUND',
       `The subject ${quoted(request.subject)} does not have this schema.`,
@@ -160,9 +163,9 @@ export class RegistryShardService {
     caller: RequestDeadline,
   ): RegistryResult<'check-schema'> {
     const { subject, version } = request
-    const sought = await this.#seek({ subject, schema: request.schema, normalize: false }, caller)
-    if (!sought.ok) return sought
-    const { candidate, found } = sought.value
+    const lookup = await this.#find({ subject, schema: request.schema, normalize: false }, caller)
+    if (!lookup.ok) return lookup
+    const { candidate, found } = lookup.value
     const plan = await this.#read(
       (registry) => planCheck(registry, { ...request, schema: candidate.schema }),
       caller,
@@ -170,7 +173,7 @@ export class RegistryShardService {
     if (!plan.ok) return plan
     const { compatibility, checkRequest } = plan.value
     // Registering a schema that the subject already has returns its existing version, regardless of later versions.
-    if (found !== undefined && version === undefined) return done({ compatibility, problems: [] })
+    if (found !== undefined && version === undefined) return ok({ compatibility, problems: [] })
     return mapped(await this.#deps.checker(checkRequest), ({ problems }) => ({
       compatibility,
       problems,
@@ -181,22 +184,22 @@ export class RegistryShardService {
    * Looks up a schema in its subject. An exact match of the stored text skips the checker, because producers send that
    * text at every start.
    */
-  async #seek(
-    request: Sent,
+  async #find(
+    request: SchemaRequest,
     caller: RequestDeadline,
   ): Promise<
     Outcome<{ readonly candidate: Candidate; readonly found: StoredVersion | undefined }>
   > {
     const { subject } = request
-    const seek = (registry: Registry, schema: SchemaText) => {
+    const find = (registry: Registry, schema: SchemaText) => {
       const isNormalized = request.normalize || registry.settingsOf(subject).normalize
-      const isSame = sameness(schema, { formsOf: (one) => this.#forms.get(one), isNormalized })
+      const isSame = schemaMatcher(schema, { formsOf: (one) => this.#forms.get(one), isNormalized })
       const candidate = { subject, schema, isSame }
-      return done({ candidate, found: findVersion(registry, candidate, request) })
+      return ok({ candidate, found: findVersion(registry, candidate, request) })
     }
     const exact = await this.#read((registry) => {
-      const schema = pinned(registry, request.schema)
-      return schema.ok ? seek(registry, schema.value) : schema
+      const schema = pinReferences(registry, request.schema)
+      return schema.ok ? find(registry, schema.value) : schema
     }, caller)
     if (!exact.ok || exact.value.found?.isDeleted === false) return exact
     const given = exact.value.candidate.schema
@@ -204,27 +207,27 @@ export class RegistryShardService {
     if (!identified.ok) return identified
     const schema = { ...given, text: identified.value.texts[0] ?? given.text }
     for (const forms of identified.value.forms) this.#forms.set(schema, forms)
-    const learned = await this.#learnForms((registry) => registry.versionsOf(subject), caller)
-    return learned.ok ? this.#read((registry) => seek(registry, schema), caller) : learned
+    const loaded = await this.#loadForms((registry) => registry.versionsOf(subject), caller)
+    return loaded.ok ? this.#read((registry) => find(registry, schema), caller) : loaded
   }
 
   /** Fills the cache of canonical forms for these versions, in batches of about the maximum schema size. */
-  async #learnForms(
+  async #loadForms(
     versionsOf: (registry: Registry) => readonly StoredVersion[],
     caller: RequestDeadline,
   ): Promise<Outcome<unknown>> {
-    const versions = await this.#read((registry) => done(versionsOf(registry)), caller)
+    const versions = await this.#read((registry) => ok(versionsOf(registry)), caller)
     if (!versions.ok) return versions
-    const lacking = [...new Set(versions.value.map(({ schema }) => schema))].filter(
+    const missing = [...new Set(versions.value.map(({ schema }) => schema))].filter(
       (one) => !this.#forms.has(one),
     )
-    while (lacking.length > 0) {
+    while (missing.length > 0) {
       let length = 0
-      const first = lacking.findLastIndex(({ text }) => (length += text.length) >= schemaBytesMax)
-      const stored = lacking.splice(Math.max(0, first))
-      const verdict = await this.#deps.checker({ type: 'forms', stored })
-      if (!verdict.ok) return verdict
-      for (const [index, forms] of verdict.value.forms.entries()) {
+      const first = missing.findLastIndex(({ text }) => (length += text.length) >= schemaBytesMax)
+      const stored = missing.splice(Math.max(0, first))
+      const result = await this.#deps.checker({ type: 'forms', stored })
+      if (!result.ok) return result
+      for (const [index, forms] of result.value.forms.entries()) {
         const schema = stored[index]
         if (schema !== undefined) this.#forms.set(schema, forms)
       }
@@ -251,15 +254,15 @@ export class RegistryShardService {
       return mapped(listed, (versions) => ({ versions }))
     const versions: SubjectVersion[] = []
     for (const one of listed.value) {
-      const whole = await this.#withImports(
+      const resolved = await this.#withImports(
         one.schema,
         { asDescriptors: true, name: one.subject },
         caller,
       )
-      if (!whole.ok) return whole
-      versions.push({ ...one, schema: whole.value.schema })
+      if (!resolved.ok) return resolved
+      versions.push({ ...one, schema: resolved.value.schema })
     }
-    return done({ versions })
+    return ok({ versions })
   }
 
   async #withImports(
@@ -270,7 +273,7 @@ export class RegistryShardService {
     const source = await this.#read((registry) => sourceOf(registry, schema), caller)
     if (!source.ok) return source
     const { imports } = source.value
-    if (!asDescriptors || schema.type !== 'PROTOBUF') return done({ schema, imports })
+    if (!asDescriptors || schema.type !== 'PROTOBUF') return ok({ schema, imports })
     return mapped(
       await this.#deps.checker({ type: 'descriptors', schema: source.value, name }),
       ({ texts }) => ({
@@ -281,21 +284,21 @@ export class RegistryShardService {
   }
 
   async #read<T>(
-    look: (registry: Registry) => Outcome<T>,
+    query: (registry: Registry) => Outcome<T>,
     caller: RequestDeadline,
   ): Promise<Outcome<T>> {
     return this.#deps.shard.execute((registry) => {
-      const outcome = look(registry)
+      const outcome = query(registry)
       return outcome.ok ? decided([], outcome.value) : outcome
     }, caller)
   }
 
   async #change<T>(caller: RequestDeadline, work: () => Promise<Outcome<T>>): Promise<Outcome<T>> {
-    const { clock, whyReadOnly } = this.#deps
+    const { clock, rejectIfReadOnly } = this.#deps
     const busy = reject('THROTTLED', 'Too many schema changes are pending: try again shortly.')
     try {
       return await this.#changes.run(async () =>
-        clock.nowMs() < caller.deadlineAtMs ? (whyReadOnly() ?? work()) : busy,
+        clock.nowMs() < caller.deadlineAtMs ? (rejectIfReadOnly() ?? work()) : busy,
       )
     } catch (cause) {
       if (cause instanceof SemaphoreFullError) return busy
@@ -308,10 +311,10 @@ export class RegistryShardService {
   }
 }
 
-function done<T>(value: T): Outcome<T> {
+function ok<T>(value: T): Outcome<T> {
   return { ok: true, value }
 }
 
 function mapped<T, U>(outcome: Outcome<T>, map: (value: T) => U): Outcome<U> {
-  return outcome.ok ? done(map(outcome.value)) : outcome
+  return outcome.ok ? ok(map(outcome.value)) : outcome
 }

@@ -47,7 +47,7 @@ export interface SchemaRegistryDeps {
 }
 
 /** How long a broker waits for its metadata to show a takeover that another broker has already acknowledged. */
-const newsMs = 300
+const takeoverWaitMs = 300
 /** Time reserved before the deadline to send the caller an error. */
 const responseMarginMs = 100
 
@@ -76,8 +76,8 @@ export class SchemaRegistry {
    */
   async run(signal: AbortSignal): Promise<void> {
     const { metadata, ports } = this.#deps
-    if (!(await metadata.published.until(() => this.#isOn(), { signal }))) return
-    const coordinator = this.#machines()
+    if (!(await metadata.published.until(() => this.#isEnabled(), { signal }))) return
+    const coordinator = this.#ensureCoordinator()
     await coordinator.changed.until(() => coordinator.seats().length > 0, { signal })
     const [shard] = coordinator.seats()
     const found = await shard?.execute((registry) => decided([], findingsOf(registry)), {
@@ -96,7 +96,11 @@ export class SchemaRegistry {
     const { metadata, ports } = this.#deps
     const { clock } = ports
     const { isRead = false, isRepeatable = isRead } = operationOf(api)
-    if (!(await metadata.published.until(() => this.#isOn(), { timeout: { clock, ms: newsMs } })))
+    if (
+      !(await metadata.published.until(() => this.#isEnabled(), {
+        timeout: { clock, ms: takeoverWaitMs },
+      }))
+    )
       return registryOff
     const retries = this.#deps.leaderCalls.retries(() => this.#leader(), {
       deadlineAtMs: caller.deadlineAtMs - responseMarginMs,
@@ -122,7 +126,7 @@ export class SchemaRegistry {
   ): Promise<LeaderSnapshot | undefined> {
     const { metadata, ports } = this.#deps
     const topicId = schemasTopicOf(metadata.current())?.id
-    const [shard] = this.#isOn() ? this.#machines().seats() : []
+    const [shard] = this.#isEnabled() ? this.#ensureCoordinator().seats() : []
     if (shard === undefined || topicId === undefined) return undefined
     const snapshotOf = (registry: Registry): LeaderSnapshot | undefined => {
       const revision = [topicId, shard.epoch, registry.replayedCount()].join('/')
@@ -162,7 +166,7 @@ export class SchemaRegistry {
 
   #desk(): Outcome<RegistryShardService> {
     const { ports, metadata, clusterId } = this.#deps
-    const [shard] = this.#machines().seats()
+    const [shard] = this.#ensureCoordinator().seats()
     const checker = ports.schemaChecker
     if (checker === undefined)
       return reject('SCHEMA_OPERATION_NOT_PERMITTED', 'This node cannot check schemas.')
@@ -181,19 +185,21 @@ export class SchemaRegistry {
         topic?.partitions[0]?.uncleanElectionCount,
       ].join('/')
     }
-    const whyReadOnly = (): Rejection | undefined => {
+    const rejectIfReadOnly = (): Rejection | undefined => {
       const image = metadata.current()
       const topic = schemasTopicOf(image)
-      return this.#isOn() && topic !== undefined ? rejectMirrorWrite(image, topic.id) : registryOff
+      return this.#isEnabled() && topic !== undefined
+        ? rejectMirrorWrite(image, topic.id)
+        : registryOff
     }
     const service =
       this.#services.get(shard) ??
-      new RegistryShardService({ shard, checker, life, whyReadOnly, clock: ports.clock })
+      new RegistryShardService({ shard, checker, life, rejectIfReadOnly, clock: ports.clock })
     this.#services.set(shard, service)
     return { ok: true, value: service }
   }
 
-  #machines(): CoordinatorRuntime<Registry, RegistryRecord> {
+  #ensureCoordinator(): CoordinatorRuntime<Registry, RegistryRecord> {
     const plan = {
       topic: schemasTopic,
       codec: registryCodec,
@@ -203,7 +209,7 @@ export class SchemaRegistry {
     return this.#coordinator
   }
 
-  #isOn(): boolean {
+  #isEnabled(): boolean {
     return takeoverOf(this.#deps.metadata.current()) !== undefined
   }
 

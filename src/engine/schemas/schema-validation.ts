@@ -35,7 +35,7 @@ type VersionsOf = (
 /** The code is NOT_READY while the registry is unavailable, so that producers retry the batch. */
 export type SchemaRejection = Rejection & Pick<BatchRejection, 'wrongRecords'>
 
-interface KnownIds {
+interface CachedIds {
   readonly ids: ReadonlySet<number | undefined>
   readonly atMs: number
 }
@@ -44,7 +44,7 @@ interface KnownIds {
  * How long a subject's IDs are cached. While the registry is available, a deleted version is rejected after at most
  * this time.
  */
-const knownMs = 10_000
+const cacheTtlMs = 10_000
 /**
  * How long a batch waits for the registry. After that it is accepted if its IDs are all cached, and otherwise gets a
  * retriable error.
@@ -57,7 +57,7 @@ const reportedCountMax = 1000
 export class SchemaValidation {
   readonly #clock: Clock
   readonly #versionsOf: VersionsOf
-  readonly #known = new RecentMap<string, KnownIds>(subjectCountMax)
+  readonly #cache = new RecentMap<string, CachedIds>(subjectCountMax)
 
   constructor(clock: Clock, versionsOf: VersionsOf) {
     this.#clock = clock
@@ -77,10 +77,10 @@ export class SchemaValidation {
 
   async #validateSide(batch: BatchToValidate, side: Side): Promise<SchemaRejection | undefined> {
     const subject = subjectOf(batch.topic, side)
-    const before = this.#known.get(subject)
-    const unknownIds = await this.#findUnknownIds(batch, side, before?.ids ?? new Set())
+    const cached = this.#cache.get(subject)
+    const unknownIds = await this.#findUnknownIds(batch, side, cached?.ids ?? new Set())
     const nowMs = this.#clock.nowMs()
-    if (unknownIds.size === 0 && (before === undefined || nowMs - before.atMs < knownMs))
+    if (unknownIds.size === 0 && (cached === undefined || nowMs - cached.atMs < cacheTtlMs))
       return undefined
     const lookup = await this.#versionsOf(
       subject,
@@ -88,31 +88,31 @@ export class SchemaValidation {
     )
     const setting = validationKeys[side]
     if (!lookup.ok && isRetriable(lookup.code)) {
-      if (before === undefined || unknownIds.size > 0)
+      if (cached === undefined || unknownIds.size > 0)
         return reject(
           'NOT_READY',
           `cannot be validated until the schemas of ${subject} are available (${setting}): ${lookup.message}`,
         )
-      this.#known.set(subject, { ...before, atMs: nowMs })
+      this.#cache.set(subject, { ...cached, atMs: nowMs })
       return undefined
     }
     const ids = new Set(lookup.ok ? lookup.value.versions.map(({ id }) => id) : [])
-    this.#known.set(subject, { ids, atMs: nowMs })
-    const wrong = await this.#findUnknownIds(batch, side, ids)
-    const [first] = wrong
+    this.#cache.set(subject, { ids, atMs: nowMs })
+    const invalid = await this.#findUnknownIds(batch, side, ids)
+    const [first] = invalid
     if (first === undefined) return undefined
     const [index, id] = first
     const what = id === undefined ? 'without a schema ID' : `with schema ID ${id}`
     const rule = `the topic accepts only schemas of the subject ${subject} (${setting})`
     const message = `has a ${side} ${what} in record ${index}, but ${rule}${lookup.ok ? '' : `. ${lookup.message}`}`
-    return { ...rejectBatch('INVALID_RECORD', message), wrongRecords: [...wrong.keys()] }
+    return { ...rejectBatch('INVALID_RECORD', message), wrongRecords: [...invalid.keys()] }
   }
 
   /** Finds the first records whose schema IDs are not in `ids`, keyed by their index in the batch. */
   async #findUnknownIds(
     { bytes, at, plain }: BatchToValidate,
     side: Side,
-    ids: KnownIds['ids'],
+    ids: CachedIds['ids'],
   ): Promise<ReadonlyMap<number, number | undefined>> {
     const unknownIds = new Map<number, number | undefined>()
     const cursor = new RecordCursor().openInflated(bytes, at, plain)

@@ -4,7 +4,7 @@
  * and nothing is deleted from the log.
  */
 import { offset } from '../../base/id.ts'
-import { type ConfigViewer, isStoreRequired } from '../../core/config/effective-config.ts'
+import { type NodeConfigContext, isStoreRequired } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -13,9 +13,9 @@ import { ObjectStoreFault } from '../ports/object-store.ts'
 
 export class MissingStore {
   readonly #image: () => MetadataImage
-  readonly #viewer: ConfigViewer
+  readonly #viewer: NodeConfigContext
 
-  constructor(image: () => MetadataImage, viewer: ConfigViewer) {
+  constructor(image: () => MetadataImage, viewer: NodeConfigContext) {
     this.#image = image
     this.#viewer = viewer
   }

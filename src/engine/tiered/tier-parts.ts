@@ -1,6 +1,6 @@
 /** The broker components that tiered storage depends on, and the resources that all tiered partitions share. */
 import { type ClusterId } from '../../base/id.ts'
-import { type ConfigViewer } from '../../core/config/effective-config.ts'
+import { type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type ObjectIndex } from '../../core/tiered/object-index.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -17,7 +17,7 @@ export interface TierBrokerDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: SteadyTime
   readonly clusterId: ClusterId
-  readonly viewer: ConfigViewer
+  readonly viewer: NodeConfigContext
   readonly background: Lifecycle
   readonly storage: Pick<StorageFailureHandler, 'readFailed'>
   readonly image: () => MetadataImage

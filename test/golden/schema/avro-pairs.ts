@@ -1,9 +1,9 @@
 /** Generates pairs of Avro schemas from a seed: a random schema, and a copy with a few typical changes. */
 import { present } from '../../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
-import { avroBreakages } from '../../../src/core/schema/avro/compatibility.ts'
+import { avroIncompatibilities } from '../../../src/core/schema/avro/compatibility.ts'
 import { parseAvro } from '../../../src/core/schema/avro/parse.ts'
-import { Effort, SchemaError } from '../../../src/core/schema/bounds.ts'
+import { StepBudget, SchemaError } from '../../../src/core/schema/bounds.ts'
 
 export interface AvroPair {
   readonly reader: string
@@ -33,10 +33,10 @@ const fieldNames = ['a', 'b', 'c', 'd', 'e']
 export function avroPairs(seed: string, count: number): readonly AvroPair[] {
   const random = seededRandom(seed)
   return Array.from({ length: count / 2 }, () => {
-    const maker = new Maker(random)
-    const first = random.chance(0.7) ? maker.record(3) : maker.type(3)
+    const generator = new SchemaGenerator(random)
+    const first = random.chance(0.7) ? generator.record(3) : generator.type(3)
     let second = structuredClone(first)
-    for (let left = 1 + random.below(3); left > 0; left--) second = maker.changed(second)
+    for (let left = 1 + random.below(3); left > 0; left--) second = generator.changed(second)
     const [one, changed] = [JSON.stringify(first), JSON.stringify(second)]
     const other = usesNameEarly(changed) ? one : changed
     return [
@@ -56,20 +56,22 @@ function usesNameEarly(text: string): boolean {
 }
 
 export function ourVerdict({ reader, writer }: AvroPair): AvroVerdict {
-  const how = { effort: new Effort(), isNew: true }
+  const options = { budget: new StepBudget(), isNew: true }
   try {
     const [read, written] = [
-      parseAvro({ text: reader, imports: [] }, how),
-      parseAvro({ text: writer, imports: [] }, how),
+      parseAvro({ text: reader, imports: [] }, options),
+      parseAvro({ text: writer, imports: [] }, options),
     ]
-    return avroBreakages({ reader: read, writer: written }, how.effort).length === 0 ? 'y' : 'n'
+    return avroIncompatibilities({ reader: read, writer: written }, options.budget).length === 0
+      ? 'y'
+      : 'n'
   } catch (cause) {
     if (cause instanceof SchemaError) return '-'
     throw cause
   }
 }
 
-class Maker {
+class SchemaGenerator {
   readonly #random: Random
   readonly #names: string[] = []
 
@@ -107,10 +109,10 @@ class Maker {
   }
 
   changed(node: Node): Node {
-    const goesDown = this.#random.chance(0.6)
+    const descends = this.#random.chance(0.6)
     if (Array.isArray(node)) {
       const at = this.#random.below(node.length)
-      if (goesDown && node.length > 0)
+      if (descends && node.length > 0)
         return node.with(at, this.changed(present(node[at], 'a branch')))
       return this.#pick([
         [...node, this.type(1, true)],
@@ -140,13 +142,13 @@ class Maker {
           { default: 'B' },
         ]),
       }
-    return { ...node, fields: this.#changedFields(node['fields'] as Fields[], goesDown) }
+    return { ...node, fields: this.#changedFields(node['fields'] as Fields[], descends) }
   }
 
-  #changedFields(fields: Fields[], goesDown: boolean): Fields[] {
+  #changedFields(fields: Fields[], descends: boolean): Fields[] {
     const at = this.#random.below(fields.length)
     const field = fields[at] ?? this.#field('a', 0)
-    if (goesDown)
+    if (descends)
       return fields.toSpliced(at, 1, { ...field, type: this.changed(field['type'] as Node) })
     return this.#pick([
       [...fields, this.#field(this.#pick(['d', 'e']), 1)],

@@ -57,7 +57,7 @@ test('the compose files and the Kubernetes manifest use only existing settings a
     const { settings } = parsed
     expect([
       ...unknownVariables,
-      ...parsed.remarks,
+      ...parsed.warnings,
       ...advertisedListenerWarnings(settings),
     ]).toEqual([])
     if (!settings['process.roles'].includes('controller')) continue

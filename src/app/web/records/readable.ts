@@ -3,7 +3,7 @@
  * that a record can be resent.
  */
 import { schemasTopic } from '../../../core/api/schemas.ts'
-import { Effort } from '../../../core/schema/bounds.ts'
+import { StepBudget } from '../../../core/schema/bounds.ts'
 import { type JsonBytes, type RecordView } from '../../../core/web/views.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
 import { type ReadableValue } from '../../sdk/readable-records.ts'
@@ -24,7 +24,7 @@ export async function schemaDecoderFor(
   const readable = new ReadableRecords(access.client())
   const { clock } = started.ports
   const read = async (field: JsonBytes): Promise<ReadableValue | undefined> => {
-    const effort = new Effort(decodedValueCountMax)
+    const effort = new StepBudget(decodedValueCountMax)
     // Schema-encoded data starts with the magic byte 0 (`A` in base64), and may happen to be valid UTF-8.
     if (typeof field === 'string')
       return field.startsWith('\0') ? readable.read(Buffer.from(field), effort) : undefined

@@ -4,7 +4,7 @@ import { type ItemError, type Rejection, reject } from '../../api/error-code.ts'
 import { present } from '../../../base/assert.ts'
 import { type RequestOperation, clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
-import { type Guard, needsCluster, sortOut } from './guard.ts'
+import { type Guard, needsCluster, splitAllowed } from './guard.ts'
 
 const createOnCluster = needsCluster('create')
 
@@ -29,25 +29,25 @@ export const metadata: Guard<'metadata'> = (access, request) => {
     access.denial('describe', { type: 'topic', name })
   // A request auto-creates either all of its missing topics or none. If the caller may create some of them, the others
   // are removed from the request and get their error here.
-  const makesSome =
+  const createsSome =
     request.createsNothing !== true &&
     topics.some((name) => access.mayCreate(name) && hidden(name) === undefined)
-  const unmade = (name: string): Rejection | undefined =>
-    makesSome && access.denialToCreate(name) !== undefined
+  const notCreatable = (name: string): Rejection | undefined =>
+    createsSome && access.denialToCreate(name) !== undefined
       ? reject('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
       : undefined
-  const sorted = sortOut(
+  const split = splitAllowed(
     topics,
-    (name) => hidden(name) ?? unmade(name),
+    (name) => hidden(name) ?? notCreatable(name),
     (name, error) => ({ name, error, partitions: [] }),
   )
-  const allowed = sorted?.allowed ?? topics
+  const allowed = split?.allowed ?? topics
   const createsNothing = allowed.some((name) => access.denialToCreate(name) !== undefined)
   return {
     request: { ...request, topics: allowed, ...(createsNothing && { createsNothing }) },
     complete: (response) => {
       const described = requireResponse(response)
-      return { ...described, topics: sorted?.weave(described.topics) ?? described.topics }
+      return { ...described, topics: split?.merge(described.topics) ?? described.topics }
     },
   }
 }
@@ -70,37 +70,37 @@ function deniedByName(
 
 export const createTopics: Guard<'create-topics'> = (access, request) => {
   if (createOnCluster(access) === undefined) return undefined
-  const sorted = sortOut(request.topics, topicsNeed(access, 'create'), deniedByName)
-  if (sorted === undefined) return undefined
-  const { allowed, weave } = sorted
+  const split = splitAllowed(request.topics, topicsNeed(access, 'create'), deniedByName)
+  if (split === undefined) return undefined
+  const { allowed, merge } = split
   return {
     ...(allowed.length > 0 && { request: { ...request, topics: allowed } }),
-    complete: (response) => ({ topics: weave(response?.topics ?? []) }),
+    complete: (response) => ({ topics: merge(response?.topics ?? []) }),
   }
 }
 
 export const createPartitions: Guard<'create-partitions'> = (access, request) => {
-  const sorted = sortOut(request.topics, topicsNeed(access, 'alter'), deniedByName)
-  if (sorted === undefined) return undefined
-  const { allowed, weave } = sorted
+  const split = splitAllowed(request.topics, topicsNeed(access, 'alter'), deniedByName)
+  if (split === undefined) return undefined
+  const { allowed, merge } = split
   return {
     ...(allowed.length > 0 && { request: { ...request, topics: allowed } }),
-    complete: (response) => ({ topics: weave(response?.topics ?? []) }),
+    complete: (response) => ({ topics: merge(response?.topics ?? []) }),
   }
 }
 
 export const deleteTopics: Guard<'delete-topics'> = (access, { names }) => {
-  const needed = topicsNeed(access, 'delete')
-  const sorted = sortOut(
+  const authorize = topicsNeed(access, 'delete')
+  const split = splitAllowed(
     names,
-    (name) => needed({ name }),
+    (name) => authorize({ name }),
     (name, error) => deniedByName({ name }, error),
   )
-  if (sorted === undefined) return undefined
-  const { allowed, weave } = sorted
+  if (split === undefined) return undefined
+  const { allowed, merge } = split
   return {
     ...(allowed.length > 0 && { request: { names: allowed } }),
-    complete: (response) => ({ topics: weave(response?.topics ?? []) }),
+    complete: (response) => ({ topics: merge(response?.topics ?? []) }),
   }
 }
 
@@ -123,36 +123,36 @@ function configsNeed(
 }
 
 export const alterConfigs: Guard<'alter-configs'> = (access, request) => {
-  const needed = configsNeed(access, 'alter-configs')
-  const sorted = sortOut(
+  const authorize = configsNeed(access, 'alter-configs')
+  const split = splitAllowed(
     request.resources,
-    ({ resource }) => needed(resource),
+    ({ resource }) => authorize(resource),
     ({ resource }, error) => ({ resource, error }),
   )
-  if (sorted === undefined) return undefined
-  const { allowed, weave } = sorted
+  if (split === undefined) return undefined
+  const { allowed, merge } = split
   return {
     ...(allowed.length > 0 && { request: { ...request, resources: allowed } }),
-    complete: (response) => ({ resources: weave(response?.resources ?? []) }),
+    complete: (response) => ({ resources: merge(response?.resources ?? []) }),
   }
 }
 
 export const describeConfigs: Guard<'describe-configs'> = (access, request) => {
-  const needed = configsNeed(access, 'describe-configs')
+  const authorize = configsNeed(access, 'describe-configs')
   const requestsQuotas = request.allClients === true || request.allQuotas === true
-  const ofClients = requestsQuotas ? needed({ type: 'client', name: '' }) : undefined
-  if (ofClients !== undefined) return ofClients
-  const sorted = sortOut(request.resources, needed, (resource, error) => ({
+  const quotaDenial = requestsQuotas ? authorize({ type: 'client', name: '' }) : undefined
+  if (quotaDenial !== undefined) return quotaDenial
+  const split = splitAllowed(request.resources, authorize, (resource, error) => ({
     resource,
     error,
     entries: [],
   }))
-  if (sorted === undefined) return undefined
-  const { allowed, weave } = sorted
+  if (split === undefined) return undefined
+  const { allowed, merge } = split
   const hasWork = allowed.length > 0 || requestsQuotas
   return {
     ...(hasWork && { request: { ...request, resources: allowed } }),
-    complete: (response) => ({ resources: weave(response?.resources ?? []) }),
+    complete: (response) => ({ resources: merge(response?.resources ?? []) }),
   }
 }
 

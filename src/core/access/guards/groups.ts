@@ -8,11 +8,11 @@ import { clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 import {
   type Guard,
-  maySee,
+  mayDescribe,
   needsGroup,
   needsTransaction,
   type TopicIdPartition,
-  sortOut,
+  splitAllowed,
 } from './guard.ts'
 import { needsTopics } from './log.ts'
 
@@ -32,20 +32,20 @@ const describeTopics = needsTopics<FetchedOffset>('describe', (topicPartition, e
 }))
 
 /** Group membership requires Read on the group. */
-export const takesPart = readGroup
+export const groupMember = readGroup
 
 export const findCoordinator: Guard<'find-coordinator'> = (access, request) => {
   const type = request.type === 'group' ? 'group' : 'transactional-id'
-  const sorted = sortOut(
+  const split = splitAllowed(
     request.keys,
     (name) => access.denial('describe', { type, name }),
     (key, error) => ({ key, error }),
   )
-  if (sorted === undefined) return undefined
-  const { allowed, weave } = sorted
+  if (split === undefined) return undefined
+  const { allowed, merge } = split
   return {
     ...(allowed.length > 0 && { request: { ...request, keys: allowed } }),
-    complete: (response) => ({ coordinators: weave(response?.coordinators ?? []) }),
+    complete: (response) => ({ coordinators: merge(response?.coordinators ?? []) }),
   }
 }
 
@@ -65,13 +65,13 @@ export const streamsGroupHeartbeat: Guard<'streams-group-heartbeat'> = (access, 
   const denial = readGroup(access, request)
   if (denial !== undefined) return denial
   const subtopologies = request.topology?.subtopologies ?? []
-  const own = subtopologies.flatMap(({ repartitionSourceTopics, changelogTopics }) =>
+  const internalTopics = subtopologies.flatMap(({ repartitionSourceTopics, changelogTopics }) =>
     [...repartitionSourceTopics, ...changelogTopics].map(({ name }) => name),
   )
   const sources = subtopologies.flatMap(({ sourceTopics }) => sourceTopics)
   return (
     readDenial(access, sources) ??
-    own.map((name) => access.denialToCreate(name)).find((each) => each !== undefined) ??
+    internalTopics.map((name) => access.denialToCreate(name)).find((each) => each !== undefined) ??
     topologyDenial(access, request.topology)
   )
 }
@@ -114,7 +114,9 @@ export const fetchOffsets: Guard<'fetch-offsets'> = (access, request) => {
   return {
     request,
     complete: (response) => ({
-      partitions: (response?.partitions ?? []).filter(({ topicId }) => maySeeId(access, topicId)),
+      partitions: (response?.partitions ?? []).filter(({ topicId }) =>
+        mayDescribeTopicId(access, topicId),
+      ),
     }),
   }
 }
@@ -123,48 +125,50 @@ export const deleteOffsets: Guard<'delete-offsets'> = (access, request) =>
   deleteGroup(access, request) ?? readTopics(access, request)
 
 export const deleteGroups: Guard<'delete-groups'> = (access, { groupIds }) => {
-  const sorted = sortOut(
+  const split = splitAllowed(
     groupIds,
     (groupId) => deleteGroup(access, { groupId }),
     (groupId, error) => ({ groupId, error }),
   )
-  if (sorted === undefined) return undefined
-  const { allowed, weave } = sorted
+  if (split === undefined) return undefined
+  const { allowed, merge } = split
   return {
     ...(allowed.length > 0 && { request: { groupIds: allowed } }),
-    complete: (response) => ({ groups: weave(response?.groups ?? []) }),
+    complete: (response) => ({ groups: merge(response?.groups ?? []) }),
   }
 }
 
 /** A caller with Describe on the cluster sees every group. */
 export const listGroups: Guard<'list-groups'> = (access, request) => {
-  if (maySee(access, 'cluster', clusterName)) return undefined
+  if (mayDescribe(access, 'cluster', clusterName)) return undefined
   return {
     request,
     complete: (response) => ({
       ...response,
-      groups: (response?.groups ?? []).filter(({ groupId }) => maySee(access, 'group', groupId)),
+      groups: (response?.groups ?? []).filter(({ groupId }) =>
+        mayDescribe(access, 'group', groupId),
+      ),
     }),
   }
 }
 
 export const describeGroups: Guard<'describe-groups'> = (access, { groupIds }) => {
-  const sorted = sortOut(
+  const split = splitAllowed(
     groupIds,
     (groupId) => describeGroup(access, { groupId }),
-    (groupId, error): DescribedGroup => ({ ...unseen, groupId, error }),
+    (groupId, error): DescribedGroup => ({ ...hiddenGroup, groupId, error }),
   )
-  const allowed = sorted?.allowed ?? groupIds
+  const allowed = split?.allowed ?? groupIds
   return {
     ...(allowed.length > 0 && { request: { groupIds: allowed } }),
     complete: (response) => {
       const groups = (response?.groups ?? []).map((group) => withoutHidden(access, group))
-      return { groups: sorted?.weave(groups) ?? groups }
+      return { groups: split?.merge(groups) ?? groups }
     },
   }
 }
 
-const unseen: Omit<DescribedGroup, 'groupId'> = {
+const hiddenGroup: Omit<DescribedGroup, 'groupId'> = {
   type: 'classic',
   state: 'Dead',
   protocolType: '',
@@ -192,6 +196,6 @@ function withoutHidden(access: Access, group: DescribedGroup): DescribedGroup {
   return { ...withoutTopology, error: { code, message }, members: [] }
 }
 
-function maySeeId(access: Access, id: TopicId): boolean {
+function mayDescribeTopicId(access: Access, id: TopicId): boolean {
   return access.denialByTopicId('describe', id) === undefined
 }

@@ -26,7 +26,7 @@ export type Guard<A extends ApiName> = (
 ) => Rejection | AllowedPart<Apis[A]['request'], Apis[A]['response']> | undefined
 
 /** The guard of an API that requires no permission. */
-export function open(): undefined {
+export function allowAll(): undefined {
   return undefined
 }
 
@@ -53,32 +53,32 @@ export function needsTransaction(
 }
 
 /** The items of a request, some of which were denied. */
-interface Sorted<Item, Denied> {
+interface SplitItems<Item, Denied> {
   readonly allowed: readonly Item[]
   /** Merges the errors of the denied items with the results of the allowed items, in request order. */
-  readonly weave: <Full>(results: readonly Full[]) => readonly (Full | Denied)[]
+  readonly merge: <Full>(results: readonly Full[]) => readonly (Full | Denied)[]
 }
 
 /** Separates the allowed items from the denied ones. Returns undefined if no item is denied. */
-export function sortOut<Item, Denied>(
+export function splitAllowed<Item, Denied>(
   items: readonly Item[],
   denialOf: (item: Item) => Rejection | undefined,
   toDenied: (item: Item, error: ItemError) => Denied,
-): Sorted<Item, Denied> | undefined {
+): SplitItems<Item, Denied> | undefined {
   // Most requests are fully allowed, so check that first without allocating an array.
   if (items.every((item) => denialOf(item) === undefined)) return undefined
   const denials = items.map(denialOf)
   return {
     allowed: items.filter((_, index) => denials[index] === undefined),
-    weave: <Full>(results: readonly Full[]) => {
+    merge: <Full>(results: readonly Full[]) => {
       let next = 0
-      const woven = items.flatMap((item, index): readonly (Full | Denied)[] => {
+      const merged = items.flatMap((item, index): readonly (Full | Denied)[] => {
         const rejection = denials[index]
         if (rejection === undefined) return results.slice(next, ++next)
         const { code, message } = rejection
         return [toDenied(item, { code, message })]
       })
-      return [...woven, ...results.slice(next)]
+      return [...merged, ...results.slice(next)]
     },
   }
 }
@@ -89,13 +89,13 @@ export interface TopicIdPartition {
 }
 
 /** Like `splitAllowed`, for partitions: each requires the permission on its topic. */
-export function sortPartitions<Item extends TopicIdPartition, Denied>(
+export function splitPartitions<Item extends TopicIdPartition, Denied>(
   access: Access,
   operation: RequestOperation,
   partitions: readonly Item[],
   toDenied: (topicPartition: TopicIdPartition, error: ItemError) => Denied,
-): Sorted<Item, Denied> | undefined {
-  return sortOut(
+): SplitItems<Item, Denied> | undefined {
+  return splitAllowed(
     partitions,
     ({ topicId }) => access.denialByTopicId(operation, topicId),
     ({ topicId, partition }, error) => toDenied({ topicId, partition }, error),
@@ -103,6 +103,6 @@ export function sortPartitions<Item extends TopicIdPartition, Denied>(
 }
 
 /** Whether the caller has Describe on the resource, and so may learn that it exists. */
-export function maySee(access: Access, type: ResourceType, name: string): boolean {
+export function mayDescribe(access: Access, type: ResourceType, name: string): boolean {
   return access.denial('describe', { type, name }) === undefined
 }

@@ -17,10 +17,10 @@ import {
   needsTransaction,
   type AllowedPart,
   type TopicIdPartition,
-  sortPartitions,
+  splitPartitions,
 } from './guard.ts'
 
-interface OfPartitions<Item> {
+interface WithPartitions<Item> {
   readonly partitions: readonly Item[]
 }
 
@@ -28,29 +28,33 @@ interface OfPartitions<Item> {
 export function needsTopics<Denied>(
   operation: RequestOperation,
   toDenied: (topicPartition: TopicIdPartition, error: ItemError) => Denied,
-): <Request extends OfPartitions<TopicIdPartition>>(
+): <Request extends WithPartitions<TopicIdPartition>>(
   access: Access,
   request: Request,
-) => AllowedPart<Request, OfPartitions<Denied>> | undefined {
+) => AllowedPart<Request, WithPartitions<Denied>> | undefined {
   return (access, request) => {
-    const sorted = sortPartitions(access, operation, request.partitions, toDenied)
-    if (sorted === undefined) return undefined
-    const { allowed, weave } = sorted
+    const split = splitPartitions(access, operation, request.partitions, toDenied)
+    if (split === undefined) return undefined
+    const { allowed, merge } = split
     return {
       ...(allowed.length > 0 && { request: { ...request, partitions: allowed } }),
-      complete: (response) => ({ partitions: weave(response?.partitions ?? []) }),
+      complete: (response) => ({ partitions: merge(response?.partitions ?? []) }),
     }
   }
 }
 
-const none = offset(0)
-const ends = { highWatermark: none, lastStableOffset: none, logStartOffset: none }
+const zeroOffset = offset(0)
+const zeroOffsets = {
+  highWatermark: zeroOffset,
+  lastStableOffset: zeroOffset,
+  logStartOffset: zeroOffset,
+}
 
 const produceTopics = needsTopics<PartitionProduced>('write', (topicPartition, error) => ({
   ...topicPartition,
   error,
-  baseOffset: none,
-  logStartOffset: none,
+  baseOffset: zeroOffset,
+  logStartOffset: zeroOffset,
 }))
 
 export const produce: Guard<'produce'> = (access, request) => {
@@ -65,7 +69,7 @@ export const fetch: Guard<'fetch'> = needsTopics<PartitionFetched>(
   (topicPartition, error) => ({
     ...topicPartition,
     error,
-    ...ends,
+    ...zeroOffsets,
     records: [],
   }),
 )
@@ -76,7 +80,7 @@ export const listOffsets: Guard<'list-offsets'> = needsTopics<ListedOffset>(
     ...topicPartition,
     error,
     leaderEpoch: epoch(0),
-    highWatermark: none,
+    highWatermark: zeroOffset,
   }),
 )
 
@@ -87,7 +91,7 @@ export const offsetForLeaderEpoch: Guard<'offset-for-leader-epoch'> = needsTopic
 
 export const deleteRecords: Guard<'delete-records'> = needsTopics<DeletedRecords>(
   'delete',
-  (topicPartition, error) => ({ ...topicPartition, error, lowWatermark: none }),
+  (topicPartition, error) => ({ ...topicPartition, error, lowWatermark: zeroOffset }),
 )
 
 /**
@@ -105,6 +109,6 @@ export const describeProducers: Guard<'describe-producers'> = needsTopics<Descri
 /** A caller that may write to at least one topic may use an idempotent producer. */
 export const initProducerId: Guard<'init-producer-id'> = (access, { transactionalId }) => {
   if (transactionalId !== undefined) return needsTransaction(access, { transactionalId })
-  if (access.maySome('write', 'topic')) return undefined
+  if (access.mayOnAny('write', 'topic')) return undefined
   return access.denial('idempotent-write', { type: 'cluster', name: clusterName })
 }

@@ -5,25 +5,25 @@
 import { type Rejection } from '../../api/error-code.ts'
 import { scheduledTopic } from '../../api/internal-topics.ts'
 import { type Access } from '../authorizer.ts'
-import { type Guard, maySee } from './guard.ts'
+import { type Guard, mayDescribe } from './guard.ts'
 
 export const list: Guard<'list-scheduled'> = (access, request) => {
   const { topic: name } = request
   const denial =
-    name === undefined ? seesSome(access) : access.denial('read', { type: 'topic', name })
+    name === undefined ? describesScheduled(access) : access.denial('read', { type: 'topic', name })
   return (
     denial ?? {
       request,
       complete: ({ topics, entries } = { topics: [], entries: [] }) => ({
-        topics: topics.filter(({ topic }) => maySee(access, 'topic', topic)),
+        topics: topics.filter(({ topic }) => mayDescribe(access, 'topic', topic)),
         entries,
       }),
     }
   )
 }
 
-export const change: Guard<'change-scheduled'> = seesSome
+export const change: Guard<'change-scheduled'> = describesScheduled
 
-function seesSome(access: Access): Rejection | undefined {
+function describesScheduled(access: Access): Rejection | undefined {
   return access.denial('describe', { type: 'topic', name: scheduledTopic })
 }

@@ -11,7 +11,7 @@ import { type RequestOperation } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 import { type Guard, needsCluster } from './guard.ts'
 
-const operator = needsCluster('alter')
+const altersCluster = needsCluster('alter')
 
 /** The topic that a subject belongs to, or undefined for a shared subject. */
 export function topicOfSubject(subject: string): string | undefined {
@@ -22,13 +22,15 @@ export function topicOfSubject(subject: string): string | undefined {
  * Requires a permission on the subject's topic. `authorizeShared` decides for shared subjects and for requests without
  * a subject.
  */
-function needs(
+function needsSubject(
   operation: RequestOperation,
-  ofShared: (access: Access) => Rejection | undefined,
+  authorizeShared: (access: Access) => Rejection | undefined,
 ): (access: Access, request: { readonly subject?: string }) => Rejection | undefined {
   return (access, { subject = '' }) => {
     const name = topicOfSubject(subject)
-    return name === undefined ? ofShared(access) : access.denial(operation, { type: 'topic', name })
+    return name === undefined
+      ? authorizeShared(access)
+      : access.denial(operation, { type: 'topic', name })
   }
 }
 
@@ -37,31 +39,31 @@ function needs(
  * describe any topic may read any schema by ID.
  */
 function usesTopics(access: Access): Rejection | undefined {
-  return access.maySome('describe', 'topic') ? undefined : needsCluster('describe')(access)
+  return access.mayOnAny('describe', 'topic') ? undefined : needsCluster('describe')(access)
 }
 
-const sees = needs('describe', usesTopics)
-const adds = needs('write', (access) =>
-  access.maySome('write', 'topic') ? undefined : operator(access),
+const describesSubject = needsSubject('describe', usesTopics)
+const writesSubject = needsSubject('write', (access) =>
+  access.mayOnAny('write', 'topic') ? undefined : altersCluster(access),
 )
 
 /**
  * A reference reads the subject that it names and prevents that version from being deleted, so the caller must be
  * allowed to see it.
  */
-function seesReferences(
+function describesReferences(
   access: Access,
   { schema }: { readonly schema: SchemaText },
 ): Rejection | undefined {
   return schema.references
-    .map((reference) => sees(access, reference))
+    .map((reference) => describesSubject(access, reference))
     .find((rejection) => rejection !== undefined)
 }
 
 /** A `SCHEMA_IS_REFERENCED` error names another subject, which only a caller with Alter on the cluster may see. */
 const deleteSchemas: Guard<'delete-schemas'> = (access, request) => {
-  const denial = needs('delete', operator)(access, request)
-  if (denial !== undefined || operator(access) === undefined) return denial
+  const denial = needsSubject('delete', altersCluster)(access, request)
+  if (denial !== undefined || altersCluster(access) === undefined) return denial
   const message = `Another schema references this one and must be deleted first. A user with alter on the cluster gets its name in this error.`
   return {
     request,
@@ -74,24 +76,28 @@ export const schemaGuards: { readonly [A in keyof typeof schemaApis]: Guard<A> }
   // A caller that chooses its own ID could exhaust the ID space for all subjects.
   'register-schema': (access, request) =>
     request.id === undefined
-      ? (adds(access, request) ?? seesReferences(access, request))
-      : operator(access),
-  'look-up-schema': (access, request) => sees(access, request) ?? seesReferences(access, request),
-  'check-schema': (access, request) => sees(access, request) ?? seesReferences(access, request),
+      ? (writesSubject(access, request) ?? describesReferences(access, request))
+      : altersCluster(access),
+  'look-up-schema': (access, request) =>
+    describesSubject(access, request) ?? describesReferences(access, request),
+  'check-schema': (access, request) =>
+    describesSubject(access, request) ?? describesReferences(access, request),
   'get-schema': usesTopics,
   'list-schemas': (access, request) =>
-    sees(access, request) ?? {
+    describesSubject(access, request) ?? {
       request,
       complete: (response) => {
         const seesShared = usesTopics(access) === undefined
-        const isSeen = (one: { readonly subject: string }): boolean =>
-          topicOfSubject(one.subject) === undefined ? seesShared : sees(access, one) === undefined
-        return { versions: (response?.versions ?? []).filter(isSeen) }
+        const isVisible = (one: { readonly subject: string }): boolean =>
+          topicOfSubject(one.subject) === undefined
+            ? seesShared
+            : describesSubject(access, one) === undefined
+        return { versions: (response?.versions ?? []).filter(isVisible) }
       },
     },
   'delete-schemas': deleteSchemas,
   'describe-schema-registry': (access, request) =>
-    sees(access, request) ?? {
+    describesSubject(access, request) ?? {
       request,
       // Findings name subjects, so they require Alter on the cluster.
       complete: (response) => ({
@@ -100,9 +106,9 @@ export const schemaGuards: { readonly [A in keyof typeof schemaApis]: Guard<A> }
         subjectCount: 0,
         schemaCount: 0,
         ...response,
-        findings: operator(access) === undefined ? (response?.findings ?? []) : [],
+        findings: altersCluster(access) === undefined ? (response?.findings ?? []) : [],
       }),
     },
-  'configure-schemas': needs('alter-configs', operator),
-  'take-over-schemas': operator,
+  'configure-schemas': needsSubject('alter-configs', altersCluster),
+  'take-over-schemas': altersCluster,
 }

@@ -3,7 +3,7 @@
  */
 import { type ItemError } from '../../api/error-code.ts'
 import { type SharePartitionFetched } from '../../api/share-groups.ts'
-import { type Guard, needsGroup, sortPartitions, type TopicIdPartition } from './guard.ts'
+import { type Guard, needsGroup, splitPartitions, type TopicIdPartition } from './guard.ts'
 import { needsTopics } from './log.ts'
 
 const readGroup = needsGroup('read')
@@ -15,7 +15,7 @@ const readTopics = needsTopics<TopicIdPartition & { readonly error?: ItemError }
 export const shareFetch: Guard<'share-fetch'> = (access, request) => {
   const denial = readGroup(access, request)
   if (denial !== undefined) return denial
-  const sorted = sortPartitions(
+  const split = splitPartitions(
     access,
     'read',
     request.partitions,
@@ -30,12 +30,12 @@ export const shareFetch: Guard<'share-fetch'> = (access, request) => {
       }
     },
   )
-  if (sorted === undefined) return undefined
+  if (split === undefined) return undefined
   return {
-    request: { ...request, waitMsMax: 0, partitions: sorted.allowed },
+    request: { ...request, waitMsMax: 0, partitions: split.allowed },
     complete: (response) => ({
       lockMs: response?.lockMs ?? 0,
-      partitions: sorted.weave(response?.partitions ?? []),
+      partitions: split.merge(response?.partitions ?? []),
     }),
   }
 }

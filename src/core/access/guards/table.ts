@@ -5,7 +5,7 @@
 import { type ApiName } from '../../api/apis.ts'
 import * as cluster from './cluster.ts'
 import * as groups from './groups.ts'
-import { type Guard, needsCluster, needsTransaction, open } from './guard.ts'
+import { type Guard, needsCluster, needsTransaction, allowAll } from './guard.ts'
 import * as log from './log.ts'
 import * as scheduled from './scheduled.ts'
 import * as shareGroups from './share-groups.ts'
@@ -29,10 +29,10 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'find-coordinator': groups.findCoordinator,
   'consumer-group-heartbeat': groups.subscribes,
   'streams-group-heartbeat': groups.streamsGroupHeartbeat,
-  'join-group': groups.takesPart,
-  'sync-group': groups.takesPart,
-  heartbeat: groups.takesPart,
-  'leave-group': groups.takesPart,
+  'join-group': groups.groupMember,
+  'sync-group': groups.groupMember,
+  heartbeat: groups.groupMember,
+  'leave-group': groups.groupMember,
   'commit-offsets': groups.commitOffsets,
   'fetch-offsets': groups.fetchOffsets,
   'delete-offsets': groups.deleteOffsets,
@@ -64,7 +64,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
 
   metadata: cluster.metadata,
   'describe-configs': cluster.describeConfigs,
-  'describe-features': open,
+  'describe-features': allowAll,
   'describe-log-dirs': describesCluster,
   'alter-replica-log-dirs': altersCluster,
   explain: cluster.explain,

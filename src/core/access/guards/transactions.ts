@@ -1,7 +1,14 @@
 /** Authorization guards for the transaction APIs. */
 import { type Rejection } from '../../api/error-code.ts'
 import { type Access } from '../authorizer.ts'
-import { type Guard, maySee, needsCluster, needsGroup, needsTransaction, sortOut } from './guard.ts'
+import {
+  type Guard,
+  mayDescribe,
+  needsCluster,
+  needsGroup,
+  needsTransaction,
+  splitAllowed,
+} from './guard.ts'
 
 const readGroup = needsGroup('read')
 
@@ -28,25 +35,25 @@ export const describeTransactions: Guard<'describe-transactions'> = (
   access,
   { transactionalIds },
 ) => {
-  const sorted = sortOut(
+  const split = splitAllowed(
     transactionalIds,
     (transactionalId) => describeDenial(access, transactionalId),
     (transactionalId, error) => ({ transactionalId, error }),
   )
-  const allowed = sorted?.allowed ?? transactionalIds
+  const allowed = split?.allowed ?? transactionalIds
   return {
     ...(allowed.length > 0 && { request: { transactionalIds: allowed } }),
     complete: (response) => {
-      const seen = (response?.transactions ?? []).map(({ transaction, ...described }) => ({
+      const visible = (response?.transactions ?? []).map(({ transaction, ...described }) => ({
         ...described,
         ...(transaction && {
           transaction: {
             ...transaction,
-            topics: transaction.topics.filter(({ topic }) => maySee(access, 'topic', topic)),
+            topics: transaction.topics.filter(({ topic }) => mayDescribe(access, 'topic', topic)),
           },
         }),
       }))
-      return { transactions: sorted?.weave(seen) ?? seen }
+      return { transactions: split?.merge(visible) ?? visible }
     },
   }
 }

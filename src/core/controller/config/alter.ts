@@ -21,7 +21,7 @@ import { groupResource } from '../../config/group-settings.ts'
 import { topicConfigOf } from '../../config/kafka-names.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
-import { plainAddress } from '../../security/address.ts'
+import { normalizeAddress } from '../../security/address.ts'
 import { nodeId } from '../../../base/id.ts'
 import { replan } from '../cluster/departure.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
@@ -136,7 +136,7 @@ function rejectResource(image: MetadataImage, resource: ConfigResource): Rejecti
 }
 
 function rejectEntity({ type, name, clientId = '' }: QuotaEntity): Rejection | undefined {
-  if (type === 'ip' && name !== '' && plainAddress(name) !== name)
+  if (type === 'ip' && name !== '' && normalizeAddress(name) !== name)
     return reject('INVALID_REQUEST', invalidAddressMessage(name))
   if (Math.max(name.length, clientId.length) <= nameLengthMax) return undefined
   const what = type === 'user' && name.length > nameLengthMax ? 'user' : 'client ID'
@@ -145,7 +145,7 @@ function rejectEntity({ type, name, clientId = '' }: QuotaEntity): Rejection | u
 
 /** IP quotas are looked up by the canonical form of the address, so any other spelling is rejected. */
 function invalidAddressMessage(name: string): string {
-  const plain = plainAddress(name)
+  const plain = normalizeAddress(name)
   const text = JSON.stringify(name.slice(0, 100))
   return plain === undefined
     ? `${text} is not an IP address.`

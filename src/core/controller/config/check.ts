@@ -9,12 +9,12 @@ import { scheduledTopic } from '../../api/internal-topics.ts'
 import { isQuotaEntity, quotasOf } from '../../config/client-quotas.ts'
 import { type Setting } from '../../config/define.ts'
 import { groupSettings } from '../../config/group-settings.ts'
-import { idleKafkaKey, isIdleAtRunTime } from '../../config/kafka-keys.ts'
+import { classifyKafkaKey, isIgnoredDynamicKey } from '../../config/kafka-keys.ts'
 import { nearestWord } from '../../config/nearest.ts'
 import { settings } from '../../config/settings.ts'
 import {
-  idleNodeSetting,
-  idleTopicSettings,
+  ignoredNodeSetting,
+  ignoredTopicSettings,
   isSettingKey,
   isTopicSettingKey,
   topicSettingKeys,
@@ -49,7 +49,7 @@ export function settingOf(
   if (resource.type === 'topic') {
     const setting = isTopicSettingKey(key)
       ? settings[topicSettings[key]]
-      : ownEntry(idleTopicSettings, key)
+      : ownEntry(ignoredTopicSettings, key)
     return setting === undefined
       ? rejectUnknown(`topic ${resource.name}`, key, topicSettingKeys)
       : { ok: true, setting }
@@ -57,8 +57,8 @@ export function settingOf(
   if (resource.type === 'group') return settingIn(groupSettings, key, `group ${resource.name}`)
   if (isQuotaEntity(resource))
     return settingIn(quotasOf(resource), key, entityLabels[resource.type])
-  if (isIdleAtRunTime(key)) return { ok: true, setting: idleNodeSetting }
-  if (idleKafkaKey(key) !== undefined)
+  if (isIgnoredDynamicKey(key)) return { ok: true, setting: ignoredNodeSetting }
+  if (classifyKafkaKey(key) !== undefined)
     return reject(
       'INVALID_CONFIG',
       `${key.slice(0, 100)} is a security setting and cannot be changed dynamically. Set it in the node's configuration file.`,

@@ -1,6 +1,6 @@
 /** Validates share group configs beyond the type of each value. */
 import { reject, type Rejection } from '../../api/error-code.ts'
-import { startRuleOf, validateDeadLetterTopic } from '../../config/group-settings.ts'
+import { parseStartRule, validateDeadLetterTopic } from '../../config/group-settings.ts'
 import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
@@ -18,7 +18,7 @@ export function rejectGroupChanges(
 ): Rejection | undefined {
   for (const { key, value } of changes) {
     if (value === undefined) continue
-    if (key === 'share.auto.offset.reset' && startRuleOf(value) === undefined) {
+    if (key === 'share.auto.offset.reset' && parseStartRule(value) === undefined) {
       const given = JSON.stringify(value.slice(0, 100))
       const message = `${key} must be earliest, latest or a duration such as by_duration:PT1H, not ${given}.`
       return reject('INVALID_CONFIG', message)

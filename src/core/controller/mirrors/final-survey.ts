@@ -16,7 +16,7 @@ import { isTopicSettingKey } from '../../config/topic-settings.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { limitedReport } from '../../metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord } from '../../metadata/records/mirror.ts'
-import { type Acl, aclKey, covers } from '../../security/acl.ts'
+import { type Acl, aclKey, matchesResource } from '../../security/acl.ts'
 import { type ClusterView, type Draft } from '../decision.ts'
 import { isSameTopic, recordMissingTopics, syncAccess, syncConfigs } from './sync.ts'
 
@@ -79,7 +79,8 @@ function aclDifferences(
   topic: string,
 ): readonly MirrorDifference[] {
   if (rights === undefined) return []
-  const coversTopic = (acl: Acl): boolean => acl.resourceType === 'topic' && covers(acl, topic)
+  const coversTopic = (acl: Acl): boolean =>
+    acl.resourceType === 'topic' && matchesResource(acl, topic)
   const source = rights.acls.filter((acl) => acl.resourceType !== 'topic' || coversTopic(acl))
   if (viewer.settings['authorizer.class.name'] === '') {
     const message = 'The ACLs of the source are not copied, because authorization is disabled here.'

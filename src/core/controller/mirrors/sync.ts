@@ -11,7 +11,7 @@ import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type MissingTopic, missingTopicRecords } from '../../metadata/image/mirror-reports.ts'
 import { topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
-import { type Acl, aclKey, covers, everybody } from '../../security/acl.ts'
+import { type Acl, aclKey, matchesResource, wildcardPrincipal } from '../../security/acl.ts'
 import { decided } from '../../term/machine.ts'
 import { decideAlterConfigs } from '../config/alter.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
@@ -283,11 +283,11 @@ function appliesToMigratedUser(
   if (users.size === 0) return () => false
   return ({ resourceType, principal }) =>
     resourceType !== 'topic' &&
-    (users.has(principal) || principal === everybody || users.has(everybody))
+    (users.has(principal) || principal === wildcardPrincipal || users.has(wildcardPrincipal))
 }
 
 function coversAnyTopic(acl: Acl, topics: readonly string[]): boolean {
-  return acl.resourceType === 'topic' && topics.some((name) => covers(acl, name))
+  return acl.resourceType === 'topic' && topics.some((name) => matchesResource(acl, name))
 }
 
 function isSame(detached: readonly string[], right: readonly string[]): boolean {

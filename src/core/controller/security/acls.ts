@@ -10,7 +10,7 @@ import {
 } from '../../api/security.ts'
 import { supportsSecurity } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
-import { aclKey, selects } from '../../security/acl.ts'
+import { aclKey, matchesFilter } from '../../security/acl.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { validateAcl } from './check-entry.ts'
@@ -21,7 +21,7 @@ export function decideDescribeAcls(
 ): Decision<DescribeAclsResponse> {
   const disabled = requireAuthorizer(view)
   if (disabled !== undefined) return disabled
-  const acls = [...view.image.acls.values()].filter((acl) => selects(filter, acl))
+  const acls = [...view.image.acls.values()].filter((acl) => matchesFilter(filter, acl))
   return decided([], { acls })
 }
 
@@ -52,7 +52,7 @@ export function decideDeleteAcls(
   const remaining = new Set(view.image.acls.values())
   const records: MetadataRecord[] = []
   const results = filters.map((filter) => {
-    const deleted = [...remaining].filter((acl) => selects(filter, acl))
+    const deleted = [...remaining].filter((acl) => matchesFilter(filter, acl))
     for (const acl of deleted) {
       remaining.delete(acl)
       records.push({ type: 'remove-access-control-entry', ...acl })

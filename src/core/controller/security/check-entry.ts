@@ -7,12 +7,12 @@ import {
   type Acl,
   type AclOperation,
   clusterName,
-  everybody,
+  wildcardPrincipal,
   type ResourceType,
   wildcard,
 } from '../../security/acl.ts'
 import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
-import { plainAddress } from '../../security/address.ts'
+import { normalizeAddress } from '../../security/address.ts'
 import { validateTopicName } from '../topics/limits.ts'
 
 /** The operations that apply to each resource type, as in Kafka's `AclEntry`. */
@@ -50,8 +50,8 @@ function principalProblem(principal: string): string | undefined {
   // OpenSSL prints `C = DE, O = Example, CN = ann`, but principals use Java's format.
   if (/(?:^|[^\\], ?)\w+ =|[^\\], \w+=/.test(name))
     return `A distinguished name must have no spaces between its parts and start with the most specific part, as in User:CN=ann,O=Example,C=DE, not '${shown}'.`
-  if (principal !== everybody && /^[^=]*\*$/.test(name))
-    return `A principal must be one user, or ${everybody} for all users, not '${shown}'.`
+  if (principal !== wildcardPrincipal && /^[^=]*\*$/.test(name))
+    return `A principal must be one user, or ${wildcardPrincipal} for all users, not '${shown}'.`
   return undefined
 }
 
@@ -91,7 +91,7 @@ export function superUserWarnings(setting: string): readonly string[] {
 
 function hostProblem({ host }: Acl): string | undefined {
   if (host === '') return 'The host of the ACL is empty. Use * for all hosts.'
-  if (host === wildcard || plainAddress(host) !== undefined) return undefined
+  if (host === wildcard || normalizeAddress(host) !== undefined) return undefined
   return `The host of an ACL must be one IP address, or * for all hosts, not '${host.slice(0, 100)}'.`
 }
 

@@ -29,7 +29,7 @@ import {
   type Shape,
   type Value,
 } from '../../api/shape.ts'
-import { wordOf } from '../../security/numbers.ts'
+import { nameOfCode } from '../../security/numbers.ts'
 
 /** The encoder and decoder for one kind of value. */
 interface Layout {
@@ -284,7 +284,7 @@ function enumLayout(numbers: NumberedEnum['numbers']): Layout {
     write: (writer, value) => writer.uint8(present(numbers[value as string], value as string)),
     read: (reader) => {
       const value = reader.uint8()
-      const word = wordOf(numbers, value)
+      const word = nameOfCode(numbers, value)
       if (word !== undefined) return word
       throw new MalformedBytesError(`${value} is not one of ${Object.keys(numbers).join(', ')}`)
     },

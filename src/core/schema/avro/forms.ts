@@ -12,7 +12,7 @@ import {
   type JsonObject,
   parseJson,
   printJson,
-  textsOf,
+  stringsOf,
 } from '../json-value.ts'
 import { fullName, namespaceOf, primitives } from './types.ts'
 
@@ -20,12 +20,12 @@ const namedTypes: readonly Json[] = ['record', 'error', 'enum', 'fixed']
 
 /** For Avro, the plain and normalized forms are the same. */
 export function avroForms(text: string): SchemaForms {
-  const form = printJson(spelledOut(parseJson(text), '', new Set()), true)
+  const form = printJson(canonicalize(parseJson(text), '', new Set()), true)
   return { plain: form, normal: form }
 }
 
-function spelledOut(json: Json, namespace: string, defined: Set<string>): Json {
-  if (isList(json)) return json.map((branch) => spelledOut(branch, namespace, defined))
+function canonicalize(json: Json, namespace: string, defined: Set<string>): Json {
+  if (isList(json)) return json.map((branch) => canonicalize(branch, namespace, defined))
   if (typeof json === 'string') {
     const full = fullName(json, namespace)
     const isBare = defined.has(json) && !defined.has(full)
@@ -33,13 +33,13 @@ function spelledOut(json: Json, namespace: string, defined: Set<string>): Json {
   }
   if (!isObject(json)) return json
   const type = json.get('type') ?? null
-  if (json.size === 1) return spelledOut(type, namespace, defined)
-  if (namedTypes.includes(type)) return named(json, namespace, defined)
+  if (json.size === 1) return canonicalize(type, namespace, defined)
+  if (namedTypes.includes(type)) return canonicalizeNamed(json, namespace, defined)
   const key = type === 'array' ? 'items' : type === 'map' ? 'values' : 'type'
-  return new Map(json).set(key, spelledOut(json.get(key) ?? null, namespace, defined))
+  return new Map(json).set(key, canonicalize(json.get(key) ?? null, namespace, defined))
 }
 
-function named(json: JsonObject, outer: string, defined: Set<string>): Json {
+function canonicalizeNamed(json: JsonObject, outer: string, defined: Set<string>): Json {
   const [given, own] = [json.get('name'), json.get('namespace')]
   if (typeof given !== 'string') return json
   const name = fullName(given, typeof own === 'string' ? own : outer)
@@ -50,7 +50,7 @@ function named(json: JsonObject, outer: string, defined: Set<string>): Json {
   if (!json.has('fields')) return form
   const fields = itemsOf(json.get('fields')).map((field) => {
     if (!isObject(field)) return field
-    const type = spelledOut(field.get('type') ?? null, namespace, defined)
+    const type = canonicalize(field.get('type') ?? null, namespace, defined)
     const plain = withAliases(field, '').set('type', type)
     if (plain.get('order') === 'ascending') plain.delete('order')
     return plain
@@ -60,7 +60,7 @@ function named(json: JsonObject, outer: string, defined: Set<string>): Json {
 
 function withAliases(json: JsonObject, namespace: string): Map<string, Json> {
   const form = new Map(json)
-  const aliases = textsOf(json.get('aliases')).map((alias) => fullName(alias, namespace))
+  const aliases = stringsOf(json.get('aliases')).map((alias) => fullName(alias, namespace))
   if (aliases.length > 0) form.set('aliases', aliases.sort())
   else form.delete('aliases')
   return form

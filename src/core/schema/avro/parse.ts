@@ -1,5 +1,5 @@
 /** Parses and validates an Avro schema, following "Schema Declaration" and "Names" in the Avro 1.12 specification. */
-import { type Effort, quoted, SchemaError } from '../bounds.ts'
+import { type StepBudget, quoted, SchemaError } from '../bounds.ts'
 import { type SchemaSource } from '../format.ts'
 import {
   isList,
@@ -8,8 +8,8 @@ import {
   JsonNumber,
   type JsonObject,
   parseJson,
-  shownJson,
-  textsOf,
+  formatJson,
+  stringsOf,
 } from '../json-value.ts'
 import {
   type AvroField,
@@ -20,7 +20,7 @@ import {
   namespaceOf,
   primitives,
   shortName,
-  shownType,
+  formatType,
 } from './types.ts'
 
 interface ParserPosition {
@@ -34,13 +34,13 @@ const identifier = /^[\p{L}_][\p{L}\p{N}_]*$/u
 /** Throws `SchemaError`. Names and defaults are validated only for a new schema. */
 export function parseAvro(
   { text, imports }: SchemaSource,
-  { effort, isNew }: { readonly effort: Effort; readonly isNew: boolean },
+  { budget, isNew }: { readonly budget: StepBudget; readonly isNew: boolean },
 ): AvroType {
   const known = new Map<string, AvroType>()
-  for (const each of imports) new AvroParser(known, false).whole(each.text)
+  for (const each of imports) new AvroParser(known, false).parse(each.text)
   const parser = new AvroParser(known, isNew)
-  const schema = parser.whole(text)
-  if (isNew) for (const record of parser.records) checkDefaults(record, effort)
+  const schema = parser.parse(text)
+  if (isNew) for (const record of parser.records) checkDefaults(record, budget)
   return schema
 }
 
@@ -57,7 +57,7 @@ class AvroParser {
     this.#isStrict = isStrict
   }
 
-  whole(text: string): AvroType {
+  parse(text: string): AvroType {
     return this.#type(parseJson(text), { namespace: '', path: 'the schema' })
   }
 
@@ -66,9 +66,9 @@ class AvroParser {
     if (isList(json)) return this.#union(json, position)
     const type = isObject(json) ? json.get('type') : undefined
     if (!isObject(json) || typeof type !== 'string')
-      throw wrong(
+      throw schemaError(
         position,
-        `needs a type such as "string" or {"type":"record",…}, but has ${shownJson(json)}`,
+        `needs a type such as "string" or {"type":"record",…}, but has ${formatJson(json)}`,
       )
     if (type === 'array') return { type, of: this.#type(json.get('items'), position) }
     if (type === 'map') return { type, of: this.#type(json.get('values'), position) }
@@ -77,7 +77,7 @@ class AvroParser {
     if (type !== 'fixed') return this.#byName(type, position)
     const size = json.get('size')
     if (!(size instanceof JsonNumber) || !/^\d{1,9}$/.test(size.text))
-      throw wrong(position, 'is of type fixed but has no size')
+      throw schemaError(position, 'is of type fixed but has no size')
     return this.#define({ type, ...this.#names(json, position), size: Number(size.text) }, position)
   }
 
@@ -90,28 +90,31 @@ class AvroParser {
     const found = this.#known.get(fullName(name, position.namespace)) ?? bare
     if (found !== undefined) return found
     const hint = 'define it before it is used, or list its subject in the references'
-    throw wrong(position, `has the unknown type ${quoted(name)}: ${hint}`)
+    throw schemaError(position, `has the unknown type ${quoted(name)}: ${hint}`)
   }
 
   #union(items: readonly Json[], position: ParserPosition): AvroType {
     const branches = items.map((item) => this.#type(item, position))
     if (branches.some(({ type }) => type === 'union'))
-      throw wrong(position, 'has a union that directly contains another union')
+      throw schemaError(position, 'has a union that directly contains another union')
     rejectDuplicates(branches.map(branchName), position, 'branch')
     return { type: 'union', branches }
   }
 
   #enum(json: JsonObject, position: ParserPosition): AvroType {
     const given = json.get('symbols')
-    const symbols = textsOf(given)
+    const symbols = stringsOf(given)
     if (!isList(given) || given.length !== symbols.length)
-      throw wrong(position, 'is an enum, but its symbols are not a list of strings')
+      throw schemaError(position, 'is an enum, but its symbols are not a list of strings')
     for (const symbol of symbols) this.#checkName(symbol, position)
     rejectDuplicates(symbols, position, 'symbol')
     const fallback = json.get('default')
     const known = symbols.find((symbol) => symbol === fallback)
     if (this.#isStrict && typeof fallback === 'string' && known === undefined)
-      throw wrong(position, `has the default ${quoted(fallback)}, which is not one of its symbols`)
+      throw schemaError(
+        position,
+        `has the default ${quoted(fallback)}, which is not one of its symbols`,
+      )
     const names = this.#names(json, position)
     return this.#define({ type: 'enum', ...names, symbols, default: known }, position)
   }
@@ -122,7 +125,7 @@ class AvroParser {
     this.records.push(record)
     const within = { namespace: namespaceOf(record.name), path: shortName(record.name) }
     const fields = json.get('fields')
-    if (!isList(fields)) throw wrong(within, 'is a record but has no list of fields')
+    if (!isList(fields)) throw schemaError(within, 'is a record but has no list of fields')
     this.#open.add(record.name)
     for (const field of fields) record.fields.push(this.#field(field, within))
     this.#open.delete(record.name)
@@ -134,28 +137,30 @@ class AvroParser {
   #field(json: Json, within: ParserPosition): AvroField {
     const name = isObject(json) ? json.get('name') : undefined
     if (!isObject(json) || typeof name !== 'string')
-      throw wrong(within, `has a field without a name: ${shownJson(json)}`)
+      throw schemaError(within, `has a field without a name: ${formatJson(json)}`)
     this.#checkName(name, within)
     const schema = this.#type(json.get('type'), { ...within, path: `${within.path}.${name}` })
-    return { name, schema, aliases: textsOf(json.get('aliases')), default: json.get('default') }
+    return { name, schema, aliases: stringsOf(json.get('aliases')), default: json.get('default') }
   }
 
   #names(json: JsonObject, position: ParserPosition): { name: string; aliases: readonly string[] } {
     const given = json.get('name')
     if (typeof given !== 'string')
-      throw wrong(position, 'has a record, enum or fixed without a name')
+      throw schemaError(position, 'has a record, enum or fixed without a name')
     const namespace = json.get('namespace')
     const name = fullName(given, typeof namespace === 'string' ? namespace : position.namespace)
     for (const part of name.split('.')) this.#checkName(part, position)
     if (primitives.some((each) => each === name))
-      throw wrong(position, `uses the reserved name ${quoted(name)} for a named type`)
-    const aliases = textsOf(json.get('aliases')).map((alias) => fullName(alias, namespaceOf(name)))
+      throw schemaError(position, `uses the reserved name ${quoted(name)} for a named type`)
+    const aliases = stringsOf(json.get('aliases')).map((alias) =>
+      fullName(alias, namespaceOf(name)),
+    )
     return { name, aliases }
   }
 
   #define(schema: Extract<AvroType, { name: string }>, position: ParserPosition): AvroType {
     if (this.#defined.has(schema.name))
-      throw wrong(
+      throw schemaError(
         position,
         `redefines ${schema.name}: after the first definition, refer to it by name`,
       )
@@ -166,28 +171,28 @@ class AvroParser {
 
   #checkName(name: string, position: ParserPosition): void {
     if (!this.#isStrict || identifier.test(name)) return
-    throw wrong(
+    throw schemaError(
       position,
       `has the invalid name ${quoted(name)}: use only letters, digits and underscores`,
     )
   }
 }
 
-function checkDefaults(record: AvroRecord, effort: Effort): void {
+function checkDefaults(record: AvroRecord, budget: StepBudget): void {
   for (const { name, schema, default: value } of record.fields) {
-    if (value === undefined || isDefaultOf(schema, value, effort)) continue
+    if (value === undefined || isDefaultOf(schema, value, budget)) continue
     const path = `${shortName(record.name)}.${name}`
-    throw wrong(
+    throw schemaError(
       { path },
-      `has the type ${shownType(schema)}, but its default is ${shownJson(value)}`,
+      `has the type ${formatType(schema)}, but its default is ${formatJson(value)}`,
     )
   }
 }
 
 /** Whether a value is a valid default for a type. As of Avro 1.12, the default of a union can match any branch. */
-function isDefaultOf(schema: AvroType, value: Json | undefined, effort: Effort): boolean {
+function isDefaultOf(schema: AvroType, value: Json | undefined, budget: StepBudget): boolean {
   const fits = (inner: AvroType, item: Json | undefined): boolean =>
-    effort.descend(() => isDefaultOf(inner, item, effort))
+    budget.descend(() => isDefaultOf(inner, item, budget))
   switch (schema.type) {
     case 'null':
       return value === null
@@ -195,7 +200,7 @@ function isDefaultOf(schema: AvroType, value: Json | undefined, effort: Effort):
       return typeof value === 'boolean'
     case 'int':
     case 'long':
-      return isWholeOf(schema.type, value)
+      return isIntegerOf(schema.type, value)
     case 'float':
     case 'double':
       return value instanceof JsonNumber || (typeof value === 'string' && notFinite.test(value))
@@ -221,20 +226,20 @@ function isDefaultOf(schema: AvroType, value: Json | undefined, effort: Effort):
 export const notFinite = /^(NaN|-?Infinity)$/
 
 /** Whether a value is an integer that fits in 32 bits (`int`) or 64 bits (`long`). */
-export function isWholeOf(type: 'int' | 'long', value: Json | undefined): value is JsonNumber {
-  if (!(value instanceof JsonNumber) || !value.isWhole() || value.text.length > 20) return false
-  const whole = BigInt(value.text)
-  return BigInt.asIntN(type === 'int' ? 32 : 64, whole) === whole
+export function isIntegerOf(type: 'int' | 'long', value: Json | undefined): value is JsonNumber {
+  if (!(value instanceof JsonNumber) || !value.isInteger() || value.text.length > 20) return false
+  const integer = BigInt(value.text)
+  return BigInt.asIntN(type === 'int' ? 32 : 64, integer) === integer
 }
 
 function rejectDuplicates(names: readonly string[], position: ParserPosition, what: string): void {
   const seen = new Set<string>()
   for (const name of names) {
-    if (seen.has(name)) throw wrong(position, `has the duplicate ${what} ${quoted(name)}`)
+    if (seen.has(name)) throw schemaError(position, `has the duplicate ${what} ${quoted(name)}`)
     seen.add(name)
   }
 }
 
-function wrong({ path }: Pick<ParserPosition, 'path'>, what: string): SchemaError {
+function schemaError({ path }: Pick<ParserPosition, 'path'>, what: string): SchemaError {
   return new SchemaError(`${path} ${what}`)
 }

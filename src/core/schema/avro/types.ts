@@ -70,7 +70,7 @@ export function fullName(name: string, namespace: string): string {
 }
 
 /** Formats a type for an error message: `long`, `null or shop.Address`. */
-export function shownType(schema: AvroType): string {
+export function formatType(schema: AvroType): string {
   if (schema.type !== 'union') return branchName(schema)
   return schema.branches.slice(0, 8).map(branchName).join(' or ')
 }

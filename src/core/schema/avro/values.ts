@@ -8,33 +8,33 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
 import { loneSurrogateMessage, isWellFormed } from '../../../base/whole-text.ts'
-import { Effort, quoted, SchemaError, stepsOfName } from '../bounds.ts'
-import { isList, isObject, type Json, JsonNumber, shownJson } from '../json-value.ts'
-import { isWholeOf, notFinite } from './parse.ts'
-import { type AvroRecord, type AvroType, branchName, shownType } from './types.ts'
+import { StepBudget, quoted, SchemaError, stepsOfName } from '../bounds.ts'
+import { isList, isObject, type Json, JsonNumber, formatJson } from '../json-value.ts'
+import { isIntegerOf, notFinite } from './parse.ts'
+import { type AvroRecord, type AvroType, branchName, formatType } from './types.ts'
 
 /** Throws `SchemaError` or `MalformedBytesError`. */
-export function avroToJson(schema: AvroType, bytes: Uint8Array, effort = new Effort()): Json {
+export function avroToJson(schema: AvroType, bytes: Uint8Array, budget = new StepBudget()): Json {
   const reader = new ByteReader(bytes)
-  const json = read(schema, reader, effort)
+  const json = read(schema, reader, budget)
   if (reader.remaining > 0) throw new MalformedBytesError('trailing bytes after the value')
   return json
 }
 
 /** Throws `SchemaError` with the path of the invalid field. */
 export function avroFromJson(schema: AvroType, json: Json): Uint8Array {
-  const effort = new Effort()
-  const misfit = misfitOf(schema, json, effort)
-  if (misfit !== undefined) throw new SchemaError(`value${misfit}`)
+  const budget = new StepBudget()
+  const mismatch = mismatchOf(schema, json, budget)
+  if (mismatch !== undefined) throw new SchemaError(`value${mismatch}`)
   const writer = new ByteWriter()
-  write(schema, json, { writer, effort })
+  write(schema, json, { writer, budget })
   return writer.finish()
 }
 
-function read(schema: AvroType, reader: ByteReader, effort: Effort): Json {
-  const inner = (type: AvroType): Json => effort.descend(() => read(type, reader, effort))
+function read(schema: AvroType, reader: ByteReader, budget: StepBudget): Json {
+  const inner = (type: AvroType): Json => budget.descend(() => read(type, reader, budget))
   const named = (name: string): string => {
-    effort.spend(stepsOfName(name))
+    budget.spend(stepsOfName(name))
     return name
   }
   switch (schema.type) {
@@ -56,7 +56,7 @@ function read(schema: AvroType, reader: ByteReader, effort: Effort): Json {
       return Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')
     }
     case 'enum':
-      return named(chosen(schema.symbols, reader))
+      return named(readChoice(schema.symbols, reader))
     case 'array':
       return readBlocks(reader, () => inner(schema.of))
     case 'map':
@@ -69,9 +69,9 @@ function read(schema: AvroType, reader: ByteReader, effort: Effort): Json {
     case 'record':
       return new Map(schema.fields.map((field) => [named(field.name), inner(field.schema)]))
     case 'union': {
-      const branch = chosen(schema.branches, reader)
+      const branch = readChoice(schema.branches, reader)
       const value = inner(branch)
-      const isPlain = branchFor(schema.branches, value, effort)?.branch === branch
+      const isPlain = branchFor(schema.branches, value, budget)?.branch === branch
       return isPlain && !isWrapped(schema.branches, value)
         ? value
         : new Map([[named(branchName(branch)), value]])
@@ -79,7 +79,7 @@ function read(schema: AvroType, reader: ByteReader, effort: Effort): Json {
   }
 }
 
-function chosen<T>(items: readonly T[], reader: ByteReader): T {
+function readChoice<T>(items: readonly T[], reader: ByteReader): T {
   const item = items[reader.varint()]
   if (item === undefined)
     throw new MalformedBytesError('an enum or union index that is out of range')
@@ -114,10 +114,10 @@ function readReal(bytes: Uint8Array): Json {
 }
 
 /** Returns the path and the reason if a value does not match its schema, otherwise undefined. */
-function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefined {
+function mismatchOf(schema: AvroType, json: Json, budget: StepBudget): string | undefined {
   const inner = (step: string, type: AvroType, item: Json): string | undefined => {
-    const misfit = effort.descend(() => misfitOf(type, item, effort))
-    return misfit === undefined ? undefined : `${step}${misfit}`
+    const mismatch = budget.descend(() => mismatchOf(type, item, budget))
+    return mismatch === undefined ? undefined : `${step}${mismatch}`
   }
   if (schema.type === 'array' && isList(json))
     return first(json.entries(), ([index, item]) => inner(`[${index}]`, schema.of, item))
@@ -137,15 +137,15 @@ function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefi
     )
   }
   if (schema.type === 'union') {
-    if (branchFor(schema.branches, json, effort) !== undefined) return undefined
+    if (branchFor(schema.branches, json, budget) !== undefined) return undefined
     const [only, second] = schema.branches.filter(({ type }) => type !== 'null')
     if (only !== undefined && second === undefined) return inner('', only, json)
   }
   if (typeof json === 'string' && !isWellFormed(json)) return ` ${loneSurrogateMessage}`
   if (isScalarOf(schema, json)) return undefined
-  const wanted =
-    schema.type === 'enum' ? schema.symbols.slice(0, 8).join(' or ') : shownType(schema)
-  return ` is ${shownJson(json)}, but must be ${wanted}`
+  const expected =
+    schema.type === 'enum' ? schema.symbols.slice(0, 8).join(' or ') : formatType(schema)
+  return ` is ${formatJson(json)}, but must be ${expected}`
 }
 
 function isScalarOf(schema: AvroType, json: Json): boolean {
@@ -159,7 +159,7 @@ function isScalarOf(schema: AvroType, json: Json): boolean {
       return typeof json === schema.type
     case 'int':
     case 'long':
-      return isWholeOf(schema.type, json)
+      return isIntegerOf(schema.type, json)
     case 'float':
     case 'double':
       if (!(json instanceof JsonNumber)) return typeof json === 'string' && notFinite.test(json)
@@ -202,33 +202,37 @@ function isWrapped(branches: readonly AvroType[], json: Json): boolean {
 function branchFor(
   branches: readonly AvroType[],
   json: Json,
-  effort: Effort,
+  budget: StepBudget,
 ): { readonly branch: AvroType; readonly value: Json } | undefined {
   const named = branches.flatMap((branch) => {
     const value = isObject(json) && json.size === 1 ? json.get(branchName(branch)) : undefined
     return value === undefined ? [] : [{ branch, value }]
   })
   return [...named, ...branches.map((branch) => ({ branch, value: json }))].find(
-    ({ branch, value }) => effort.descend(() => misfitOf(branch, value, effort)) === undefined,
+    ({ branch, value }) => budget.descend(() => mismatchOf(branch, value, budget)) === undefined,
   )
 }
 
 /** Writes a value that `mismatchOf` has accepted. */
-function write(schema: AvroType, json: Json, to: { writer: ByteWriter; effort: Effort }): void {
-  const { writer, effort } = to
+function write(
+  schema: AvroType,
+  json: Json,
+  output: { writer: ByteWriter; budget: StepBudget },
+): void {
+  const { writer, budget } = output
   if (schema.type === 'union') {
-    const found = branchFor(schema.branches, json, effort)
+    const found = branchFor(schema.branches, json, budget)
     if (found === undefined) return
     writer.varint(schema.branches.indexOf(found.branch))
-    write(found.branch, found.value, to)
+    write(found.branch, found.value, output)
   } else if (schema.type === 'record' && isObject(json)) {
-    for (const [field, item] of valuesOf(schema, json)) write(field.schema, item ?? null, to)
+    for (const [field, item] of valuesOf(schema, json)) write(field.schema, item ?? null, output)
   } else if ('of' in schema && (isList(json) || isObject(json))) {
     const entries = [...json.entries()]
     if (entries.length > 0) writer.varint(entries.length)
     for (const [key, item] of entries) {
       if (typeof key === 'string') writeScalar({ type: 'string' }, key, writer)
-      write(schema.of, item, to)
+      write(schema.of, item, output)
     }
     writer.varint(0)
   } else writeScalar(schema, json, writer)
@@ -240,8 +244,8 @@ function writeScalar(schema: AvroType, json: Json, writer: ByteWriter): void {
   if (type === 'boolean') writer.uint8(json === true ? 1 : 0)
   else if (type === 'enum') writer.varint(schema.symbols.indexOf(text))
   else if (type === 'int' || type === 'long') {
-    const whole = BigInt(text)
-    let zigzag = (whole << 1n) ^ (whole >> 63n)
+    const integer = BigInt(text)
+    let zigzag = (integer << 1n) ^ (integer >> 63n)
     for (; zigzag >= 0x80n; zigzag >>= 7n) writer.uint8(Number(zigzag & 0x7fn) | 0x80)
     writer.uint8(Number(zigzag))
   } else if (type === 'float' || type === 'double') {

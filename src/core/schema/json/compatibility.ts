@@ -3,8 +3,8 @@
  * undecidable in general, so this file implements the rules that Confluent documents for its registry and reports any
  * other change as undetermined. Like Confluent, it treats `oneOf` as `anyOf` and `format` as an annotation.
  */
-import { type Effort } from '../bounds.ts'
-import { type Breakage } from '../format.ts'
+import { type StepBudget } from '../bounds.ts'
+import { type Incompatibility } from '../format.ts'
 import {
   isList,
   isObject,
@@ -13,10 +13,10 @@ import {
   JsonNumber,
   type JsonObject,
   printJson,
-  shownJson,
-  textsOf,
+  formatJson,
+  stringsOf,
 } from '../json-value.ts'
-import { here, PairWalk, unsure, within } from '../pair-walk.ts'
+import { incompatible, PairWalk, undetermined, within } from '../pair-walk.ts'
 import { arrays, objects } from './containers.ts'
 import { numbers, strings } from './limits.ts'
 import { isSchema, type JsonDocument, type JsonSchema, typeNames } from './parse.ts'
@@ -30,12 +30,12 @@ const withoutRules = [
 ]
 const anything: JsonObject = new Map()
 
-export function jsonBreakages(
+export function jsonIncompatibilities(
   { reader, writer }: { readonly reader: JsonDocument; readonly writer: JsonDocument },
-  effort: Effort,
-): readonly Breakage[] {
+  budget: StepBudget,
+): readonly Incompatibility[] {
   const rules = new JsonRules(new Map([...reader.targets, ...writer.targets]))
-  const walk: JsonWalk = new PairWalk((...pair) => rules.compare(...pair), effort)
+  const walk: JsonWalk = new PairWalk((...pair) => rules.compare(...pair), budget)
   return within('$', walk.compare(reader.root, writer.root))
 }
 
@@ -46,10 +46,12 @@ class JsonRules {
     this.#targets = targets
   }
 
-  compare(reader: JsonSchema, given: JsonSchema, walk: JsonWalk): readonly Breakage[] {
+  compare(reader: JsonSchema, given: JsonSchema, walk: JsonWalk): readonly Incompatibility[] {
     if (reader === true || given === false) return []
     if (reader === false)
-      return here('is allowed by the writer schema, but the reader schema allows no value there')
+      return incompatible(
+        'is allowed by the writer schema, but the reader schema allows no value there',
+      )
     if (this.#isSame(reader, given, { walk, open: new Map() })) return []
     const writer = given === true ? anything : given
     const target = this.#targets.get(writer)
@@ -61,13 +63,17 @@ class JsonRules {
     const options = alternativesOf(writer)
     const ofOptions = options?.flatMap((option) => walk.compare(reader, option))
     if (ofOptions?.length === 0) return []
-    const direct = this.#demands(reader, writer, walk)
+    const direct = this.#checkConstraints(reader, writer, walk)
     if (direct.length === 0 || hasOwnRules(writer)) return direct
     return ofOptions ?? (ofParts.length === 1 ? ofParts.flat() : direct)
   }
 
   /** Checks each constraint of the reader's schema against the writer's schema. */
-  #demands(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
+  #checkConstraints(
+    reader: JsonObject,
+    writer: JsonObject,
+    walk: JsonWalk,
+  ): readonly Incompatibility[] {
     const target = this.#targets.get(reader)
     const parts = [...(target === undefined ? [] : [target]), ...schemasAt(reader, 'allOf')]
     const same = { walk, open: new Map() }
@@ -79,7 +85,7 @@ class JsonRules {
       ...anyAlternative(reader, writer, walk),
       ...negation(reader, writer, walk),
       ...changed.flatMap((key) =>
-        unsure(`has a different "${key}" keyword, for which there is no compatibility rule`),
+        undetermined(`has a different "${key}" keyword, for which there is no compatibility rule`),
       ),
       ...ownRules(reader, writer, walk),
     ]
@@ -89,16 +95,16 @@ class JsonRules {
   #isSame(
     one: Json | undefined,
     other: Json | undefined,
-    how: { readonly walk: JsonWalk; readonly open: Map<Json, Json> },
+    context: { readonly walk: JsonWalk; readonly open: Map<Json, Json> },
   ): boolean {
     const isSame = (left: Json | undefined, right: Json | undefined): boolean =>
-      how.walk.effort.descend(() => this.#isSame(left, right, how))
+      context.walk.budget.descend(() => this.#isSame(left, right, context))
     if (isList(one) && isList(other))
       return one.length === other.length && one.every((item, at) => isSame(item, other[at]))
     if (one instanceof JsonNumber && other instanceof JsonNumber) return one.text === other.text
     if (!isObject(one) || !isObject(other)) return one === other
-    if (how.open.get(one) === other) return true
-    how.open.set(one, other)
+    if (context.open.get(one) === other) return true
+    context.open.set(one, other)
     return (
       one.size === other.size &&
       [...one].every(([key, item]) => isSame(item, other.get(key))) &&
@@ -126,43 +132,53 @@ function anyAlternative(
   reader: JsonObject,
   writer: JsonObject,
   walk: JsonWalk,
-): readonly Breakage[] {
+): readonly Incompatibility[] {
   const types = itemsOf(writer.get('type'))
   const byType = types.map((type): JsonSchema => new Map(writer).set('type', type))
   const written = alternativesOf(writer) ?? (types.length > 1 ? byType : [writer])
   return ['oneOf', 'anyOf'].flatMap((key) => {
     if (!reader.has(key)) return []
     return written.flatMap((one) => {
-      const tries = schemasAt(reader, key).map((option) => walk.compare(option, one))
-      if (tries.some(({ length }) => length === 0)) return []
-      const meant = tries.find((found) => found.every(({ path }) => path !== ''))
+      const attempts = schemasAt(reader, key).map((option) => walk.compare(option, one))
+      if (attempts.some(({ length }) => length === 0)) return []
+      const closest = attempts.find((found) => found.every(({ path }) => path !== ''))
       return (
-        meant ??
-        here(
-          `can be ${shownJson(one)} in the writer schema, which no alternative in the reader’s ${key} accepts`,
+        closest ??
+        incompatible(
+          `can be ${formatJson(one)} in the writer schema, which no alternative in the reader’s ${key} accepts`,
         )
       )
     })
   })
 }
 
-function negation(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
+function negation(
+  reader: JsonObject,
+  writer: JsonObject,
+  walk: JsonWalk,
+): readonly Incompatibility[] {
   const [read, written] = [reader.get('not'), writer.get('not')]
   if (!isSchema(read)) return []
-  if (!isSchema(written)) return unsure('has a "not" keyword only in the reader schema')
+  if (!isSchema(written)) return undetermined('has a "not" keyword only in the reader schema')
   return walk.compare(written, read).length === 0
     ? []
-    : here('has a "not" keyword that excludes more values in the reader schema')
+    : incompatible('has a "not" keyword that excludes more values in the reader schema')
 }
 
-function ownRules(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
+function ownRules(
+  reader: JsonObject,
+  writer: JsonObject,
+  walk: JsonWalk,
+): readonly Incompatibility[] {
   const [read, written] = [typesOf(reader), typesOf(writer)]
   const isRead = (type: string): boolean =>
     read.includes(type) || (type === 'integer' && read.includes('number'))
   const lost = written.filter((type) => !isRead(type))
   const shown = lost.length > 3 ? 'anything' : lost.join(' or ')
   if (lost.length > 0)
-    return here(`is ${shown} in the writer schema but ${read.join(' or ')} in the reader schema`)
+    return incompatible(
+      `is ${shown} in the writer schema but ${read.join(' or ')} in the reader schema`,
+    )
   const pair = { reader, writer }
   return [
     ...choices(reader, writer),
@@ -176,13 +192,13 @@ function ownRules(reader: JsonObject, writer: JsonObject, walk: JsonWalk): reado
 /** The JSON types that a schema can accept. */
 function typesOf(schema: JsonObject): readonly string[] {
   const type = schema.get('type')
-  if (type !== undefined) return typeof type === 'string' ? [type] : textsOf(type)
+  if (type !== undefined) return typeof type === 'string' ? [type] : stringsOf(type)
   const values = choicesOf(schema)
   return values === undefined ? typeNames : [...new Set(values.map(typeOfValue))]
 }
 
 function typeOfValue(value: Json): string {
-  if (value instanceof JsonNumber) return value.isWhole() ? 'integer' : 'number'
+  if (value instanceof JsonNumber) return value.isInteger() ? 'integer' : 'number'
   if (value === null) return 'null'
   return isList(value) ? 'array' : typeof value
 }
@@ -193,16 +209,18 @@ function choicesOf(schema: JsonObject): readonly Json[] | undefined {
   return schema.has('enum') ? itemsOf(schema.get('enum')) : undefined
 }
 
-function choices(reader: JsonObject, writer: JsonObject): readonly Breakage[] {
+function choices(reader: JsonObject, writer: JsonObject): readonly Incompatibility[] {
   const [read, written] = [choicesOf(reader), choicesOf(writer)]
   if (read === undefined) return []
   if (written === undefined)
-    return here(
-      `is restricted to ${shownJson(read)} in the reader schema, but not in the writer schema`,
+    return incompatible(
+      `is restricted to ${formatJson(read)} in the reader schema, but not in the writer schema`,
     )
   const known = new Set(read.map((value) => printJson(value, true)))
   const lost = written.filter((value) => !known.has(printJson(value, true)))
   return lost.length === 0
     ? []
-    : here(`allows values in the writer schema that the reader schema does not: ${shownJson(lost)}`)
+    : incompatible(
+        `allows values in the writer schema that the reader schema does not: ${formatJson(lost)}`,
+      )
 }

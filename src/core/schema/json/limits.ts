@@ -2,40 +2,40 @@
  * JSON Schema compatibility rules for the keywords that constrain a value without containing subschemas, such as
  * `minimum` and `maxLength`. A reader may only relax them.
  */
-import { type Breakage } from '../format.ts'
-import { JsonNumber, type JsonObject, shownJson } from '../json-value.ts'
-import { here } from '../pair-walk.ts'
+import { type Incompatibility } from '../format.ts'
+import { JsonNumber, type JsonObject, formatJson } from '../json-value.ts'
+import { incompatible } from '../pair-walk.ts'
 
 type Pair = Readonly<Record<'reader' | 'writer', JsonObject>>
 
 /** Compares a pair of `min…` and `max…` keywords. For `minLength` and `maxLength`, `suffix` is `Length`. */
-export function counts({ reader, writer }: Pair, of: string): readonly Breakage[] {
-  const [min, max] = [`min${of}`, `max${of}`]
+export function counts({ reader, writer }: Pair, suffix: string): readonly Incompatibility[] {
+  const [min, max] = [`min${suffix}`, `max${suffix}`]
   const isHigher = (numberAt(reader, min) ?? 0) > (numberAt(writer, min) ?? 0)
   const isLower = (numberAt(reader, max) ?? Infinity) < (numberAt(writer, max) ?? Infinity)
   const keys = [...(isHigher ? [min] : []), ...(isLower ? [max] : [])]
-  return keys.flatMap((key) => tighter({ reader, writer }, key))
+  return keys.flatMap((key) => stricter({ reader, writer }, key))
 }
 
-export function strings(pair: Pair): readonly Breakage[] {
+export function strings(pair: Pair): readonly Incompatibility[] {
   const pattern = pair.reader.get('pattern')
   const isSame = pattern === undefined || pattern === pair.writer.get('pattern')
-  return [...counts(pair, 'Length'), ...(isSame ? [] : tighter(pair, 'pattern'))]
+  return [...counts(pair, 'Length'), ...(isSame ? [] : stricter(pair, 'pattern'))]
 }
 
-export function numbers(pair: Pair): readonly Breakage[] {
+export function numbers(pair: Pair): readonly Incompatibility[] {
   const { reader, writer } = pair
   const bounds = [1, -1].flatMap((sign) => {
     const [read, written] = [boundOf(reader, sign), boundOf(writer, sign)]
     const isWider = read.value > written.value
     const isSame = read.value === written.value && (written.isOpen || !read.isOpen)
-    return isWider || isSame ? [] : tighter(pair, read.key)
+    return isWider || isSame ? [] : stricter(pair, read.key)
   })
   const step = numberAt(reader, 'multipleOf')
   const ratio = (numberAt(writer, 'multipleOf') ?? NaN) / (step ?? 1)
   const isDivisor =
     step === undefined || (ratio > 0.5 && Math.abs(ratio - Math.round(ratio)) < 1e-9)
-  return [...bounds, ...(isDivisor ? [] : tighter(pair, 'multipleOf'))]
+  return [...bounds, ...(isDivisor ? [] : stricter(pair, 'multipleOf'))]
 }
 
 /**
@@ -56,10 +56,10 @@ function boundOf(
 }
 
 /** The incompatibility for a keyword that is stricter in the reader's schema. */
-export function tighter({ reader, writer }: Pair, key: string): readonly Breakage[] {
-  const written = writer.has(key) ? shownJson(writer.get(key)) : 'none'
-  return here(
-    `has ${key} ${shownJson(reader.get(key))} in the reader schema but ${written} in the writer schema`,
+export function stricter({ reader, writer }: Pair, key: string): readonly Incompatibility[] {
+  const written = writer.has(key) ? formatJson(writer.get(key)) : 'none'
+  return incompatible(
+    `has ${key} ${formatJson(reader.get(key))} in the reader schema but ${written} in the writer schema`,
   )
 }
 

@@ -13,7 +13,7 @@ import {
   type JsonObject,
   parseJson,
   printJson,
-  shownJson,
+  formatJson,
 } from '../json-value.ts'
 
 /** `true` accepts every value, and `false` accepts none. */
@@ -28,7 +28,7 @@ export interface JsonDocument {
 /** The valid values of the `type` keyword. */
 export const typeNames = ['null', 'boolean', 'integer', 'number', 'string', 'array', 'object']
 
-const oneSchema = [
+const schemaKeywords = [
   ...['additionalProperties', 'additionalItems', 'items', 'not', 'contains', 'propertyNames'],
   ...['if', 'then', 'else', 'unevaluatedProperties', 'unevaluatedItems'],
 ]
@@ -46,7 +46,7 @@ export function jsonForms(text: string): SchemaForms {
 }
 
 /** One schema document, with its subschemas that have an ID, an anchor or a `$ref`. */
-interface Text {
+interface SchemaDocument {
   readonly name: string
   readonly root: JsonSchema
   readonly named: Map<string, JsonSchema>
@@ -59,8 +59,8 @@ export function parseJsonSchema(
   { text, imports }: SchemaSource,
   { isNew }: { readonly isNew: boolean },
 ): JsonDocument {
-  const main = textOf('', text, isNew)
-  const texts = [main, ...imports.map((each) => textOf(each.name, each.text, false))]
+  const main = parseDocument('', text, isNew)
+  const texts = [main, ...imports.map((each) => parseDocument(each.name, each.text, false))]
   const targets = new Map<JsonObject, JsonSchema>()
   for (const from of texts)
     for (const schema of from.referring) {
@@ -70,9 +70,15 @@ export function parseJsonSchema(
   return { root: main.root, targets }
 }
 
-function textOf(name: string, source: string, isStrict: boolean): Text {
+function parseDocument(name: string, source: string, isStrict: boolean): SchemaDocument {
   const root = schemaAt(parseJson(source), '#')
-  const text: Text = { name, root, named: new Map(), referring: new Set(), seen: new Set() }
+  const text: SchemaDocument = {
+    name,
+    root,
+    named: new Map(),
+    referring: new Set(),
+    seen: new Set(),
+  }
   const visit = (schema: JsonSchema, path: string): void => {
     if (typeof schema === 'boolean') return
     if (isStrict) checkKeywords(schema, path)
@@ -80,7 +86,7 @@ function textOf(name: string, source: string, isStrict: boolean): Text {
     const [id, anchor] = [schema.get('$id') ?? schema.get('id'), schema.get('$anchor')]
     if (typeof id === 'string') text.named.set(id.replace(/#$/, ''), schema)
     if (typeof anchor === 'string') text.named.set(`#${anchor}`, schema)
-    for (const [step, part] of partsOf(schema))
+    for (const [step, part] of subschemasOf(schema))
       if (isStrict || isSchema(part)) visit(schemaAt(part, `${path}/${step}`), `${path}/${step}`)
   }
   visit(root, '#')
@@ -88,7 +94,7 @@ function textOf(name: string, source: string, isStrict: boolean): Text {
 }
 
 /** The direct subschemas of a schema, each with its relative path. */
-function partsOf(schema: JsonObject): readonly (readonly [string, Json])[] {
+function subschemasOf(schema: JsonObject): readonly (readonly [string, Json])[] {
   return [...schema].flatMap(([key, value]): (readonly [string, Json])[] => {
     if (isList(value) && (key === 'items' || schemaLists.includes(key)))
       return value.map((item, index) => [`${key}/${index}`, item])
@@ -96,7 +102,7 @@ function partsOf(schema: JsonObject): readonly (readonly [string, Json])[] {
       return [...value].flatMap(([name, item]) =>
         key === 'dependencies' && isList(item) ? [] : [[`${key}/${name}`, item] as const],
       )
-    return oneSchema.includes(key) ? [[key, value]] : []
+    return schemaKeywords.includes(key) ? [[key, value]] : []
   })
 }
 
@@ -107,20 +113,20 @@ export function isSchema(json: Json | undefined): json is JsonSchema {
 function schemaAt(json: Json | undefined, path: string): JsonSchema {
   if (isSchema(json)) return json
   throw new SchemaError(
-    `${path} is ${shownJson(json)}, but a schema must be an object, true or false`,
+    `${path} is ${formatJson(json)}, but a schema must be an object, true or false`,
   )
 }
 
 function checkKeywords(schema: JsonObject, path: string): void {
   for (const [key, value] of schema) {
-    const wanted = wantedOf(key, value)
-    if (wanted !== undefined)
-      throw new SchemaError(`${path}/${key} is ${shownJson(value)}, but must be ${wanted}`)
+    const expected = expectedValueOf(key, value)
+    if (expected !== undefined)
+      throw new SchemaError(`${path}/${key} is ${formatJson(value)}, but must be ${expected}`)
   }
 }
 
 /** Describes the value that a keyword expects, or returns undefined if its value is valid. */
-function wantedOf(key: string, value: Json): string | undefined {
+function expectedValueOf(key: string, value: Json): string | undefined {
   if (key === 'type') {
     const isKnown = (name: Json): boolean => typeNames.some((each) => each === name)
     return (isList(value) ? value : [value]).every(isKnown) ? undefined : typeNames.join(', ')
@@ -133,12 +139,14 @@ function wantedOf(key: string, value: Json): string | undefined {
   return undefined
 }
 
-function targetOf(ref: string, from: Text, texts: readonly Text[]): JsonSchema {
+function targetOf(ref: string, from: SchemaDocument, texts: readonly SchemaDocument[]): JsonSchema {
   const [address = '', fragment = ''] = ref.split('#')
-  const isIt = ({ name, named }: Text): boolean =>
+  const matchesAddress = ({ name, named }: SchemaDocument): boolean =>
     name === address || named.has(address) || (name !== '' && lastPart(name) === lastPart(address))
   const text =
-    address === '' ? from : (texts.find(({ name }) => name === address) ?? texts.find(isIt))
+    address === ''
+      ? from
+      : (texts.find(({ name }) => name === address) ?? texts.find(matchesAddress))
   if (text === undefined) {
     const hint =
       'remote schemas are not fetched: register that schema, and list it in the references'
@@ -146,14 +154,14 @@ function targetOf(ref: string, from: Text, texts: readonly Text[]): JsonSchema {
   }
   const start = text.named.get(address) ?? text.root
   const isPointer = fragment === '' || fragment.startsWith('/')
-  const target = isPointer ? follow(start, fragment) : text.named.get(`#${fragment}`)
+  const target = isPointer ? resolvePointer(start, fragment) : text.named.get(`#${fragment}`)
   if (!isSchema(target)) throw new SchemaError(`$ref ${quoted(ref)} cannot be resolved`)
   // A pointer can lead below a key that is not a keyword, where the first pass did not look for `$ref`s.
   const visit = (json: Json): void => {
     if (!isObject(json) || text.seen.has(json)) return
     text.seen.add(json)
     if (json.has('$ref')) text.referring.add(json)
-    for (const [, part] of partsOf(json)) visit(part)
+    for (const [, part] of subschemasOf(json)) visit(part)
   }
   visit(target)
   return target
@@ -164,7 +172,7 @@ function lastPart(address: string): string {
 }
 
 /** Resolves a JSON Pointer (RFC 6901). */
-function follow(start: Json, pointer: string): Json | undefined {
+function resolvePointer(start: Json, pointer: string): Json | undefined {
   let at: Json | undefined = start
   for (const part of pointer.split('/').slice(1)) {
     const key = unescaped(part).replaceAll('~1', '/').replaceAll('~0', '~')

@@ -3,16 +3,16 @@
  * documents for its registry, based on "Updating A Message Type" in the Protobuf guide. A change to extensions is
  * reported as undetermined.
  */
-import { type Effort } from '../bounds.ts'
-import { type Breakage } from '../format.ts'
-import { here, unsure, within } from '../pair-walk.ts'
+import { type StepBudget } from '../bounds.ts'
+import { type Incompatibility } from '../format.ts'
+import { incompatible, undetermined, within } from '../pair-walk.ts'
 import { type ProtoField, type ProtoMessage, type ProtoScope } from './file.ts'
-import { declared, type FieldType, type LinkedFile, typeOf } from './link.ts'
+import { declaredTypes, type FieldType, type LinkedFile, resolveType } from './link.ts'
 
 type Pair<T> = Readonly<Record<'reader' | 'writer', T>>
 
 /** Groups of types that are wire-compatible with each other. */
-const families = [
+const compatibleTypes = [
   ['int32', 'uint32', 'int64', 'uint64', 'bool', 'enum'],
   ['sint32', 'sint64'],
   ['string', 'bytes'],
@@ -20,7 +20,10 @@ const families = [
   ['fixed64', 'sfixed64'],
 ]
 
-export function protoBreakages(files: Pair<LinkedFile>, effort: Effort): readonly Breakage[] {
+export function protoIncompatibilities(
+  files: Pair<LinkedFile>,
+  budget: StepBudget,
+): readonly Incompatibility[] {
   const { reader, writer } = files
   if (reader.file.package !== writer.file.package) {
     const [read, written] = [reader, writer].map(({ file }) =>
@@ -28,21 +31,21 @@ export function protoBreakages(files: Pair<LinkedFile>, effort: Effort): readonl
     )
     return within(
       'package',
-      here(`is ${written} in the writer schema but ${read} in the reader schema`),
+      incompatible(`is ${written} in the writer schema but ${read} in the reader schema`),
     )
   }
   // The set grows during iteration, as fields refer to imported messages.
-  const names = new Set(declared(writer.file, writer.file.package).map(([name]) => name))
+  const names = new Set(declaredTypes(writer.file, writer.file.package).map(([name]) => name))
   const found = [...within('the file', extensions({ reader: reader.file, writer: writer.file }))]
   for (const name of names) {
     const [read, written] = [reader.types.get(name), writer.types.get(name)]
     if (written === undefined || !('fields' in written)) continue
-    effort.spend(written.fields.length)
-    const breakages =
+    budget.spend(written.fields.length)
+    const incompatibilities =
       read === undefined || !('fields' in read)
-        ? here('is a message that is missing from the reader schema')
+        ? incompatible('is a message that is missing from the reader schema')
         : message({ reader: read, writer: written }, { files, name, names })
-    for (const breakage of within(name, breakages)) found.push(breakage)
+    for (const incompatibility of within(name, incompatibilities)) found.push(incompatibility)
   }
   return found
 }
@@ -50,12 +53,12 @@ export function protoBreakages(files: Pair<LinkedFile>, effort: Effort): readonl
 function message(
   pair: Pair<ProtoMessage>,
   { files, name, names }: { files: Pair<LinkedFile>; name: string; names: Set<string> },
-): readonly Breakage[] {
+): readonly Incompatibility[] {
   const byNumber = ({ fields }: ProtoMessage): ReadonlyMap<number, ProtoField> =>
     new Map(fields.map((field) => [field.number, field]))
   const [read, written] = [byNumber(pair.reader), byNumber(pair.writer)]
   const typeIn = (side: keyof typeof files, { type }: ProtoField): FieldType =>
-    typeOf(files[side].types, name, type) ?? { kind: 'message', name: type }
+    resolveType(files[side].types, name, type) ?? { kind: 'message', name: type }
   const ofWriter = pair.writer.fields.flatMap((writer) => {
     const reader = read.get(writer.number)
     if (reader === undefined) return within(`.${writer.name}`, removed(writer, pair.reader))
@@ -65,47 +68,53 @@ function message(
   })
   const added = pair.reader.fields
     .filter(({ number, label }) => label === 'required' && written.get(number)?.label !== label)
-    .flatMap((one) => within(`.${one.name}`, here('is required only by the reader schema')))
+    .flatMap((one) => within(`.${one.name}`, incompatible('is required only by the reader schema')))
   return [...ofWriter, ...added, ...oneofs(pair.reader, written), ...extensions(pair)]
 }
 
-function removed({ label, oneof }: ProtoField, reader: ProtoMessage): readonly Breakage[] {
+function removed({ label, oneof }: ProtoField, reader: ProtoMessage): readonly Incompatibility[] {
   if (label === 'required')
-    return here('is required by the writer schema but missing from the reader schema')
+    return incompatible('is required by the writer schema but missing from the reader schema')
   if (oneof === undefined || !reader.fields.some((one) => one.oneof === oneof)) return []
-  return here(`is missing from the reader’s oneof ${oneof}, which would appear unset`)
+  return incompatible(`is missing from the reader’s oneof ${oneof}, which would appear unset`)
 }
 
-function field({ reader, writer }: Pair<ProtoField>, types: Pair<FieldType>): readonly Breakage[] {
-  const shown = (one: ProtoField, { name }: FieldType): string =>
+function field(
+  { reader, writer }: Pair<ProtoField>,
+  types: Pair<FieldType>,
+): readonly Incompatibility[] {
+  const format = (one: ProtoField, { name }: FieldType): string =>
     one.keyType === undefined
       ? `${one.label === 'repeated' ? 'repeated ' : ''}${name}`
       : `map<${one.keyType}, ${name}>`
   const [read, written] = [wireName(types.reader), wireName(types.writer)]
   const isSameCount = (reader.label === 'repeated') === (writer.label === 'repeated')
-  const isNumber = types.reader.kind !== 'message' && !areAlike(read, 'string')
+  const isNumber = types.reader.kind !== 'message' && !areCompatible(read, 'string')
   const isReadable =
-    areAlike(read, written) &&
-    areAlike(reader.keyType ?? '', writer.keyType ?? '') &&
+    areCompatible(read, written) &&
+    areCompatible(reader.keyType ?? '', writer.keyType ?? '') &&
     (isSameCount || !isNumber) // repeated numeric fields are packed
   if (isReadable) return []
-  const how = `is ${shown(writer, types.writer)} in the writer schema but ${shown(reader, types.reader)} in the reader schema`
-  return here(`(number ${reader.number}) ${how}`)
+  const how = `is ${format(writer, types.writer)} in the writer schema but ${format(reader, types.reader)} in the reader schema`
+  return incompatible(`(number ${reader.number}) ${how}`)
 }
 
 function wireName({ kind, name }: FieldType): string {
   return kind === 'enum' ? kind : name
 }
 
-function areAlike(one: string, other: string): boolean {
-  return one === other || families.some((family) => family.includes(one) && family.includes(other))
+function areCompatible(one: string, other: string): boolean {
+  return (
+    one === other ||
+    compatibleTypes.some((family) => family.includes(one) && family.includes(other))
+  )
 }
 
 /** A reader keeps only one field of a oneof, so the writer must not be able to set two of those fields. */
 function oneofs(
   reader: ProtoMessage,
   written: ReadonlyMap<number, ProtoField>,
-): readonly Breakage[] {
+): readonly Incompatibility[] {
   const firsts = new Map<string, ProtoField>()
   return reader.fields.flatMap(({ name, number, oneof }) => {
     const before = written.get(number)
@@ -114,16 +123,16 @@ function oneofs(
     if (first === undefined) firsts.set(oneof, before)
     if (first === undefined || (first.oneof !== undefined && first.oneof === before.oneof))
       return []
-    const why = `can be set together with ${first.name} in the writer schema, but the reader’s oneof ${oneof} keeps only one of them`
-    return within(`.${name}`, here(why))
+    const reason = `can be set together with ${first.name} in the writer schema, but the reader’s oneof ${oneof} keeps only one of them`
+    return within(`.${name}`, incompatible(reason))
   })
 }
 
-function extensions(pair: Pair<ProtoScope>): readonly Breakage[] {
+function extensions(pair: Pair<ProtoScope>): readonly Incompatibility[] {
   const read = new Set(pair.reader.others)
   const isKept = (statement: string): boolean =>
     !statement.startsWith('extend ') || read.has(statement)
   return pair.writer.others.every(isKept)
     ? []
-    : unsure('has a different extend block, for which there is no compatibility rule')
+    : undetermined('has a different extend block, for which there is no compatibility rule')
 }

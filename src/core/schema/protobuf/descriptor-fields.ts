@@ -125,24 +125,27 @@ const optionRows = {
   value: [[1, 'deprecated', flag]],
 } as const satisfies Record<string, readonly OptionRow[]>
 
-export function readOptions(of: keyof typeof optionRows, fields: WireFields): ProtoOptions {
-  const rows: readonly OptionRow[] = optionRows[of]
-  return rows.flatMap(([number, name, words]) => {
-    const text = words === undefined ? fields.text(number) : undefined
-    const value = text === undefined ? words?.[fields.number(number) ?? -1] : JSON.stringify(text)
+export function readOptions(scope: keyof typeof optionRows, fields: WireFields): ProtoOptions {
+  const rows: readonly OptionRow[] = optionRows[scope]
+  return rows.flatMap(([number, name, valueNames]) => {
+    const text = valueNames === undefined ? fields.text(number) : undefined
+    const value =
+      text === undefined ? valueNames?.[fields.number(number) ?? -1] : JSON.stringify(text)
     return value === undefined ? [] : [[name, value] as const]
   })
 }
 
 /** Returns undefined if no standard option is set. */
 export function writeOptions(
-  of: keyof typeof optionRows,
+  scope: keyof typeof optionRows,
   options: ProtoOptions,
 ): readonly WireField[] | undefined {
-  const rows: readonly OptionRow[] = optionRows[of]
-  const fields = rows.flatMap(([number, name, words]): readonly WireField[] => {
+  const rows: readonly OptionRow[] = optionRows[scope]
+  const fields = rows.flatMap(([number, name, valueNames]): readonly WireField[] => {
     const value = optionIn(options, name)
-    return value === undefined ? [] : [[number, words === undefined ? value : words.indexOf(value)]]
+    return value === undefined
+      ? []
+      : [[number, valueNames === undefined ? value : valueNames.indexOf(value)]]
   })
   return fields.length === 0 ? undefined : fields
 }

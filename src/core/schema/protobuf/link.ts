@@ -51,7 +51,7 @@ export function linkProto(
         `it imports ${quoted(path)}: register that file, and list it in the references`,
       )
   const seen = new Set<string>()
-  for (const [name, type] of declared(file, file.package)) {
+  for (const [name, type] of declaredTypes(file, file.package)) {
     if (seen.has(name)) throw new SchemaError(`${name} is defined twice`)
     seen.add(name)
     if ('fields' in type) checkFields(linked, name, type)
@@ -61,22 +61,26 @@ export function linkProto(
 }
 
 export function typesIn(files: readonly ProtoFile[]): ProtoTypes {
-  return new Map(files.flatMap((file) => declared(file, file.package)))
+  return new Map(files.flatMap((file) => declaredTypes(file, file.package)))
 }
 
 /** All messages and enums in a scope, including nested ones, with their full names. */
-export function declared(
+export function declaredTypes(
   scope: ProtoScope,
   name: string,
 ): readonly (readonly [string, ProtoMessage | ProtoEnum])[] {
   return [...scope.messages, ...scope.enums].flatMap((type) => {
     const full = nameWithin(name, type.name)
-    return [[full, type] as const, ...('fields' in type ? declared(type, full) : [])]
+    return [[full, type] as const, ...('fields' in type ? declaredTypes(type, full) : [])]
   })
 }
 
 /** Resolves a type name that is used in the message `scope`. Returns undefined if the type is unknown. */
-export function typeOf(types: ProtoTypes, scope: string, written: string): FieldType | undefined {
+export function resolveType(
+  types: ProtoTypes,
+  scope: string,
+  written: string,
+): FieldType | undefined {
   if (scalarNumbers.has(written)) return { kind: 'scalar', name: written }
   const parts = written.startsWith('.') ? [] : scope.split('.')
   const bare = written.replace(/^\./, '')
@@ -92,7 +96,7 @@ export function typeOf(types: ProtoTypes, scope: string, written: string): Field
 function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoMessage): void {
   const taken = new Map<string | number, string>()
   const reserved = reservedIn(message)
-  const whyWrong = ({
+  const problemOf = ({
     name,
     number,
     type,
@@ -106,7 +110,7 @@ function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoM
     if (number < 1 || number > numberMax)
       return `has the number ${number}, but field numbers must be from 1 to ${numberMax}`
     if (reserved(name) || reserved(number)) return 'has a name or number that is reserved'
-    if (typeOf(types, scope, type) === undefined) return `has the unknown type ${type}`
+    if (resolveType(types, scope, type) === undefined) return `has the unknown type ${type}`
     if (keyType !== undefined && !/^(bool|string|\w*(32|64))$/.test(keyType))
       return `has the invalid map key type ${keyType}`
     if (label === 'required' && file.syntax === 'proto3')
@@ -117,8 +121,8 @@ function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoM
     return undefined
   }
   for (const field of message.fields) {
-    const why = whyWrong(field)
-    if (why !== undefined) throw new SchemaError(`${scope}.${field.name} ${why}`)
+    const problem = problemOf(field)
+    if (problem !== undefined) throw new SchemaError(`${scope}.${field.name} ${problem}`)
     taken.set(field.name, field.name).set(field.number, field.name)
   }
 }

@@ -17,7 +17,7 @@ interface OpenScope {
 }
 
 const labels = ['optional', 'required', 'repeated'] as const
-const otherWords = ['reserved', 'extensions', 'extend', 'service']
+const otherKeywords = ['reserved', 'extensions', 'extend', 'service']
 
 /** Throws `SchemaError` with a line and column. */
 export function parseProto(text: string): ProtoFile {
@@ -27,14 +27,14 @@ export function parseProto(text: string): ProtoFile {
   let syntax: ProtoFile['syntax'] = 'proto2'
   let name = ''
   while (tokens.peek() !== undefined) {
-    if (takeShared(tokens, scope, 0)) continue
-    if (tokens.takes('syntax')) syntax = syntaxOf(tokens)
-    else if (tokens.takes('package')) name = tokens.path()
-    else if (tokens.takes('import')) {
-      const isPublic = !tokens.takes('weak') && tokens.takes('public')
+    if (acceptCommonStatement(tokens, scope, 0)) continue
+    if (tokens.accept('syntax')) syntax = syntaxOf(tokens)
+    else if (tokens.accept('package')) name = tokens.path()
+    else if (tokens.accept('import')) {
+      const isPublic = !tokens.accept('weak') && tokens.accept('public')
       imports.push({ path: tokens.string(), isPublic })
     } else if (tokens.peek() === 'edition')
-      throw tokens.wrong('editions are not supported: use proto2 or proto3')
+      throw tokens.error('editions are not supported: use proto2 or proto3')
     else throw tokens.expected('syntax, package, import, option, message, enum or service')
     tokens.expect(';')
   }
@@ -49,55 +49,58 @@ function syntaxOf(tokens: Tokens): ProtoFile['syntax'] {
   tokens.expect('=')
   const syntax = tokens.string()
   if (syntax === 'proto2' || syntax === 'proto3') return syntax
-  throw tokens.wrong('the syntax is neither proto2 nor proto3')
+  throw tokens.error('the syntax is neither proto2 nor proto3')
 }
 
 /**
  * Parses a statement that is valid in both a file and a message. Returns false if the next statement is of another
  * kind.
  */
-function takeShared(tokens: Tokens, scope: OpenScope, depth: number): boolean {
-  if (tokens.takes('message')) scope.messages.push(message(tokens, depth + 1))
-  else if (tokens.takes('enum')) scope.enums.push(enumeration(tokens))
-  else return takeRemark(tokens, scope)
+function acceptCommonStatement(tokens: Tokens, scope: OpenScope, depth: number): boolean {
+  if (tokens.accept('message')) scope.messages.push(message(tokens, depth + 1))
+  else if (tokens.accept('enum')) scope.enums.push(enumeration(tokens))
+  else return acceptOptionOrOther(tokens, scope)
   return true
 }
 
-function takeRemark(tokens: Tokens, scope: Pick<OpenScope, 'options' | 'others'>): boolean {
-  if (otherWords.includes(tokens.peek() ?? '')) scope.others.push(tokens.statement())
-  else if (tokens.takes('option')) {
+function acceptOptionOrOther(
+  tokens: Tokens,
+  scope: Pick<OpenScope, 'options' | 'others'>,
+): boolean {
+  if (otherKeywords.includes(tokens.peek() ?? '')) scope.others.push(tokens.statement())
+  else if (tokens.accept('option')) {
     scope.options.push(option(tokens))
     tokens.expect(';')
-  } else return tokens.takes(';')
+  } else return tokens.accept(';')
   return true
 }
 
 function message(tokens: Tokens, depth: number): ProtoMessage {
-  if (depth > depthMax) throw tokens.wrong(`messages are nested more than ${depthMax} levels deep`)
+  if (depth > depthMax) throw tokens.error(`messages are nested more than ${depthMax} levels deep`)
   const name = tokens.name()
   const scope = newScope()
   const fields: ProtoField[] = []
   tokens.expect('{')
-  while (!tokens.takes('}')) {
-    if (takeShared(tokens, scope, depth)) continue
-    if (!tokens.takes('oneof')) {
+  while (!tokens.accept('}')) {
+    if (acceptCommonStatement(tokens, scope, depth)) continue
+    if (!tokens.accept('oneof')) {
       fields.push(field(tokens, undefined))
       continue
     }
     const oneof = tokens.name()
     tokens.expect('{')
-    while (!tokens.takes('}'))
-      if (!takeRemark(tokens, newScope())) fields.push(field(tokens, oneof))
+    while (!tokens.accept('}'))
+      if (!acceptOptionOrOther(tokens, newScope())) fields.push(field(tokens, oneof))
   }
   return { ...scope, name, fields }
 }
 
 function field(tokens: Tokens, oneof: string | undefined): ProtoField {
-  const label = labels.find((each) => tokens.takes(each))
+  const label = labels.find((each) => tokens.accept(each))
   let type = tokens.path()
   let keyType: string | undefined
-  if (type === 'group') throw tokens.wrong('groups are not supported: use a message')
-  if (type === 'map' && tokens.takes('<')) {
+  if (type === 'group') throw tokens.error('groups are not supported: use a message')
+  if (type === 'map' && tokens.accept('<')) {
     keyType = tokens.name()
     tokens.expect(',')
     type = tokens.path()
@@ -110,11 +113,11 @@ function field(tokens: Tokens, oneof: string | undefined): ProtoField {
 function numbered(tokens: Tokens): ProtoEnum['values'][number] {
   const name = tokens.name()
   tokens.expect('=')
-  const number = tokens.whole()
+  const number = tokens.integer()
   const options: ProtoOptions[number][] = []
-  if (tokens.takes('[')) {
+  if (tokens.accept('[')) {
     do options.push(option(tokens))
-    while (tokens.takes(','))
+    while (tokens.accept(','))
     tokens.expect(']')
   }
   tokens.expect(';')
@@ -126,19 +129,19 @@ function enumeration(tokens: Tokens): ProtoEnum {
   const { options, others } = newScope()
   const values: ProtoEnum['values'][number][] = []
   tokens.expect('{')
-  while (!tokens.takes('}'))
-    if (!takeRemark(tokens, { options, others })) values.push(numbered(tokens))
+  while (!tokens.accept('}'))
+    if (!acceptOptionOrOther(tokens, { options, others })) values.push(numbered(tokens))
   return { name, values, options, others }
 }
 
 function option(tokens: Tokens): ProtoOptions[number] {
   let name = ''
-  while (!tokens.takes('=')) {
+  while (!tokens.accept('=')) {
     if (!/^[\w().]/.test(tokens.peek() ?? '')) throw tokens.expected('=')
     name += tokens.take()
   }
   if (tokens.isString()) return [name, `"${tokens.string()}"`]
   if (tokens.peek() === '{') return [name, tokens.statement()]
-  const sign = !tokens.takes('+') && tokens.takes('-') ? '-' : ''
+  const sign = !tokens.accept('+') && tokens.accept('-') ? '-' : ''
   return [name, `${sign}${tokens.take()}`]
 }

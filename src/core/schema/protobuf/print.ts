@@ -13,7 +13,7 @@ import {
   type ProtoOptions,
   type ProtoScope,
 } from './file.ts'
-import { typeOf, typesIn } from './link.ts'
+import { resolveType, typesIn } from './link.ts'
 import { parseProto } from './parse.ts'
 
 interface Style {
@@ -27,7 +27,7 @@ export function protoForms(text: string): SchemaForms {
   const types = typesIn([file])
   // An imported type cannot be resolved here, so the file's own package is stripped from every type name.
   const spell: Style['spell'] = (scope, written) => {
-    const name = typeOf(types, scope, written)?.name ?? written.replace(/^\./, '')
+    const name = resolveType(types, scope, written)?.name ?? written.replace(/^\./, '')
     return name.startsWith(`${file.package}.`) ? name.slice(file.package.length + 1) : name
   }
   return {
@@ -65,8 +65,8 @@ function messageLines(message: ProtoMessage, scope: string, style: Style): reado
   const fields = byNumber(message.fields, style)
   const line = ({ label, keyType, type, ...rest }: ProtoField): string => {
     const spelled = style.spell(scope, type)
-    const whole = keyType === undefined ? spelled : `map<${keyType}, ${spelled}>`
-    return `${label === undefined ? '' : `${label} `}${whole} ${numbered(rest, style)}`
+    const fieldType = keyType === undefined ? spelled : `map<${keyType}, ${spelled}>`
+    return `${label === undefined ? '' : `${label} `}${fieldType} ${numbered(rest, style)}`
   }
   // A oneof is printed at the position of its first field.
   const groups = new Map<string | ProtoField, string[]>()

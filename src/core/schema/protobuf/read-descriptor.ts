@@ -37,11 +37,11 @@ function fileOf(fields: WireFields): ProtoFile {
   if (fields.text(12) === 'editions')
     throw new SchemaError('editions are not supported: use proto2 or proto3')
   const syntax = fields.text(12) === 'proto3' ? 'proto3' : 'proto2'
-  const open = new Set(fields.numbers(10))
+  const publicImports = new Set(fields.numbers(10))
   return {
     syntax,
     package: fields.text(2) ?? '',
-    imports: fields.texts(3).map((path, index) => ({ path, isPublic: open.has(index) })),
+    imports: fields.texts(3).map((path, index) => ({ path, isPublic: publicImports.has(index) })),
     messages: fields.messages(4).map((one) => messageOf(one, syntax, 0)),
     enums: fields.messages(5).map(enumOf),
     options: readOptions('file', fields.message(8)),
@@ -119,10 +119,10 @@ function enumOf(fields: WireFields): ProtoEnum {
 function reservedOf(
   ranges: readonly WireFields[],
   names: readonly string[],
-  beyond: number,
+  endAdjustment: number,
 ): string[] {
   const numbers = ranges.map((range) => {
-    const [from, to] = [range.number(1) ?? 0, (range.number(2) ?? 0) - beyond]
+    const [from, to] = [range.number(1) ?? 0, (range.number(2) ?? 0) - endAdjustment]
     return from === to ? `${from}` : `${from} to ${to}`
   })
   const lists = [numbers, names.map((name) => JSON.stringify(name))]

@@ -28,14 +28,14 @@ export class Tokens {
   }
 
   /** Consumes the next token if it equals `word`. */
-  takes(word: string): boolean {
+  accept(word: string): boolean {
     if (this.#next !== word) return false
     this.#advance()
     return true
   }
 
   expect(word: string): void {
-    if (!this.takes(word)) throw this.expected(word)
+    if (!this.accept(word)) throw this.expected(word)
   }
 
   name(): string {
@@ -45,8 +45,8 @@ export class Tokens {
 
   /** Reads a dotted name, which can start with a dot. */
   path(): string {
-    let path = this.takes('.') ? `.${this.name()}` : this.name()
-    while (this.takes('.')) path += `.${this.name()}`
+    let path = this.accept('.') ? `.${this.name()}` : this.name()
+    while (this.accept('.')) path += `.${this.name()}`
     return path
   }
 
@@ -62,8 +62,8 @@ export class Tokens {
     return /^["']/.test(this.#next ?? '')
   }
 
-  whole(): number {
-    const sign = this.takes('-') ? -1 : 1
+  integer(): number {
+    const sign = this.accept('-') ? -1 : 1
     if (!/^(0[xX][\da-fA-F]+|\d+)$/.test(this.#next ?? '')) throw this.expected('an integer')
     const word = this.take()
     return sign * (/^0\d/.test(word) ? parseInt(word, 8) : Number(word))
@@ -83,11 +83,11 @@ export class Tokens {
 
   expected(what: string): SchemaError {
     const found = this.#next === undefined ? 'the end of the input' : quoted(this.#next)
-    return this.wrong(`expected ${what}, but found ${found}`)
+    return this.error(`expected ${what}, but found ${found}`)
   }
 
-  wrong(why: string): SchemaError {
-    return new SchemaError(`at ${formatPosition(this.#text, this.#at)}: ${why}`)
+  error(reason: string): SchemaError {
+    return new SchemaError(`at ${formatPosition(this.#text, this.#at)}: ${reason}`)
   }
 
   #advance(): void {
@@ -98,7 +98,7 @@ export class Tokens {
     token.lastIndex = this.#at
     this.#next = first === '"' || first === "'" ? this.#quotedAt(first) : token.exec(text)?.[0]
     if (first !== undefined && this.#next === undefined)
-      throw this.wrong(
+      throw this.error(
         `found ${quoted(text.slice(this.#at, this.#at + 20))}, which is not valid Protobuf`,
       )
   }

@@ -18,7 +18,7 @@ import {
   type ProtoMessage,
   scalarNumbers,
 } from './file.ts'
-import { linkProto, type ProtoTypes, typeOf } from './link.ts'
+import { linkProto, type ProtoTypes, resolveType } from './link.ts'
 
 const labelNumbers = { optional: 1, required: 2, repeated: 3 }
 
@@ -41,19 +41,19 @@ export function descriptorOf(source: SchemaSource, path: string): Uint8Array {
   ])
 }
 
-interface Within {
+interface MessageContext {
   /** The full name of the message. */
   readonly scope: string
   readonly types: ProtoTypes
   readonly isProto3: boolean
 }
 
-function messageFields(message: ProtoMessage, within: Within): readonly WireField[] {
-  const { scope, isProto3 } = within
+function messageFields(message: ProtoMessage, context: MessageContext): readonly WireField[] {
+  const { scope, isProto3 } = context
   // A proto3 `optional` field has a synthetic oneof, which is listed after the real ones.
-  const ownOneof = ({ label, name }: ProtoField): string | undefined =>
+  const syntheticOneof = ({ label, name }: ProtoField): string | undefined =>
     isProto3 && label === 'optional' ? `_${name}` : undefined
-  const names = [...message.fields.map(({ oneof }) => oneof), ...message.fields.map(ownOneof)]
+  const names = [...message.fields.map(({ oneof }) => oneof), ...message.fields.map(syntheticOneof)]
   const oneofs = new Map(
     [...new Set(names)].filter((name) => name !== undefined).map((name, at) => [name, at]),
   )
@@ -63,20 +63,20 @@ function messageFields(message: ProtoMessage, within: Within): readonly WireFiel
       [1, field.name],
       [3, field.number],
       [4, labelNumbers[isMap ? 'repeated' : (field.label ?? 'optional')]],
-      ...(isMap ? namedType(11, `${scope}.${entryName(field)}`) : typeFields(field.type, within)),
+      ...(isMap ? namedType(11, `${scope}.${entryName(field)}`) : typeFields(field.type, context)),
       [7, optionIn(field.options, 'default')],
       [8, writeOptions('field', field.options)],
-      [9, oneofs.get(field.oneof ?? ownOneof(field) ?? '')],
+      [9, oneofs.get(field.oneof ?? syntheticOneof(field) ?? '')],
       [10, optionIn(field.options, 'json_name') ?? camelCase(field.name)],
-      [17, ownOneof(field) === undefined ? undefined : 1],
+      [17, syntheticOneof(field) === undefined ? undefined : 1],
     ]
   })
   const nested = [
     ...message.messages.map((one) =>
-      messageFields(one, { ...within, scope: `${scope}.${one.name}` }),
+      messageFields(one, { ...context, scope: `${scope}.${one.name}` }),
     ),
     ...message.fields.flatMap((one) =>
-      one.keyType === undefined ? [] : [entryFields(one, within)],
+      one.keyType === undefined ? [] : [entryFields(one, context)],
     ),
   ]
   return [
@@ -90,10 +90,10 @@ function messageFields(message: ProtoMessage, within: Within): readonly WireFiel
 }
 
 /** A map is encoded as a repeated message with a key and a value field. */
-function entryFields(field: ProtoField, within: Within): readonly WireField[] {
+function entryFields(field: ProtoField, context: MessageContext): readonly WireField[] {
   const part = (name: string, number: number, type: string): WireField => [
     2,
-    [[1, name], [3, number], [4, labelNumbers.optional], ...typeFields(type, within), [10, name]],
+    [[1, name], [3, number], [4, labelNumbers.optional], ...typeFields(type, context), [10, name]],
   ]
   return [
     [1, entryName(field)],
@@ -107,8 +107,8 @@ function entryName({ name }: ProtoField): string {
   return `${camelCase(`_${name}`)}Entry`
 }
 
-function typeFields(written: string, { types, scope }: Within): readonly WireField[] {
-  const type = typeOf(types, scope, written)
+function typeFields(written: string, { types, scope }: MessageContext): readonly WireField[] {
+  const type = resolveType(types, scope, written)
   if (type === undefined)
     throw new SchemaError(`${scope} has a field of the unknown type ${written}`)
   if (type.kind === 'scalar') return [[5, scalarNumbers.get(written)]]

@@ -37,18 +37,20 @@ export function decideDelete(
   if (!found.ok) return found
   const rejection = rejectIfReadOnly(registry, subject)
   if (rejection !== undefined) return rejection
-  const doomed = found.value
+  const targets = found.value
   // A soft-deleted version can still be read, so the versions that it references must not be deleted permanently.
-  const user = referringTo(registry, doomed).find(({ isDeleted }) => isPermanent || !isDeleted)
-  if (user !== undefined) {
+  const referrer = referringTo(registry, targets).find(({ isDeleted }) => isPermanent || !isDeleted)
+  if (referrer !== undefined) {
     const advice = `${isPermanent ? 'permanently ' : ''}delete that version first`
-    const message = `Version ${user.version} of ${quoted(user.subject)} refers to ${quoted(subject)}: ${advice}.`
+    const message = `Version ${referrer.version} of ${quoted(referrer.subject)} refers to ${quoted(subject)}: ${advice}.`
     return reject('SCHEMA_IS_REFERENCED', message)
   }
-  const records = isPermanent ? removal(registry, doomed, now) : hiding(registry, request, doomed)
-  const isGone = version === undefined && isPermanent
-  const last = isGone ? registry.tombstones({ type: 'subject-deleted', subject }) : []
-  return decided([...records, ...last], { versions: doomed.map((one) => one.version) })
+  const records = isPermanent
+    ? hardDeleteRecords(registry, targets, now)
+    : softDeleteRecords(registry, request, targets)
+  const deletesSubject = version === undefined && isPermanent
+  const last = deletesSubject ? registry.tombstones({ type: 'subject-deleted', subject }) : []
+  return decided([...records, ...last], { versions: targets.map((one) => one.version) })
 }
 
 function subjectToDelete(
@@ -60,14 +62,14 @@ function subjectToDelete(
   const live = all.value.filter(({ isDeleted }) => !isDeleted)
   const name = `The subject ${quoted(subject)}`
   if (isPermanent)
-    return live.length === 0 ? all : reject('SUBJECT_NOT_SOFT_DELETED', `${name} ${softlyFirst}`)
+    return live.length === 0 ? all : reject('SUBJECT_NOT_SOFT_DELETED', `${name} ${notSoftDeleted}`)
   return live.length > 0
     ? { ok: true, value: live }
-    : reject('SUBJECT_SOFT_DELETED', `${name} ${softlyAlready}`)
+    : reject('SUBJECT_SOFT_DELETED', `${name} ${alreadySoftDeleted}`)
 }
 
-const softlyFirst = 'must be soft-deleted before it is permanently deleted.'
-const softlyAlready = 'is already soft-deleted. It can only be deleted permanently now.'
+const notSoftDeleted = 'must be soft-deleted before it is permanently deleted.'
+const alreadySoftDeleted = 'is already soft-deleted. It can only be deleted permanently now.'
 
 function versionToDelete(
   registry: Registry,
@@ -83,18 +85,18 @@ function versionToDelete(
   const name = `Version ${found.value.version} of ${quoted(subject)}`
   if (found.value.isDeleted === isPermanent) return { ok: true, value: [found.value] }
   return isPermanent
-    ? reject('SCHEMA_VERSION_NOT_SOFT_DELETED', `${name} ${softlyFirst}`)
-    : reject('SCHEMA_VERSION_SOFT_DELETED', `${name} ${softlyAlready}`)
+    ? reject('SCHEMA_VERSION_NOT_SOFT_DELETED', `${name} ${notSoftDeleted}`)
+    : reject('SCHEMA_VERSION_SOFT_DELETED', `${name} ${alreadySoftDeleted}`)
 }
 
 /** As in Confluent's registry, deleting a subject also deletes its config and mode. */
-function hiding(
+function softDeleteRecords(
   registry: Registry,
   { subject, version }: DeleteRequest,
-  doomed: readonly StoredVersion[],
+  targets: readonly StoredVersion[],
 ): readonly RegistryRecord[] {
   if (version !== undefined)
-    return doomed.map((one) => ({
+    return targets.map((one) => ({
       type: 'version',
       subject,
       version: one.version,
@@ -108,13 +110,13 @@ function hiding(
 }
 
 /** Compaction will remove all records of these versions, so their IDs are recorded as retired first. */
-function removal(
+function hardDeleteRecords(
   registry: Registry,
-  doomed: readonly StoredVersion[],
+  targets: readonly StoredVersion[],
   now: LogIncarnation,
 ): readonly RegistryRecord[] {
-  const gone = new Set(doomed)
-  const retired = doomed.filter(({ id }) => registry.withId(id).every((one) => gone.has(one)))
+  const deleted = new Set(targets)
+  const retired = targets.filter(({ id }) => registry.withId(id).every((one) => deleted.has(one)))
   return [
     { type: 'last-id', value: { id: safeLastId(registry, now), life: now.life } },
     ...retired.map(({ id, schema }): RegistryRecord => ({
@@ -122,7 +124,7 @@ function removal(
       id,
       value: checksumOf(schema),
     })),
-    ...doomed.flatMap(({ subject, version }) =>
+    ...targets.flatMap(({ subject, version }) =>
       registry.tombstones({ type: 'version', subject, version }),
     ),
   ]

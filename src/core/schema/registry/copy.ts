@@ -92,53 +92,59 @@ export function decodeRegistrySnapshot(bytes: Uint8Array): RegistrySnapshot {
  * Plans the records of a snapshot that are missing from `target`. `life` must be an incarnation that no cluster has, so
  * that the next ID skips those assigned after the snapshot was taken (`safeLastId`).
  */
-export function planRestore(here: Registry, snapshot: RegistrySnapshot, life: string): RestorePlan {
-  const there = new Registry()
-  for (const record of snapshot.records) there.replay(record, offset(0))
-  const lacking = there.allVersions().filter((one) => !isKnown(here, one))
-  const reused = there.retiredIds().filter(([id, checksum]) => meansOther(here, id, checksum))
+export function planRestore(
+  target: Registry,
+  snapshot: RegistrySnapshot,
+  life: string,
+): RestorePlan {
+  const source = new Registry()
+  for (const record of snapshot.records) source.replay(record, offset(0))
+  const missing = source.allVersions().filter((one) => !isKnown(target, one))
+  const reused = source
+    .retiredIds()
+    .filter(([id, checksum]) => belongsToOtherSchema(target, id, checksum))
   const conflicts = [
-    ...lacking.flatMap((one) => conflictOf(here, one) ?? []),
+    ...missing.flatMap((one) => conflictOf(target, one) ?? []),
     ...reused.map(([id]) => `ID ${id} of a deleted schema belongs to a different schema here`),
   ]
-  const added = new Set(lacking)
-  const isEmpty = here.ids().length === 0
-  const isLacking = (record: RegistryRecord): boolean => {
+  const added = new Set(missing)
+  const isEmpty = target.ids().length === 0
+  const isMissing = (record: RegistryRecord): boolean => {
     if (record.type === 'version') return record.value !== undefined && added.has(record.value)
-    if (record.type === 'retired-id') return here.retired(record.id) === undefined
+    if (record.type === 'retired-id') return target.retired(record.id) === undefined
     if (record.type !== 'config' && record.type !== 'mode') return false
     // Keep the configs and modes that the target already uses.
     const { subject } = record
-    return isEmpty || (subject !== undefined && here.versionsOf(subject).length === 0)
+    return isEmpty || (subject !== undefined && target.versionsOf(subject).length === 0)
   }
-  const id = Math.max(here.lastId().id, there.lastId().id)
-  if (lacking.length === 0 && id === here.lastId().id)
+  const id = Math.max(target.lastId().id, source.lastId().id)
+  if (missing.length === 0 && id === target.lastId().id)
     return { records: [], versionCount: 0, conflicts }
   const first = { type: 'last-id', value: { id, life } } as const
-  const records = [first, ...snapshot.records.filter(isLacking)]
-  return { records, versionCount: lacking.length, conflicts }
+  const records = [first, ...snapshot.records.filter(isMissing)]
+  return { records, versionCount: missing.length, conflicts }
 }
 
 /** Whether the registry has this version, or has permanently deleted its schema. */
-function isKnown(here: Registry, { subject, version, id, schema }: StoredVersion): boolean {
-  const own = here.version(subject, version)
+function isKnown(target: Registry, { subject, version, id, schema }: StoredVersion): boolean {
+  const own = target.version(subject, version)
   if (own?.id === id) return checksumOf(own.schema) === checksumOf(schema)
-  return here.retired(id) === checksumOf(schema)
+  return target.retired(id) === checksumOf(schema)
 }
 
 function conflictOf(
-  here: Registry,
+  target: Registry,
   { subject, version, id, schema }: StoredVersion,
 ): string | undefined {
-  if (meansOther(here, id, checksumOf(schema)))
+  if (belongsToOtherSchema(target, id, checksumOf(schema)))
     return `ID ${id} of ${quoted(subject)} belongs to a different schema here`
-  if (here.version(subject, version) === undefined) return undefined
+  if (target.version(subject, version) === undefined) return undefined
   return `version ${version} of ${quoted(subject)} has an ID other than ${id} here`
 }
 
-function meansOther(here: Registry, id: number, checksum: number): boolean {
-  const meanings = [here.retired(id), ...here.withId(id).map((one) => checksumOf(one.schema))]
-  return meanings.some((one) => one !== undefined && one !== checksum)
+function belongsToOtherSchema(target: Registry, id: number, checksum: number): boolean {
+  const checksums = [target.retired(id), ...target.withId(id).map((one) => checksumOf(one.schema))]
+  return checksums.some((one) => one !== undefined && one !== checksum)
 }
 
 function linesOf(bytes: Uint8Array): readonly Readonly<Record<string, unknown>>[] {

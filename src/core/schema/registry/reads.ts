@@ -54,7 +54,7 @@ export function listVersions(
   registry: Registry,
   request: ListRequest,
 ): Outcome<readonly SubjectVersion[]> {
-  const found = chosenVersions(registry, request)
+  const found = selectVersions(registry, request)
   if (!found.ok) return found
   const {
     subjectPrefix = '',
@@ -67,14 +67,16 @@ export function listVersions(
       ({ subject, isDeleted }) => subject.startsWith(subjectPrefix) && (withDeleted || !isDeleted),
     )
     .filter(({ subject }, at, all) => !isLatestOnly || all[at + 1]?.subject !== subject)
-    .map((one) => shownVersion(withTexts ? one : { ...one, schema: { ...one.schema, text: '' } }))
+    .map((one) =>
+      toSubjectVersion(withTexts ? one : { ...one, schema: { ...one.schema, text: '' } }),
+    )
   if (shown.reduce((sum, { schema }) => sum + schema.text.length, 0) <= responseLengthMax)
     return { ok: true, value: shown }
   const message = `These schemas have more than ${responseLengthMax} characters. Request fewer subjects at once.`
   return reject('INVALID_REQUEST', message)
 }
 
-function chosenVersions(
+function selectVersions(
   registry: Registry,
   request: ListRequest,
 ): Outcome<readonly StoredVersion[]> {
@@ -96,7 +98,7 @@ function chosenVersions(
 }
 
 /** Strips the fields that exist only in the stored record. */
-export function shownVersion({
+export function toSubjectVersion({
   subject,
   version,
   id,
@@ -146,7 +148,7 @@ function unknownId(registry: Registry, id: number): Rejection {
  */
 export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedSource> {
   const imports: SchemaImport[] = []
-  const done = new Set<string>()
+  const visited = new Set<string>()
   const visit = (
     references: readonly SchemaReference[],
     path: readonly StoredVersion[],
@@ -159,20 +161,20 @@ export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedS
         return `it refers to ${what}, which is ${target.schema.type}`
       if (path.includes(target)) return `its references form a cycle at ${what}`
       const key = JSON.stringify([name, subject, version])
-      if (done.has(key)) continue
-      if (done.add(key).size > importCountMax)
+      if (visited.has(key)) continue
+      if (visited.add(key).size > importCountMax)
         return `it refers to more than ${importCountMax} schemas`
-      const wrong = visit(target.schema.references, [...path, target])
-      if (wrong !== undefined) return wrong
+      const problem = visit(target.schema.references, [...path, target])
+      if (problem !== undefined) return problem
       imports.push({ name, text: target.schema.text })
     }
     return undefined
   }
-  const wrong = visit(schema.references, [])
+  const problem = visit(schema.references, [])
   const value = { type: schema.type, text: schema.text, imports }
-  if (wrong === undefined && lengthOf(value) <= responseLengthMax / 4) return { ok: true, value }
+  if (problem === undefined && lengthOf(value) <= responseLengthMax / 4) return { ok: true, value }
   const why =
-    wrong ?? `including its references, it has more than ${responseLengthMax / 4} characters`
+    problem ?? `including its references, it has more than ${responseLengthMax / 4} characters`
   return reject('INVALID_SCHEMA', `The schema is invalid: ${why}.`)
 }
 
@@ -228,7 +230,7 @@ export function findingsOf(registry: Registry): readonly string[] {
     ...conflicts,
     ...(more > 0 ? [`${more} more IDs are used by different schemas.`] : []),
     ...Array.from(
-      registry.leftOut(),
+      registry.skippedRecords(),
       ([why, { count, first }]) =>
         `Skipped records ${reasons[why]}: ${count}, the first at offset ${first}.`,
     ),

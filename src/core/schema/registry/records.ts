@@ -26,7 +26,7 @@ export interface StoredVersion extends SubjectVersion {
 /** A record without `value` is a tombstone. `subject` is undefined for the global config and mode. */
 export type RegistryRecord = {
   /** The key as it appears in the log, if another registry serialized it differently from Confluent. */
-  readonly spelledKey?: string
+  readonly rawKey?: string
 } & (
   | {
       readonly type: 'version'
@@ -56,7 +56,7 @@ const retiredName = 'sluice-retired-id'
 export const registryCodec: RecordCodec<RegistryRecord> = {
   encode: (record) => {
     const value = valueOf(record)
-    const key = utf8(record.spelledKey ?? keyOf(record))
+    const key = utf8(record.rawKey ?? keyOf(record))
     return value === undefined ? { key } : { key, value: utf8(JSON.stringify(value)) }
   },
   decode: (keyed) => {
@@ -123,31 +123,31 @@ function valueOf(record: RegistryRecord): JsonFields | undefined {
 }
 
 function decode(keyed: KeyedRecord): RegistryRecord | undefined {
-  const spelledKey = textOf(keyed.key ?? new Uint8Array(0))
-  const key = fieldsOf(JSON.parse(spelledKey))
+  const rawKey = textOf(keyed.key ?? new Uint8Array(0))
+  const key = fieldsOf(JSON.parse(rawKey))
   const isEmpty = keyed.value === undefined || keyed.value.length === 0
   const value = isEmpty ? undefined : fieldsOf(JSON.parse(textOf(keyed.value)))
   const subject = typeof key['subject'] === 'string' ? key['subject'] : undefined
   if (subject?.startsWith(':.') === true) return { type: 'left-out', why: 'context' }
-  if (key['keytype'] === 'NOOP') return value && ownRecord(subject ?? '', value)
-  const record = sharedRecord({ key, subject }, value)
-  return record === undefined || spelledKey === keyOf(record) ? record : { ...record, spelledKey }
+  if (key['keytype'] === 'NOOP') return value && sluiceRecord(subject ?? '', value)
+  const record = confluentRecord({ key, subject }, value)
+  return record === undefined || rawKey === keyOf(record) ? record : { ...record, rawKey }
 }
 
-function ownRecord(name: string, value: JsonFields): RegistryRecord | undefined {
+function sluiceRecord(name: string, value: JsonFields): RegistryRecord | undefined {
   if (name === lastIdName)
-    return { type: 'last-id', value: { id: whole(value['id']), life: text(value['life']) } }
+    return { type: 'last-id', value: { id: schemaNumber(value['id']), life: text(value['life']) } }
   if (!name.startsWith(retiredName)) return undefined
-  return { type: 'retired-id', id: whole(value['id']), value: Number(value['checksum']) }
+  return { type: 'retired-id', id: schemaNumber(value['id']), value: Number(value['checksum']) }
 }
 
-function sharedRecord(
+function confluentRecord(
   { key, subject }: { readonly key: JsonFields; readonly subject: string | undefined },
   value: JsonFields | undefined,
 ): RegistryRecord | undefined {
   switch (key['keytype']) {
     case 'SCHEMA': {
-      const subjectVersion = { subject: text(subject), version: whole(key['version']) }
+      const subjectVersion = { subject: text(subject), version: schemaNumber(key['version']) }
       return {
         type: 'version',
         ...subjectVersion,
@@ -158,7 +158,7 @@ function sharedRecord(
       return {
         type: 'subject-deleted',
         subject: text(subject),
-        ...(value && { value: whole(value['version']) }),
+        ...(value && { value: schemaNumber(value['version']) }),
       }
     case 'CONFIG': {
       const compatibility = compatibilityLevels.find((one) => one === value?.['compatibilityLevel'])
@@ -182,12 +182,12 @@ function versionOf(value: JsonFields): Omit<StoredVersion, 'subject' | 'version'
   const given: unknown = value['references']
   const references = (Array.isArray(given) ? given : []).map((item: unknown): SchemaReference => {
     const { name, subject, version } = fieldsOf(item)
-    return { name: text(name), subject: text(subject), version: whole(version) }
+    return { name: text(name), subject: text(subject), version: schemaNumber(version) }
   })
   const type = oneOf(schemaTypes, value['schemaType'] ?? 'AVRO')
   const others = Object.entries(value).filter(([name]) => !knownFields.includes(name))
   return {
-    id: whole(value['id']),
+    id: schemaNumber(value['id']),
     isDeleted: value['deleted'] === true,
     schema: { type, text: text(value['schema']), references },
     ...(others.length > 0 && { others: Object.fromEntries(others) }),
@@ -204,9 +204,9 @@ function text(value: unknown): string {
   throw new MalformedBytesError('expected a string')
 }
 
-function whole(value: unknown): number {
-  const isWhole = typeof value === 'number' && Number.isInteger(value)
-  if (isWhole && value >= 0 && value <= schemaNumberMax) return value
+function schemaNumber(value: unknown): number {
+  const isInteger = typeof value === 'number' && Number.isInteger(value)
+  if (isInteger && value >= 0 && value <= schemaNumberMax) return value
   throw new MalformedBytesError('invalid ID or version')
 }
 

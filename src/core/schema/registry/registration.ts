@@ -18,8 +18,8 @@ import {
 import { decided, type Decision } from '../../term/machine.ts'
 import { importCountMax, quoted, schemaBytesMax } from '../bounds.ts'
 import { type SchemaForms } from '../format.ts'
-import { type Earlier, type CheckRequest } from '../question.ts'
-import { hasSameReferences, isAmbiguous, shownVersion, sourceOf, versionIn } from './reads.ts'
+import { type EarlierVersion, type CheckRequest } from '../question.ts'
+import { hasSameReferences, isAmbiguous, toSubjectVersion, sourceOf, versionIn } from './reads.ts'
 import { type RegistryRecord, type StoredVersion } from './records.ts'
 import { type Registry } from './registry.ts'
 
@@ -27,10 +27,10 @@ import { type Registry } from './registry.ts'
 const textLengthMax = 128_000_000
 const subjectLengthMax = 500
 /** Number of IDs to skip after those of another registry, which may have deleted its highest IDs without a trace. */
-const foreignLeap = 1000
+const foreignIdGap = 1000
 /** Minimum number of IDs to skip if the log may have lost its tail. */
-const lostLeap = 100_000
-const leapEpochMs = Date.UTC(2026, 0)
+const lostTailIdGap = 100_000
+const idEpochMs = Date.UTC(2026, 0)
 
 /** A schema from a request, after the checker has canonicalized it. */
 export interface Candidate {
@@ -45,15 +45,15 @@ export interface Candidate {
 export function validateSubject(subject: string): Rejection | undefined {
   if (subject.startsWith(':.'))
     return notPermitted(`${quoted(subject)} names a context, and contexts are not supported.`)
-  const isPlain =
+  const isValid =
     subject !== '' && subject.length <= subjectLengthMax && !/[\0-\x1f\x7f]|\p{Cs}/u.test(subject)
-  if (isPlain && subject !== '__GLOBAL') return undefined
+  if (isValid && subject !== '__GLOBAL') return undefined
   const rule = `it must have 1 to ${subjectLengthMax} characters and no control characters`
   return reject('INVALID_SUBJECT', `${quoted(subject)} is not a valid subject name: ${rule}.`)
 }
 
 /** Resolves references to "latest" to version numbers. Rejects an oversized schema before it is parsed. */
-export function pinned(registry: Registry, schema: SchemaText): Outcome<SchemaText> {
+export function pinReferences(registry: Registry, schema: SchemaText): Outcome<SchemaText> {
   const invalid = (why: string): Rejection =>
     reject('INVALID_SCHEMA', `The schema is invalid: ${why}`)
   const bytes = schema.text.length > schemaBytesMax ? schema.text.length : utf8(schema.text).length
@@ -75,7 +75,7 @@ export function pinned(registry: Registry, schema: SchemaText): Outcome<SchemaTe
 }
 
 /** Returns a predicate for the stored schemas that are equal to this one, based on their canonical forms. */
-export function sameness(
+export function schemaMatcher(
   schema: SchemaText,
   by: {
     readonly formsOf: (schema: SchemaText) => SchemaForms | undefined
@@ -94,16 +94,16 @@ export function sameness(
 export function findVersion(
   registry: Registry,
   { subject, isSame }: Candidate,
-  wanted: { readonly id?: number; readonly version?: number; readonly withDeleted?: boolean },
+  requested: { readonly id?: number; readonly version?: number; readonly withDeleted?: boolean },
 ): StoredVersion | undefined {
   const fits = (one: StoredVersion): boolean =>
-    one.id === (wanted.id ?? one.id) &&
-    one.version === (wanted.version ?? one.version) &&
+    one.id === (requested.id ?? one.id) &&
+    one.version === (requested.version ?? one.version) &&
     isSame(one.schema)
   const found = registry.versionsOf(subject).filter(fits)
   return (
     found.findLast(({ isDeleted }) => !isDeleted) ??
-    (wanted.withDeleted === true ? found.at(-1) : undefined)
+    (requested.withDeleted === true ? found.at(-1) : undefined)
   )
 }
 
@@ -126,7 +126,7 @@ export function planCheck(
   if (named?.ok === false) return named
   const live = registry.versionsOf(subject).filter(({ isDeleted }) => !isDeleted)
   const byLevel = mode === 'IMPORT' ? [] : live.slice(compatibility.endsWith('TRANSITIVE') ? 0 : -1)
-  const earlier: Earlier[] = []
+  const earlier: EarlierVersion[] = []
   for (const one of compatibility === 'NONE' ? [] : named ? [named.value] : byLevel.reverse()) {
     const old = sourceOf(registry, one.schema)
     if (!old.ok)
@@ -134,11 +134,16 @@ export function planCheck(
         ...old,
         message: `Version ${one.version} of ${quoted(subject)} is invalid. ${old.message}`,
       }
-    const [isRead, isReader] = [
+    const [checksBackward, checksForward] = [
       !compatibility.startsWith('FORWARD'),
       !compatibility.startsWith('BACKWARD'),
     ]
-    earlier.push({ version: one.version, source: old.value, isRead, isReader })
+    earlier.push({
+      version: one.version,
+      source: old.value,
+      isRead: checksBackward,
+      isReader: checksForward,
+    })
   }
   return {
     ok: true,
@@ -146,27 +151,27 @@ export function planCheck(
   }
 }
 
-type Wanted = Pick<Apis['register-schema']['request'], 'id' | 'version'>
+type RequestedIds = Pick<Apis['register-schema']['request'], 'id' | 'version'>
 
 /** Returns an error if the subject cannot accept a new version now, regardless of compatibility. */
 export function validateRegistration(
   registry: Registry,
   { subject, schema }: Candidate,
-  wanted: Wanted,
+  requested: RequestedIds,
 ): Rejection | undefined {
   const { mode } = registry.settingsOf(subject)
   const name = `The subject ${quoted(subject)}`
-  if (mode === 'IMPORT' && wanted.id === undefined)
+  if (mode === 'IMPORT' && requested.id === undefined)
     return notPermitted(`${name} is in IMPORT mode, which requires an ID with each schema.`)
-  if (mode === 'READWRITE' && wanted.id !== undefined)
+  if (mode === 'READWRITE' && requested.id !== undefined)
     return notPermitted(`${name} accepts a schema with an explicit ID only in IMPORT mode.`)
-  const gone = schema.references.find(
+  const deleted = schema.references.find(
     (one) => registry.version(one.subject, one.version)?.isDeleted === true,
   )
-  if (gone !== undefined && mode !== 'IMPORT')
+  if (deleted !== undefined && mode !== 'IMPORT')
     return reject(
       'INVALID_SCHEMA',
-      `The schema refers to version ${gone.version} of ${quoted(gone.subject)}, which is deleted.`,
+      `The schema refers to version ${deleted.version} of ${quoted(deleted.subject)}, which is deleted.`,
     )
   if (registry.textLength() + schema.text.length > textLengthMax)
     return notPermitted(
@@ -200,31 +205,31 @@ export interface LogIncarnation {
 export function decideRegister(
   registry: Registry,
   candidate: Candidate,
-  { life, wallMs, ...wanted }: Wanted & LogIncarnation,
+  { life, wallMs, ...requested }: RequestedIds & LogIncarnation,
 ): Decision<RegistryRecord, SubjectVersion> {
   const { subject } = candidate
   const next = (registry.versionsOf(subject).at(-1)?.version ?? 0) + 1
-  const version = wanted.version ?? next
+  const version = requested.version ?? next
   const isFree =
-    wanted.id === undefined ? version === next : registry.version(subject, version) === undefined
+    requested.id === undefined ? version === next : registry.version(subject, version) === undefined
   if (!isFree || version < 1 || version > schemaNumberMax)
     return notPermitted(
       `The subject ${quoted(subject)} cannot have version ${version}: its next version is ${next}.`,
     )
   const lastId = safeLastId(registry, { life, wallMs })
-  const twin = registry
+  const existing = registry
     .allVersions()
     .filter(
       ({ id, schema }) =>
-        id === (wanted.id ?? id) && candidate.isSame(schema) && !isAmbiguous(registry, id),
+        id === (requested.id ?? id) && candidate.isSame(schema) && !isAmbiguous(registry, id),
     )
     .sort((one, other) => one.id - other.id)[0]
-  const id = twin?.id ?? wanted.id ?? lastId + 1
-  const schema = twin?.schema ?? candidate.schema
+  const id = existing?.id ?? requested.id ?? lastId + 1
+  const schema = existing?.schema ?? candidate.schema
   const isTaken =
     registry.withId(id).length > 0 ||
     (registry.retired(id) ?? checksumOf(schema)) !== checksumOf(schema)
-  if (twin === undefined && isTaken)
+  if (existing === undefined && isTaken)
     return notPermitted(`ID ${id} is or was used by a different schema.`)
   if (id > schemaNumberMax)
     return notPermitted(
@@ -235,7 +240,7 @@ export function decideRegister(
     { type: 'last-id', value: { id: Math.max(id, lastId), life } },
     { type: 'version', subject, version, value },
   ]
-  return decided(records, shownVersion(value))
+  return decided(records, toSubjectVersion(value))
 }
 
 /**
@@ -246,11 +251,11 @@ export function decideRegister(
 export function safeLastId(registry: Registry, { life, wallMs }: LogIncarnation): number {
   const last = registry.lastId()
   if (last.life === life || last.id === 0) return last.id
-  const leapt =
+  const skipped =
     last.life === undefined
-      ? last.id + foreignLeap
-      : Math.max(last.id + lostLeap, Math.floor((wallMs - leapEpochMs) / 1000))
-  return Math.min(leapt, schemaNumberMax)
+      ? last.id + foreignIdGap
+      : Math.max(last.id + lostTailIdGap, Math.floor((wallMs - idEpochMs) / 1000))
+  return Math.min(skipped, schemaNumberMax)
 }
 
 export function checksumOf({ type, text, references }: SchemaText): number {

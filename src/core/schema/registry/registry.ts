@@ -13,7 +13,7 @@ import { type StateMachine } from '../../term/machine.ts'
 import { keyOf, type RegistryRecord, type StoredVersion } from './records.ts'
 
 type Subject = string | undefined
-type LeftOutReason = Extract<RegistryRecord, { type: 'left-out' }>['why']
+type SkipReason = Extract<RegistryRecord, { type: 'left-out' }>['why']
 
 export class Registry implements StateMachine<RegistryRecord> {
   readonly #subjects = new Map<string, Map<number, StoredVersion>>()
@@ -22,8 +22,8 @@ export class Registry implements StateMachine<RegistryRecord> {
   readonly #modes = new Map<Subject, SchemaMode>()
   readonly #retired = new Map<number, number>()
   /** The other serializations of a key that occur in the log, indexed by Confluent's serialization. */
-  readonly #spellings = new Map<string, Set<string>>()
-  readonly #leftOut = new Map<LeftOutReason, { count: number; readonly first: Offset }>()
+  readonly #rawKeys = new Map<string, Set<string>>()
+  readonly #skipped = new Map<SkipReason, { count: number; readonly first: Offset }>()
   #lastId = 0
   #incarnation: string | undefined
   #textLength = 0
@@ -31,7 +31,7 @@ export class Registry implements StateMachine<RegistryRecord> {
 
   replay(record: RegistryRecord, at: Offset): void {
     this.#replayedCount++
-    this.#noteSpelling(record)
+    this.#trackRawKey(record)
     switch (record.type) {
       case 'version':
         this.#put(record, record.value)
@@ -54,8 +54,8 @@ export class Registry implements StateMachine<RegistryRecord> {
         this.#retired.set(record.id, record.value)
         return
       case 'left-out': {
-        const { count, first } = this.#leftOut.get(record.why) ?? { count: 0, first: at }
-        this.#leftOut.set(record.why, { count: count + 1, first })
+        const { count, first } = this.#skipped.get(record.why) ?? { count: 0, first: at }
+        this.#skipped.set(record.why, { count: count + 1, first })
       }
     }
   }
@@ -95,14 +95,15 @@ export class Registry implements StateMachine<RegistryRecord> {
   }
 
   settingsOf(subject: Subject): Required<SchemaSettings> {
-    const ofAll = this.ownSettings(undefined)
+    const globalSettings = this.ownSettings(undefined)
     return {
       compatibility: 'BACKWARD',
       normalize: false,
       mode: 'READWRITE',
-      ...ofAll,
+      ...globalSettings,
       ...this.ownSettings(subject),
-      ...(ofAll.mode === 'READONLY_OVERRIDE' && subject !== undefined && { mode: ofAll.mode }),
+      ...(globalSettings.mode === 'READONLY_OVERRIDE' &&
+        subject !== undefined && { mode: globalSettings.mode }),
     }
   }
 
@@ -138,8 +139,8 @@ export class Registry implements StateMachine<RegistryRecord> {
     return this.#textLength
   }
 
-  leftOut(): ReadonlyMap<LeftOutReason, { readonly count: number; readonly first: Offset }> {
-    return this.#leftOut
+  skippedRecords(): ReadonlyMap<SkipReason, { readonly count: number; readonly first: Offset }> {
+    return this.#skipped
   }
 
   /**
@@ -147,17 +148,17 @@ export class Registry implements StateMachine<RegistryRecord> {
    * value would reappear.
    */
   tombstones(record: RegistryRecord): readonly RegistryRecord[] {
-    const others = [...(this.#spellings.get(keyOf(record)) ?? [])]
-    return [...others.map((spelledKey) => ({ ...record, spelledKey })), record]
+    const others = [...(this.#rawKeys.get(keyOf(record)) ?? [])]
+    return [...others.map((rawKey) => ({ ...record, spelledKey: rawKey })), record]
   }
 
-  #noteSpelling(record: RegistryRecord): void {
-    if (record.spelledKey === undefined) return
+  #trackRawKey(record: RegistryRecord): void {
+    if (record.rawKey === undefined) return
     const key = keyOf(record)
-    const spellings = this.#spellings.get(key) ?? new Set()
-    if ('value' in record) spellings.add(record.spelledKey)
-    else spellings.delete(record.spelledKey)
-    setOrDelete(this.#spellings, key, spellings.size > 0 ? spellings : undefined)
+    const rawKeys = this.#rawKeys.get(key) ?? new Set()
+    if ('value' in record) rawKeys.add(record.rawKey)
+    else rawKeys.delete(record.rawKey)
+    setOrDelete(this.#rawKeys, key, rawKeys.size > 0 ? rawKeys : undefined)
   }
 
   #put(

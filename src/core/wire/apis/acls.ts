@@ -6,7 +6,7 @@ import {
   patternTypeNumbers,
   permissionNumbers,
   resourceTypeNumbers,
-  wordOf,
+  nameOfCode,
 } from '../../security/numbers.ts'
 import { type Read } from '../schema.ts'
 import { createAclsApi, deleteAclsApi, describeAclsApi } from '../schemas/security.ts'
@@ -57,7 +57,8 @@ function filterOf(fields: FilterFields): AclFilter | 'none' {
   const parseEnum = <W extends string>(
     numbers: Readonly<Record<W, number>>,
     number: number,
-  ): W | undefined | 'none' => (number === any ? undefined : (wordOf(numbers, number) ?? 'none'))
+  ): W | undefined | 'none' =>
+    number === any ? undefined : (nameOfCode(numbers, number) ?? 'none')
   const resourceType = parseEnum(resourceTypeNumbers, fields.resourceTypeFilter)
   const patternType = parseEnum(filterPatternNumbers, fields.patternTypeFilter)
   const operation = parseEnum(operationNumbers, fields.operation)
@@ -136,10 +137,10 @@ export const createAcls = kafkaApi(createAclsApi, {
 })
 
 function aclOf(creation: Creation): Acl | ItemError {
-  const resourceType = wordOf(resourceTypeNumbers, creation.resourceType)
-  const patternType = wordOf(patternTypeNumbers, creation.resourcePatternType)
-  const operation = wordOf(operationNumbers, creation.operation)
-  const permission = wordOf(permissionNumbers, creation.permissionType)
+  const resourceType = nameOfCode(resourceTypeNumbers, creation.resourceType)
+  const patternType = nameOfCode(patternTypeNumbers, creation.resourcePatternType)
+  const operation = nameOfCode(operationNumbers, creation.operation)
+  const permission = nameOfCode(permissionNumbers, creation.permissionType)
   if (
     resourceType === undefined ||
     patternType === undefined ||

@@ -10,7 +10,7 @@ import { groupSettings } from '../../config/group-settings.ts'
 import { namesOf } from '../../config/kafka-names.ts'
 import { settings } from '../../config/settings.ts'
 import {
-  idleTopicSettings,
+  ignoredTopicSettings,
   isSettingKey,
   isTopicSettingKey,
   topicSettings,
@@ -73,5 +73,5 @@ export function isList(type: ResourceType, key: string): boolean {
 function settingOf(type: ResourceType, key: string): Setting | undefined {
   if (type === 'group') return ownEntry(groupSettings, key)
   if (type !== 'topic') return isSettingKey(key) ? settings[key] : undefined
-  return isTopicSettingKey(key) ? settings[topicSettings[key]] : ownEntry(idleTopicSettings, key)
+  return isTopicSettingKey(key) ? settings[topicSettings[key]] : ownEntry(ignoredTopicSettings, key)
 }

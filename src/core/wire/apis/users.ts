@@ -4,7 +4,7 @@
  */
 import { type ItemError } from '../../api/error-code.ts'
 import { type AlterUsersRequest } from '../../api/security.ts'
-import { mechanismNumbers, wordOf } from '../../security/numbers.ts'
+import { mechanismNumbers, nameOfCode } from '../../security/numbers.ts'
 import { credentialOf } from '../../security/scram.ts'
 import {
   alterUserScramCredentialsApi,
@@ -43,7 +43,7 @@ export const alterUserScramCredentials = kafkaApi(alterUserScramCredentialsApi, 
       ...deletions.map((deletion) => ({ ...deletion, credentialBy: undefined })),
       ...upsertions.map((upsertion) => ({ ...upsertion, credentialBy: upsertion })),
     ].flatMap(({ name, mechanism: number, credentialBy: salted }): readonly UserChange[] => {
-      const mechanism = wordOf(mechanismNumbers, number)
+      const mechanism = nameOfCode(mechanismNumbers, number)
       if (mechanism === undefined) {
         unsupportedUsers.add(name)
         return []

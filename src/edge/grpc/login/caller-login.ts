@@ -5,7 +5,7 @@
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import type { PasswordCredentials } from '../../../core/security/node-login.ts'
 import {
-  type Salting,
+  type SaltParameters,
   ScramClient,
   type ScramMechanism,
   scramMechanisms,
@@ -79,13 +79,13 @@ export class ScramAuthenticator implements ClientAuthenticator {
     const response = await exchange({ mechanism, session, authBytes: proof })
     if (!response.ok) return response
     const { lifetimeMs } = response.value
-    if (client.isGenuine(response.value.authBytes))
+    if (client.verifyServer(response.value.authBytes))
       return { ok: true, value: { session, lifetimeMs } }
     const message = `The server failed SCRAM verification for the user ${username}: it may be an impostor.`
     return reject('SASL_AUTHENTICATION_FAILED', message)
   }
 
-  async #saltedPassword(mechanism: ScramMechanism, salting: Salting): Promise<Uint8Array> {
+  async #saltedPassword(mechanism: ScramMechanism, salting: SaltParameters): Promise<Uint8Array> {
     const key = `${mechanism} ${salting.iterations} ${toBase64(salting.salt)}`
     const cached = this.#saltedPasswords.get(key)
     if (cached !== undefined) return cached

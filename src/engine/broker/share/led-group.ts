@@ -11,7 +11,11 @@ import {
   type ClaimShareStateRequest,
   type SharePartitionFetch,
 } from '../../../core/api/share-groups.ts'
-import { groupConfig, type GroupConfig, startRuleOf } from '../../../core/config/group-settings.ts'
+import {
+  groupConfig,
+  type GroupConfig,
+  parseStartRule,
+} from '../../../core/config/group-settings.ts'
 import { type MetadataImage } from '../../../core/metadata/image/image.ts'
 import { partitionKey } from '../../../core/replica/fetch-plan.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
@@ -130,7 +134,7 @@ export class LeaderShareGroup {
     const hosted = deps.partitions.find({ topicId, partition })
     const leader = hosted?.state.leader()
     if (hosted === undefined || leader === undefined) return notLeader
-    const rule = from ?? startRuleOf(this.config()['share.auto.offset.reset']) ?? 'latest'
+    const rule = from ?? parseStartRule(this.config()['share.auto.offset.reset']) ?? 'latest'
     const start: OffsetQuestion =
       typeof rule === 'string'
         ? { type: rule }

@@ -11,7 +11,7 @@ import {
 } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type SaveShareStateRequest } from '../../../core/api/share-groups.ts'
-import { type GroupConfig, releaseWaitMs } from '../../../core/config/group-settings.ts'
+import { type GroupConfig, releaseBackoffMs } from '../../../core/config/group-settings.ts'
 import { batchBytes, verifyBatch } from '../../../core/record/batch-header.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { Acquisition, type FetchBudget, hasBudget } from '../../../core/replica/share/hand-out.ts'
@@ -126,7 +126,7 @@ export class LeaderSharePartition {
       nowMs: this.#deps.ports.clock.nowMs(),
       openCountMax: config['share.partition.max.record.locks'],
       deliveryCountMax: config['share.delivery.count.limit'],
-      releaseWaitMs: (deliveryCount) => releaseWaitMs(config, deliveryCount),
+      releaseWaitMs: (deliveryCount) => releaseBackoffMs(config, deliveryCount),
       hasDeadLetters: config['errors.deadletterqueue.topic.name'] !== '',
     }
   }

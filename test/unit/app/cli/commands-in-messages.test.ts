@@ -128,7 +128,7 @@ test('every setting in a properties block of the docs is known and takes effect'
       string
     >
     const parsed = parseSettings([{ source: 'file', where: page, values }])
-    return parsed.ok ? parsed.remarks : [parsed.message]
+    return parsed.ok ? parsed.warnings : [parsed.message]
   })
   expect(wrong).toEqual([])
   expect(blocks.length).toBeGreaterThan(4)

@@ -7,7 +7,7 @@ import { readConfig } from '../../../../src/app/config/read-config.ts'
 import { declarationOf } from '../../../../src/core/config/parse.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
 import { isSettingKey } from '../../../../src/core/config/topic-settings.ts'
-import { isSecret, shownSettingValue } from '../../../../src/core/config/value.ts'
+import { isSecret, displaySettingValue } from '../../../../src/core/config/value.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { openNodeTls } from '../../../../src/edge/tls/node-tls.ts'
 import { nodeSecurity } from '../../../../src/engine/node/node-security.ts'
@@ -55,7 +55,7 @@ async function shownAt(input: {
     const read = await readConfig(input)
     shown.push(...read.remarks)
     shown.push(
-      ...read.sourced.map(({ key, value }) => shownSettingValue(declarationOf(key), value)),
+      ...read.sourced.map(({ key, value }) => displaySettingValue(declarationOf(key), value)),
     )
     const images = new MetadataPublisher()
     const parts = { settings: read.settings, images, isCaughtUp: () => true }

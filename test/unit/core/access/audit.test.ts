@@ -8,7 +8,7 @@ import { auditEvents, type AuditEvent } from '../../../../src/core/access/audit.
 import { arbitraries } from '../../edge/grpc/arbitraries.ts'
 
 /** Routine traffic of clients and nodes, which is not audited. */
-const everyday: readonly ApiName[] = [
+const notAudited: readonly ApiName[] = [
   ...(['produce', 'init-producer-id', 'replica-fetch'] as const),
   ...(['consumer-group-heartbeat', 'streams-group-heartbeat', 'heartbeat'] as const),
   ...(['share-group-heartbeat', 'share-fetch', 'join-group', 'sync-group'] as const),
@@ -16,7 +16,7 @@ const everyday: readonly ApiName[] = [
   ...(['add-partitions-to-transaction', 'add-offsets-to-transaction', 'end-transaction'] as const),
 ]
 const changing = apisOfBrokers().filter(
-  (api) => operationOf(api).isRead !== true && !everyday.includes(api),
+  (api) => operationOf(api).isRead !== true && !notAudited.includes(api),
 )
 
 const caller = { principal: 'User:ann', peer: '10.0.0.1:99', nameOf: () => 'orders' }

@@ -20,7 +20,7 @@ function accessOf(operation: Acl['operation']): Parameters<(typeof guards)['get-
   const authorizer = new Authorizer({
     image: () => image,
     superUsers: new Set(),
-    allowsUnlisted: false,
+    allowsIfNoAcl: false,
   })
   return present(authorizer.accessOf('User:ann', '127.0.0.1:1'), 'the permissions of a user')
 }
@@ -65,8 +65,8 @@ test('Read on a topic allows getting any schema by ID, but listing only visible 
     isDeleted: false,
     schema,
   }))
-  const ruling = guards['list-schemas'](reader, {})
-  expect(ruling && 'complete' in ruling && ruling.complete({ versions })).toEqual({
+  const decision = guards['list-schemas'](reader, {})
+  expect(decision && 'complete' in decision && decision.complete({ versions })).toEqual({
     versions: versions.slice(1),
   })
 })

@@ -16,9 +16,9 @@ function layers(configs: Readonly<Record<string, Readonly<Record<string, string>
 }
 
 test('without dynamic configs the static settings apply, and each value reports its source', () => {
-  const viewer = { nodeId: 1, settings: settingsWith({ 'fetch.max.bytes': 4096 }) }
-  expect(dynamicSetting(layers({}), viewer, 'fetch.max.bytes')).toBe(4096)
-  const described = describeNodeConfig(layers({ 'broker/1': { 'num.partitions': '3' } }), viewer)
+  const node = { nodeId: 1, settings: settingsWith({ 'fetch.max.bytes': 4096 }) }
+  expect(dynamicSetting(layers({}), node, 'fetch.max.bytes')).toBe(4096)
+  const described = describeNodeConfig(layers({ 'broker/1': { 'num.partitions': '3' } }), node)
   const entry = (key: string): unknown => described.find((candidate) => candidate.key === key)
   expect(entry('fetch.max.bytes')).toMatchObject({ value: '4096', source: 'static' })
   expect(entry('num.partitions')).toMatchObject({ value: '3', source: 'broker' })
@@ -34,12 +34,12 @@ test('a broker config applies only to that broker', () => {
 })
 
 test('min.insync.replicas never comes from a node’s config file, so all nodes agree on it', () => {
-  const viewer = { nodeId: 1, settings: settingsWith({ 'min.insync.replicas': 1 }) }
+  const node = { nodeId: 1, settings: settingsWith({ 'min.insync.replicas': 1 }) }
   expect(minInsyncReplicas(layers({}), { name: 't', replicaCount: 3 })).toBe(2)
-  expect(topicConfig(layers({}), viewer, 't')['min.insync.replicas']).toBe(-1)
+  expect(topicConfig(layers({}), node, 't')['min.insync.replicas']).toBe(-1)
   const inCluster = layers({ 'cluster/': { 'min.insync.replicas': '3' } })
   expect(minInsyncReplicas(inCluster, { name: 't', replicaCount: 3 })).toBe(3)
-  const described = describeTopicConfig(inCluster, viewer, { name: 't', replicaCount: 3 })
+  const described = describeTopicConfig(inCluster, node, { name: 't', replicaCount: 3 })
   expect(described.find(({ key }) => key === 'min.insync.replicas')).toMatchObject({
     value: '3',
     source: 'cluster',
@@ -48,6 +48,6 @@ test('min.insync.replicas never comes from a node’s config file, so all nodes 
 
 test('a stored value that this release rejects falls back to the default', () => {
   const odd = layers({ 'topic/t': { 'segment.bytes': 'many' } })
-  const viewer = { nodeId: 1, settings: settingsWith() }
-  expect(topicConfig(odd, viewer, 't')['segment.bytes']).toBe(settingsWith()['log.segment.bytes'])
+  const node = { nodeId: 1, settings: settingsWith() }
+  expect(topicConfig(odd, node, 't')['segment.bytes']).toBe(settingsWith()['log.segment.bytes'])
 })

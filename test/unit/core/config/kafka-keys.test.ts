@@ -9,7 +9,7 @@ import { checkConfig } from '../../../../src/core/controller/config/check.ts'
 import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
 
 const golden = new URL('../../../golden/config/broker-of-kafka-4.3.txt', import.meta.url)
-const kafkas = readFileSync(golden, 'utf8')
+const kafkaSettings = readFileSync(golden, 'utf8')
   .split('\n')
   .filter((line) => line !== '' && !line.startsWith('#'))
   .map((line) => {
@@ -24,22 +24,26 @@ const secured = {
 }
 
 /** Returns `applied`, `ignored`, `fails startup`, or an unexpected error message. */
-function fate(key: string, value: string, others: Readonly<Record<string, string>> = {}): string {
+function outcomeOf(
+  key: string,
+  value: string,
+  others: Readonly<Record<string, string>> = {},
+): string {
   const values = { ...others, [key]: value }
   const parsed = parseSettings([{ source: 'file', where: 'node.properties', values }])
   if (!parsed.ok) {
     const isRejection = parsed.message.startsWith(`Setting ${key} `)
     return isRejection && !parsed.message.includes('unknown') ? 'fails startup' : parsed.message
   }
-  const isIdle = parsed.remarks.some(
-    (remark) => remark.split(/[\s,]+/).includes(key) || remark.endsWith(` ${key}.`),
+  const isIgnored = parsed.warnings.some(
+    (warning) => warning.split(/[\s,]+/).includes(key) || warning.endsWith(` ${key}.`),
   )
-  return isIdle ? 'ignored' : 'applied'
+  return isIgnored ? 'ignored' : 'applied'
 }
 
 test('without security, only the policy classes prevent startup', () => {
-  const fates = kafkas.map(({ key, value }) => [key, fate(key, value)])
-  expect(fates.filter(([, one]) => one !== 'applied' && one !== 'ignored')).toEqual([
+  const outcomes = kafkaSettings.map(({ key, value }) => [key, outcomeOf(key, value)])
+  expect(outcomes.filter(([, one]) => one !== 'applied' && one !== 'ignored')).toEqual([
     ['alter.config.policy.class.name', 'fails startup'],
     ['create.topic.policy.class.name', 'fails startup'],
   ])
@@ -50,13 +54,13 @@ const mayStop = /^(ssl|sasl|authorizer)\.|^principal\.builder\.class$|\.policy\.
 test.each(['', 'listener.name.client.', 'listener.name.client.plain.'])(
   'with SASL and ACLs, only security settings prevent startup (prefix "%s")',
   (prefix) => {
-    const wrong = kafkas.flatMap(({ key, value }) => {
-      const one = fate(prefix + key, value, secured)
+    const unexpected = kafkaSettings.flatMap(({ key, value }) => {
+      const one = outcomeOf(prefix + key, value, secured)
       const isExpected =
         ['applied', 'ignored'].includes(one) || (one === 'fails startup' && mayStop.test(key))
       return isExpected ? [] : [`${key}: ${one}`]
     })
-    expect(wrong).toEqual([])
+    expect(unexpected).toEqual([])
   },
 )
 
@@ -64,7 +68,7 @@ test.each(['', 'listener.name.client.', 'listener.name.client.plain.'])(
 const fixed = ['log.flush.interval.ms', 'config.providers']
 
 test('Kafka’s cluster-wide dynamic configs are accepted', () => {
-  const rejected = kafkas.flatMap(({ key, changed, value }) => {
+  const rejected = kafkaSettings.flatMap(({ key, changed, value }) => {
     if (changed !== 'cluster-wide' || fixed.includes(key)) return []
     const config = fromKafka('cluster', { name: key, value })
     const checked = checkConfig({ type: 'cluster', name: '' }, config.name, config.value)
@@ -79,7 +83,7 @@ test('no per-broker Kafka config is reported as unknown, and passwords are not s
     const checked = checkConfig({ type: 'broker', name: '1' }, config.name, config.value)
     return checked.ok ? '' : checked.message
   }
-  const changeable = kafkas.filter(({ changed }) => changed === 'per-broker')
+  const changeable = kafkaSettings.filter(({ changed }) => changed === 'per-broker')
   expect(changeable.filter(({ key }) => rejectionOf(key).includes('is not a config'))).toEqual([])
   expect(rejectionOf('sasl.kerberos.min.time.before.relogin')).toBe('')
   for (const key of ['zookeeper.ssl.keystore.password', 'password.encoder.secret'])

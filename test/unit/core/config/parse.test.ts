@@ -1,7 +1,7 @@
 /** Tests the parsing of settings: precedence, limits and error messages. */
 import { expect, test } from 'vitest'
 import { settingOfListener } from '../../../../src/core/config/listener-settings.ts'
-import { shownSettingValue } from '../../../../src/core/config/value.ts'
+import { displaySettingValue } from '../../../../src/core/config/value.ts'
 import {
   declarationOf,
   environmentLayer,
@@ -98,7 +98,7 @@ test('Kubernetes service variables are skipped, and other unknown variables are 
   }
   const read = environmentLayer({ ...ofKubernetes, SLUICE_HOME: '/opt/sluice' }, [])
   expect(read).toMatchObject({ layer: { values: {} }, unknownVariables: ['SLUICE_HOME'] })
-  expect(parseSettings([read.layer])).toMatchObject({ ok: true, remarks: [] })
+  expect(parseSettings([read.layer])).toMatchObject({ ok: true, warnings: [] })
 })
 
 test('Kafka aliases are converted, and Kafka settings without effect produce a warning', () => {
@@ -129,7 +129,7 @@ test('Kafka aliases are converted, and Kafka settings without effect produce a w
     'log.flush.interval.ms': Number.MAX_SAFE_INTEGER,
     'log.cleaner.io.max.bytes.per.second': -1,
   })
-  expect(parsed.remarks).toEqual([
+  expect(parsed.warnings).toEqual([
     'Kafka settings in node.properties that are accepted but ignored: num.io.threads, sasl.kerberos.service.name.',
   ])
   const own = parseSettings([file({ 'log.retention.hours': '2', 'log.retention.ms': '7' })])
@@ -164,8 +164,8 @@ test('passwords are read literally and never shown', () => {
   const parsed = parseSettings([file({ 'ssl.key.password': 'a"' })])
   if (!parsed.ok) throw new Error(parsed.message)
   expect(parsed.settings['ssl.key.password']).toBe('a"')
-  expect(shownSettingValue(declarationOf('ssl.key.password'), 'a"')).toBe('[hidden]')
-  expect(shownSettingValue(declarationOf('ssl.key.password'), '')).toBe('')
+  expect(displaySettingValue(declarationOf('ssl.key.password'), 'a"')).toBe('[hidden]')
+  expect(displaySettingValue(declarationOf('ssl.key.password'), '')).toBe('')
 })
 
 test('quotes around a value are removed, and an unbalanced quote is rejected', () => {

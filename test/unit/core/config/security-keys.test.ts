@@ -53,7 +53,7 @@ const variables = (values: Readonly<Record<string, string>>): SettingLayer =>
   environmentLayer(values, []).layer
 
 /** Returns `works` if the value is effective, and `refused` if the error names the key as the user wrote it. */
-function fate(layer: SettingLayer, key: string, value: string): string {
+function outcomeOf(layer: SettingLayer, key: string, value: string): string {
   const parsed = parseSettings([layer, file(secured)])
   if (!parsed.ok) {
     const name = layer.source === 'environment' ? variable(key) : key
@@ -68,25 +68,25 @@ function fate(layer: SettingLayer, key: string, value: string): string {
 const listeners = ['', 'sasl_ssl', 'my_net', 'my-lan', 'client']
 
 test.each(
-  keys.flatMap(([key, value, isOfNode]) =>
-    (isOfNode ? [''] : listeners).map((listener) => ({
+  keys.flatMap(([key, value, isNodeOnly]) =>
+    (isNodeOnly ? [''] : listeners).map((listener) => ({
       key: listener === '' ? key : `listener.name.${listener}.${key}`,
       value,
     })),
   ),
 )('$key is enforced or rejected', ({ key, value }) => {
-  const fates = [
-    fate(file({ [key]: value }), key, value),
-    fate(variables({ [variable(key)]: value }), key, value),
+  const outcomes = [
+    outcomeOf(file({ [key]: value }), key, value),
+    outcomeOf(variables({ [variable(key)]: value }), key, value),
   ]
-  expect(fates).toEqual([expect.stringMatching(/^(works|refused)$/), fates[0]])
+  expect(outcomes).toEqual([expect.stringMatching(/^(works|refused)$/), outcomes[0]])
 })
 
 test('a JAAS config with a listener and mechanism prefix is rejected unless it equals the node’s', () => {
   const jaasConfig = 'X required username="a" password="b";'
   const key = 'listener.name.my_net.scram-sha-256.sasl.jaas.config'
-  expect(fate(file({ [key]: jaasConfig }), key, jaasConfig)).toBe('refused')
-  expect(fate(variables({ [variable(key)]: jaasConfig }), key, jaasConfig)).toBe('refused')
+  expect(outcomeOf(file({ [key]: jaasConfig }), key, jaasConfig)).toBe('refused')
+  expect(outcomeOf(variables({ [variable(key)]: jaasConfig }), key, jaasConfig)).toBe('refused')
   const same = { [key]: jaasConfig, 'sasl.jaas.config': jaasConfig }
   expect(parseSettings([file({ ...secured, ...same })])).toMatchObject({ ok: true })
 })
@@ -116,15 +116,15 @@ test.each([
   ['sasl.oauthbearer.expected.audiance', 'sasl.oauthbearer.expected.audience'],
   ['listener.name.my_nett.ssl.client.auth', 'my_net'],
   ['listener.name.client.ssl.client.auht', ''],
-])('a misspelled security key is rejected: %s', (key, meant) => {
+])('a misspelled security key is rejected: %s', (key, suggestion) => {
   const parsed = parseSettings([file({ ...secured, [key]: 'required' })])
   expect(parsed.ok || parsed.message).toContain(key)
-  expect(parsed.ok || parsed.message).toContain(meant)
+  expect(parsed.ok || parsed.message).toContain(suggestion)
 })
 
 test('a key for an unknown listener is rejected unless the protocol map has that listener', () => {
   const key = 'listener.name.elsewhere.ssl.client.auth'
-  expect(fate(variables({ [variable(key)]: 'required' }), key, 'required')).toBe('refused')
+  expect(outcomeOf(variables({ [variable(key)]: 'required' }), key, 'required')).toBe('refused')
   const stray = parseSettings([file({ ...secured, [key]: 'required' })])
   expect(stray.ok || stray.message).toMatch(/elsewhere.*listener\.security\.protocol\.map/)
   const mapKey = 'listener.security.protocol.map'
@@ -141,7 +141,7 @@ test.each([
   ['SSL', 'SASL_SSL', true],
   ['SSLL', 'PLAINTEXT', false],
   ['ssl', 'SSL', true],
-])('inter-broker protocol %s on a %s listener is accepted: %s', (requested, mapped, isTaken) => {
+])('inter-broker protocol %s on a %s listener is accepted: %s', (requested, mapped, isAccepted) => {
   const key = 'security.inter.broker.protocol'
   const values = {
     'inter.broker.listener.name': 'CLIENT',
@@ -149,7 +149,7 @@ test.each([
     [key]: requested,
   }
   const parsed = parseSettings([file(values)])
-  expect(parsed.ok || parsed.message).toEqual(isTaken || expect.stringContaining(key))
+  expect(parsed.ok || parsed.message).toEqual(isAccepted || expect.stringContaining(key))
 })
 
 test('an inter-broker protocol that a higher layer overrides does not prevent startup', () => {
@@ -163,14 +163,14 @@ test('a security key with its default value, or for an unused feature, does not 
     'connections.max.reauth.ms': '1000',
     'principal.builder.class': 'com.example.Names',
   }
-  expect(parseSettings([file(plain)])).toMatchObject({ ok: true, remarks: [expect.anything()] })
-  const idle = {
+  expect(parseSettings([file(plain)])).toMatchObject({ ok: true, warnings: [expect.anything()] })
+  const defaults = {
     'connections.max.reauth.ms': '0',
     'ssl.protocol': 'TLSv1.3',
     'sasl.mechanism.inter.broker.protocol': 'SCRAM-SHA-256',
     'create.topic.policy.class.name': '',
   }
-  expect(parseSettings([file({ ...secured, ...idle })])).toMatchObject({ ok: true })
+  expect(parseSettings([file({ ...secured, ...defaults })])).toMatchObject({ ok: true })
 })
 
 test.each([
@@ -178,6 +178,6 @@ test.each([
   ['https://sluice.example.com', false],
   ['sluice.example.com:7080', false],
   ['*.example.com', false],
-])('http.host.names accepts only bare host names: %s', (names, isTaken) => {
-  expect(parseSettings([file({ 'http.host.names': names })]).ok).toBe(isTaken)
+])('http.host.names accepts only bare host names: %s', (names, isAccepted) => {
+  expect(parseSettings([file({ 'http.host.names': names })]).ok).toBe(isAccepted)
 })

@@ -1,9 +1,9 @@
 /** Tests the parsing and validation of `listener.security.protocol.map`. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { protocolOf, wrongProtocolMap } from '../../../../src/core/config/security-protocol.ts'
+import { protocolOf, validateProtocolMap } from '../../../../src/core/config/security-protocol.ts'
 
-type Mapped = Parameters<typeof wrongProtocolMap>[0]
+type Mapped = Parameters<typeof validateProtocolMap>[0]
 
 const mapped = (...entries: readonly string[]): Mapped => ({
   'listener.security.protocol.map': entries,
@@ -19,14 +19,14 @@ test('a listener’s protocol comes from the map, then from its name, and defaul
 })
 
 test('a map with an invalid, duplicate or missing entry is rejected', () => {
-  expect(wrongProtocolMap(mapped(), ['CLIENT', 'CONTROLLER'])).toBe(undefined)
-  expect(wrongProtocolMap(mapped('client:SSL', 'SSL:SSL'), ['CLIENT', 'SSL'])).toBe(undefined)
-  expect(wrongProtocolMap(mapped('CLIENT:TLS'), ['CLIENT'])).toContain("not 'CLIENT:TLS'")
-  expect(wrongProtocolMap(mapped('A:PLAINTEXT:SSL'), [])).toContain("not 'A:PLAINTEXT:SSL'")
-  expect(wrongProtocolMap(mapped('A:SSL', 'a:SSL'), [])).toContain('lists A twice')
-  expect(wrongProtocolMap(mapped('CLEINT:SSL'), ['CLIENT'])).toContain('add CLIENT:PLAINTEXT')
+  expect(validateProtocolMap(mapped(), ['CLIENT', 'CONTROLLER'])).toBe(undefined)
+  expect(validateProtocolMap(mapped('client:SSL', 'SSL:SSL'), ['CLIENT', 'SSL'])).toBe(undefined)
+  expect(validateProtocolMap(mapped('CLIENT:TLS'), ['CLIENT'])).toContain("not 'CLIENT:TLS'")
+  expect(validateProtocolMap(mapped('A:PLAINTEXT:SSL'), [])).toContain("not 'A:PLAINTEXT:SSL'")
+  expect(validateProtocolMap(mapped('A:SSL', 'a:SSL'), [])).toContain('lists A twice')
+  expect(validateProtocolMap(mapped('CLEINT:SSL'), ['CLIENT'])).toContain('add CLIENT:PLAINTEXT')
   const controllers = { ...mapped('CLIENT:SSL'), 'controller.listener.names': ['CONTROLLER'] }
-  expect(wrongProtocolMap(controllers, ['CLIENT'])).toContain('the listener CONTROLLER')
+  expect(validateProtocolMap(controllers, ['CLIENT'])).toContain('the listener CONTROLLER')
 })
 
 test('a map entry is split at its last colon, as in Kafka, or is rejected', () => {
@@ -37,7 +37,7 @@ test('a map entry is split at its last colon, as in Kafka, or is rejected', () =
       fc.constantFrom(':SSL', ': ssl', ':SSL:', ':SSL:a'),
       (start, end) => {
         const entry = `A${start}${end}`
-        if (wrongProtocolMap(mapped(entry), []) !== undefined) return
+        if (validateProtocolMap(mapped(entry), []) !== undefined) return
         const at = entry.lastIndexOf(':')
         expect(protocolOf(mapped(entry), entry.slice(0, at).trim())).toBe(
           entry

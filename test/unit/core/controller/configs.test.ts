@@ -1,7 +1,7 @@
 /** Tests how the controller validates and stores dynamic configs and quotas, and their order of precedence. */
 import { expect, test } from 'vitest'
 import { type ConfigResource } from '../../../../src/core/api/cluster-admin.ts'
-import { describeQuotas, quotaInForce } from '../../../../src/core/config/client-quotas.ts'
+import { describeQuotas, effectiveQuota } from '../../../../src/core/config/client-quotas.ts'
 import { describeTopicConfig, topicConfig } from '../../../../src/core/config/effective-config.ts'
 import { ControllerHarness, settingsWith } from '../../../golden/controller/clerk.ts'
 
@@ -55,7 +55,7 @@ test('a client uses its own quotas and falls back to the default client quotas',
   expect(codeOf(harness, client, 'consumer_byte_rate', '0')).toBe('INVALID_CONFIG')
   expect(codeOf(harness, client, 'connection_creation_rate', '10')).toBe('INVALID_CONFIG')
   const rateOf = (clientId: string): number | undefined =>
-    quotaInForce(harness.image(), { user: 'ann', clientId }, 'producer_byte_rate')?.value
+    effectiveQuota(harness.image(), { user: 'ann', clientId }, 'producer_byte_rate')?.value
   expect(rateOf('billing/eu')).toBe(1000)
   expect(rateOf('other')).toBe(50)
   expect(describeQuotas(harness.image(), { type: 'client', name: 'billing/eu' })).toMatchObject([

@@ -4,11 +4,14 @@ import { expect, test } from 'vitest'
 import { parseAvro } from '../../../../src/core/schema/avro/parse.ts'
 import { type AvroType } from '../../../../src/core/schema/avro/types.ts'
 import { avroFromJson, avroToJson } from '../../../../src/core/schema/avro/values.ts'
-import { Effort } from '../../../../src/core/schema/bounds.ts'
+import { StepBudget } from '../../../../src/core/schema/bounds.ts'
 import { parseJson, printJson } from '../../../../src/core/schema/json-value.ts'
 
 const parsed = (schema: unknown): AvroType =>
-  parseAvro({ text: JSON.stringify(schema), imports: [] }, { effort: new Effort(), isNew: true })
+  parseAvro(
+    { text: JSON.stringify(schema), imports: [] },
+    { budget: new StepBudget(), isNew: true },
+  )
 
 const item = { type: 'record', name: 'Item', fields: [{ name: 'string', type: 'string' }] }
 const order = {

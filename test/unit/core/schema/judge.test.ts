@@ -36,7 +36,7 @@ const closed = (properties: object, more = {}): object => ({
 const open = (properties: object, more = {}): object => ({ type: 'object', properties, ...more })
 const proto = (body: string, rest = ''): string =>
   `syntax = "proto3"; ${rest} message Order { ${body} }`
-const [text, whole, number] = [{ type: 'string' }, { type: 'integer' }, { type: 'number' }]
+const [text, integer, number] = [{ type: 'string' }, { type: 'integer' }, { type: 'number' }]
 
 test('an Avro incompatibility names the field at any depth', () => {
   const order = (price: string): object =>
@@ -75,7 +75,7 @@ describe('JSON Schema: the wider schema can read the narrower one, but not vice 
   test.each<[string, object, object, string]>([
     [
       'integer to number',
-      whole,
+      integer,
       number,
       '$ is number in the writer schema but integer in the reader schema',
     ],
@@ -135,7 +135,7 @@ describe('JSON Schema: the wider schema can read the narrower one, but not vice 
     ],
     [
       'wider additionalProperties',
-      open({}, { additionalProperties: whole }),
+      open({}, { additionalProperties: integer }),
       open({}, { additionalProperties: number }),
       '$.*',
     ],
@@ -157,28 +157,38 @@ describe('JSON Schema: the wider schema can read the narrower one, but not vice 
       open({}),
       '$.a depends on b',
     ],
-    ['wider items', { type: 'array', items: whole }, { type: 'array', items: number }, '$[]'],
+    ['wider items', { type: 'array', items: integer }, { type: 'array', items: number }, '$[]'],
     ['no uniqueItems', { type: 'array', uniqueItems: true }, { type: 'array' }, 'uniqueItems'],
     ['a lower minItems', { type: 'array', minItems: 1 }, { type: 'array' }, 'minItems'],
-    ['an item added to a closed tuple', tuple([text], false), tuple([text, whole], false), '$[1]'],
-    ['an item removed from an open tuple', tuple([text, whole], true), tuple([text], true), '$[1]'],
+    [
+      'an item added to a closed tuple',
+      tuple([text], false),
+      tuple([text, integer], false),
+      '$[1]',
+    ],
+    [
+      'an item removed from an open tuple',
+      tuple([text, integer], true),
+      tuple([text], true),
+      '$[1]',
+    ],
     [
       'an added alternative',
-      { oneOf: [text, whole] },
-      { oneOf: [text, whole, { type: 'null' }] },
+      { oneOf: [text, integer] },
+      { oneOf: [text, integer, { type: 'null' }] },
       'null',
     ],
-    ['a schema wrapped in anyOf', text, { anyOf: [whole, text] }, 'integer'],
+    ['a schema wrapped in anyOf', text, { anyOf: [integer, text] }, 'integer'],
     [
       'a part removed from allOf',
       { allOf: [text, { maxLength: 2 }] },
       { allOf: [text] },
       'maxLength',
     ],
-    ['a not that excludes less', { not: number }, { not: whole }, 'excludes more'],
+    ['a not that excludes less', { not: number }, { not: integer }, 'excludes more'],
     [
       'within a recursive type',
-      tree(whole),
+      tree(integer),
       tree(number),
       '$.value is number in the writer schema',
     ],
@@ -207,7 +217,7 @@ describe('JSON Schema: the wider schema can read the narrower one, but not vice 
   })
 
   test('a $ref resolves to a referenced schema', () => {
-    const imports = [{ name: 'money.json', text: textOf({ $defs: { cents: whole } }) }]
+    const imports = [{ name: 'money.json', text: textOf({ $defs: { cents: integer } }) }]
     const price = closed({ price: { $ref: 'money.json#/$defs/cents' } })
     expect(verdict('JSON', price, closed({ price: number }), imports)).toContain(
       '$.price is number in the writer schema',

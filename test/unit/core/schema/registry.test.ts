@@ -10,7 +10,7 @@ import { type SchemaText } from '../../../../src/core/api/schemas.ts'
 import { decideConfigure, decideDelete } from '../../../../src/core/schema/registry/changes.ts'
 import { listVersions } from '../../../../src/core/schema/registry/reads.ts'
 import { registryCodec, type RegistryRecord } from '../../../../src/core/schema/registry/records.ts'
-import { decideRegister, sameness } from '../../../../src/core/schema/registry/registration.ts'
+import { decideRegister, schemaMatcher } from '../../../../src/core/schema/registry/registration.ts'
 import { Registry } from '../../../../src/core/schema/registry/registry.ts'
 import { type Decision, type KeyedRecord } from '../../../../src/core/term/machine.ts'
 
@@ -43,7 +43,7 @@ function run(random: Random): number {
   let backup: KeyedRecord[] | undefined
   let registry = new Registry()
   let now = { life: 'first', wallMs: Date.UTC(2027, 0) }
-  const meanings = new Map<number, string>()
+  const schemasById = new Map<number, string>()
   const perform = <T>(decision: Decision<RegistryRecord, T>): T | undefined => {
     if (!decision.ok) return undefined
     for (const record of decision.records)
@@ -56,15 +56,15 @@ function run(random: Random): number {
     now = { ...now, wallMs: now.wallMs + 2000 }
     if (kind < 9) {
       const schema: SchemaText = { type: 'AVRO', text: `"${random.below(30)}"`, references: [] }
-      const isSame = sameness(schema, { formsOf: () => undefined, isNormalized: false })
+      const isSame = schemaMatcher(schema, { formsOf: () => undefined, isNormalized: false })
       // A restored log cannot know which IDs it lost, so explicit IDs are used only before the first restore.
       const chosen = kind === 0 && now.life === 'first' ? { id: 1 + random.below(12) } : {}
       const id = perform(
         decideRegister(registry, { subject, schema, isSame }, { ...now, ...chosen }),
       )?.id
       if (id === undefined) continue
-      expect(meanings.get(id) ?? schema.text).toBe(schema.text)
-      meanings.set(id, schema.text)
+      expect(schemasById.get(id) ?? schema.text).toBe(schema.text)
+      schemasById.set(id, schema.text)
     } else if (kind < 16) {
       const version = random.chance(0.5) ? {} : { version: 1 + random.below(4) }
       perform(decideDelete(registry, { subject, ...version, isPermanent: random.chance(0.6) }, now))
@@ -85,9 +85,9 @@ function run(random: Random): number {
       log = [...backup]
       registry = replayed(log)
       now = { ...now, life: `restored at ${step}` }
-    } else if (meanings.size > 0) backup = [...log]
+    } else if (schemasById.size > 0) backup = [...log]
   }
-  return meanings.size
+  return schemasById.size
 }
 
 test('an ID is never assigned to a second schema, and a compacted log replays to the same state', () => {

@@ -7,7 +7,7 @@ import {
   operationNames,
   type Resource,
 } from '../../../../src/core/security/acl.ts'
-import { AclIndex, type Caller, type Verdict } from '../../../../src/core/security/acl-index.ts'
+import { AclIndex, type Caller, type AclDecision } from '../../../../src/core/security/acl-index.ts'
 
 const allowed: Acl = {
   resourceType: 'topic',
@@ -22,7 +22,11 @@ const ann = { principal: 'User:ann', host: '10.0.0.1' }
 const bob = { principal: 'User:bob', host: '10.0.0.1' }
 const orders: Resource = { type: 'topic', name: 'orders' }
 
-function decide(acls: readonly Acl[], operation: RequestOperation, caller: Caller = ann): Verdict {
+function decide(
+  acls: readonly Acl[],
+  operation: RequestOperation,
+  caller: Caller = ann,
+): AclDecision {
   return new AclIndex(acls).decide(caller, operation, orders)
 }
 
@@ -49,7 +53,7 @@ test('a resource with an ACL for another principal is denied by default', () => 
 test('an operation is allowed on some topic unless deny ACLs cover every allowed topic', () => {
   const write: Acl = { ...allowed, operation: 'write' }
   const some = (...acls: readonly Acl[]): boolean =>
-    new AclIndex(acls).allowsSome(ann, 'write', 'topic')
+    new AclIndex(acls).allowsAny(ann, 'write', 'topic')
   const denied: Acl = { ...write, permission: 'deny' }
   expect(some(write)).toBe(true)
   expect(some(allowed)).toBe(false)
@@ -66,20 +70,20 @@ function decideNaively(
   caller: Caller,
   operation: RequestOperation,
   resource: Resource,
-): Verdict {
-  const about = acls.filter(
+): AclDecision {
+  const applicable = acls.filter(
     ({ resourceType, patternType, name }) =>
       resourceType === resource.type &&
       (patternType === 'prefixed'
         ? resource.name.startsWith(name)
         : name === '*' || name === resource.name),
   )
-  const theirs = about.filter(
+  const matching = applicable.filter(
     ({ principal, host }) =>
       [caller.principal, 'User:*'].includes(principal) && [caller.host, '*'].includes(host),
   )
   const isOf = (permission: string, operations: readonly string[]): boolean =>
-    theirs.some((acl) => acl.permission === permission && operations.includes(acl.operation))
+    matching.some((acl) => acl.permission === permission && operations.includes(acl.operation))
   if (isOf('deny', ['all', operation])) return 'denied'
   const sufficient: readonly string[] =
     operation === 'describe'
@@ -88,7 +92,7 @@ function decideNaively(
         ? ['all', 'describe-configs', 'alter-configs']
         : ['all', operation]
   if (isOf('allow', sufficient)) return 'allowed'
-  return about.length === 0 ? 'none' : 'denied'
+  return applicable.length === 0 ? 'none' : 'denied'
 }
 
 test('the index agrees with the naive model on random ACLs', () => {

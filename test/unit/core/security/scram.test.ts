@@ -27,13 +27,13 @@ async function credential(
 test('the example exchange of RFC 7677 is reproduced exactly', async () => {
   const mechanism = 'SCRAM-SHA-256'
   const salt = present(fromBase64('W22ZaJ0SNY7soEsUEjb6gQ=='), 'the salt')
-  const known = await credential(mechanism, 'pencil', salt)
+  const stored = await credential(mechanism, 'pencil', salt)
   const nonce = 'rOprNGfwEbeRWgbNEkqO'
   const client = new ScramClient(systemPasswords, { mechanism, username: 'user', nonce })
   expect(textOf(client.first())).toBe('n,,n=user,r=rOprNGfwEbeRWgbNEkqO')
   const server = new ScramServer(systemPasswords, {
     mechanism,
-    salting: known,
+    salting: stored,
     nonce: '%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0',
     first: present(readClientFirst(client.first()), 'a first message'),
   })
@@ -47,14 +47,14 @@ test('the example exchange of RFC 7677 is reproduced exactly', async () => {
   expect(textOf(last)).toBe(
     'c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=',
   )
-  const serverFinal = present(server.finish(last, [known]), 'a server-final-message')
+  const serverFinal = present(server.finish(last, [stored]), 'a server-final-message')
   expect(textOf(serverFinal)).toBe('v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=')
-  expect(client.isGenuine(serverFinal)).toBe(true)
-  expect(client.isGenuine(utf8('v=7rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4='))).toBe(false)
+  expect(client.verifyServer(serverFinal)).toBe(true)
+  expect(client.verifyServer(utf8('v=7rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4='))).toBe(false)
 })
 
 test.each(scramMechanisms)('%s accepts only the correct password', async (mechanism) => {
-  const known = await credential(mechanism, 'gehe,im=ß', utf8('salt'))
+  const stored = await credential(mechanism, 'gehe,im=ß', utf8('salt'))
   const authenticate = async (password: string): Promise<boolean> => {
     const client = new ScramClient(systemPasswords, { mechanism, username: 'a,b=c', nonce: 'abc' })
     const first = present(readClientFirst(client.first()), 'a first message')
@@ -62,12 +62,12 @@ test.each(scramMechanisms)('%s accepts only the correct password', async (mechan
     const server = new ScramServer(systemPasswords, {
       mechanism,
       first,
-      salting: known,
+      salting: stored,
       nonce: 'def',
     })
-    const salted = await systemPasswords.salted(mechanism, password, known)
-    const serverFinal = server.finish(client.finish(server.challenge(), salted), [known])
-    return serverFinal !== undefined && client.isGenuine(serverFinal)
+    const salted = await systemPasswords.salted(mechanism, password, stored)
+    const serverFinal = server.finish(client.finish(server.challenge(), salted), [stored])
+    return serverFinal !== undefined && client.verifyServer(serverFinal)
   }
   expect(await authenticate('gehe,im=ß')).toBe(true)
   expect(await authenticate('gehe,im=s')).toBe(false)

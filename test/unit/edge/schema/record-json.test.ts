@@ -1,7 +1,7 @@
 /** The limit on the values that the console builds when it decodes a record. */
 import { expect, test } from 'vitest'
 import { type SchemaType } from '../../../../src/core/api/schemas.ts'
-import { Effort } from '../../../../src/core/schema/bounds.ts'
+import { StepBudget } from '../../../../src/core/schema/bounds.ts'
 import { descriptorOf } from '../../../../src/core/schema/protobuf/write-descriptor.ts'
 import { recordJson } from '../../../../src/edge/schema/record-json.ts'
 import { protobufField } from '../../../limits/large-requests.ts'
@@ -55,8 +55,8 @@ test.each([
   ['JSON values', codecOf('JSON', '{}'), (n: number) => listOf(100 * n, {})],
 ])('%s count towards the limit', (_, codec, valueOf) => {
   const recordOf = (n: number) => codec.write(JSON.stringify(valueOf(n)), undefined)
-  expect(codec.read(recordOf(2), new Effort(1000))).toEqual(codec.read(recordOf(2)))
-  expect(() => codec.read(recordOf(20), new Effort(1000))).toThrow('more than 1000 steps')
+  expect(codec.read(recordOf(2), new StepBudget(1000))).toEqual(codec.read(recordOf(2)))
+  expect(() => codec.read(recordOf(20), new StepBudget(1000))).toThrow('more than 1000 steps')
 })
 
 const anyOf = (name: string) => protobufField(4, protobufField(1, Buffer.from(`x/${name}`)))
@@ -66,5 +66,5 @@ test.each([
   ['an Any that is merged with another', Buffer.concat([anyOf('Wide'), anyOf('M')]), 'twice'],
 ])('%s is rejected, because the decoder would read other fields', (_, body, message) => {
   const record = Buffer.concat([protobuf.write('{}', undefined), body])
-  expect(() => protobuf.read(record, new Effort())).toThrow(message)
+  expect(() => protobuf.read(record, new StepBudget())).toThrow(message)
 })

@@ -128,7 +128,7 @@ async function broker(current = image): Promise<{
     listeners: { listen: async (listen: ListenOptions) => Promise.resolve(opened.push(listen)) },
   } as never
   const superUsers = new Set([localNodePrincipal])
-  const authorizer = new Authorizer({ image: () => current, superUsers, allowsUnlisted: false })
+  const authorizer = new Authorizer({ image: () => current, superUsers, allowsIfNoAcl: false })
   const authorization = { authorizer, isReady: () => true }
   const part = (): never => ({ handle }) as never
   const listeners = new NodeListeners({
@@ -216,7 +216,7 @@ test.each(paths)('every resource that a %s request names is authorized', async (
 
 test('a streams group does not show the topics of its topology to a caller who may not describe them', () => {
   const superUsers = new Set<string>()
-  const authorizer = new Authorizer({ image: () => image, superUsers, allowsUnlisted: false })
+  const authorizer = new Authorizer({ image: () => image, superUsers, allowsIfNoAcl: false })
   const access = present(authorizer.accessOf('User:ann', '10.0.0.1:99'), 'the ACLs of a user')
   const decision = guards['describe-groups'](access, { groupIds: ['open'] })
   const { response } = apis['describe-groups']

@@ -81,7 +81,7 @@ class Fixture {
       authorizer: new Authorizer({
         image: () => this.image,
         superUsers: new Set(['User:admin', localNodePrincipal]),
-        allowsUnlisted: false,
+        allowsIfNoAcl: false,
       }),
     }).handle(api, request, context)
   }

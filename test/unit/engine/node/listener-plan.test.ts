@@ -81,7 +81,7 @@ test.each([
   expect(planned.map(({ endpoint }) => endpoint.listener).join()).toBe(names)
   expect(planned.map(({ role }) => role).join()).toBe(roles)
   expect(parseSettings([{ source: 'file', where: 'a test', values }])).toMatchObject({
-    remarks: [expect.stringContaining('differ only in case')],
+    warnings: [expect.stringContaining('differ only in case')],
   })
 })
 

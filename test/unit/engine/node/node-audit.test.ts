@@ -42,7 +42,7 @@ function controller(): {
 } {
   const lines: unknown[] = []
   const superUsers = new Set(['User:node'])
-  const authorizer = new Authorizer({ image: () => emptyImage, superUsers, allowsUnlisted: false })
+  const authorizer = new Authorizer({ image: () => emptyImage, superUsers, allowsIfNoAcl: false })
   const authorization = { authorizer, isReady: () => true }
   const audit = new NodeAudit(
     {

@@ -284,39 +284,39 @@ test('while the registry has no leader, records with cached IDs are accepted and
 })
 
 test('while _schemas is a mirror topic the registry is read-only, and after promotion it accepts writes', async () => {
-  await withKafkaSource(1, async (stage) => {
-    const { schemas } = stage.client.admin
+  await withKafkaSource(1, async (fixture) => {
+    const { schemas } = fixture.client.admin
     const write = (id: number): void => {
       const { key, value } = foreign('a', id, { id, schema: recordOf(`f${id}`).text })
-      const records = [{ key: utf8(key), value: utf8(value), timestampMs: stage.wallMs() }]
-      stage
+      const records = [{ key: utf8(key), value: utf8(value), timestampMs: fixture.wallMs() }]
+      fixture
         .log('_schemas')
         .append(encodeBatch({ records, baseOffset: offsetOf(0), leaderEpoch: epoch(0) }))
     }
     write(1)
-    await stage.start()
-    await stage.awaitState('caught-up', '_schemas')
+    await fixture.start()
+    await fixture.awaitState('caught-up', '_schemas')
     expect(await schemas.takeOver()).toMatchObject({ schemaCount: 1 })
     write(2)
-    await stage.eventually(async () => (await schemas.list({ subject: 'a' })).length === 2)
+    await fixture.eventually(async () => (await schemas.list({ subject: 'a' })).length === 2)
     expect(await schemas.register('a', recordOf('f2'))).toMatchObject({ id: 2 })
     await expect(schemas.register('a', recordOf('new'))).rejects.toThrow('sluice mirror promote')
-    await expect(stage.mirrors.restart('_schemas')).rejects.toThrow('takeover --undo')
+    await expect(fixture.mirrors.restart('_schemas')).rejects.toThrow('takeover --undo')
     // The source's configs are mirrored, except for those that could lose schemas.
     const policy = async () =>
-      (await stage.client.admin.describeConfig({ type: 'topic', name: '_schemas' })).find(
+      (await fixture.client.admin.describeConfig({ type: 'topic', name: '_schemas' })).find(
         ({ key }) => key === 'cleanup.policy',
       )?.value
-    const source = present(stage.kafka.topics.get('_schemas'), 'the source')
-    const problems = async () => (await stage.mirrors.describe()).problems.join()
+    const source = present(fixture.kafka.topics.get('_schemas'), 'the source')
+    const problems = async () => (await fixture.mirrors.describe()).problems.join()
     source.configs = { 'cleanup.policy': 'compact,delete' }
-    await stage.eventually(async () => (await problems()).includes('a cleanup.policy other than'))
+    await fixture.eventually(async () => (await problems()).includes('a cleanup.policy other than'))
     const { logs } = source
-    stage.kafka.addPartition(source)
-    await stage.eventually(async () => (await problems()).includes('more than one partition'))
+    fixture.kafka.addPartition(source)
+    await fixture.eventually(async () => (await problems()).includes('more than one partition'))
     logs.pop()
     expect(await policy()).toBe('compact')
-    await stage.mirrors.promote()
+    await fixture.mirrors.promote()
     expect(await schemas.register('a', recordOf('new'))).toMatchObject({ version: 3, id: 1003 })
   })
 })

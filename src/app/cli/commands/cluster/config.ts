@@ -5,7 +5,7 @@
 import { type Command } from 'commander'
 import { type ConfigResource } from '../../../../core/api/cluster-admin.ts'
 import { declarationOf } from '../../../../core/config/parse.ts'
-import { hidden, isSecret, shownSettingValue } from '../../../../core/config/value.ts'
+import { hidden, isSecret, displaySettingValue } from '../../../../core/config/value.ts'
 import { superUserWarnings } from '../../../../core/controller/security/check-entry.ts'
 import { parseKeyValue, readConfig } from '../../../config/read-config.ts'
 import { areDown, brokersDown, withClientWarnIfStale } from '../../unavailable-nodes.ts'
@@ -83,7 +83,7 @@ async function show(
       head: withSource ? ['KEY', 'VALUE', 'SOURCE'] : ['KEY', 'VALUE'],
       rows: sourced.map(({ key, value, source, where }) => [
         key,
-        shownSettingValue(declarationOf(key), value),
+        displaySettingValue(declarationOf(key), value),
         ...(withSource ? [source === 'file' ? `file ${where}` : source] : []),
       ]),
     },
