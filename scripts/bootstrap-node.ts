@@ -41,16 +41,16 @@ const help = `Sets up a node on this host and starts it in the background.
   --set KEY=VALUE  add or override a setting, such as this node's ssl.keystore.location (repeatable)
   --dry-run        print the plan without applying it`
 
-const readyMsMax = 120_000
+const readyTimeoutMs = 120_000
 const requestTimeoutMs = 10_000
 /** A node counts as running if it fetched from the quorum this recently. Running nodes fetch several times a second. */
-const aliveMsMax = 5000
+const liveFetchAgeMsMax = 5000
 const defaultPort = 7092
 /** The settings that this script derives from its other options. */
-const ownKeys =
+const managedKeys =
   /^(node\.id|broker\.id|process\.roles|(advertised\.)?listeners|http\.listener|controller\.quorum\.(voters|bootstrap\.servers)|log\.dirs?|metadata\.log\.dir)$/
 
-interface Wanted {
+interface NodeOptions {
   readonly id: number
   readonly seed: Address | undefined
   /** `host` and `port` are undefined unless they are given on the command line. */
@@ -59,7 +59,7 @@ interface Wanted {
   readonly dir: string
   readonly isDryRun: boolean
   /** Path of the file with the cluster-wide settings (`--settings`). */
-  readonly shared: string | undefined
+  readonly settingsFile: string | undefined
   readonly set: readonly string[]
 }
 
@@ -67,9 +67,9 @@ process.exitCode = await main()
 
 async function main(): Promise<number> {
   try {
-    const wanted = read()
-    if (wanted === undefined) console.log(help)
-    else await bootstrap(wanted)
+    const options = parseOptions()
+    if (options === undefined) console.log(help)
+    else await bootstrap(options)
     return 0
   } catch (cause) {
     console.error(`bootstrap-node: ${cause instanceof Error ? cause.message : String(cause)}`)
@@ -77,10 +77,10 @@ async function main(): Promise<number> {
   }
 }
 
-async function bootstrap(wanted: Wanted): Promise<void> {
-  const { id, dir, isDryRun } = wanted
-  const isNew = !(await isThere(configFileOf(dir)))
-  if (!isNew) await requireSame(wanted)
+async function bootstrap(options: NodeOptions): Promise<void> {
+  const { id, dir, isDryRun } = options
+  const isNew = !(await fileExists(configFileOf(dir)))
+  if (!isNew) await requireMatchingConfig(options)
   const running = await processOf(dir)
   if (running !== undefined) {
     console.log(
@@ -88,7 +88,7 @@ async function bootstrap(wanted: Wanted): Promise<void> {
     )
     return
   }
-  if (isNew) await prepare(wanted)
+  if (isNew) await prepare(options)
   else
     console.log(
       `Node ${id} is already set up in ${dir} and starts with its existing configuration.`,
@@ -97,22 +97,25 @@ async function bootstrap(wanted: Wanted): Promise<void> {
   const started = spawnNode(dir)
   await writeFile(processFileOf(dir), JSON.stringify(started.identity))
   // A broker may start before its quorum is available. It then waits for the quorum, and so does this script.
-  await waitForReady(started, { limitMs: readyMsMax, hasQuorum: async () => Promise.resolve(true) })
+  await waitForReady(started, {
+    limitMs: readyTimeoutMs,
+    hasQuorum: async () => Promise.resolve(true),
+  })
   console.log(`Node ${id} is ready (process ${started.identity.pid}, log ${logFileOf(dir)}).`)
   console.log(`To stop it, run: kill ${started.identity.pid}. To restart it, repeat this command.`)
-  for (const sentence of await fullDisks([{ id, dir }])) console.log(sentence)
+  for (const warning of await fullDisks([{ id, dir }])) console.log(warning)
 }
 
 /** Throws if the options conflict with the configuration of a node that is already set up. */
-async function requireSame(wanted: Wanted): Promise<void> {
-  const { id, host, port, dir } = wanted
+async function requireMatchingConfig(options: NodeOptions): Promise<void> {
+  const { id, host, port, dir } = options
   const file = configFileOf(dir)
   const { settings } = await readConfig({ file })
   if (settings['node.id'] !== id)
     throw new Error(`${dir} belongs to node ${settings['node.id']}: choose another --dir`)
   const written = readProperties(await readFile(file, 'utf8'))
   const [other] =
-    Object.entries(await givenValues(wanted)).find(([key, value]) => written[key] !== value) ?? []
+    Object.entries(await userSettings(options)).find(([key, value]) => written[key] !== value) ?? []
   if (other !== undefined)
     throw new Error(
       `node ${id} is already set up with a different ${other}: omit the setting, or edit ${file}`,
@@ -128,46 +131,51 @@ async function requireSame(wanted: Wanted): Promise<void> {
 }
 
 /** Prints the plan, then formats the directories and writes the configuration. */
-async function prepare(wanted: Wanted): Promise<void> {
-  const { id, seed, port = defaultPort, dir, isDryRun } = wanted
-  const needed = { grpc: port, http: port - 12, ...(seed === undefined && { quorum: port + 1 }) }
-  const used = await firstUsedPort([{ ports: needed }])
+async function prepare(options: NodeOptions): Promise<void> {
+  const { id, seed, port = defaultPort, dir, isDryRun } = options
+  const requiredPorts = {
+    grpc: port,
+    http: port - 12,
+    ...(seed === undefined && { quorum: port + 1 }),
+  }
+  const used = await firstUsedPort([{ ports: requiredPorts }])
   if (used !== undefined)
     throw new Error(`port ${used} is in use on this host: choose another with --port`)
   const isFirst = seed === undefined
-  const given = await givenValues(wanted)
-  const between = given['inter.broker.listener.name']?.trim() ?? 'CLIENT'
-  const controller = given['controller.listener.names']?.split(',')[0]?.trim() ?? 'CONTROLLER'
+  const overrides = await userSettings(options)
+  const brokerListener = overrides['inter.broker.listener.name']?.trim() ?? 'CLIENT'
+  const controllerListener =
+    overrides['controller.listener.names']?.split(',')[0]?.trim() ?? 'CONTROLLER'
   const listenersAt = (host: string): string =>
     [
-      `${between}://${host}:${port}`,
-      ...(isFirst ? [`${controller}://${host}:${port + 1}`] : []),
+      `${brokerListener}://${host}:${port}`,
+      ...(isFirst ? [`${controllerListener}://${host}:${port + 1}`] : []),
     ].join(',')
   const client = createNodeClient(
-    await settingsOf({ ...given, listeners: listenersAt('0.0.0.0') }),
+    await settingsOf({ ...overrides, listeners: listenersAt('0.0.0.0') }),
     id,
   )
-  const found = isFirst ? undefined : await meet(seed, client)
-  const host = wanted.host ?? found?.localAddress ?? ownAddress()
+  const found = isFirst ? undefined : await discoverCluster(seed, client)
+  const host = options.host ?? found?.localAddress ?? defaultAddress()
   const data = join(dir, 'data')
   const ports = storagePorts()
   // Formatted directories without a configuration file come from an interrupted run. Reuse their cluster ID to resume
   // it.
-  const known = await readClusterId(ports.files, join(data, 'metadata'))
-  const cluster = known ?? found?.clusterId ?? ports.entropy.uuid()
+  const existingClusterId = await readClusterId(ports.files, join(data, 'metadata'))
+  const cluster = existingClusterId ?? found?.clusterId ?? ports.entropy.uuid()
   if (found !== undefined && found.clusterId !== cluster)
     throw new Error(
       `${dir} belongs to cluster ${cluster}, but the seed belongs to ${found.clusterId}: choose another --dir`,
     )
   const quorum = found?.controllers ?? [{ host, port: port + 1 }]
   const values: Readonly<Record<string, string>> = {
-    ...given,
+    ...overrides,
     'node.id': String(id),
     'process.roles': isFirst ? 'broker,controller' : 'broker',
     listeners: listenersAt('0.0.0.0'),
     'advertised.listeners': listenersAt(bracketed(host)),
-    'http.listener': `127.0.0.1:${needed.http}`,
-    'controller.quorum.bootstrap.servers': quorum.map(nameOf).join(','),
+    'http.listener': `127.0.0.1:${requiredPorts.http}`,
+    'controller.quorum.bootstrap.servers': quorum.map(formatAddress).join(','),
     'log.dirs': join(data, 'records'),
     'metadata.log.dir': join(data, 'metadata'),
   }
@@ -184,7 +192,7 @@ async function prepare(wanted: Wanted): Promise<void> {
   const self = {
     nodeId: nodeId(id),
     directoryId: directoryId(ports.entropy.uuid()),
-    endpoint: { listener: controller, host, port: port + 1 },
+    endpoint: { listener: controllerListener, host, port: port + 1 },
   }
   await formatNode({
     ports,
@@ -203,16 +211,17 @@ async function prepare(wanted: Wanted): Promise<void> {
 type Values = Readonly<Record<string, string>>
 
 /** Merges the settings from `--settings` and `--set`. `--set` takes precedence. */
-async function givenValues({ shared, set }: Wanted): Promise<Values> {
+async function userSettings({ settingsFile, set }: NodeOptions): Promise<Values> {
   const pairs = set.map(parseKeyValue)
-  const [decided] = pairs.find(([key]) => ownKeys.test(key)) ?? []
-  if (decided !== undefined)
+  const [managedKey] = pairs.find(([key]) => managedKeys.test(key)) ?? []
+  if (managedKey !== undefined)
     throw new Error(
-      `${decided} is derived from --id, --seed, --host, --port and --dir: remove it from --set`,
+      `${managedKey} is derived from --id, --seed, --host, --port and --dir: remove it from --set`,
     )
-  const inFile = shared === undefined ? {} : readProperties(await readFile(shared, 'utf8'))
+  const inFile =
+    settingsFile === undefined ? {} : readProperties(await readFile(settingsFile, 'utf8'))
   return Object.fromEntries([
-    ...Object.entries(inFile).filter(([key]) => !ownKeys.test(key)),
+    ...Object.entries(inFile).filter(([key]) => !managedKeys.test(key)),
     ...pairs,
   ])
 }
@@ -247,7 +256,7 @@ interface Address {
 }
 
 /** The cluster information that a new node needs in order to join. */
-interface Met {
+interface SeedCluster {
   readonly clusterId: string
   /** The local address of the connection to the seed. */
   readonly localAddress: string
@@ -256,19 +265,23 @@ interface Met {
 }
 
 /** Discovers the cluster through the seed. Throws if a node with the same ID is already running in that cluster. */
-async function meet(seed: Address, client: NodeClient): Promise<Met> {
+async function discoverCluster(seed: Address, client: NodeClient): Promise<SeedCluster> {
   const { id, settings } = client
-  const localAddress = await reach(seed)
+  const localAddress = await probeLocalAddress(seed)
   // The seed may be a broker listener or a controller listener, and their security protocols may differ. Try both.
-  const forBrokers = { ...seed, listener: settings['inter.broker.listener.name'] }
-  const first = await queryQuorum(forBrokers, client).catch(async (cause: unknown) =>
+  const brokerAddress = { ...seed, listener: settings['inter.broker.listener.name'] }
+  const first = await queryQuorum(brokerAddress, client).catch(async (cause: unknown) =>
     queryQuorum(seed, client).catch(() => {
       throw cause
     }),
   )
   const { quorum } = first.leader === undefined ? first : await queryQuorum(first.leader, client)
   const replicas = [...(quorum?.voters ?? []), ...(quorum?.observers ?? [])]
-  if (replicas.some(({ nodeId: other, lastFetchMs }) => other === id && lastFetchMs < aliveMsMax))
+  if (
+    replicas.some(
+      ({ nodeId: other, lastFetchMs }) => other === id && lastFetchMs < liveFetchAgeMsMax,
+    )
+  )
     throw new Error(`node ${id} of this cluster is running elsewhere: choose another --id`)
   const controllers = quorum?.voters.flatMap(({ endpoint }) => endpoint ?? []) ?? []
   return {
@@ -279,7 +292,7 @@ async function meet(seed: Address, client: NodeClient): Promise<Met> {
 }
 
 /** Connects to the seed and returns the local address of the connection. */
-async function reach(seed: Address): Promise<string> {
+async function probeLocalAddress(seed: Address): Promise<string> {
   return new Promise<string>((resolvePromise, reject) => {
     const socket = createConnection({ ...seed, timeout: requestTimeoutMs })
     socket.once('connect', () => {
@@ -291,7 +304,7 @@ async function reach(seed: Address): Promise<string> {
       const isUnknown = cause?.syscall === 'getaddrinfo'
       const reason = isUnknown
         ? `cannot resolve the host name ${seed.host}`
-        : `cannot connect to ${nameOf(seed)}`
+        : `cannot connect to ${formatAddress(seed)}`
       reject(new Error(`${reason}: --seed takes the address of a running node`))
     }
     socket.once('error', fail)
@@ -353,15 +366,18 @@ async function queryQuorum(
     const reason = cause instanceof Error ? cause.message : String(cause)
     const hint =
       'For a cluster with TLS or authentication, this script takes --settings with the configuration file of one of its nodes.'
-    throw new Error(`${nameOf(address)} did not respond as a Sluice node: ${reason}\n${hint}`, {
-      cause,
-    })
+    throw new Error(
+      `${formatAddress(address)} did not respond as a Sluice node: ${reason}\n${hint}`,
+      {
+        cause,
+      },
+    )
   } finally {
     await channel.close()
   }
 }
 
-function read(): Wanted | undefined {
+function parseOptions(): NodeOptions | undefined {
   const { values } = parseArgs({
     options: {
       id: { type: 'string' },
@@ -379,9 +395,12 @@ function read(): Wanted | undefined {
   if (!/^\d{1,9}$/.test(values.id ?? ''))
     throw new Error('--id takes a node ID that is unique in the cluster, such as --id 2')
   const id = Number(values.id)
-  const own = values.port === undefined ? undefined : Number(values.port)
+  const listenPort = values.port === undefined ? undefined : Number(values.port)
   // The HTTP port (12 lower) and the controller port (1 higher) must be valid too.
-  if (own !== undefined && !(Number.isInteger(own) && own > 12 && own < 65_535))
+  if (
+    listenPort !== undefined &&
+    !(Number.isInteger(listenPort) && listenPort > 12 && listenPort < 65_535)
+  )
     throw new Error(`--port takes a port from 13 to 65534, not '${values.port ?? ''}'`)
   const [, host = '', port = ''] = /^\[?(.+?)\]?:(\d+)$/.exec(values.seed ?? '') ?? []
   if (values.seed !== undefined && port === '')
@@ -394,9 +413,9 @@ function read(): Wanted | undefined {
   return {
     id,
     host: values.host,
-    port: own,
+    port: listenPort,
     isDryRun: values['dry-run'],
-    shared: values.settings,
+    settingsFile: values.settings,
     set: values.set,
     dir,
     seed: port === '' ? undefined : { host, port: Number(port) },
@@ -415,7 +434,7 @@ async function processOf(dir: string): Promise<ProcessIdentity | undefined> {
   return stateOf(identity) === 'gone' ? undefined : identity
 }
 
-async function isThere(path: string): Promise<boolean> {
+async function fileExists(path: string): Promise<boolean> {
   return readFile(path).then(
     () => true,
     () => false,
@@ -423,7 +442,7 @@ async function isThere(path: string): Promise<boolean> {
 }
 
 /** Returns this host's first external IPv4 address, or the loopback address if it has none. */
-function ownAddress(): string {
+function defaultAddress(): string {
   const all = Object.values(networkInterfaces()).flatMap((found) => found ?? [])
   return all.find(({ internal, family }) => !internal && family === 'IPv4')?.address ?? '127.0.0.1'
 }
@@ -432,6 +451,6 @@ function bracketed(host: string): string {
   return host.includes(':') ? `[${host}]` : host
 }
 
-function nameOf({ host, port }: Address): string {
+function formatAddress({ host, port }: Address): string {
   return `${bracketed(host)}:${port}`
 }

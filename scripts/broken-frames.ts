@@ -32,11 +32,11 @@ async function main(): Promise<number> {
     console.log(line)
   })
   for (const problem of verdict.problems) console.log(problem)
-  const { frameCount, responseCount, neighbourCount, heapMib, problems } = verdict
+  const { frameCount, responseCount, bystanderCount, heapMib, problems } = verdict
   const [before, after] = heapMib.map((mib) => mib.toFixed(1))
   console.log(
     `broken frames, seed ${seed}: ${frameCount} sent, ${responseCount} responses, ` +
-      `${neighbourCount} records produced and consumed by another client, heap ${before} to ${after} MiB: ` +
+      `${bystanderCount} records produced and consumed by another client, heap ${before} to ${after} MiB: ` +
       (problems.length === 0 ? 'no problems' : `${problems.length} problems`),
   )
   return problems.length === 0 ? 0 : 1

@@ -6,7 +6,7 @@
  *                    [--partitions N] [--members N] [--member-life S]
  */
 import { parseArgs } from 'node:util'
-import { type Campaign, chaosCampaign, lineOf } from '../test/chaos/campaign.ts'
+import { type Campaign, chaosCampaign, formatVerdict } from '../test/chaos/campaign.ts'
 import { startExitWatchdog } from '../test/chaos/leftovers.ts'
 import { faultKinds } from '../test/chaos/plan.ts'
 import { openDocker } from '../test/chaos/stage/docker.ts'
@@ -35,24 +35,24 @@ async function main(): Promise<number> {
     const unknownKind = only?.find((kind) => faultKinds.every((known) => known !== kind))
     if (unknownKind !== undefined)
       throw new Error(`--only takes ${faultKinds.join(', ')}, not '${unknownKind}'`)
-    const say = (line: string): void => {
+    const print = (line: string): void => {
       console.log(line)
     }
     const campaign: Campaign = {
-      runCount: wholeNumber(values.runs, '--runs'),
-      seconds: wholeNumber(values.seconds, '--seconds'),
+      runCount: parsePositiveInteger(values.runs, '--runs'),
+      seconds: parsePositiveInteger(values.seconds, '--seconds'),
       seed: values.seed,
       hasStore: values.store,
       evidenceDirectory: artifactDirectory,
-      given: {
+      overrides: {
         ...(values.partitions !== undefined && {
-          partitionCount: wholeNumber(values.partitions, '--partitions'),
+          partitionCount: parsePositiveInteger(values.partitions, '--partitions'),
         }),
         ...(values.members !== undefined && {
-          memberCount: wholeNumber(values.members, '--members'),
+          memberCount: parsePositiveInteger(values.members, '--members'),
         }),
         ...(values['member-life'] !== undefined && {
-          memberLifeMs: 1000 * wholeNumber(values['member-life'], '--member-life'),
+          memberLifeMs: 1000 * parsePositiveInteger(values['member-life'], '--member-life'),
         }),
       },
       ...(only && { kinds: faultKinds.filter((kind) => only.includes(kind)) }),
@@ -62,10 +62,10 @@ async function main(): Promise<number> {
       throw new Error(
         `containers not run: ${docker}. Use --process to run the nodes as local processes.`,
       )
-    const verdict = await chaosCampaign({ ...campaign, ...(docker && { docker }) }, say).finally(
+    const verdict = await chaosCampaign({ ...campaign, ...(docker && { docker }) }, print).finally(
       docker?.janitor.close,
     )
-    say(lineOf(verdict))
+    print(formatVerdict(verdict))
     return verdict.failedSeeds.length === 0 ? 0 : 1
   } catch (cause) {
     console.error(`chaos: ${cause instanceof Error ? cause.message : String(cause)}`)
@@ -73,7 +73,7 @@ async function main(): Promise<number> {
   }
 }
 
-function wholeNumber(text: string, option: string): number {
+function parsePositiveInteger(text: string, option: string): number {
   if (!/^[1-9]\d{0,5}$/.test(text))
     throw new Error(`${option} takes a positive integer, not '${text}'`)
   return Number(text)

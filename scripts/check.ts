@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { add, describeOutcome, type Outcome, outcomeOfReport } from './gate-outcome.ts'
+import { mergeOutcomes, describeOutcome, type Outcome, outcomeOfReport } from './gate-outcome.ts'
 
 interface Step {
   readonly name: string
@@ -15,7 +15,7 @@ interface Step {
 }
 
 /** A background program runs at the lowest priority, and its output is buffered. */
-type Ground = 'foreground' | 'background'
+type RunMode = 'foreground' | 'background'
 
 const root = new URL('..', import.meta.url).pathname
 const tool = (path: string): string => join(root, 'node_modules', path)
@@ -72,25 +72,25 @@ const tiers = {
 
 async function runWithTests(): Promise<Outcome> {
   const tier = process.argv.includes('--all') ? tiers.all : tiers.fast
-  const waiting = runTests(tier.foreground, 'foreground')
-  const checked = await runAll(steps)
-  const computed = await runTests(tier.background, 'background')
-  const waited = await waiting
-  process.stdout.write(computed.output)
-  return [waited, computed].reduce(add, checked)
+  const foregroundRun = runTests(tier.foreground, 'foreground')
+  const staticOutcome = await runAll(steps)
+  const backgroundOutcome = await runTests(tier.background, 'background')
+  const foregroundOutcome = await foregroundRun
+  process.stdout.write(backgroundOutcome.output)
+  return [foregroundOutcome, backgroundOutcome].reduce(mergeOutcomes, staticOutcome)
 }
 
 /** Runs two steps at a time, because a CI host may have only two cores. */
 async function runAll(all: readonly Step[]): Promise<Outcome> {
   let next = 0
   let total: Outcome = { passed: 0, failures: [] }
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for (let step = all[next++]; step !== undefined; step = all[next++]) {
       const outcome = await runStep(step)
-      total = add(total, outcome)
+      total = mergeOutcomes(total, outcome)
     }
   }
-  await Promise.all([lane(), lane()])
+  await Promise.all([worker(), worker()])
   return total
 }
 
@@ -101,12 +101,12 @@ async function runStep(step: Step): Promise<Outcome> {
   process.stdout.write(`${status === 0 ? '✓' : '✗'} ${step.name} (${seconds} s)\n`)
   if (status === 0) return { passed: 1, failures: [] }
   process.stdout.write(`${output.trimEnd()}\n`)
-  return { passed: 0, failures: [{ name: step.name, why: output }] }
+  return { passed: 0, failures: [{ name: step.name, reason: output }] }
 }
 
 async function runTests(
   projects: readonly string[],
-  ground: Ground,
+  mode: RunMode,
 ): Promise<Outcome & { readonly output: string }> {
   const directory = mkdtempSync(join(tmpdir(), 'sluice-gate-'))
   const report = join(directory, 'report.json')
@@ -118,12 +118,12 @@ async function runTests(
         `--outputFile.json=${report}`,
         ...projects.map((project) => `--project=${project}`),
       ],
-      ground,
+      mode,
     )
     const { passed, failures } = outcomeOfReport(readFileSync(report, 'utf8'), root)
     if (status === 0 || failures.length > 0) return { passed, failures, output }
-    const why = `Vitest exited with status ${status} although no test failed: see "Unhandled Errors" above.`
-    return { passed, failures: [{ name: `the projects ${projects.join(', ')}`, why }], output }
+    const reason = `Vitest exited with status ${status} although no test failed: see "Unhandled Errors" above.`
+    return { passed, failures: [{ name: `the projects ${projects.join(', ')}`, reason }], output }
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }
@@ -131,21 +131,21 @@ async function runTests(
 
 async function run(
   command: readonly string[],
-  ground: Ground,
+  mode: RunMode,
 ): Promise<{ readonly status: number; readonly output: string }> {
   return new Promise((resolve, reject) => {
     let output = ''
-    const niceness = ground === 'background' ? '19' : '0'
-    const stdio = ground === 'background' ? 'pipe' : 'inherit'
+    const niceness = mode === 'background' ? '19' : '0'
+    const stdio = mode === 'background' ? 'pipe' : 'inherit'
     const child = spawn('nice', ['-n', niceness, process.execPath, ...command], {
       cwd: root,
       stdio: ['ignore', stdio, stdio],
     })
-    const keep = (chunk: Buffer): void => {
+    const capture = (chunk: Buffer): void => {
       output += chunk.toString()
     }
-    child.stdout?.on('data', keep)
-    child.stderr?.on('data', keep)
+    child.stdout?.on('data', capture)
+    child.stderr?.on('data', capture)
     child.on('error', reject)
     child.on('close', (code) => {
       resolve({ status: code ?? 1, output })

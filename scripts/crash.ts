@@ -8,7 +8,7 @@
  *   npm run crash -- --mutants [--cycles 200]
  */
 import { parseArgs } from 'node:util'
-import { crashCycles, lineOf, matrix } from '../test/crash/crash-cycles.ts'
+import { crashCycles, formatVerdict, matrix } from '../test/crash/crash-cycles.ts'
 import { findCrashMutants } from '../test/crash/find-mutants.ts'
 import { crashMutants } from '../test/crash/mutants.ts'
 
@@ -40,8 +40,8 @@ async function main(): Promise<number> {
   const verdict = await crashCycles({ seed, cycleCount: Number(cycles), mustCount }, (line) => {
     console.log(line)
   })
-  console.log(lineOf(verdict))
-  return verdict.broken === undefined && verdict.missing.length === 0 ? 0 : 1
+  console.log(formatVerdict(verdict))
+  return verdict.failed === undefined && verdict.missing.length === 0 ? 0 : 1
 }
 
 async function findMutants(cycleCount: number): Promise<number> {

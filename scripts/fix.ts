@@ -15,7 +15,7 @@ const commands = [
 ]
 let status = 0
 for (const command of commands) {
-  const { status: own } = spawnSync(
+  const { status: exitStatus } = spawnSync(
     process.execPath,
     [join(root, command[0] ?? ''), ...command.slice(1)],
     {
@@ -23,6 +23,6 @@ for (const command of commands) {
       stdio: 'inherit',
     },
   )
-  status = Math.max(status, own ?? 1)
+  status = Math.max(status, exitStatus ?? 1)
 }
 process.exitCode = status

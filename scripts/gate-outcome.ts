@@ -4,7 +4,7 @@ import type { JsonTestResult, JsonTestResults } from 'vitest/node'
 
 interface Failure {
   readonly name: string
-  readonly why: string
+  readonly reason: string
 }
 
 /** The outcome of one step, one test run, or several of them combined. */
@@ -14,10 +14,10 @@ export interface Outcome {
 }
 
 /** Limits the summary, because CI logs are often truncated to their last hundred lines. */
-const linesOfReasons = 60
-const charactersOfLine = 240
+const reasonLinesMax = 60
+const lineLengthMax = 240
 
-export function add(one: Outcome, other: Outcome): Outcome {
+export function mergeOutcomes(one: Outcome, other: Outcome): Outcome {
   return { passed: one.passed + other.passed, failures: [...one.failures, ...other.failures] }
 }
 
@@ -34,23 +34,23 @@ function failuresOf(file: JsonTestResult, path: string): Failure[] {
     .filter((test) => test.status === 'failed')
     .map((test) => ({
       name: `${path} > ${test.fullName}`,
-      why: (test.failureMessages ?? []).join('\n'),
+      reason: (test.failureMessages ?? []).join('\n'),
     }))
   return tests.length === 0 && file.status === 'failed'
-    ? [{ name: path, why: file.message }]
+    ? [{ name: path, reason: file.message }]
     : tests
 }
 
 /** Formats each failure with the first lines of its reason, followed by the line `N passed, N failed`. */
 export function describeOutcome({ passed, failures }: Outcome): string {
-  const linesOfEach = Math.floor(linesOfReasons / failures.length)
-  const lines = failures.flatMap(({ name, why }) => [
+  const linesPerFailure = Math.floor(reasonLinesMax / failures.length)
+  const lines = failures.flatMap(({ name, reason }) => [
     `FAIL ${name}`,
-    ...why
+    ...reason
       .split('\n')
       .filter((line) => line.trim() !== '' && !/^\s+at .*node_modules/.test(line))
-      .slice(0, linesOfEach)
-      .map((line) => `  ${line.slice(0, charactersOfLine)}`),
+      .slice(0, linesPerFailure)
+      .map((line) => `  ${line.slice(0, lineLengthMax)}`),
   ])
   return [...lines, `${passed} passed, ${failures.length} failed`, ''].join('\n')
 }

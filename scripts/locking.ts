@@ -2,10 +2,10 @@
  * `npm run locking`: enables TLS, authentication and ACLs on a running cluster, then reverts them. It follows the steps
  * in `docs/security/securing-a-running-cluster.md`.
  */
-import { walkLocking } from '../test/rolling/locking.ts'
+import { runSecuring } from '../test/rolling/locking.ts'
 
 try {
-  const recordCount = await walkLocking(console.log)
+  const recordCount = await runSecuring(console.log)
   console.log(`locking: ${recordCount} records, each read, committed and counted once`)
 } catch (cause) {
   console.log(`locking: FAILED: ${cause instanceof Error ? cause.message : String(cause)}`)

@@ -7,8 +7,8 @@ import { requireClusterOrEmpty } from '../src/app/local-cluster/cluster-dir.ts'
 import { LocalCluster } from '../src/app/local-cluster/local-cluster.ts'
 import { firstUsedPort, planNodes } from '../src/app/local-cluster/plan.ts'
 import { readState } from '../src/app/local-cluster/state-file.ts'
-import { complaintsOf, printReport } from './main-job/report.ts'
-import { runMainJob } from './main-job/run.ts'
+import { findViolations, formatReport } from './main-job/report.ts'
+import { runFailoverDemo } from './main-job/run.ts'
 
 const { values } = parseArgs({
   options: {
@@ -21,35 +21,36 @@ const { values } = parseArgs({
 
 async function main(): Promise<void> {
   const cluster = new LocalCluster(values.dir)
-  await removeEarlier(cluster)
+  await removePreviousCluster(cluster)
   process.once('SIGINT', onInterrupt)
   process.once('SIGTERM', onInterrupt)
   try {
-    const report = await runMainJob({
+    const report = await runFailoverDemo({
       dir: values.dir,
       ports: await portsToUse(),
       recordsPerSecond: Number(values.rate),
       onProgress: showProgress,
     })
     showProgress('')
-    const complaints = complaintsOf(report)
-    if (values.json) process.stdout.write(`${JSON.stringify({ ...report, complaints })}\n`)
-    else process.stdout.write(`${printReport(report)}\n\n${verdict(complaints)}\n`)
-    process.exitCode = complaints.length === 0 ? 0 : 1
-    if (values.keep) await sayHowToGoOn(cluster)
+    const violations = findViolations(report)
+    if (values.json)
+      process.stdout.write(`${JSON.stringify({ ...report, complaints: violations })}\n`)
+    else process.stdout.write(`${formatReport(report)}\n\n${formatVerdict(violations)}\n`)
+    process.exitCode = violations.length === 0 ? 0 : 1
+    if (values.keep) await printNextSteps(cluster)
   } finally {
     if (!values.keep) await cluster.wipe().catch(() => undefined)
   }
 }
 
-function verdict(complaints: readonly string[]): string {
-  if (complaints.length === 0)
+function formatVerdict(violations: readonly string[]): string {
+  if (violations.length === 0)
     return 'Every acknowledged record was read back exactly once and in order, although two leaders were killed.'
-  return `FAILED: ${complaints.join('; ')}.`
+  return `FAILED: ${violations.join('; ')}.`
 }
 
 /** Removes the cluster of an interrupted run. Throws if the directory contains anything else. */
-async function removeEarlier(cluster: LocalCluster): Promise<void> {
+async function removePreviousCluster(cluster: LocalCluster): Promise<void> {
   await requireClusterOrEmpty(values.dir)
   if ((await readState(values.dir)) !== undefined) await cluster.wipe()
   await requireClusterOrEmpty(values.dir)
@@ -61,7 +62,7 @@ async function portsToUse(): Promise<'default' | 'auto'> {
   return (await firstUsedPort(nodes)) === undefined ? 'default' : 'auto'
 }
 
-async function sayHowToGoOn(cluster: LocalCluster): Promise<void> {
+async function printNextSteps(cluster: LocalCluster): Promise<void> {
   const { bootstrap } = await cluster.status()
   process.stderr.write(
     `The cluster is up at ${bootstrap}: npx sluice topic describe flights --bootstrap ${bootstrap}\n` +
@@ -75,10 +76,10 @@ function showProgress(text: string): void {
   const isTerminal = process.stderr.isTTY
   const nowMs = performance.now()
   const isDue = nowMs - shownAtMs > (isTerminal ? 100 : 2000)
-  const isNews = !/^(\d+ %|read )/.test(text)
-  if (!isDue && !isNews) return
-  if (!isNews) shownAtMs = nowMs
-  if (isTerminal) process.stderr.write(`\r\x1b[2K${text}${isNews && text !== '' ? '\n' : ''}`)
+  const isEvent = !/^(\d+ %|read )/.test(text)
+  if (!isDue && !isEvent) return
+  if (!isEvent) shownAtMs = nowMs
+  if (isTerminal) process.stderr.write(`\r\x1b[2K${text}${isEvent && text !== '' ? '\n' : ''}`)
   else if (text !== '') process.stderr.write(`${text}\n`)
 }
 

@@ -7,7 +7,7 @@
 import { parseArgs } from 'node:util'
 import { allOrders, mainOrders } from '../test/rolling/orders.ts'
 import { buildOf, isInHistory, releases, thisBuild } from '../test/rolling/releases.ts'
-import { walkUpgrade } from '../test/rolling/upgrade.ts'
+import { runUpgrade } from '../test/rolling/upgrade.ts'
 
 process.exitCode = await main().catch((cause: unknown) => {
   console.error(`upgrade: ${cause instanceof Error ? cause.message : String(cause)}`)
@@ -36,20 +36,20 @@ async function main(): Promise<number> {
       throw new Error(`${release.name} is not in this clone's history: run git fetch --unshallow`)
   const builds = await Promise.all(releases.map(buildOf))
   const programs = [...builds, thisBuild]
-  const walks = builds
+  const runs = builds
     .filter(({ name }) => name === (values.from ?? name))
     .flatMap((from) => orders.map((order) => ({ from, order })))
   let failedCount = 0
-  for (const { from, order } of walks) {
+  for (const { from, order } of runs) {
     console.log(`--from ${from.name} --order ${order}`)
     try {
-      const count = await walkUpgrade({ from, order, programs, isWhole: true, report: console.log })
+      const count = await runUpgrade({ from, order, programs, isFull: true, report: console.log })
       console.log(`  ${count} records, each read, committed and counted once`)
     } catch (cause) {
       failedCount += 1
       console.log(`  FAILED: ${cause instanceof Error ? cause.message : String(cause)}`)
     }
   }
-  console.log(`upgrade: ${walks.length} runs, ${failedCount} failed`)
+  console.log(`upgrade: ${runs.length} runs, ${failedCount} failed`)
   return failedCount === 0 ? 0 : 1
 }

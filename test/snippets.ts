@@ -14,10 +14,10 @@ export function snippetsOf(page: string): readonly string[] {
 }
 
 /** Returns the lines of the page's first shell block that contains the given text. */
-export function shellLinesOf(page: string, having: string): readonly string[] {
+export function shellLinesOf(page: string, containing: string): readonly string[] {
   const blocks = readFileSync(join(root, page), 'utf8').matchAll(/^```sh\n([\s\S]*?)\n```$/gm)
-  const found = [...blocks].map(([, text = '']) => text).find((text) => text.includes(having))
-  return present(found, `a block of ${page} with ${having}`).split('\n')
+  const found = [...blocks].map(([, text = '']) => text).find((text) => text.includes(containing))
+  return present(found, `a block of ${page} with ${containing}`).split('\n')
 }
 
 /** Writes each program to a temporary file, calls `run` with the paths, and then removes the files. */

@@ -70,11 +70,11 @@ ${table(
 )}`
 
 export function configurationPage(): Page {
-  const ofTopics: Entries = [
+  const topicEntries: Entries = [
     ...Object.entries(topicSettings).map(([key, nodeKey]) => [key, settings[nodeKey]] as const),
     ...Object.entries(ignoredTopicSettings).filter(([, { doc }]) => doc !== ignoredDoc),
   ]
-  const ofGroups = Object.entries(groupSettings)
+  const groupEntries = Object.entries(groupSettings)
   const quotas = Object.entries({ ...clientQuotas, ...addressQuotas })
   const defaultKeyOf = (key: string): string =>
     code(Object.entries(topicSettings).find(([topicKey]) => topicKey === key)?.[1] ?? '')
@@ -88,10 +88,10 @@ export function configurationPage(): Page {
     ]),
     '## Topic settings',
     'Set these with `sluice topic create NAME --config KEY=VALUE` or `sluice config set topic NAME KEY=VALUE`. A topic without its own value uses the node setting.',
-    settingsTable(ofTopics, ['Node setting', defaultKeyOf]),
+    settingsTable(topicEntries, ['Node setting', defaultKeyOf]),
     '## Group settings',
     'Set these with `sluice config set group NAME KEY=VALUE`, also before the group exists. Where the node has the same key with the prefix `group.`, that is the default.',
-    settingsTable(ofGroups),
+    settingsTable(groupEntries),
     '## Quotas',
     'Set these with `sluice quota set`: see [Quotas](../operations/quotas.md). There is no quota by default.',
     table(
@@ -99,7 +99,7 @@ export function configurationPage(): Page {
       quotas.map(([key, { doc }]) => [code(key), escaped(doc)]),
     ),
   ]
-  const all: Entries = [...Object.entries(settings), ...ofTopics, ...ofGroups, ...quotas]
+  const all: Entries = [...Object.entries(settings), ...topicEntries, ...groupEntries, ...quotas]
   const unlisted = Object.keys(settings).filter(
     (key) => !Object.values(sections).some((section) => key in section),
   )

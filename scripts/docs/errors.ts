@@ -19,8 +19,8 @@ const introduction = `Every SDK call rejects with a \`SluiceError\`, and \`sluic
 export function errorsPage(): Page {
   const descriptions = new Map(sources.flatMap(commentsIn))
   const describe = (name: string): string => descriptions.get(name) ?? ''
-  const yesOrNo = (isSo: boolean): string => (isSo ? 'yes' : 'no')
-  const ofCluster = errorCodes.filter((name) => !(name in schemaErrorNumbers)).toSorted()
+  const yesOrNo = (value: boolean): string => (value ? 'yes' : 'no')
+  const clusterCodes = errorCodes.filter((name) => !(name in schemaErrorNumbers)).toSorted()
   const blocks = [
     '# Error codes',
     introduction,
@@ -33,7 +33,7 @@ export function errorsPage(): Page {
     '## Cluster errors',
     table(
       ['Code', 'Retriable', 'Outcome', 'Kafka code', 'Description'],
-      ofCluster.map((name) => [
+      clusterCodes.map((name) => [
         code(name),
         yesOrNo(isRetriable(name)),
         outcomeOf(name),

@@ -103,7 +103,7 @@ export class Ledger {
   /** Compares the acknowledgements with `read`, which must be in offset order within each partition. */
   audit(read: readonly ReadRecord[]): Audit {
     const seen = new Set<number>()
-    const lastFirst = new Map<number, number>()
+    const lastIndexByPartition = new Map<number, number>()
     const locations = new Set<string>()
     let duplicateCount = 0
     let disorderCount = 0
@@ -114,8 +114,8 @@ export class Ledger {
         continue
       }
       seen.add(index)
-      if (index < (lastFirst.get(partition) ?? -1)) disorderCount += 1
-      lastFirst.set(partition, index)
+      if (index < (lastIndexByPartition.get(partition) ?? -1)) disorderCount += 1
+      lastIndexByPartition.set(partition, index)
     }
     const acked = Array.from(this.#ackedOffset.keys()).filter(
       (index) => (this.#ackedOffset[index] ?? -1) >= 0,

@@ -4,14 +4,14 @@
  */
 
 /** The fraction of the records that may be sent before the first kill, before the second kill, and after both. */
-const marks = [0.4, 0.8, 1]
+const sendLimitShares = [0.4, 0.8, 1]
 
-export class Pace {
+export class Pacer {
   readonly #recordCount: number
   readonly #recordsPerSecond: number
   #killCount = 0
   #due = 0
-  #lookedAtMs: number
+  #updatedAtMs: number
 
   constructor(options: {
     readonly recordCount: number
@@ -20,7 +20,7 @@ export class Pace {
   }) {
     this.#recordCount = options.recordCount
     this.#recordsPerSecond = options.recordsPerSecond
-    this.#lookedAtMs = options.nowMs
+    this.#updatedAtMs = options.nowMs
   }
 
   /** Records a kill, which raises the send limit. */
@@ -30,15 +30,15 @@ export class Pace {
 
   /** Lifts the send limit, because no more kills will happen. */
   endKills(): void {
-    this.#killCount = marks.length
+    this.#killCount = sendLimitShares.length
   }
 
   /** Returns how many records should have been sent by `nowMs`. There is no catch-up burst after a pause. */
   due(nowMs: number): number {
-    const passedMs = nowMs - this.#lookedAtMs
-    this.#lookedAtMs = nowMs
-    const mark = this.#recordCount * (marks[this.#killCount] ?? 1)
-    this.#due = Math.min(mark, this.#due + (passedMs / 1000) * this.#recordsPerSecond)
+    const elapsedMs = nowMs - this.#updatedAtMs
+    this.#updatedAtMs = nowMs
+    const sendLimit = this.#recordCount * (sendLimitShares[this.#killCount] ?? 1)
+    this.#due = Math.min(sendLimit, this.#due + (elapsedMs / 1000) * this.#recordsPerSecond)
     return Math.floor(this.#due)
   }
 }

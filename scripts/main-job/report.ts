@@ -1,11 +1,11 @@
 /** Decides whether a run of the failover demo passed, and formats its report. */
-import { type KillReport, type MainJobReport } from './run.ts'
+import { type KillReport, type FailoverDemoReport } from './run.ts'
 
 /** The minimum fraction of the records that must be acknowledged in each phase: before, between and after the kills. */
 const phaseShareMin = 0.1
 
 /** Returns the reasons why the run failed, or an empty list if it passed. */
-export function complaintsOf(report: MainJobReport): readonly string[] {
+export function findViolations(report: FailoverDemoReport): readonly string[] {
   const { audit } = report
   const phases = [
     ['before', report.acknowledgedBefore],
@@ -29,7 +29,7 @@ export function complaintsOf(report: MainJobReport): readonly string[] {
 }
 
 /** Formats the report as a two-column table. */
-export function printReport(report: MainJobReport): string {
+export function formatReport(report: FailoverDemoReport): string {
   const { audit, kills } = report
   const [first, second] = kills
   const rows: readonly (readonly [string, string])[] = [
@@ -49,13 +49,13 @@ export function printReport(report: MainJobReport): string {
 }
 
 function killRows(kill: KillReport): readonly (readonly [string, string])[] {
-  const what = `kill -9 of node ${kill.nodeId} (${kill.role === 'broker' ? 'a leader' : 'active controller'})`
+  const label = `kill -9 of node ${kill.nodeId} (${kill.role === 'broker' ? 'a leader' : 'active controller'})`
   const print = (leaders: KillReport['leadersBefore']): string =>
     leaders.map((id) => id ?? '-').join(' ')
   return [
-    [`${what}: longest pause`, `${Math.round(kill.longestPauseMs)} ms`],
+    [`${label}: longest pause`, `${Math.round(kill.longestPauseMs)} ms`],
     [
-      `${what}: leaders before → after`,
+      `${label}: leaders before → after`,
       `${print(kill.leadersBefore)} → ${print(kill.leadersAfter)}`,
     ],
   ]

@@ -8,9 +8,9 @@ import { Client, serde } from '../../src/app/sdk/index.ts'
 import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
 import { type Flight, readFlights } from './flights.ts'
 import { type Audit, Ledger, type ReadRecord } from './ledger.ts'
-import { Pace } from './pace.ts'
+import { Pacer } from './pace.ts'
 
-export interface MainJobOptions {
+export interface FailoverDemoOptions {
   readonly dir: string
   readonly ports: 'default' | 'auto'
   readonly recordsPerSecond: number
@@ -28,7 +28,7 @@ export interface KillReport {
   readonly leadersAfter: readonly (number | undefined)[]
 }
 
-export interface MainJobReport {
+export interface FailoverDemoReport {
   readonly acknowledgedBefore: number
   readonly acknowledgedBetween: number
   readonly acknowledgedAfter: number
@@ -43,11 +43,11 @@ const tickMs = 10
 /** The fraction of the sends that have completed when each kill happens. */
 const firstKillShare = 0.25
 const secondKillShare = 0.6
-const downMs = 1500
+const downtimeMs = 1500
 const recoveryTimeoutMs = 60_000
 
 /** Runs the demo on a new cluster in `dir`, and leaves the cluster running. */
-export async function runMainJob(options: MainJobOptions): Promise<MainJobReport> {
+export async function runFailoverDemo(options: FailoverDemoOptions): Promise<FailoverDemoReport> {
   const startedAtMs = performance.now()
   const cluster = new LocalCluster(options.dir)
   const [flights, status] = await Promise.all([
@@ -64,14 +64,14 @@ export async function runMainJob(options: MainJobOptions): Promise<MainJobReport
   const ledger = new Ledger(flights.length)
   const { recordsPerSecond } = options
   const nowMs = performance.now()
-  const pace = new Pace({ recordCount: flights.length, recordsPerSecond, nowMs })
-  const job: Job = { options, cluster, client, ledger, flights, pace }
-  const producing = produceAll(job)
-  const kills = await killTwice(job, producing).finally(() => {
+  const pace = new Pacer({ recordCount: flights.length, recordsPerSecond, nowMs })
+  const context: DemoContext = { options, cluster, client, ledger, flights, pace }
+  const producing = produceAll(context)
+  const kills = await killTwice(context, producing).finally(() => {
     pace.endKills()
   })
   await producing
-  const read = await readAll(job)
+  const read = await readAll(context)
   const [firstAtMs = 0, secondAtMs = 0] = kills.map(({ atMs }) => atMs)
   return {
     acknowledgedBefore: ledger.countBetween(0, firstAtMs),
@@ -86,19 +86,19 @@ export async function runMainJob(options: MainJobOptions): Promise<MainJobReport
   }
 }
 
-interface Job {
-  readonly options: MainJobOptions
+interface DemoContext {
+  readonly options: FailoverDemoOptions
   readonly cluster: LocalCluster
   readonly client: Client
   readonly ledger: Ledger
   readonly flights: readonly Flight[]
-  readonly pace: Pace
+  readonly pace: Pacer
 }
 
 type Kill = Omit<KillReport, 'longestPauseMs'> & { readonly atMs: number }
 
 /** Resolves when every send has succeeded or failed. */
-async function produceAll({ options, client, ledger, flights, pace }: Job): Promise<void> {
+async function produceAll({ options, client, ledger, flights, pace }: DemoContext): Promise<void> {
   const topic = client.topic(topicName, { key: serde.string, value: serde.string })
   await using producer = client.producer({ acks: 'all' })
   const sends: Promise<void>[] = []
@@ -124,8 +124,8 @@ async function produceAll({ options, client, ledger, flights, pace }: Job): Prom
   await Promise.all(sends)
 }
 
-async function killTwice(job: Job, producing: Promise<void>): Promise<readonly Kill[]> {
-  const { ledger, flights } = job
+async function killTwice(context: DemoContext, producing: Promise<void>): Promise<readonly Kill[]> {
+  const { ledger, flights } = context
   const until = async (share: number): Promise<void> => {
     // Failed sends count too. The producer pauses until the kill, so acknowledgements alone might never reach the
     // threshold.
@@ -133,14 +133,17 @@ async function killTwice(job: Job, producing: Promise<void>): Promise<readonly K
       await Promise.race([producing, pause(tickMs)]) // rejects if the producer fails
   }
   await until(firstKillShare)
-  const first = await kill(job, 'broker')
+  const first = await kill(context, 'broker')
   await until(secondKillShare)
-  const second = await kill(job, 'controller')
+  const second = await kill(context, 'controller')
   return [first, second]
 }
 
 /** Kills a node with the given role, restarts it after failover, and waits until every partition has a full ISR. */
-async function kill({ options, cluster, client, pace }: Job, role: Kill['role']): Promise<Kill> {
+async function kill(
+  { options, cluster, client, pace }: DemoContext,
+  role: Kill['role'],
+): Promise<Kill> {
   const { leaderId } = await client.admin.describeQuorum()
   const leadersBefore = await leadersOf(client)
   const leaders = leadersBefore.filter((id) => id !== undefined && id !== leaderId)
@@ -155,7 +158,7 @@ async function kill({ options, cluster, client, pace }: Job, role: Kill['role'])
   options.onProgress(
     `kill -9 of node ${nodeId}, ${role === 'broker' ? 'a leader' : 'the active controller'}`,
   )
-  await pause(downMs)
+  await pause(downtimeMs)
   const leadersAfter = await leadersWithout(client, nodeId)
   await cluster.start(nodeId)
   await waitUntilInSync(client)
@@ -172,28 +175,28 @@ async function leadersWithout(
   client: Client,
   killedId: number,
 ): Promise<readonly (number | undefined)[]> {
-  const limitAtMs = performance.now() + recoveryTimeoutMs
+  const deadlineMs = performance.now() + recoveryTimeoutMs
   for (;;) {
     const leaders = await leadersOf(client)
-    if (!leaders.includes(killedId) || performance.now() > limitAtMs) return leaders
+    if (!leaders.includes(killedId) || performance.now() > deadlineMs) return leaders
     await pause(tickMs)
   }
 }
 
 async function waitUntilInSync(client: Client): Promise<void> {
-  const limitAtMs = performance.now() + recoveryTimeoutMs
+  const deadlineMs = performance.now() + recoveryTimeoutMs
   for (;;) {
     const { partitions } = await client.admin.describeTopic(topicName)
-    const isWhole = partitions.every(({ isr, replicas }) => isr.length === replicas.length)
-    if (isWhole) return
-    if (performance.now() > limitAtMs)
+    const isInSync = partitions.every(({ isr, replicas }) => isr.length === replicas.length)
+    if (isInSync) return
+    if (performance.now() > deadlineMs)
       throw new Error('The restarted node did not rejoin the ISR within a minute.')
     await pause(100)
   }
 }
 
 /** Reads every record of the topic, in offset order within each partition. */
-async function readAll({ options, client, flights }: Job): Promise<readonly ReadRecord[]> {
+async function readAll({ options, client, flights }: DemoContext): Promise<readonly ReadRecord[]> {
   const topic = client.topic(topicName, {
     key: serde.string,
     value: serde.json<{ index: number }>(),
@@ -201,14 +204,14 @@ async function readAll({ options, client, flights }: Job): Promise<readonly Read
   const ends = await client.admin.listOffsets(topicName, { type: 'latest' })
   await using consumer = client.consumer({ from: 'earliest' })
   const read: ReadRecord[] = []
-  let left = ends.reduce((sum, { offset }) => sum + (offset ?? 0), 0)
-  if (left === 0) return read
+  let remaining = ends.reduce((sum, { offset }) => sum + (offset ?? 0), 0)
+  if (remaining === 0) return read
   for await (const batch of consumer.batches(topic)) {
     for (const { partition, offset, value } of batch)
       read.push({ partition, offset, index: value.index })
-    left -= batch.nextOffset - batch.baseOffset
+    remaining -= batch.nextOffset - batch.baseOffset
     options.onProgress(`read ${read.length} of ${flights.length}`)
-    if (left <= 0) break
+    if (remaining <= 0) break
   }
   return read
 }

@@ -3,14 +3,14 @@
  * Kafka or an earlier release. Use an idle machine, because any other load distorts the results.
  */
 import { parseArgs } from 'node:util'
-import { aloneSuite } from './cases/alone.ts'
-import { cases, type Case, ownRates } from './cases/cases.ts'
+import { standaloneSuite } from './cases/alone.ts'
+import { cases, type Case, standaloneRates } from './cases/cases.ts'
 import { startReleased } from './cases/released-side.ts'
 import { versus } from './cases/versus.ts'
 import { setup } from '../processes/bundled.ts'
 import { lastRelease, releases } from '../rolling/releases.ts'
-import { cleanUpOnSignals, removeLeftovers } from './leftovers.ts'
-import { humanTable, markdownTable } from './report.ts'
+import { cleanUpOnSignals, runCleanups } from './leftovers.ts'
+import { terminalTable, markdownTable } from './report.ts'
 import { plot } from './plot.ts'
 import { type Row, type Suite } from './row.ts'
 import { append } from './suites/append.ts'
@@ -41,7 +41,7 @@ import { tiered } from './suites/tiered.ts'
 import { transactions } from './suites/transactions.ts'
 import { schemas } from './suites/schemas.ts'
 
-const { values, positionals } = orExplain(() =>
+const { values, positionals } = parseOrExit(() =>
   parseArgs({
     allowPositionals: true,
     options: {
@@ -60,13 +60,13 @@ const { values, positionals } = orExplain(() =>
   }),
 )
 
-const ofProduce = (nodeCount: number): readonly Case[] =>
+const produceCases = (nodeCount: number): readonly Case[] =>
   cases.filter((load) => load.suite === 'produce' && load.nodeCount === nodeCount)
-const ofSuite = (name: Case['suite']): readonly Case[] =>
+const suiteCases = (name: Case['suite']): readonly Case[] =>
   cases.filter(({ suite }) => suite === name)
 
 /** Suites that start Kafka themselves and measure both systems in one run. */
-const besideKafka: Readonly<Record<string, Suite>> = {
+const kafkaSuites: Readonly<Record<string, Suite>> = {
   'kafka-tools': kafkaTools,
   connections,
   transactions,
@@ -76,8 +76,8 @@ const besideKafka: Readonly<Record<string, Suite>> = {
   queues,
   large: large(
     {
-      partitionCount: numberOf(values.partitions, 5000),
-      groupCount: numberOf(values.groups, 5000),
+      partitionCount: positiveNumber(values.partitions, 5000),
+      groupCount: positiveNumber(values.groups, 5000),
     },
     values.against !== undefined,
   ),
@@ -90,10 +90,10 @@ const suites: Readonly<Record<string, Suite>> = {
   schemas,
   compact,
   console: consoleSuite,
-  produce: aloneSuite(ofProduce(1)),
-  consume: aloneSuite(ofSuite('consume')),
-  latency: aloneSuite([...ownRates, ...ofSuite('latency')]),
-  replicate: aloneSuite(ofProduce(3)),
+  produce: standaloneSuite(produceCases(1)),
+  consume: standaloneSuite(suiteCases('consume')),
+  latency: standaloneSuite([...standaloneRates, ...suiteCases('latency')]),
+  replicate: standaloneSuite(produceCases(3)),
   partitions,
   processes,
   fanout,
@@ -106,18 +106,18 @@ const suites: Readonly<Record<string, Suite>> = {
   later,
   idle,
   failover,
-  endurance: endurance(numberOf(values.minutes, 10)),
-  ...besideKafka,
+  endurance: endurance(positiveNumber(values.minutes, 10)),
+  ...kafkaSuites,
 }
 const isVersus =
   values.against !== undefined &&
-  !(positionals.length > 0 && positionals.every((name) => name in besideKafka))
+  !(positionals.length > 0 && positionals.every((name) => name in kafkaSuites))
 const versusSuites = [...new Set(cases.map(({ suite }) => suite))]
 
 const help = `npm run bench -- [suite…] [options]
 
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those with Kafka
-  with Kafka         ${Object.keys(besideKafka).join(', ')}: always measure both brokers, except large, which needs --against for that
+  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: always measure both brokers, except large, which needs --against for that
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK
   --case NAME        with --against: run only this case (repeatable): ${cases.map(({ name }) => name).join(', ')}
@@ -140,12 +140,12 @@ function usage(message: string): never {
   process.exit(2)
 }
 
-function numberOf(text: string | undefined, otherwise: number): number {
-  const value = text === undefined ? otherwise : Number(text)
+function positiveNumber(text: string | undefined, fallback: number): number {
+  const value = text === undefined ? fallback : Number(text)
   return value > 0 ? value : usage(`not a positive number: ${String(text)}`)
 }
 
-function chosenCases(): readonly Case[] {
+function selectedCases(): readonly Case[] {
   const named = values.case.map(
     (name) => cases.find((load) => load.name === name) ?? usage(`unknown case ${name}`),
   )
@@ -155,25 +155,25 @@ function chosenCases(): readonly Case[] {
   return cases.filter(({ suite }) => positionals.length === 0 || positionals.includes(suite))
 }
 
-async function against(): Promise<readonly Row[]> {
+async function runComparison(): Promise<readonly Row[]> {
   const isQuick = values.quick
   const runs = {
-    pairs: numberOf(values.pairs, isQuick ? 1 : 3),
+    pairs: positiveNumber(values.pairs, isQuick ? 1 : 3),
     timing: {
       warmUpSeconds: isQuick ? 2 : 4,
-      seconds: numberOf(values.seconds, isQuick ? 2 : 8),
+      seconds: positiveNumber(values.seconds, isQuick ? 2 : 8),
       countShare: isQuick ? 0.2 : 1,
     },
   }
   if (values.against === 'kafka') {
     const forJvm = { brokerWarmUpSeconds: isQuick ? 0 : 40, floorSeconds: isQuick ? 0.5 : 4 }
-    return versus(chosenCases(), { ...runs, ...forJvm })
+    return versus(selectedCases(), { ...runs, ...forJvm })
   }
   const names = releases.map(({ name }) => name).join(', ')
   const release =
     releases.find(({ name }) => name === values.against) ??
     usage(`--against must be kafka or one of ${names}, not ${values.against ?? ''}`)
-  const rows = await versus(chosenCases(), {
+  const rows = await versus(selectedCases(), {
     ...runs,
     brokerWarmUpSeconds: 8,
     startTheirs: async (nodeCount) => startReleased(release, nodeCount),
@@ -181,19 +181,19 @@ async function against(): Promise<readonly Row[]> {
   return rows.map((row) => ({ ...row, goal: 1 }))
 }
 
-async function alone(): Promise<readonly Row[]> {
-  const chosen =
+async function runSuites(): Promise<readonly Row[]> {
+  const selected =
     positionals.length === 0
-      ? Object.keys(suites).filter((name) => name !== 'endurance' && !(name in besideKafka))
+      ? Object.keys(suites).filter((name) => name !== 'endurance' && !(name in kafkaSuites))
       : positionals
-  const unknownSuite = chosen.find((name) => suites[name] === undefined)
+  const unknownSuite = selected.find((name) => suites[name] === undefined)
   if (unknownSuite !== undefined) usage(`unknown suite ${unknownSuite}`)
   const rows: Row[] = []
-  for (const name of chosen) {
+  for (const name of selected) {
     process.stderr.write(`${name} …\n`)
     const measured = (await suites[name]?.({ isQuick: values.quick })) ?? []
     rows.push(...measured)
-    if (!values.json && !values.markdown) process.stdout.write(humanTable(measured))
+    if (!values.json && !values.markdown) process.stdout.write(terminalTable(measured))
   }
   return rows
 }
@@ -204,19 +204,19 @@ if (values.help) {
   cleanUpOnSignals()
   await setup()
   try {
-    const rows = isVersus ? await against() : await alone()
+    const rows = isVersus ? await runComparison() : await runSuites()
     const runName = isVersus ? `against-${values.against}` : 'alone'
     for (const path of await plot(rows, runName)) process.stderr.write(`plot: ${path}\n`)
     if (values.json) process.stdout.write(`${JSON.stringify(rows)}\n`)
     else if (values.markdown) process.stdout.write(markdownTable(rows, process.argv.slice(2)))
-    else if (isVersus) process.stdout.write(humanTable(rows))
+    else if (isVersus) process.stdout.write(terminalTable(rows))
   } finally {
-    await removeLeftovers()
+    await runCleanups()
   }
 }
 
 /** Runs `parse`. On an invalid option, prints the message without a stack trace and exits with status 2. */
-function orExplain<T>(parse: () => T): T {
+function parseOrExit<T>(parse: () => T): T {
   try {
     return parse()
   } catch (cause) {

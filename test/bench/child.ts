@@ -1,10 +1,10 @@
 /** Runs child processes with a timeout, and kills them if the benchmark exits first. */
 import { spawn, type ChildProcess } from 'node:child_process'
-import { remember } from './leftovers.ts'
+import { registerCleanup } from './leftovers.ts'
 import { cpuSeconds } from './proc.ts'
 
 /** The output and CPU time of a child process that has exited. */
-export interface Ended {
+export interface ChildResult {
   readonly stdout: string
   readonly stderr: string
   readonly cpuSeconds: number
@@ -15,16 +15,17 @@ export async function run(
   command: string,
   args: readonly string[],
   options: { readonly limitSeconds: number; readonly what: string },
-): Promise<Ended> {
+): Promise<ChildResult> {
   const child = spawn(command, [...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: Math.ceil(options.limitSeconds * 1000),
     killSignal: 'SIGKILL',
   })
-  const forget = remember(async () => stopChild(child))
-  let used = 0
-  const watch = setInterval(() => {
-    if (child.pid !== undefined && child.exitCode === null) used = usedBy(child.pid, used)
+  const cleanUp = registerCleanup(async () => stopChild(child))
+  let cpuUsed = 0
+  const sampler = setInterval(() => {
+    if (child.pid !== undefined && child.exitCode === null)
+      cpuUsed = sampleCpuSeconds(child.pid, cpuUsed)
   }, 200)
   let stdout = ''
   let stderr = ''
@@ -35,29 +36,29 @@ export async function run(
       child.on('error', reject)
       child.on('close', resolve)
     })
-    if (status === 0) return { stdout, stderr, cpuSeconds: used }
-    const why = status === null ? `timed out after ${options.limitSeconds} s` : 'failed'
-    throw new Error(`${options.what} ${why}:\n${(stderr + stdout).slice(-2000)}`)
+    if (status === 0) return { stdout, stderr, cpuSeconds: cpuUsed }
+    const reason = status === null ? `timed out after ${options.limitSeconds} s` : 'failed'
+    throw new Error(`${options.what} ${reason}:\n${(stderr + stdout).slice(-2000)}`)
   } finally {
-    clearInterval(watch)
-    await forget()
+    clearInterval(sampler)
+    await cleanUp()
   }
 }
 
 /** Sends SIGTERM, then SIGKILL after the timeout. With a timeout of 0, sends SIGKILL immediately. */
 export async function stopChild(child: ChildProcess, timeoutMs = 0): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return
-  const gone = new Promise((resolve) => child.once('exit', resolve))
+  const exited = new Promise((resolve) => child.once('exit', resolve))
   child.kill(timeoutMs > 0 ? 'SIGTERM' : 'SIGKILL')
-  const insist = setTimeout(() => child.kill('SIGKILL'), timeoutMs)
-  await gone
-  clearTimeout(insist)
+  const killTimer = setTimeout(() => child.kill('SIGKILL'), timeoutMs)
+  await exited
+  clearTimeout(killTimer)
 }
 
-function usedBy(pid: number, before: number): number {
+function sampleCpuSeconds(pid: number, previous: number): number {
   try {
     return cpuSeconds([pid])
   } catch {
-    return before // The process has just exited.
+    return previous // The process has just exited.
   }
 }

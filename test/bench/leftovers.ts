@@ -3,23 +3,23 @@
  * benchmark finishes or is interrupted.
  */
 
-const removals = new Set<() => Promise<void>>()
+const cleanups = new Set<() => Promise<void>>()
 let isInterrupted = false
 
 /** Registers a cleanup action and returns a function that runs it at most once. Later calls wait for the first one. */
-export function remember(remove: () => Promise<void>): () => Promise<void> {
-  let removing: Promise<void> | undefined
+export function registerCleanup(remove: () => Promise<void>): () => Promise<void> {
+  let running: Promise<void> | undefined
   const once = async (): Promise<void> => {
-    removing ??= remove().finally(() => removals.delete(once))
-    await removing
+    running ??= remove().finally(() => cleanups.delete(once))
+    await running
   }
-  removals.add(once)
+  cleanups.add(once)
   return once
 }
 
 /** Runs all cleanup actions that are still registered. */
-export async function removeLeftovers(): Promise<void> {
-  for (const remove of [...removals].reverse()) {
+export async function runCleanups(): Promise<void> {
+  for (const remove of [...cleanups].reverse()) {
     await remove().catch((cause: unknown) => {
       process.stderr.write(`bench: cleanup failed: ${String(cause)}\n`)
     })
@@ -32,7 +32,7 @@ export function cleanUpOnSignals(): void {
     process.on(signal, () => {
       if (isInterrupted) return
       isInterrupted = true
-      removeLeftovers().then(
+      runCleanups().then(
         () => process.exit(130),
         () => process.exit(1),
       )

@@ -7,33 +7,33 @@
 const idleMsMax = 0.02
 
 /** Records iteration times between `start` and `stop`. */
-export class LoopSlices {
-  readonly #sliceMs: number[] = []
-  #isOn = false
+export class EventLoopMonitor {
+  readonly #iterationsMs: number[] = []
+  #isRunning = false
   #idleMs = 0
 
   start(): void {
-    this.#isOn = true
+    this.#isRunning = true
     let beforeMs = performance.now()
-    const look = (): void => {
+    const sample = (): void => {
       const nowMs = performance.now()
       const ms = nowMs - beforeMs
       beforeMs = nowMs
       if (ms < idleMsMax) this.#idleMs += ms
-      else this.#sliceMs.push(ms)
-      if (this.#isOn) setImmediate(look)
+      else this.#iterationsMs.push(ms)
+      if (this.#isRunning) setImmediate(sample)
     }
-    setImmediate(look)
+    setImmediate(sample)
   }
 
   stop(): void {
-    this.#isOn = false
-    this.#sliceMs.sort((left, right) => left - right)
+    this.#isRunning = false
+    this.#iterationsMs.sort((left, right) => left - right)
   }
 
   /** The longest iteration, ignoring the given fraction of the slowest ones: 0.001 gives p99.9. */
-  longestMs(exceptShare = 0): number {
-    return this.#sliceMs[Math.ceil(this.#sliceMs.length * (1 - exceptShare)) - 1] ?? 0
+  longestMs(outlierShare = 0): number {
+    return this.#iterationsMs[Math.ceil(this.#iterationsMs.length * (1 - outlierShare)) - 1] ?? 0
   }
 
   /** The time spent in the sampler itself. */

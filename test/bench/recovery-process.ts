@@ -33,15 +33,15 @@ const defaults = Object.fromEntries(
   Object.entries(declarations).map(([key, { default: value }]) => [key, value]),
 ) as unknown as Settings
 
-const [act, path = '', acksPath = '', ...rest] = process.argv.slice(2)
+const [command, path = '', acksPath = '', ...rest] = process.argv.slice(2)
 prepareProcess()
 useNativeCrc32c()
-if (act === 'fill') await fill(Number(rest[0]), Number(rest[1]))
+if (command === 'fill') await fill(Number(rest[0]), Number(rest[1]))
 else await reopen(rest[0] ?? '')
 
 /** Prints `filled` once `bytesMin` bytes are acknowledged, and keeps appending until the process is killed. */
 async function fill(logCount: number, bytesMin: number): Promise<void> {
-  const { format, options } = owner('fill')
+  const { format, options } = directoryOptions('fill')
   await LogDirectory.format(format)
   const directory = await LogDirectory.open(options)
   const logs: PartitionLog[] = []
@@ -82,8 +82,8 @@ async function fill(logCount: number, bytesMin: number): Promise<void> {
 }
 
 /** Prints the recovery time in milliseconds and the number of acknowledged records that were lost. */
-async function reopen(boot: string): Promise<void> {
-  const { options } = owner(boot)
+async function reopen(bootId: string): Promise<void> {
+  const { options } = directoryOptions(bootId)
   const cpu = process.cpuUsage()
   const startedAt = performance.now()
   const directory = await LogDirectory.open(options)
@@ -103,14 +103,14 @@ async function reopen(boot: string): Promise<void> {
   process.kill(process.pid, 'SIGKILL')
 }
 
-function owner(boot: string): {
+function directoryOptions(bootId: string): {
   readonly format: Parameters<typeof LogDirectory.format>[0]
   readonly options: Parameters<typeof LogDirectory.open>[0]
 } {
   const ports = {
     clock: systemClock(),
     entropy: systemEntropy(),
-    files: { ...systemFileStore(), bootId: async () => Promise.resolve(boot) },
+    files: { ...systemFileStore(), bootId: async () => Promise.resolve(bootId) },
     stores: levelStores({ writeBufferBytes: 16 * 1024 * 1024 }),
     telemetry: {
       log: (level: string, event: string, fields?: unknown) => {

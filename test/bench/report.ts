@@ -1,18 +1,18 @@
 /** Formats result rows as a terminal table or as a Markdown table. */
 import { cpus, totalmem } from 'node:os'
 import Table from 'cli-table3'
-import { type Row, rounded, shortfall } from './row.ts'
+import { type Row, rounded, missedTarget } from './row.ts'
 
 const head = ['figure', 'value', 'baseline', 'ratio (min–max)', 'goal', 'of the floor'] as const
 
 /** Formats rows for the terminal, and flags those that miss their target. */
-export function humanTable(rows: readonly Row[]): string {
+export function terminalTable(rows: readonly Row[]): string {
   const table = new Table({
     head: [...head, ''],
     style: { head: [], border: [], compact: true },
     colAligns: ['left', 'right', 'right', 'right', 'right', 'right', 'left'],
   })
-  for (const row of rows) table.push([...cellsOf(row), shortfall(row) ?? ''])
+  for (const row of rows) table.push([...cellsOf(row), missedTarget(row) ?? ''])
   return `${table.toString()}\n`
 }
 
@@ -41,8 +41,8 @@ function cellsOf(row: Row): readonly string[] {
       : ` (${rounded(ratioMin)}–${rounded(ratioMax)})`
   return [
     row.name,
-    `${spaced(value)} ${unit}`,
-    baseline === undefined ? '' : `${spaced(baseline)} ${unit}`,
+    `${withSeparators(value)} ${unit}`,
+    baseline === undefined ? '' : `${withSeparators(baseline)} ${unit}`,
     ratio === undefined ? '' : `${rounded(ratio)}${spread}`,
     goalOf(row, goal),
     floorShare === undefined ? '' : `${Math.round(floorShare * 100)} %`,
@@ -52,13 +52,13 @@ function cellsOf(row: Row): readonly string[] {
 function goalOf({ atLeast, atMost }: Row, goal: number | undefined): string {
   const targets = [
     ...(goal === undefined ? [] : [`× ${goal}`]),
-    ...(atLeast === undefined ? [] : [`≥ ${spaced(atLeast)}`]),
-    ...(atMost === undefined ? [] : [`≤ ${spaced(atMost)}`]),
+    ...(atLeast === undefined ? [] : [`≥ ${withSeparators(atLeast)}`]),
+    ...(atMost === undefined ? [] : [`≤ ${withSeparators(atMost)}`]),
   ]
   return targets.join(', ')
 }
 
 /** Rounds a value and separates thousands with spaces. */
-function spaced(value: number): string {
+function withSeparators(value: number): string {
   return String(rounded(value)).replace(/\B(?=(\d{3})+(?!\d))(?<!\.\d*)/g, ' ')
 }

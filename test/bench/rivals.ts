@@ -2,7 +2,7 @@
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { type KafkaServer } from './kafka/java.ts'
 import { KafkaCluster } from './kafka/kafka-cluster.ts'
-import { remember } from './leftovers.ts'
+import { registerCleanup } from './leftovers.ts'
 
 /** A running cluster that speaks the Kafka protocol and can be shut down. */
 export interface RunningServer extends KafkaServer {
@@ -10,14 +10,14 @@ export interface RunningServer extends KafkaServer {
 }
 
 /** `ours` is Sluice and `theirs` is Kafka. */
-export interface Rivals {
+export interface ClusterPair {
   readonly ours: KafkaServer
   readonly theirs: KafkaServer
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }
 
 /** Starts both clusters. The one that is not being measured stays up and idle. */
-export async function startRivals(nodeCount: number): Promise<Rivals> {
+export async function startClusterPair(nodeCount: number): Promise<ClusterPair> {
   const ours = await startSluiceServer(nodeCount)
   const theirs = await KafkaCluster.start(nodeCount)
   const close = async (): Promise<void> => {
@@ -32,6 +32,6 @@ export async function startSluiceServer(nodeCount: number): Promise<RunningServe
   return {
     bootstrap: running.bootstrap,
     pids: running.status.nodes.flatMap(({ pid }) => pid ?? []),
-    close: remember(async () => running[Symbol.asyncDispose]()),
+    close: registerCleanup(async () => running[Symbol.asyncDispose]()),
   }
 }

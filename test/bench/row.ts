@@ -25,15 +25,15 @@ export interface Row {
 export type Suite = (options: { readonly isQuick: boolean }) => Promise<readonly Row[]>
 
 /** A throughput row that misses its goal still passes if it reaches this fraction of its floor. */
-const floorShareEnough = 0.85
+const passingFloorShare = 0.85
 
 /** Describes the target that a row misses. Returns undefined if the row meets all its targets or has none. */
-export function shortfall(row: Row): string | undefined {
+export function missedTarget(row: Row): string | undefined {
   const { value, ratio, goal, floorShare, atLeast, atMost } = row
   if (atLeast !== undefined && !(value >= atLeast)) return `target: at least ${atLeast}`
   if (atMost !== undefined && !(value <= atMost)) return `target: at most ${atMost}`
   if (goal === undefined || (ratio ?? Number.NaN) >= goal) return undefined
-  return (floorShare ?? 0) >= floorShareEnough ? undefined : `target: ${goal}`
+  return (floorShare ?? 0) >= passingFloorShare ? undefined : `target: ${goal}`
 }
 
 export function median(values: readonly number[]): number {

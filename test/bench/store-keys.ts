@@ -31,8 +31,8 @@ const [
 const recordCount = Number(recordCountText)
 const rowsMax = Number(rowsMaxText)
 /** Roughly the number of records that one thread processes in a second, which is the commit interval. */
-const commitCount = 100_000
-const checkpointCount = 30 * commitCount
+const recordsPerCommit = 100_000
+const recordsPerCheckpoint = 30 * recordsPerCommit
 
 for (const keyCount of counts.split(',').map(Number)) {
   const builder = new StreamsBuilder()
@@ -43,8 +43,13 @@ for (const keyCount of counts.split(',').map(Number)) {
   const directory = await mkdtemp(join(tmpdir(), 'sluice-store-keys-'))
   const state =
     kind === 'disk' ? await onDisk(subtopology.stores, directory) : memoryState(subtopology.stores)
-  const nobody = { sendMany: async () => Promise.resolve(), flush: async () => Promise.resolve() }
-  const outputs = new RecordCollector(nobody, { describeConfig: async () => Promise.resolve([]) })
+  const noopProducer = {
+    sendMany: async () => Promise.resolve(),
+    flush: async () => Promise.resolve(),
+  }
+  const outputs = new RecordCollector(noopProducer, {
+    describeConfig: async () => Promise.resolve([]),
+  })
   const changelog = { topic: 'changelog', partition: 0, recordBytesMax: undefined, headers: [] }
   const task = new Task(
     {
@@ -60,23 +65,23 @@ for (const keyCount of counts.split(',').map(Number)) {
   )
   const ends = new Map(subtopology.stores.map((store) => [store, 0]))
   await state.prepare()
-  const work = async (count: number, keyOf: (index: number) => number): Promise<void> => {
+  const processRecords = async (count: number, keyOf: (index: number) => number): Promise<void> => {
     const value = new Uint8Array(1)
     for (let index = 0; index < count; index++) {
       const key = serde.string.serialize(`word-${keyOf(index)}`)
       task.process('words', { key, value, timestampMs: index, headers: [] }, index)
       if (index % 500 === 0) await outputs.send()
       const isFull = index % 500 === 0 && state.isFull()
-      if ((index + 1) % commitCount > 0 && index + 1 < count && !isFull) continue
+      if ((index + 1) % recordsPerCommit > 0 && index + 1 < count && !isFull) continue
       task.commit()
       await outputs.flush()
-      await state.save((index + 1) % checkpointCount === commitCount ? ends : undefined)
+      await state.save((index + 1) % recordsPerCheckpoint === recordsPerCommit ? ends : undefined)
     }
   }
-  await work(keyCount, (index) => index)
+  await processRecords(keyCount, (index) => index)
   const random = seededRandom(keyCount)
   const before = process.cpuUsage()
-  await work(recordCount, () => random.below(keyCount))
+  await processRecords(recordCount, () => random.below(keyCount))
   const { user, system } = process.cpuUsage(before)
   const perRecord = ((user + system) / recordCount).toFixed(2)
   globalThis.gc?.()

@@ -6,13 +6,13 @@ import { run } from './child.ts'
 import { median, type Row } from './row.ts'
 
 /** The metric that is compared. */
-export interface Compared extends Pick<Row, 'name' | 'unit' | 'goal'> {
+export interface Metric extends Pick<Row, 'name' | 'unit' | 'goal'> {
   /** True for costs and durations, where the lower value is better. */
-  readonly isLessBetter?: boolean
+  readonly isLowerBetter?: boolean
 }
 
 /** A metric with the functions that measure it for Sluice (`ours`) and for the baseline (`theirs`). */
-export interface Comparison extends Compared {
+export interface Comparison extends Metric {
   readonly ours: () => Promise<number>
   readonly theirs: () => Promise<number>
 }
@@ -24,23 +24,23 @@ interface Pair {
 }
 
 /** Measures `pairCount` pairs and summarizes them in a row. */
-export async function byTurns(comparison: Comparison, pairCount: number): Promise<Row> {
-  const { ours, theirs, ...compared } = comparison
+export async function measureAlternating(comparison: Comparison, pairCount: number): Promise<Row> {
+  const { ours, theirs, ...metric } = comparison
   const pairs: Pair[] = []
-  for (let turn = 0; turn < pairCount; turn++) {
+  for (let round = 0; round < pairCount; round++) {
     const pair = { ours: await afterSync(ours), theirs: await afterSync(theirs) }
     process.stderr.write(
-      `  ${compared.name}: ${pair.ours.toFixed(1)}, ${pair.theirs.toFixed(1)} ${compared.unit}\n`,
+      `  ${metric.name}: ${pair.ours.toFixed(1)}, ${pair.theirs.toFixed(1)} ${metric.unit}\n`,
     )
     pairs.push(pair)
   }
-  return rowOf(compared, pairs)
+  return rowOf(metric, pairs)
 }
 
 /** Builds a row from the medians, with the minimum and maximum ratio over all pairs. */
-export function rowOf({ isLessBetter, ...row }: Compared, pairs: readonly Pair[]): Row {
+export function rowOf({ isLowerBetter, ...row }: Metric, pairs: readonly Pair[]): Row {
   const ratios = pairs.map((pair) =>
-    isLessBetter === true ? pair.theirs / pair.ours : pair.ours / pair.theirs,
+    isLowerBetter === true ? pair.theirs / pair.ours : pair.ours / pair.theirs,
   )
   return {
     ...row,

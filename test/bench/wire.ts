@@ -146,18 +146,18 @@ async function measure(
       count()
     }
   }
-  const all = async (ms: number): Promise<number> => {
+  const runFor = async (ms: number): Promise<number> => {
     let done = 0
     const untilMs = performance.now() + ms
     const lanes = Array.from({ length: run.inFlight }, async () => lane(untilMs, () => done++))
     await Promise.all(lanes)
     return done
   }
-  await all(1000)
+  await runFor(1000)
   await sendCommand(child, 'reset')
   const usage = process.cpuUsage()
   const startMs = performance.now()
-  const done = await all(run.seconds * 1000)
+  const done = await runFor(run.seconds * 1000)
   const seconds = (performance.now() - startMs) / 1000
   const { user, system } = process.cpuUsage(usage)
   const server = await sendCommand<{ cpuSeconds: number; rss: number }>(child, 'usage')
@@ -171,7 +171,7 @@ async function measure(
   ]
 }
 
-async function drive(): Promise<void> {
+async function runClient(): Promise<void> {
   const at = process.argv.indexOf('--seconds')
   const seconds = at < 0 ? 3 : Number(process.argv[at + 1])
   const child = fork(import.meta.filename, ['--serve'])
@@ -204,4 +204,4 @@ async function drive(): Promise<void> {
 }
 
 if (process.argv.includes('--serve')) await serve()
-else await drive()
+else await runClient()

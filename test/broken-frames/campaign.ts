@@ -14,15 +14,15 @@ import { WireReader } from '../../src/core/wire/reader.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import {
   type RequestHeader,
-  type Breakage,
-  breakageNames,
+  type Mutation,
+  mutationNames,
   breakFrame,
   type Frame,
   versionsOf,
 } from './frames.ts'
-import { Neighbour } from './neighbour.ts'
-import { brokenTopics, Requests } from './requests.ts'
-import { type Reaction, Sender } from './sender.ts'
+import { Bystander } from './neighbour.ts'
+import { brokenTopics, RequestGenerator } from './requests.ts'
+import { type SendOutcome, Sender } from './sender.ts'
 
 export interface CampaignOptions {
   readonly seed: string
@@ -33,10 +33,10 @@ export interface CampaignOptions {
 }
 
 /** The result of a campaign. */
-export interface Verdict {
+export interface CampaignResult {
   readonly frameCount: number
   readonly responseCount: number
-  readonly neighbourCount: number
+  readonly bystanderCount: number
   /** The broker's heap usage after the first round and after the last, measured after garbage collection. */
   readonly heapMib: readonly [number, number]
   /** The failures that were found, each with the frame that caused it. */
@@ -53,15 +53,15 @@ const problemCountMax = 20
 const malformedTimeoutMs = 300
 const responseTimeoutMs = 60_000
 /** Requests that may get no response: a Produce with acks=0, and requests that wait for other group members. */
-const waiting = new Set(['Produce', 'JoinGroup', 'SyncGroup'])
+const mayNotRespond = new Set(['Produce', 'JoinGroup', 'SyncGroup'])
 /** These mutations change the header, so the broker may respond in another version or for another API. */
-const changesHeader = new Set<Breakage>(['a wrong header', 'an unknown version', 'noise'])
+const changesHeader = new Set<Mutation>(['a wrong header', 'an unknown version', 'noise'])
 
 /** Runs the campaign, and reports one line of progress per round. */
 export async function sendBrokenFrames(
   options: CampaignOptions,
-  say: (line: string) => void,
-): Promise<Verdict> {
+  report: (line: string) => void,
+): Promise<CampaignResult> {
   const settings = [
     ...['group.initial.rebalance.delay.ms=0', 'log.cleaner.enable=false'],
     // Keeps the broker from being fenced when the host is under load.
@@ -71,14 +71,14 @@ export async function sendBrokenFrames(
   await using running = await startTemporaryCluster({ nodeCount: 1, set: settings })
   const [node] = running.status.nodes
   const port = Number(node?.grpc?.split(':').at(-1))
-  await using neighbour = await Neighbour.open(port)
-  const campaign = new Campaign(port, neighbour, seededRandom(options.seed))
+  await using bystander = await Bystander.open(port)
+  const campaign = new Campaign(port, bystander, seededRandom(options.seed))
   let firstHeapMib: number | undefined
   for (let round = 1; round <= options.roundCount && campaign.problems.length === 0; round++) {
-    await neighbour.createTopics(brokenTopics)
+    await bystander.createTopics(brokenTopics)
     await campaign.sendRound(options.stride ?? 1)
     firstHeapMib ??= await heapMibOf(node?.http ?? '')
-    say(`round ${round}: ${campaign.frameCount} frames, ${campaign.responseCount} responses`)
+    report(`round ${round}: ${campaign.frameCount} frames, ${campaign.responseCount} responses`)
   }
   const heapMib = [firstHeapMib ?? 0, await heapMibOf(node?.http ?? '')] as const
   const log = readFileSync(logFileOf(node?.dir ?? ''), 'utf8')
@@ -88,7 +88,7 @@ export async function sendBrokenFrames(
   if (heapMib[1] - heapMib[0] > growthMibMax) problems.push(`the heap grew to ${heapMib[1]} MiB`)
   if (log.split(rejectionEvent).length !== 2)
     problems.push('the log does not report the rejected client exactly once')
-  return { frameCount, responseCount, neighbourCount: neighbour.count, heapMib, problems }
+  return { frameCount, responseCount, bystanderCount: bystander.count, heapMib, problems }
 }
 
 class Campaign {
@@ -96,46 +96,46 @@ class Campaign {
   frameCount = 0
   responseCount = 0
   readonly #port: number
-  readonly #neighbour: Neighbour
+  readonly #bystander: Bystander
   readonly #random: Random
-  readonly #requests: Requests
+  readonly #requests: RequestGenerator
 
-  constructor(port: number, neighbour: Neighbour, random: Random) {
+  constructor(port: number, bystander: Bystander, random: Random) {
     this.#port = port
-    this.#neighbour = neighbour
+    this.#bystander = bystander
     this.#random = random
-    this.#requests = new Requests(random)
+    this.#requests = new RequestGenerator(random)
   }
 
   async sendRound(stride: number): Promise<void> {
     const frames = this.#round(stride)
-    const over = new AbortController()
-    const beside = this.#writeBeside(over.signal)
+    const stop = new AbortController()
+    const bystanding = this.#runBystander(stop.signal)
     await Promise.all(Array.from({ length: senderCount }, async () => this.#sendAll(frames)))
-    over.abort()
-    await beside
+    stop.abort()
+    await bystanding
   }
 
-  async #writeBeside(over: AbortSignal): Promise<void> {
+  async #runBystander(stop: AbortSignal): Promise<void> {
     try {
-      while (!over.aborted) await this.#neighbour.writeAndRead()
+      while (!stop.aborted) await this.#bystander.writeAndRead()
     } catch (cause) {
       this.#report(String(cause))
     }
   }
 
   *#round(stride: number): Generator<Frame> {
-    const materials = { random: this.#random, requests: this.#requests }
+    const context = { random: this.#random, requests: this.#requests }
     const messages = kafkaApis.flatMap((api) =>
       versionsOf(api).map((version) => ({ api, version })),
     )
     let index = this.#random.below(stride)
-    for (const breakage of breakageNames)
+    for (const breakage of mutationNames)
       for (const message of messages) {
         index += 1
         if (index % stride !== 0) continue
         this.frameCount += 1
-        yield breakFrame({ ...message, number: this.frameCount }, breakage, materials)
+        yield breakFrame({ ...message, number: this.frameCount }, breakage, context)
       }
   }
 
@@ -143,24 +143,24 @@ class Campaign {
     const sender = new Sender(this.#port)
     for (const frame of frames) {
       if (this.problems.length >= problemCountMax) break
-      const isSound = frame.breakage === 'none' && !waiting.has(frame.api.schema.name)
-      const reaction = await sender.send(frame, isSound ? responseTimeoutMs : malformedTimeoutMs)
-      if (isSound && reaction === 'silent') this.#report('no response', frame)
-      if (typeof reaction !== 'string') this.responseCount += 1
-      this.#check(frame, reaction)
+      const isValid = frame.mutation === 'none' && !mayNotRespond.has(frame.api.schema.name)
+      const outcome = await sender.send(frame, isValid ? responseTimeoutMs : malformedTimeoutMs)
+      if (isValid && outcome === 'silent') this.#report('no response', frame)
+      if (typeof outcome !== 'string') this.responseCount += 1
+      this.#check(frame, outcome)
     }
     sender.close()
   }
 
   /** A response must carry the request's correlation ID, and must decode completely for that API and version. */
-  #check(frame: Frame, reaction: Reaction): void {
-    if (typeof reaction === 'string' || changesHeader.has(frame.breakage)) return
-    if (int32At(reaction, 0) !== frame.number) {
-      this.#report(`a response with correlation ID ${int32At(reaction, 0)}`, frame)
+  #check(frame: Frame, outcome: SendOutcome): void {
+    if (typeof outcome === 'string' || changesHeader.has(frame.mutation)) return
+    if (int32At(outcome, 0) !== frame.number) {
+      this.#report(`a response with correlation ID ${int32At(outcome, 0)}`, frame)
       return
     }
     try {
-      this.#requests.learn(decodeResponse(frame, reaction))
+      this.#requests.learn(decodeResponse(frame, outcome))
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       this.#report(`a malformed response: ${cause.message}`, frame)
@@ -171,7 +171,7 @@ class Campaign {
     const sent =
       frame === undefined
         ? ''
-        : `: ${frame.api.schema.name} ${frame.version}, ${frame.breakage}: ${hexOf(frame.bytes)}`
+        : `: ${frame.api.schema.name} ${frame.version}, ${frame.mutation}: ${hexOf(frame.bytes)}`
     this.problems.push(`${what}${sent}`)
   }
 }

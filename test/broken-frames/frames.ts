@@ -5,7 +5,7 @@ import { type Random } from '../../src/base/random.ts'
 import { type KafkaApi } from '../../src/core/wire/apis/step.ts'
 import { codecOf, isFlexible } from '../../src/core/wire/codecs.ts'
 import { WireWriter } from '../../src/core/wire/writer.ts'
-import { type Requests } from './requests.ts'
+import { type RequestGenerator } from './requests.ts'
 
 /** The API, version and correlation ID of a request. */
 export interface RequestHeader {
@@ -16,22 +16,22 @@ export interface RequestHeader {
 
 /** An encoded frame, including its length prefix. */
 export interface Frame extends RequestHeader {
-  readonly breakage: Breakage
+  readonly mutation: Mutation
   readonly bytes: Uint8Array
 }
 
-interface Materials {
+interface MutationContext {
   readonly random: Random
-  readonly requests: Requests
+  readonly requests: RequestGenerator
 }
 
 const lengthBytes = 4
 /** The size of the API key, the API version and the correlation ID. */
 const headerBytes = 8
-const nastyNumbers = [0x7fffffff, -1, -2, 0x10000, 1]
+const edgeValues = [0x7fffffff, -1, -2, 0x10000, 1]
 
 /** Each mutation takes a valid frame without its length prefix, and returns the bytes to send instead. */
-const breakages = {
+const mutations = {
   none: (frame) => framed(frame),
   /** The request is well-formed, but its numbers are extreme values. */
   values: (frame) => framed(frame),
@@ -41,7 +41,7 @@ const breakages = {
   'length prefix too small': (frame, { random }) => framed(frame, -1 - random.below(frame.length)),
   'length prefix too large': (frame, { random }) => framed(frame, 1 + random.below(1000)),
   'a corrupt length field': (frame, { random }) => {
-    const number = nastyNumbers[random.below(nastyNumbers.length)] ?? 0
+    const number = edgeValues[random.below(edgeValues.length)] ?? 0
     if (frame.length < headerBytes + 4) return framed(frame)
     setInt32(frame, headerBytes + random.below(frame.length - headerBytes - 3), number)
     return framed(frame)
@@ -70,15 +70,19 @@ const breakages = {
     return framed(frame)
   },
   noise: (frame, { requests }) => requests.bytes(frame.length),
-} satisfies Record<string, (frame: Uint8Array, materials: Materials) => Uint8Array>
+} satisfies Record<string, (frame: Uint8Array, context: MutationContext) => Uint8Array>
 
 /** The name of a mutation. */
-export type Breakage = keyof typeof breakages
+export type Mutation = keyof typeof mutations
 
-export const breakageNames = Object.keys(breakages) as readonly Breakage[]
+export const mutationNames = Object.keys(mutations) as readonly Mutation[]
 
 /** Builds a random request of the given API and version, and applies the mutation to its frame. */
-export function breakFrame(header: RequestHeader, breakage: Breakage, materials: Materials): Frame {
+export function breakFrame(
+  header: RequestHeader,
+  mutation: Mutation,
+  context: MutationContext,
+): Frame {
   const { api, version, number } = header
   const { schema } = api
   const to = new WireWriter()
@@ -87,16 +91,16 @@ export function breakFrame(header: RequestHeader, breakage: Breakage, materials:
   to.int32(number)
   to.text('broken', false)
   if (isFlexible(schema, version)) to.uvarint(0)
-  const request = materials.requests.make(schema.request, breakage === 'values')
+  const request = context.requests.generate(schema.request, mutation === 'values')
   codecOf(schema, schema.request, version).write(to, request as never)
-  const bytes = breakages[breakage](concatBytes(to.finish()), materials)
-  return { ...header, breakage, bytes }
+  const bytes = mutations[mutation](concatBytes(to.finish()), context)
+  return { ...header, mutation, bytes }
 }
 
 /** Adds the length prefix, which is wrong by `lengthError` bytes. */
-function framed(frame: Uint8Array, lie = 0): Uint8Array {
+function framed(frame: Uint8Array, lengthError = 0): Uint8Array {
   const bytes = new Uint8Array(lengthBytes + frame.length)
-  setInt32(bytes, 0, frame.length + lie)
+  setInt32(bytes, 0, frame.length + lengthError)
   bytes.set(frame, lengthBytes)
   return bytes
 }

@@ -14,7 +14,7 @@ const name = 'kept'
 const noId = 'A'.repeat(22)
 const waitMsMax = 60_000
 
-export class Neighbour implements AsyncDisposable {
+export class Bystander implements AsyncDisposable {
   readonly #peer: TestKafkaClient
   #count = 0
 
@@ -27,10 +27,10 @@ export class Neighbour implements AsyncDisposable {
     return this.#count
   }
 
-  static async open(port: number): Promise<Neighbour> {
-    const neighbour = new Neighbour(await TestKafkaClient.connect(port))
-    await neighbour.createTopics([name])
-    return neighbour
+  static async open(port: number): Promise<Bystander> {
+    const bystander = new Bystander(await TestKafkaClient.connect(port))
+    await bystander.createTopics([name])
+    return bystander
   }
 
   /** Creates the topics that do not exist yet. */

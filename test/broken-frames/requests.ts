@@ -11,13 +11,13 @@ import { type Field, type Fields, type ScalarName } from '../../src/core/wire/sc
 /** The topics that generated requests write to, alter and delete. */
 export const brokenTopics = ['orders', 'payments']
 
-const texts = [
+const strings = [
   ...[...brokenTopics, 'billing', 'consumer', 'range', 'uniform', ''],
   ...['retention.ms', 'cleanup.policy', 'delete', '86400000', '1', '__consumer_offsets'],
   ...['../x', 'é\u0000', 'x'.repeat(300)],
 ]
 /** Plausible values for string fields, by field name. */
-const fitting: Readonly<Record<string, readonly string[]>> = {
+const plausibleValues: Readonly<Record<string, readonly string[]>> = {
   topic: brokenTopics,
   name: brokenTopics,
   resourceName: brokenTopics,
@@ -45,7 +45,7 @@ const learned = new Set([
 ])
 const learnedCountMax = 16
 
-export class Requests {
+export class RequestGenerator {
   readonly #random: Random
   readonly #learnedValues = new Map<string, unknown[]>()
 
@@ -54,9 +54,9 @@ export class Requests {
   }
 
   /** Generates a request or a nested struct. With `isExtreme`, numbers may take the extreme values of their types. */
-  make(fields: Fields, isWild: boolean): Record<string, unknown> {
+  generate(fields: Fields, isExtreme: boolean): Record<string, unknown> {
     return Object.fromEntries(
-      Object.entries(fields).map(([name, field]) => [name, this.#value(name, field, isWild)]),
+      Object.entries(fields).map(([name, field]) => [name, this.#value(name, field, isExtreme)]),
     )
   }
 
@@ -72,27 +72,27 @@ export class Requests {
     }
   }
 
-  #value(name: string, field: Field, isWild: boolean): unknown {
+  #value(name: string, field: Field, isExtreme: boolean): unknown {
     const random = this.#random
-    const facts = 'versions' in field ? field : field[2]
-    if (facts?.nullable !== undefined && random.chance(0.25)) return null
+    const options = 'versions' in field ? field : field[2]
+    if (options?.nullable !== undefined && random.chance(0.25)) return null
     const list = (make: () => unknown): unknown[] => Array.from({ length: random.below(3) }, make)
-    if ('each' in field) return list(() => this.make(field.each, isWild))
-    if ('fields' in field) return this.make(field.fields, isWild)
+    if ('each' in field) return list(() => this.generate(field.each, isExtreme))
+    if ('fields' in field) return this.generate(field.fields, isExtreme)
     const [type] = field
     const known = this.#learnedValues.get(name)
     if (known !== undefined && random.chance(0.7)) return this.#oneOf(known)
-    if (!type.startsWith('[]')) return this.#scalar(name, type as ScalarName, isWild)
-    return list(() => this.#scalar(name, type.slice(2) as ScalarName, isWild))
+    if (!type.startsWith('[]')) return this.#scalar(name, type as ScalarName, isExtreme)
+    return list(() => this.#scalar(name, type.slice(2) as ScalarName, isExtreme))
   }
 
-  #scalar(name: string, type: ScalarName, isWild: boolean): unknown {
+  #scalar(name: string, type: ScalarName, isExtreme: boolean): unknown {
     const random = this.#random
     switch (type) {
       case 'bool':
         return random.chance(0.5)
       case 'string':
-        return this.#oneOf(random.chance(0.7) ? (fitting[name] ?? texts) : texts)
+        return this.#oneOf(random.chance(0.7) ? (plausibleValues[name] ?? strings) : strings)
       case 'uuid':
         return noId
       case 'bytes':
@@ -102,7 +102,7 @@ export class Requests {
       case 'float64':
         return random.next()
       default:
-        return isWild && random.chance(0.5) ? this.#extreme(type) : this.#number(name)
+        return isExtreme && random.chance(0.5) ? this.#extreme(type) : this.#number(name)
     }
   }
 

@@ -4,13 +4,13 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { finished } from 'node:stream/promises'
 import { buildOf, isInHistory, lastRelease } from '../rolling/releases.ts'
-import { type FaultKind, faultKinds, planChaos, printPlan } from './plan.ts'
+import { type FaultKind, faultKinds, planChaos, formatPlan } from './plan.ts'
 import { type ChaosResult, runChaos } from './run.ts'
 import { type Docker } from './stage/docker.ts'
 import { type Janitor, startJanitor } from './stage/janitor.ts'
 import { openChaosStore } from './stage/object-store.ts'
-import { openProcessStage, processFaults } from './stage/process-stage.ts'
-import { type Stage, type StageOptions } from './stage/stage.ts'
+import { openProcessCluster, processFaults } from './stage/process-stage.ts'
+import { type ChaosCluster, type ClusterOptions } from './stage/stage.ts'
 
 export interface Campaign {
   /** If present, nodes run as containers. Otherwise they run as plain processes. */
@@ -24,7 +24,7 @@ export interface Campaign {
   /** Restricts the faults to these kinds. Default: all that the host supports. */
   readonly kinds?: readonly FaultKind[]
   /** Overrides values that the seed would otherwise determine. */
-  readonly given?: Parameters<typeof planChaos>[0]['given']
+  readonly overrides?: Parameters<typeof planChaos>[0]['overrides']
   /** The directory where a failed run saves its plan, its history and the logs of all nodes. */
   readonly evidenceDirectory: string
 }
@@ -59,7 +59,7 @@ export async function chaosCampaign(
   return { runCount: campaign.runCount, failedSeeds, faults, acknowledged, read, recoveryMsMax }
 }
 
-export function lineOf(verdict: CampaignVerdict): string {
+export function formatVerdict(verdict: CampaignVerdict): string {
   const { runCount, failedSeeds, faults, acknowledged, read } = verdict
   const total = [...faults.values()].reduce((sum, count) => sum + count, 0)
   const kinds = [...faults].map(([kind, count]) => `${kind} ${count}`).join(', ')
@@ -70,17 +70,17 @@ export function lineOf(verdict: CampaignVerdict): string {
 }
 
 /** Returns the command that reproduces one run of a campaign, with every option that determined its plan. */
-export function commandOf(
+export function reproductionCommand(
   {
     docker,
     hasStore = false,
     seconds,
     kinds = faultKinds,
-    given = {},
+    overrides = {},
   }: Omit<Campaign, 'runCount' | 'evidenceDirectory' | 'docker'> & { readonly docker?: unknown },
   seed: string,
 ): string {
-  const { partitionCount, memberCount, memberLifeMs } = given
+  const { partitionCount, memberCount, memberLifeMs } = overrides
   return [
     'npm run chaos --',
     ...(docker === undefined ? ['--process'] : []),
@@ -102,62 +102,62 @@ async function runOnce(
   const isOnProcesses = docker === undefined
   // Imported lazily, because runs on processes do not need the container libraries.
   const containers = isOnProcesses ? undefined : await import('./stage/container-stage.ts')
-  const possible = containers?.containerFaults() ?? processFaults()
+  const supportedKinds = containers?.containerFaults() ?? processFaults()
   // The last release does not support tiered storage.
   const canUpgrade = campaign.hasStore !== true && (await isInHistory(lastRelease))
-  const kinds = possible.filter(
+  const kinds = supportedKinds.filter(
     (kind) => (campaign.kinds?.includes(kind) ?? true) && (kind !== 'upgrade' || canUpgrade),
   )
-  const given = campaign.given ?? {}
-  const plan = planChaos({ seed, seconds, kinds, isAlwaysProxied: isOnProcesses, given })
-  log(printPlan(plan))
-  const struck = new Set(plan.strikes.flatMap((strike) => strike.map(({ kind }) => kind)))
+  const overrides = campaign.overrides ?? {}
+  const plan = planChaos({ seed, seconds, kinds, isAlwaysProxied: isOnProcesses, overrides })
+  log(formatPlan(plan))
+  const plannedKinds = new Set(plan.steps.flatMap((step) => step.map(({ kind }) => kind)))
   await using store = campaign.hasStore === true ? await openChaosStore(seed) : undefined
-  const options: StageOptions = {
+  const options: ClusterOptions = {
     store,
     name: `${process.pid}-${seed.replaceAll(/[^A-Za-z0-9]/g, '-')}`,
     brokerCount: plan.brokerCount,
     isSplit: plan.isSplit,
     hasProxies: plan.hasProxies,
-    kinds: struck,
-    released: struck.has('upgrade') ? await buildOf(lastRelease) : undefined,
+    kinds: plannedKinds,
+    released: plannedKinds.has('upgrade') ? await buildOf(lastRelease) : undefined,
   }
   const janitor: Janitor = startJanitor(docker?.janitor)
-  let stage: Stage | undefined
+  let cluster: ChaosCluster | undefined
   try {
-    stage =
+    cluster =
       containers === undefined || isOnProcesses
-        ? await openProcessStage(options, janitor)
-        : await containers.openContainerStage({ ...options, image: docker.image }, janitor)
-    const result = await runChaos(plan, stage, log, store)
+        ? await openProcessCluster(options, janitor)
+        : await containers.openContainerCluster({ ...options, image: docker.image }, janitor)
+    const result = await runChaos(plan, cluster, log, store)
     const { violations } = result
     for (const { rule, message } of violations) log(`  VIOLATION ${rule}: ${message}`)
     if (violations.length > 0) {
       const directory = join(evidenceDirectory, seed)
-      await keep(directory, { plan: printPlan(plan), result, stage })
+      await saveEvidence(directory, { plan: formatPlan(plan), result, cluster })
       log(
-        `  evidence is in ${directory}; reproduce with: ${commandOf({ ...campaign, kinds }, seed)}`,
+        `  evidence is in ${directory}; reproduce with: ${reproductionCommand({ ...campaign, kinds }, seed)}`,
       )
     }
     return result
   } finally {
-    await stage?.close()
+    await cluster?.close()
     await janitor.close()
   }
 }
 
-async function keep(
+async function saveEvidence(
   directory: string,
-  of: { readonly plan: string; readonly result: ChaosResult; readonly stage: Stage },
+  evidence: { readonly plan: string; readonly result: ChaosResult; readonly cluster: ChaosCluster },
 ): Promise<void> {
   await mkdir(directory, { recursive: true })
-  const verdict = of.result.violations.map(({ rule, message }) => `${rule}: ${message}`)
-  await writeFile(join(directory, 'run.txt'), `${[of.plan, ...verdict].join('\n')}\n`)
-  const clientState = JSON.stringify(of.result.clientState ?? {}, undefined, 2)
+  const verdict = evidence.result.violations.map(({ rule, message }) => `${rule}: ${message}`)
+  await writeFile(join(directory, 'run.txt'), `${[evidence.plan, ...verdict].join('\n')}\n`)
+  const clientState = JSON.stringify(evidence.result.clientState ?? {}, undefined, 2)
   await writeFile(join(directory, 'groups.json'), `${clientState}\n`)
   const file = createWriteStream(join(directory, 'history.jsonl'))
-  for (const event of of.result.history) file.write(`${JSON.stringify(event)}\n`)
+  for (const event of evidence.result.history) file.write(`${JSON.stringify(event)}\n`)
   file.end()
   await finished(file)
-  await of.stage.keepLogs(directory)
+  await evidence.cluster.saveLogs(directory)
 }

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, expect, test } from 'vitest'
 import { chaosCampaign } from './campaign.ts'
-import { faultKinds, planChaos, printPlan } from './plan.ts'
+import { faultKinds, planChaos, formatPlan } from './plan.ts'
 import { openDocker } from './stage/docker.ts'
 import { until } from './until.ts'
 
@@ -49,10 +49,10 @@ test.runIf(hasDocker)(
 test('a seed determines its plan, and ten seeds cover every kind of fault', () => {
   const plan = (seed: string): ReturnType<typeof planChaos> =>
     planChaos({ seed, seconds: 120, kinds: faultKinds, isAlwaysProxied: false })
-  expect(printPlan(plan('7'))).toBe(printPlan(plan('7')))
-  expect(printPlan(plan('7'))).not.toBe(printPlan(plan('8')))
+  expect(formatPlan(plan('7'))).toBe(formatPlan(plan('7')))
+  expect(formatPlan(plan('7'))).not.toBe(formatPlan(plan('8')))
   const seen = new Set(
-    Array.from({ length: 10 }, (_, seed) => plan(String(seed)).strikes)
+    Array.from({ length: 10 }, (_, seed) => plan(String(seed)).steps)
       .flat(2)
       .map(({ kind }) => kind),
   )
@@ -60,16 +60,16 @@ test('a seed determines its plan, and ten seeds cover every kind of fault', () =
 })
 
 test('a killed run leaves no processes or files behind', async () => {
-  await killsRun(['--process'], async (name) => {
+  await expectCleanupAfterKill(['--process'], async (name) => {
     const commands = readdirSync('/proc')
       .filter((pid) => /^\d+$/.test(pid))
-      .map(commandOf)
+      .map(commandLineOf)
     return Promise.resolve(commands.filter((command) => command.includes(name)).length)
   })
 })
 
 test.runIf(hasDocker)('a killed run leaves no containers or networks behind', async () => {
-  await killsRun([], async (name) => {
+  await expectCleanupAfterKill([], async (name) => {
     const filter = ['--quiet', '--filter', `name=${name}`]
     const all = [
       await run('docker', ['ps', '--all', ...filter]),
@@ -80,7 +80,7 @@ test.runIf(hasDocker)('a killed run leaves no containers or networks behind', as
 })
 
 /** Kills a run once it has three nodes, and expects that nothing with its name remains after its janitor exits. */
-async function killsRun(
+async function expectCleanupAfterKill(
   options: readonly string[],
   count: (name: string) => Promise<number>,
 ): Promise<void> {
@@ -89,13 +89,13 @@ async function killsRun(
   const killed = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] })
   killed.stderr.pipe(process.stderr, { end: false })
   // The janitor shares this pipe, so `close` waits for it. A Docker engine stopped before that would not start again.
-  const ended = once(killed, 'close')
+  const closed = once(killed, 'close')
   const name = `sluice-chaos-${killed.pid ?? 0}-`
   await until('the nodes are running', 60_000, async () =>
     (await count(name)) >= 3 ? true : undefined,
   )
   killed.kill('SIGKILL')
-  await ended
+  await closed
   // The last processes may still be exiting.
   await until('everything is removed', 10_000, async () =>
     (await count(name)) === 0 ? true : undefined,
@@ -103,7 +103,7 @@ async function killsRun(
   expect(readdirSync(tmpdir()).filter((directory) => directory.startsWith(name))).toEqual([])
 }
 
-function commandOf(pid: string): string {
+function commandLineOf(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8')
   } catch {

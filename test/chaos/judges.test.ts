@@ -46,8 +46,8 @@ test('each record is copied exactly once', () => {
 test("a word's count increases by one up to its number of occurrences", () => {
   const words = ['p0.17', 'p1.7   ', 'p0.3'].flatMap((value) => wordsOf(value))
   const counts = ['p0 1', '7 1', '7 2', 'p1 1', '3 1', 'p0 2']
-  const check = (found: readonly string[], isWhole = true): readonly string[] =>
-    checkCounts(found, words, { isWhole }).map(({ message }) => message)
+  const check = (found: readonly string[], isComplete = true): readonly string[] =>
+    checkCounts(found, words, { isComplete }).map(({ message }) => message)
   expect(check(counts)).toEqual([])
   expect(check(counts.slice(0, -1), false)).toEqual([])
   expect(check(counts.slice(0, -1))).toEqual([
@@ -62,9 +62,9 @@ test("a word's count increases by one up to its number of occurrences", () => {
 test('a queue may redeliver and reorder records, but may not lose one or reopen a completed one', () => {
   const handled = (...offsets: readonly number[]): readonly MemberEvent[] =>
     offsets.map((from) => ({ type: 'handled', partition: 0, from, to: from + 1, atMs: 0 }))
-  const looks = (...offsets: readonly number[]) =>
+  const observations = (...offsets: readonly number[]) =>
     offsets.map((offset) => ({ partition: 0, offset }))
-  expect(checkQueue(handled(2, 0, 1, 0), looks(0, 1, 3))).toEqual([])
-  expect(rulesOf(checkQueue(handled(0, 1, 2), looks(2, 1, 3)))).toEqual(['Q1'])
-  expect(rulesOf(checkQueue(handled(0, 2), looks(3)))).toEqual(['Q2'])
+  expect(checkQueue(handled(2, 0, 1, 0), observations(0, 1, 3))).toEqual([])
+  expect(rulesOf(checkQueue(handled(0, 1, 2), observations(2, 1, 3)))).toEqual(['Q1'])
+  expect(rulesOf(checkQueue(handled(0, 2), observations(3)))).toEqual(['Q2'])
 })

@@ -9,7 +9,7 @@ import { expect, test } from 'vitest'
 const module = new URL('leftovers.ts', import.meta.url).href
 
 /** Runs `work` in a process with a 200 ms watchdog, and returns the signal that terminated the process. */
-async function endOf(directory: string, work: string): Promise<unknown> {
+async function exitSignalOf(directory: string, work: string): Promise<unknown> {
   const program = `import { startExitWatchdog } from '${module}'
     startExitWatchdog('${directory}', 200)
     ${work}`
@@ -23,11 +23,11 @@ async function endOf(directory: string, work: string): Promise<unknown> {
 test('a process that fails to exit is killed, and its profile names the busy loop', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'leftovers-'))
   const forgotten = 'const forgotten = async () => { for (;;) await undefined }; forgotten()'
-  expect(await endOf(directory, forgotten)).toBe('SIGKILL')
+  expect(await exitSignalOf(directory, forgotten)).toBe('SIGKILL')
   expect(await readFile(join(directory, 'leftovers.cpuprofile'), 'utf8')).toContain('"forgotten"')
   await rm(directory, { recursive: true })
 })
 
 test('a process with no remaining work exits normally', async () => {
-  expect(await endOf(tmpdir(), '')).toBe(null)
+  expect(await exitSignalOf(tmpdir(), '')).toBe(null)
 })

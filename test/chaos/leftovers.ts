@@ -11,7 +11,7 @@ import { isMainThread, Worker, workerData } from 'node:worker_threads'
 
 const profileMs = 1000
 
-interface Watch {
+interface WatchdogOptions {
   readonly directory: string
   readonly timeoutMs: number
 }
@@ -21,12 +21,12 @@ interface Watch {
  * profile of the main thread to the directory and kills the process.
  */
 export function startExitWatchdog(directory: string, timeoutMs = 10_000): void {
-  const watch: Watch = { directory, timeoutMs }
-  new Worker(fileURLToPath(import.meta.url), { workerData: watch, execArgv: [] }).unref()
+  const options: WatchdogOptions = { directory, timeoutMs }
+  new Worker(fileURLToPath(import.meta.url), { workerData: options, execArgv: [] }).unref()
 }
 
 if (!isMainThread) {
-  const { directory, timeoutMs } = workerData as Watch // Only `startExitWatchdog` starts this worker.
+  const { directory, timeoutMs } = workerData as WatchdogOptions // Only `startExitWatchdog` starts this worker.
   await pause(timeoutMs)
   setInterval(() => undefined, profileMs) // An inspector session does not keep its thread alive.
   const session = new Session()

@@ -31,24 +31,24 @@ export const faultKinds = [
 export type FaultKind = (typeof faultKinds)[number]
 
 /** The target of a fault. `leader` is the leader of the fault's partition, and `one` is any single node. */
-export type Role = 'leader' | 'controller' | 'one' | 'everybody'
+export type TargetRole = 'leader' | 'controller' | 'one' | 'everybody'
 
 export interface PlannedFault {
   readonly kind: FaultKind
-  readonly role: Role
+  readonly role: TargetRole
   /** Selects the partition of the work topic whose leader is the target. */
   readonly partition: number
   /**
    * The minimum duration of the fault. A fault on a minority of nodes also lasts until the other nodes have made
    * progress.
    */
-  readonly forMs: number
+  readonly durationMs: number
   /** A random number in [0, 1) for the fault's remaining decisions, such as the size of a clock jump. */
   readonly choice: number
 }
 
 /** One fault, or two concurrent faults. */
-export type Strike = readonly PlannedFault[]
+export type FaultStep = readonly PlannedFault[]
 
 export interface ChaosPlan {
   readonly seed: string
@@ -63,10 +63,10 @@ export interface ChaosPlan {
   readonly memberCount: number
   /** The mean time between two kills of a group's members. */
   readonly memberLifeMs: number
-  readonly strikes: readonly Strike[]
+  readonly steps: readonly FaultStep[]
 }
 
-const rolesOf: Readonly<Record<FaultKind, readonly Role[]>> = {
+const rolesOf: Readonly<Record<FaultKind, readonly TargetRole[]>> = {
   kill: ['leader', 'controller', 'one', 'everybody'],
   freeze: ['leader', 'controller', 'one'],
   pause: ['leader', 'controller', 'one', 'everybody'],
@@ -88,8 +88,8 @@ const rolesOf: Readonly<Record<FaultKind, readonly Role[]>> = {
   upgrade: ['leader', 'controller', 'one'],
 }
 
-const strikeMsMin = 1000
-const strikeMsMax = 7000
+const faultMsMin = 1000
+const faultMsMax = 7000
 /** The expected recovery time after a step, used to estimate the length of the plan. */
 const recoveryMs = 6000
 const pairShare = 0.25
@@ -103,33 +103,33 @@ export function planChaos(options: {
   /** True if the nodes have no network namespaces, so that only proxies can inject network faults. */
   readonly isAlwaysProxied: boolean
   /** Overrides values that the seed would otherwise determine. */
-  readonly given?: Partial<Pick<ChaosPlan, 'partitionCount' | 'memberCount' | 'memberLifeMs'>>
+  readonly overrides?: Partial<Pick<ChaosPlan, 'partitionCount' | 'memberCount' | 'memberLifeMs'>>
 }): ChaosPlan {
   const random = seededRandom(`chaos/${options.seed}`)
   const hasProxies = random.chance(0.5) || options.isAlwaysProxied
   const isSplit = random.chance(0.3)
   const kinds = options.kinds.filter((kind) => kind !== 'delay' || hasProxies)
-  const strikes: Strike[] = []
+  const steps: FaultStep[] = []
   // Use each kind once before repeating any, so that short runs cover all of them.
-  let left: FaultKind[] = []
+  let unusedKinds: FaultKind[] = []
   const draw = (): PlannedFault => {
-    if (left.length === 0) left = [...kinds]
-    const [kind = 'kill'] = left.splice(random.below(left.length), 1)
+    if (unusedKinds.length === 0) unusedKinds = [...kinds]
+    const [kind = 'kill'] = unusedKinds.splice(random.below(unusedKinds.length), 1)
     return drawFault(kind, random)
   }
   for (let ms = 0; ms < options.seconds * 1000;) {
-    const last = strikes.at(-1) ?? []
+    const last = steps.at(-1) ?? []
     const fault = draw()
     const isPair = random.chance(pairShare) && last.length === 1 && fault.kind !== 'upgrade'
     if (isPair && [...last, fault].every(({ role }) => role !== 'everybody')) {
-      strikes.splice(-1, 1, [...last, fault])
+      steps.splice(-1, 1, [...last, fault])
       continue
     }
     // Another node is killed during an upgrade.
-    strikes.push(
+    steps.push(
       fault.kind === 'upgrade' ? [fault, { ...drawFault('kill', random), role: 'one' }] : [fault],
     )
-    ms += fault.forMs + recoveryMs
+    ms += fault.durationMs + recoveryMs
   }
   return {
     seed: options.seed,
@@ -140,26 +140,26 @@ export function planChaos(options: {
     producerCount: 1 + random.below(3),
     memberCount: 1 + random.below(3),
     memberLifeMs,
-    strikes,
-    ...options.given,
+    steps,
+    ...options.overrides,
   }
 }
 
 /** Formats a plan for the run's output. */
-export function printPlan(plan: ChaosPlan): string {
+export function formatPlan(plan: ChaosPlan): string {
   const { brokerCount, isSplit, hasProxies, partitionCount, producerCount, memberCount } = plan
-  const shape = isSplit ? `${brokerCount} brokers and 3 controllers` : `${brokerCount} nodes`
+  const topology = isSplit ? `${brokerCount} brokers and 3 controllers` : `${brokerCount} nodes`
   const network = hasProxies ? ', connected by proxies' : ''
-  const strikes = plan.strikes.map((strike, index) => {
-    const faults = strike.map(
-      ({ kind, role, partition, forMs }) =>
-        `${kind} ${role}${role === 'leader' ? ` of ${partition % partitionCount}` : ''} ${(forMs / 1000).toFixed(1)} s`,
+  const steps = plan.steps.map((step, index) => {
+    const faults = step.map(
+      ({ kind, role, partition, durationMs }) =>
+        `${kind} ${role}${role === 'leader' ? ` of ${partition % partitionCount}` : ''} ${(durationMs / 1000).toFixed(1)} s`,
     )
     return `  ${index + 1}. ${faults.join(' with ')}`
   })
   return [
-    `seed ${plan.seed}: ${shape}${network}, ${partitionCount} partitions, ${producerCount} producers, groups of ${memberCount}`,
-    ...strikes,
+    `seed ${plan.seed}: ${topology}${network}, ${partitionCount} partitions, ${producerCount} producers, groups of ${memberCount}`,
+    ...steps,
   ].join('\n')
 }
 
@@ -169,7 +169,7 @@ function drawFault(kind: FaultKind, random: Random): PlannedFault {
     kind,
     role: roles[random.below(roles.length)] ?? 'one',
     partition: random.below(64),
-    forMs: strikeMsMin + random.below(strikeMsMax - strikeMsMin),
+    durationMs: faultMsMin + random.below(faultMsMax - faultMsMin),
     choice: random.next(),
   }
 }

@@ -10,27 +10,27 @@ import { type Client, type ClientOptions } from '../../src/app/sdk/index.ts'
 import { clusterName, resourceTypes } from '../../src/core/security/acl.ts'
 import { lastRelease } from '../rolling/releases.ts'
 import { type Violation } from '../../src/sim/checker/history.ts'
-import { type Fault, type Struck } from './faults/fault.ts'
+import { type Fault, type ActiveFault } from './faults/fault.ts'
 import { clockJump, fullDisk } from './faults/host-faults.ts'
 import { cut, cutIn, cutOut, delay, loss, reset, ring, slow } from './faults/network-faults.ts'
 import { renewal, upgrade, withdrawal } from './faults/operator-faults.ts'
 import {
   freeze,
-  freezeAll,
+  freezeCgroup,
   kill,
   restart,
   rollingRestart,
   wipedDisk,
 } from './faults/process-faults.ts'
-import { type ChaosPlan, type FaultKind, type PlannedFault, type Strike } from './plan.ts'
+import { type ChaosPlan, type FaultKind, type PlannedFault, type FaultStep } from './plan.ts'
 import { describeRoles, type ClusterRoles, workTopic } from './roles.ts'
 import { password } from './stage/lock.ts'
 import { type ChaosStore } from './stage/object-store.ts'
-import { type Stage } from './stage/stage.ts'
-import { LateError, type Until, untilBusy } from './until.ts'
-import { guestTopics } from './clients/guests.ts'
+import { type ChaosCluster } from './stage/stage.ts'
+import { DeadlineError, type Until, untilExcludingStarvation } from './until.ts'
+import { auxiliaryTopics } from './clients/guests.ts'
 import { type TextTopic } from './clients/committed-read.ts'
-import { beginMove, endMove, type Move } from './clients/moves.ts'
+import { startReassignment, awaitReassignment, type Reassignment } from './clients/moves.ts'
 import { Workload } from './workload.ts'
 import { quietClient } from './clients/quiet-client.ts'
 
@@ -55,39 +55,39 @@ export interface ChaosResult {
 /** Runs a plan on a newly started cluster. */
 export async function runChaos(
   plan: ChaosPlan,
-  stage: Stage,
+  cluster: ChaosCluster,
   log: (line: string) => void,
   store?: ChaosStore,
 ): Promise<ChaosResult> {
-  const run = new ChaosRun(plan, stage, log)
-  return run.whole(store)
+  const run = new ChaosRun(plan, cluster, log)
+  return run.execute(store)
 }
 
-interface Aimed {
+interface TargetedFault {
   readonly fault: PlannedFault
   readonly ids: readonly number[]
 }
 
 class ChaosRun {
   readonly #plan: ChaosPlan
-  readonly #stage: Stage
+  readonly #cluster: ChaosCluster
   readonly #log: (line: string) => void
   readonly #admin: Client
   readonly #until: Until
   readonly #counts = new Map<FaultKind, number>()
   readonly #faults: Readonly<Record<FaultKind, Fault>>
-  readonly #moves: Random
+  readonly #reassignmentRandom: Random
   #recoveryMs = 0
 
-  constructor(plan: ChaosPlan, stage: Stage, log: (line: string) => void) {
+  constructor(plan: ChaosPlan, cluster: ChaosCluster, log: (line: string) => void) {
     this.#plan = plan
-    this.#stage = stage
+    this.#cluster = cluster
     this.#log = log
-    this.#until = untilBusy(async () => stage.starvedMs())
-    this.#admin = quietClient(this.#wayOf('admin'), 'chaos')
-    this.#moves = seededRandom(`moves/${plan.seed}`)
-    const isWhole = async (): Promise<void> => this.#isWhole(recoveryMsMax)
-    const operator = { client: this.#admin, until: this.#until, isWhole }
+    this.#until = untilExcludingStarvation(async () => cluster.starvedMs())
+    this.#admin = quietClient(this.#clientOptions('admin'), 'chaos')
+    this.#reassignmentRandom = seededRandom(`moves/${plan.seed}`)
+    const isHealthy = async (): Promise<void> => this.#untilHealthy(recoveryMsMax)
+    const operator = { client: this.#admin, until: this.#until, untilHealthy: isHealthy }
     this.#faults = {
       kill,
       freeze,
@@ -98,32 +98,33 @@ class ChaosRun {
       reset,
       delay,
       slow,
-      pause: freezeAll,
+      pause: freezeCgroup,
       'cut-in': cutIn,
       'cut-out': cutOut,
       'full-disk': fullDisk,
       'clock-jump': clockJump,
       'wiped-disk': wipedDisk,
-      'rolling-restart': rollingRestart(isWhole),
+      'rolling-restart': rollingRestart(isHealthy),
       renewal: renewal(operator),
       withdrawal: withdrawal(operator),
       upgrade: upgrade(operator),
     }
   }
 
-  async whole(store: ChaosStore | undefined): Promise<ChaosResult> {
+  async execute(store: ChaosStore | undefined): Promise<ChaosResult> {
     const violations: Violation[] = []
     const work = { name: workTopic, partitionCount: this.#plan.partitionCount }
-    for (const topic of [work, ...guestTopics])
+    for (const topic of [work, ...auxiliaryTopics])
       await this.#createTopic(topic, store?.topicConfig ?? {})
-    await this.#isWhole(startMsMax)
-    if (this.#stage.lock !== undefined) await this.#admitWorker()
-    if (this.#plan.strikes.flat().some(({ kind }) => kind === 'upgrade')) await this.#lowerLevel()
-    const workload = new Workload(this.#plan, this.#wayOf('worker'))
+    await this.#untilHealthy(startMsMax)
+    if (this.#cluster.security !== undefined) await this.#authorizeWorker()
+    if (this.#plan.steps.flat().some(({ kind }) => kind === 'upgrade'))
+      await this.#downgradeMetadataVersion()
+    const workload = new Workload(this.#plan, this.#clientOptions('worker'))
     let clientState: unknown
     try {
-      for (const [index, strike] of this.#plan.strikes.entries())
-        await this.#strike(strike, { number: index + 1, workload })
+      for (const [index, step] of this.#plan.steps.entries())
+        await this.#runStep(step, { number: index + 1, workload })
       violations.push(...(await workload.finish(this.#until)))
       this.#log(`  ${workload.summary()}`)
       if (store !== undefined) this.#log(`  ${store.summary()}`)
@@ -131,11 +132,12 @@ class ChaosRun {
     } catch (cause) {
       clientState = await workload.describeState()
       violations.push(...workload.checker.violations())
-      if (cause instanceof LateError) violations.push({ rule: 'liveness', message: cause.message })
-      else violations.push({ rule: 'run', message: textOf(cause) })
+      if (cause instanceof DeadlineError)
+        violations.push({ rule: 'liveness', message: cause.message })
+      else violations.push({ rule: 'run', message: errorText(cause) })
     }
     await workload.close().catch((cause: unknown) => {
-      violations.push({ rule: 'client', message: textOf(cause) })
+      violations.push({ rule: 'client', message: errorText(cause) })
     })
     await this.#admin.close()
     const { ok, info, read } = workload.checker.counts()
@@ -151,13 +153,13 @@ class ChaosRun {
     }
   }
 
-  #wayOf(user: string): ClientOptions {
-    const { bootstrap, lock } = this.#stage
-    return lock?.wayOf(bootstrap, user) ?? { bootstrap }
+  #clientOptions(user: string): ClientOptions {
+    const { bootstrap, security } = this.#cluster
+    return security?.clientOptions(bootstrap, user) ?? { bootstrap }
   }
 
   /** The workload's user is not a super user, so that every one of its requests is checked against ACLs. */
-  async #admitWorker(): Promise<void> {
+  async #authorizeWorker(): Promise<void> {
     const { users, acls } = this.#admin.admin
     const acl = { principal: 'User:worker', operation: 'all' } as const
     await this.#until('the worker user and its ACLs are created', startMsMax, async () => {
@@ -171,8 +173,8 @@ class ChaosRun {
       )
       return true
     })
-    for (const bootstrap of this.#stage.bootstrap.split(',')) {
-      await using worker = quietClient({ ...this.#wayOf('worker'), bootstrap }, 'chaos')
+    for (const bootstrap of this.#cluster.bootstrap.split(',')) {
+      await using worker = quietClient({ ...this.#clientOptions('worker'), bootstrap }, 'chaos')
       await this.#until(`${bootstrap} authorizes the worker user`, startMsMax, async () =>
         worker.admin.describeTopic(workTopic),
       )
@@ -180,7 +182,7 @@ class ChaosRun {
   }
 
   /** Emulates a cluster that was upgraded but whose feature levels have not been raised yet. */
-  async #lowerLevel(): Promise<void> {
+  async #downgradeMetadataVersion(): Promise<void> {
     const levels = { 'metadata.version': lastRelease.level }
     await this.#until(
       'metadata.version is lowered to that of the last release',
@@ -204,37 +206,48 @@ class ChaosRun {
     )
   }
 
-  async #strike(
-    strike: Strike,
+  async #runStep(
+    step: FaultStep,
     { number, workload }: { readonly number: number; readonly workload: Workload },
   ): Promise<void> {
     const before = await describeRoles(this.#admin, this.#until)
-    const aimed = this.#aim(strike, before)
-    const move = await this.#beginMove(strike)
-    const names = aimed.map(({ fault, ids }) => `${fault.kind} ${fault.role} (${ids.join(', ')})`)
+    const targeted = this.#resolveTargets(step, before)
+    const reassignment = await this.#startReassignment(step)
+    const names = targeted.map(
+      ({ fault, ids }) => `${fault.kind} ${fault.role} (${ids.join(', ')})`,
+    )
     const atMs = performance.now()
-    const struck: Struck[] = []
-    const shown: string[] = []
+    const activeFaults: ActiveFault[] = []
+    const observations: string[] = []
     try {
-      for (const { fault, ids } of aimed) {
-        struck.push(await this.#faults[fault.kind](this.#stage, { ids, choice: fault.choice }))
+      for (const { fault, ids } of targeted) {
+        activeFaults.push(
+          await this.#faults[fault.kind](this.#cluster, { ids, choice: fault.choice }),
+        )
         this.#counts.set(fault.kind, (this.#counts.get(fault.kind) ?? 0) + 1)
       }
-      await pause(Math.max(...strike.map(({ forMs }) => forMs)))
-      const [only] = aimed
-      if (aimed.length === 1 && only?.ids.length === 1)
-        shown.push(...(await this.#othersGoOn({ ...only, struck, before }, workload, atMs)))
+      await pause(Math.max(...step.map(({ durationMs }) => durationMs)))
+      const [only] = targeted
+      if (targeted.length === 1 && only?.ids.length === 1)
+        observations.push(
+          ...(await this.#expectAvailability({ ...only, activeFaults, before }, workload, atMs)),
+        )
     } finally {
-      for (const one of struck) shown.push(await one.heal())
+      for (const one of activeFaults) observations.push(await one.heal())
     }
     const healedAtMs = performance.now()
-    await this.#isWhole(recoveryMsMax, () => workload.silentSince(healedAtMs))
-    if (move !== undefined)
-      shown.push(await endMove(this.#admin, this.#until, { ...move, limitMs: recoveryMsMax }))
+    await this.#untilHealthy(recoveryMsMax, () => workload.stalledSince(healedAtMs))
+    if (reassignment !== undefined)
+      observations.push(
+        await awaitReassignment(this.#admin, this.#until, {
+          ...reassignment,
+          limitMs: recoveryMsMax,
+        }),
+      )
     const recoveryMs = performance.now() - healedAtMs
     this.#recoveryMs = Math.max(this.#recoveryMs, recoveryMs)
-    const whole = `recovered after ${(recoveryMs / 1000).toFixed(1)} s`
-    this.#log(`  ${number}. ${names.join(' with ')}: ${[...shown, whole].join('; ')}`)
+    const recovered = `recovered after ${(recoveryMs / 1000).toFixed(1)} s`
+    this.#log(`  ${number}. ${names.join(' with ')}: ${[...observations, recovered].join('; ')}`)
     const [violation] = [...workload.checker.violations(), ...(await workload.audit(this.#until))]
     if (violation !== undefined) throw new Error(`${violation.rule}: ${violation.message}`)
   }
@@ -242,30 +255,37 @@ class ChaosRun {
   /**
    * Starts a reassignment just before the faults, unless a full disk could prevent the new replica from catching up.
    */
-  async #beginMove(strike: Strike): Promise<Move | undefined> {
-    if (strike.some(({ kind }) => kind === 'full-disk')) return undefined
-    const brokers = this.#stage.nodes.filter(({ isBroker }) => isBroker).map(({ id }) => id)
+  async #startReassignment(step: FaultStep): Promise<Reassignment | undefined> {
+    if (step.some(({ kind }) => kind === 'full-disk')) return undefined
+    const brokers = this.#cluster.nodes.filter(({ isBroker }) => isBroker).map(({ id }) => id)
     const { partitionCount } = this.#plan
-    return beginMove(this.#admin, this.#until, { brokers, partitionCount, random: this.#moves })
+    return startReassignment(this.#admin, this.#until, {
+      brokers,
+      partitionCount,
+      random: this.#reassignmentRandom,
+    })
   }
 
   /** After a fault on one node, expects its role to fail over and all partitions to keep accepting records. */
-  async #othersGoOn(
+  async #expectAvailability(
     {
       fault,
       ids,
-      struck,
+      activeFaults,
       before,
-    }: Aimed & { readonly struck: readonly Struck[]; readonly before: ClusterRoles },
+    }: TargetedFault & {
+      readonly activeFaults: readonly ActiveFault[]
+      readonly before: ClusterRoles
+    },
     workload: Workload,
     sinceMs: number,
   ): Promise<readonly string[]> {
-    const shown: string[] = []
-    const took = (): string => `after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`
-    const isSilencing = struck.some((one) => one.isSilencing)
+    const observations: string[] = []
+    const elapsed = (): string => `after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`
+    const forcesFailover = activeFaults.some((one) => one.forcesFailover)
     const [victim] = ids
     const index = fault.partition % this.#plan.partitionCount
-    if (isSilencing && fault.role === 'leader') {
+    if (forcesFailover && fault.role === 'leader') {
       const epoch = before.partitions[index]?.leaderEpoch ?? 0
       const now = await this.#until(
         `partition ${index} has a new leader`,
@@ -276,40 +296,42 @@ class ChaosRun {
           return leader !== undefined && (leaderEpoch ?? 0) > epoch ? leader : undefined
         },
       )
-      shown.push(`${now} leads ${index} ${took()}`)
+      observations.push(`${now} leads ${index} ${elapsed()}`)
     }
-    if (isSilencing && fault.role === 'controller') {
+    if (forcesFailover && fault.role === 'controller') {
       const now = await this.#until('a new controller is elected', recoveryMsMax, async () => {
         const { controller } = await describeRoles(this.#admin, this.#until)
         return controller === victim ? undefined : controller
       })
-      shown.push(`${now} is controller ${took()}`)
+      observations.push(`${now} is controller ${elapsed()}`)
     }
     // A broker with a full disk rejects records but remains the leader, so its partitions are exempt.
     const isExcused = (partition: number): boolean =>
       fault.kind === 'full-disk' && before.partitions[partition]?.leader === victim
     await this.#until('the other nodes keep accepting records', recoveryMsMax, async () =>
-      Promise.resolve(workload.silentSince(sinceMs).every(isExcused) || undefined),
+      Promise.resolve(workload.stalledSince(sinceMs).every(isExcused) || undefined),
     )
-    return [...shown, `writes resumed ${took()}`]
+    return [...observations, `writes resumed ${elapsed()}`]
   }
 
   /** Resolves each fault's role to nodes. Two concurrent faults never target the same node. */
-  #aim(strike: Strike, now: ClusterRoles): readonly Aimed[] {
+  #resolveTargets(step: FaultStep, now: ClusterRoles): readonly TargetedFault[] {
     const taken = new Set<number>()
-    const { nodes } = this.#stage
-    return strike.map((fault) => {
+    const { nodes } = this.#cluster
+    return step.map((fault) => {
       const { kind, role, partition, choice } = fault
       const needsBroker = kind === 'full-disk' || kind === 'wiped-disk'
-      const fit = nodes.filter(({ id, isBroker }) => !taken.has(id) && (isBroker || !needsBroker))
-      const any = fit[Math.floor(choice * fit.length)]?.id ?? 1
+      const candidates = nodes.filter(
+        ({ id, isBroker }) => !taken.has(id) && (isBroker || !needsBroker),
+      )
+      const any = candidates[Math.floor(choice * candidates.length)]?.id ?? 1
       const holder = {
         leader: now.partitions[partition % this.#plan.partitionCount]?.leader,
         controller: now.controller,
         one: any,
         everybody: undefined,
       }[role]
-      const isFree = holder !== undefined && fit.some(({ id }) => id === holder)
+      const isFree = holder !== undefined && candidates.some(({ id }) => id === holder)
       const ids = role === 'everybody' ? nodes.map(({ id }) => id) : [isFree ? holder : any]
       for (const id of ids) taken.add(id)
       return { fault, ids }
@@ -317,10 +339,10 @@ class ChaosRun {
   }
 
   /** Waits until every broker is unfenced, every replica is in sync and no partition is stalled. */
-  async #isWhole(limitMs: number, silent: () => readonly number[] = () => []): Promise<void> {
-    const brokerCount = this.#stage.nodes.filter(({ isBroker }) => isBroker).length
-    let short = ''
-    const look = async (): Promise<true | undefined> => {
+  async #untilHealthy(limitMs: number, stalled: () => readonly number[] = () => []): Promise<void> {
+    const brokerCount = this.#cluster.nodes.filter(({ isBroker }) => isBroker).length
+    let lastSeen = ''
+    const check = async (): Promise<true | undefined> => {
       const { brokers, topics } = await this.#admin.admin.describeCluster({
         topics: 'all',
         timeoutMs: 5000,
@@ -330,20 +352,20 @@ class ChaosRun {
       const behind = work?.partitions.filter(
         ({ isr, replicas, leader }) => leader === undefined || isr.length < replicas.length,
       )
-      short = JSON.stringify({ serving, behind, silent: silent() })
-      const isWhole = serving.length === brokerCount && behind?.length === 0
-      return isWhole && silent().length === 0 ? true : undefined
+      lastSeen = JSON.stringify({ serving, behind, silent: stalled() })
+      const isHealthy = serving.length === brokerCount && behind?.length === 0
+      return isHealthy && stalled().length === 0 ? true : undefined
     }
     const what =
       'every broker is unfenced, every replica is in sync, every partition accepts records'
-    await this.#until(what, limitMs, look).catch((cause: unknown) => {
-      throw cause instanceof LateError
-        ? new LateError(`${cause.message}; last seen: ${short}`)
+    await this.#until(what, limitMs, check).catch((cause: unknown) => {
+      throw cause instanceof DeadlineError
+        ? new DeadlineError(`${cause.message}; last seen: ${lastSeen}`)
         : cause
     })
   }
 }
 
-function textOf(cause: unknown): string {
+function errorText(cause: unknown): string {
   return cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
 }

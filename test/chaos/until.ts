@@ -2,11 +2,11 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { SluiceError } from '../../src/engine/client/errors.ts'
 
-const pauseMs = 100
-const lookPauseMs = 1000
+const pollMs = 100
+const progressPollMs = 1000
 
 /** Thrown when a condition is not met in time. Either the run found a bug, or its fault had no effect. */
-export class LateError extends Error {
+export class DeadlineError extends Error {
   override readonly name = 'LateError'
 }
 
@@ -14,43 +14,45 @@ export class LateError extends Error {
 export type Until = <T>(
   what: string,
   limitMs: number,
-  look: () => Promise<T | undefined>,
+  poll: () => Promise<T | undefined>,
 ) => Promise<T>
 
 /** Resolves with the first defined value of `poll`. SDK errors are expected during faults, and are retried. */
-export const until: Until = async (what, limitMs, look) =>
-  untilBusy(async () => Promise.resolve(0))(what, limitMs, look)
+export const until: Until = async (what, limitMs, poll) =>
+  untilExcludingStarvation(async () => Promise.resolve(0))(what, limitMs, poll)
 
 /**
  * Creates an `Until` for a busy host. `starvedMs` returns the total time that the nodes have waited for a CPU, which
  * does not count against the limit.
  */
-export function untilBusy(starvedMs: () => Promise<number>): Until {
-  return async (what, limitMs, look) => {
+export function untilExcludingStarvation(starvedMs: () => Promise<number>): Until {
+  return async (what, limitMs, poll) => {
     const startMs = performance.now() - (await starvedMs())
-    let last = ''
+    let lastError = ''
     for (;;) {
       try {
-        const found = await look()
+        const found = await poll()
         if (found !== undefined) return found
       } catch (cause) {
         if (!(cause instanceof SluiceError)) throw cause
-        last = `: ${cause.message}`
+        lastError = `: ${cause.message}`
       }
       if (performance.now() - (await starvedMs()) - startMs > limitMs)
-        throw new LateError(`timed out after ${limitMs / 1000} s waiting until: ${what}${last}`)
-      await pause(pauseMs)
+        throw new DeadlineError(
+          `timed out after ${limitMs / 1000} s waiting until: ${what}${lastError}`,
+        )
+      await pause(pollMs)
     }
   }
 }
 
 /** A long-running task whose progress can be polled. */
-export interface Growing<T> {
+export interface ProgressWait<T> {
   readonly what: string
   /** The longest allowed time without progress. */
-  readonly stillMsMax: number
+  readonly stallMsMax: number
   /** Returns the amount of work done, the total amount, and the result so far. */
-  readonly look: () => Promise<{ readonly done: number; readonly of: number; readonly found: T }>
+  readonly poll: () => Promise<{ readonly done: number; readonly of: number; readonly found: T }>
 }
 
 /**
@@ -59,12 +61,12 @@ export interface Growing<T> {
  */
 export async function untilDone<T>(
   until: Until,
-  { what, stillMsMax, look }: Growing<T>,
+  { what, stallMsMax, poll }: ProgressWait<T>,
 ): Promise<T> {
   for (let before = -1; ;) {
-    const seen = await until(`${what} (${before} so far)`, stillMsMax, async () => {
-      await pause(lookPauseMs)
-      const now = await look()
+    const seen = await until(`${what} (${before} so far)`, stallMsMax, async () => {
+      await pause(progressPollMs)
+      const now = await poll()
       return now.done > before || now.done >= now.of ? now : undefined
     })
     if (seen.done >= seen.of) return seen.found

@@ -14,7 +14,7 @@ import {
 } from '../../src/sim/cluster/workload.ts'
 import { type HistoryEvent, type Violation } from '../../src/sim/checker/history.ts'
 import { HistoryChecker } from '../../src/sim/checker/history-checker.ts'
-import { Guests } from './clients/guests.ts'
+import { AuxiliaryClients } from './clients/guests.ts'
 import { type ChaosPlan } from './plan.ts'
 import { workTopic } from './roles.ts'
 import { type Until } from './until.ts'
@@ -37,14 +37,14 @@ export class Workload {
   readonly #producers: readonly WorkloadProducer[]
   readonly #consumer: WorkloadConsumer
   readonly #churn: JobRunner
-  readonly #guests: Guests
+  readonly #auxiliary: AuxiliaryClients
   readonly #running: Promise<unknown>
   /** The start time of each pending send, and per partition the latest start time of an acknowledged send. */
-  readonly #open = new Map<string, { readonly partition: string; readonly atMs: number }>()
+  readonly #pendingSends = new Map<string, { readonly partition: string; readonly atMs: number }>()
   readonly #acknowledged = new Map<string, number>()
 
   /** Starts the clients immediately. The work topic must exist. */
-  constructor(plan: ChaosPlan, way: ClientOptions) {
+  constructor(plan: ChaosPlan, clientOptions: ClientOptions) {
     this.#plan = plan
     const random = seededRandom(`workload/${plan.seed}`)
     const clock = systemClock()
@@ -58,24 +58,30 @@ export class Workload {
       },
       highWatermarkOf: () => Infinity,
     }
-    const newClient = (clientId: string): Client => quietClient(way, clientId)
-    const [reading, churning] = [newClient('consumer'), newClient('churn')]
-    const sending = Array.from({ length: plan.producerCount }, (_, index) =>
+    const newClient = (clientId: string): Client => quietClient(clientOptions, clientId)
+    const [consumerClient, churnClient] = [newClient('consumer'), newClient('churn')]
+    const producerClients = Array.from({ length: plan.producerCount }, (_, index) =>
       newClient(`producer-${index}`),
     )
-    this.#client = reading
-    this.#clients = [reading, churning, ...sending]
-    this.#producers = sending.map(
+    this.#client = consumerClient
+    this.#clients = [consumerClient, churnClient, ...producerClients]
+    this.#producers = producerClients.map(
       (client, index) => new WorkloadProducer(deps, `p${index}`, client, random.fork(`p${index}`)),
     )
-    this.#consumer = new WorkloadConsumer(deps, 'c', reading)
-    this.#churn = new JobRunner(new TopicChurn(churning, random.fork('churn'), replicationFactor), {
-      random: random.fork('churn-pauses'),
-      pauseMsMax: churnPauseMsMax,
+    this.#consumer = new WorkloadConsumer(deps, 'c', consumerClient)
+    this.#churn = new JobRunner(
+      new TopicChurn(churnClient, random.fork('churn'), replicationFactor),
+      {
+        random: random.fork('churn-pauses'),
+        pauseMsMax: churnPauseMsMax,
+      },
+    )
+    this.#auxiliary = new AuxiliaryClients(plan, clientOptions, {
+      random: random.fork('guests'),
+      clock,
     })
-    this.#guests = new Guests(plan, way, { random: random.fork('guests'), clock })
     this.#running = Promise.all([
-      this.#guests.run(),
+      this.#auxiliary.run(),
       ...this.#producers.map(async (producer) => producer.run(sendPauseMs)),
       this.#consumer.run(workTopic),
       this.#churn.run(clock),
@@ -84,7 +90,7 @@ export class Workload {
   }
 
   /** Returns the partitions that have not acknowledged any record sent after `atMs`. */
-  silentSince(atMs: number): readonly number[] {
+  stalledSince(atMs: number): readonly number[] {
     return Array.from({ length: this.#plan.partitionCount }, (_, partition) => partition).filter(
       (partition) => (this.#acknowledged.get(`${workTopic}-${partition}`) ?? -1) < atMs,
     )
@@ -119,30 +125,30 @@ export class Workload {
       ),
     )
     const endOf = new Map(ends.map((end) => [end.partition, end.offset ?? 0]))
-    const everything = await readToEnds(this.#client, workTopic, endOf)
-    for (const [partition, records] of everything)
+    const finalRead = await readToEnds(this.#client, workTopic, endOf)
+    for (const [partition, records] of finalRead)
       this.#record({
         type: 'final-read',
         partition: `${workTopic}-${partition}`,
         logStartOffset: 0,
         records,
       })
-    return [...(await this.#guests.finish(endOf, until)), ...this.checker.finish()]
+    return [...(await this.#auxiliary.finish(endOf, until)), ...this.checker.finish()]
   }
 
   /** Checks the account balances and returns the violations. */
   async audit(until: Until): Promise<readonly Violation[]> {
-    return this.#guests.audit(until)
+    return this.#auxiliary.audit(until)
   }
 
   /** Summarizes the work of the auxiliary clients in one line. */
   summary(): string {
-    return this.#guests.summary()
+    return this.#auxiliary.summary()
   }
 
   /** Describes the current state of groups and transactions, as evidence of a failure. */
   async describeState(): Promise<unknown> {
-    return this.#guests.describeState()
+    return this.#auxiliary.describeState()
   }
 
   /** Closes all clients. Rejects if one failed with an error that no cluster fault can explain. */
@@ -150,7 +156,7 @@ export class Workload {
     for (const producer of this.#producers) producer.stop()
     this.#churn.stop()
     await this.#consumer.close()
-    await this.#guests.close()
+    await this.#auxiliary.close()
     await Promise.all(this.#producers.map(async (producer) => producer.close()))
     await this.#running
     await Promise.all(this.#clients.map(async (client) => client.close()))
@@ -160,10 +166,10 @@ export class Workload {
     this.history.push(event)
     this.checker.observe(event)
     if (event.type === 'send-invoked') {
-      this.#open.set(event.value, { partition: event.partition, atMs: performance.now() })
+      this.#pendingSends.set(event.value, { partition: event.partition, atMs: performance.now() })
     } else if (event.type === 'send-ok') {
-      const sent = this.#open.get(event.value)
-      this.#open.delete(event.value)
+      const sent = this.#pendingSends.get(event.value)
+      this.#pendingSends.delete(event.value)
       if (sent !== undefined)
         this.#acknowledged.set(
           sent.partition,

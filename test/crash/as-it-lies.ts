@@ -8,20 +8,20 @@ import { readMarker } from '../../src/engine/storage/directory/marker.ts'
 import { crashPointsOf, type CrashedDirectory } from '../../src/sim/storage/crash-lines.ts'
 
 /** Wraps the options so that the directory is inspected as soon as its table is open, before recovery changes it. */
-export function lookingFirst(
+export function withCrashInspection(
   options: OpenDirectoryOptions,
-  onCrashPoint: (line: string) => void,
+  onCrashPoint: (point: string) => void,
 ): OpenDirectoryOptions {
   const { ports, path } = options
-  const open: typeof ports.stores.open = async (where, how) => {
-    const store = await ports.stores.open(where, how)
-    for (const line of crashPointsOf(await asItLies(path, store))) onCrashPoint(line)
+  const open: typeof ports.stores.open = async (storePath, openOptions) => {
+    const store = await ports.stores.open(storePath, openOptions)
+    for (const point of crashPointsOf(await readCrashedDirectory(path, store))) onCrashPoint(point)
     return store
   }
   return { ...options, ports: { ...ports, stores: { open } } }
 }
 
-async function asItLies(path: string, store: KeyValueStore): Promise<CrashedDirectory> {
+async function readCrashedDirectory(path: string, store: KeyValueStore): Promise<CrashedDirectory> {
   const { directoryId } = await readMarker(systemFileStore(), path)
   const segments = [...filesIn(join(path, 'segments'))]
   return {

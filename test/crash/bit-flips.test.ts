@@ -33,7 +33,7 @@ const logCount = 3
 const flipsPerFile = 3
 
 /** Reads every readable batch of a log, and skips those that fail with a `StorageFault`. */
-async function readable(
+async function readableBatches(
   log: PartitionLog,
   ends: readonly number[],
 ): Promise<Map<number, Uint8Array>> {
@@ -57,20 +57,21 @@ async function openFlipped(
   written: readonly (readonly Uint8Array[])[],
   flipped: string,
 ): Promise<'whole' | 'partly' | 'refused'> {
-  const where = { path: directory, clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
+  const identity = { path: directory, clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
   let opened: LogDirectory
   try {
-    opened = await LogDirectory.open({ ...where, settings, ports: storagePorts() })
+    opened = await LogDirectory.open({ ...identity, settings, ports: storagePorts() })
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
     expect(cause.message).toContain(directory)
     return 'refused'
   }
-  let isWhole = true
+  let isComplete = true
   for (const [index, batches] of written.entries()) {
     const log = opened.logs().find(({ topicId }) => topicId === topicOf(index))
     const ends = batches.map((_, at) => at + 1)
-    const found = log === undefined ? new Map<number, Uint8Array>() : await readable(log, ends)
+    const found =
+      log === undefined ? new Map<number, Uint8Array>() : await readableBatches(log, ends)
     for (const [from, bytes] of found)
       expect(
         compareBytes(bytes, batches[from] ?? new Uint8Array(0)),
@@ -84,21 +85,21 @@ async function openFlipped(
         isUnclean || isCorrupt,
         `${flipped}: log ${index} does not report its missing records`,
       ).toBe(true)
-      isWhole = false
+      isComplete = false
     }
   }
   await opened.close()
-  return isWhole ? 'whole' : 'partly'
+  return isComplete ? 'whole' : 'partly'
 }
 
 test('a flipped bit in any file never yields wrong bytes or an unreported loss', async () => {
   const root = mkdtempSync(path.join(tmpdir(), 'sluice-flip-'))
   try {
     const directory = path.join(root, 'data')
-    const where = { path: directory, clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
+    const identity = { path: directory, clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
     const ports = storagePorts()
-    await LogDirectory.format({ ...ports, ...where })
-    const opened = await LogDirectory.open({ ...where, settings, ports })
+    await LogDirectory.format({ ...ports, ...identity })
+    const opened = await LogDirectory.open({ ...identity, settings, ports })
     const written: Uint8Array[][] = []
     for (let index = 0; index < logCount; index++) {
       const log = await createLog(opened, index)
@@ -145,17 +146,17 @@ test('a flipped bit in the election state never restores an older vote, and corr
     await store.save({ epoch: epoch(4), leaderId: nodeId(2) })
     await store.save({ epoch: epoch(5), votedFor })
     await store.close()
-    const sound = readFileSync(file)
+    const original = readFileSync(file)
     const flipped = (...positions: readonly number[]): void => {
-      const bytes = Buffer.from(sound)
+      const bytes = Buffer.from(original)
       for (const at of positions) bytes[at] = (bytes[at] ?? 0) ^ (1 << (at % 8))
       writeFileSync(file, bytes)
     }
     for (let at = 0; at < 2 * slotBytes; at += at % slotBytes < 80 ? 1 : 500) {
       flipped(at)
-      const again = await ElectionStore.open({ files, path: file })
-      expect(again.load(), `bit flipped at ${at}`).toEqual({ epoch: 5, votedFor })
-      await again.close()
+      const reopened = await ElectionStore.open({ files, path: file })
+      expect(reopened.load(), `bit flipped at ${at}`).toEqual({ epoch: 5, votedFor })
+      await reopened.close()
     }
     flipped(20, slotBytes + 20)
     await expect(ElectionStore.open({ files, path: file })).rejects.toMatchObject({

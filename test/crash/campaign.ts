@@ -13,9 +13,9 @@ import { CompactedLog } from '../../src/sim/storage/compacted-log.ts'
 import { LogModel } from '../../src/sim/storage/log-model.ts'
 import { type Mutant } from '../sim/mutants/mutant.ts'
 import { losePower, type PowerLoss } from './power-loss/lose-power.ts'
-import { type Message, hear } from './protocol.ts'
-import { formatDirectory, shapeOf } from './shape.ts'
-import { perform } from './told-model.ts'
+import { type Message, readMessages } from './protocol.ts'
+import { formatDirectory, configOf } from './shape.ts'
+import { applyEvent } from './told-model.ts'
 
 export interface CampaignOptions {
   readonly seed: string
@@ -23,7 +23,7 @@ export interface CampaignOptions {
   /** The path of the compiled shim. Without it, workers are killed but no power loss is simulated. */
   readonly shim: string | undefined
   /** Loses power in the middle of writes in every cycle, to reach rare crash points. */
-  readonly isRough?: boolean
+  readonly isAggressive?: boolean
   /** A bug to inject into the workers. */
   readonly mutant?: Pick<Mutant, 'file' | 'find' | 'replacement'>
 }
@@ -36,7 +36,7 @@ export interface CampaignResult {
 }
 
 /** Determines how a cycle ends. */
-interface Plan {
+interface CyclePlan {
   /** The worker is stopped after this time, unless the shim kills it first at the call numbered `call`. */
   readonly workMs: number
   readonly call: number | undefined
@@ -46,14 +46,14 @@ interface Plan {
 
 const root = new URL('../../', import.meta.url).pathname
 /** A worker that is still running after this time is considered hung. */
-const endsWithinMs = 30_000
+const workerTimeoutMs = 30_000
 const countedMsMax = 5000
 /** The approximate number of file system calls that opening the directory makes. */
 const openingCalls = 90
 const callsMax = 1200
 const survivals = ['none', 'none', 'some', 'sectors', 'pages', 'all'] as const
-const roughSurvivals = ['some', 'sectors', 'pages'] as const
-const namings = ['none', 'some', 'all'] as const
+const aggressiveSurvivals = ['some', 'sectors', 'pages'] as const
+const nameSurvivals = ['none', 'some', 'all'] as const
 
 /** Runs the cycles of one seed, and stops at the first violation. */
 export async function runCampaign(options: CampaignOptions): Promise<CampaignResult> {
@@ -71,7 +71,7 @@ class Campaign {
   readonly #options: CampaignOptions
   readonly #random: Random
   readonly #path: string
-  readonly #notes: string
+  readonly #undoDirectory: string
   readonly #isMetadata: boolean
   readonly #models: readonly LogModel[]
   readonly #counts = new Map<string, number>()
@@ -79,29 +79,29 @@ class Campaign {
   #next: Worker | undefined
   readonly #violations: string[] = []
   /** Whether the previous worker was killed without a power loss. */
-  #isSinceKill = false
+  #wasKilledWithPower = false
 
   constructor(options: CampaignOptions, base: string) {
-    const shape = shapeOf(options.seed)
+    const config = configOf(options.seed)
     this.#options = options
     this.#random = seededRandom(options.seed)
     this.#path = path.join(base, 'data')
-    this.#notes = path.join(base, 'notes')
-    this.#isMetadata = shape.isMetadata
-    this.#models = shape.flushes.map((flush, index) => {
-      const compacted = shape.areCompacted[index] === true ? new CompactedLog(true) : undefined
+    this.#undoDirectory = path.join(base, 'notes')
+    this.#isMetadata = config.isMetadata
+    this.#models = config.flushes.map((flush, index) => {
+      const compacted = config.areCompacted[index] === true ? new CompactedLog(true) : undefined
       return new LogModel(index, flush, compacted)
     })
   }
 
   async run(): Promise<CampaignResult> {
     const { seed, cycleCount } = this.#options
-    mkdirSync(path.join(this.#notes, 'kept'), { recursive: true })
+    mkdirSync(path.join(this.#undoDirectory, 'kept'), { recursive: true })
     await formatDirectory(this.#path)
     for (let cycle = 0; cycle <= cycleCount && this.#violations.length === 0; cycle++) {
       // The extra last cycle only verifies the directory.
       const isLast = cycle === cycleCount
-      await this.#cycle(cycle, isLast ? looking : this.#planOf(cycle), isLast)
+      await this.#cycle(cycle, isLast ? verifyOnly : this.#planOf(cycle), isLast)
     }
     return { seed, violation: this.#violations[0], counts: this.#counts }
   }
@@ -112,16 +112,16 @@ class Campaign {
     await this.#next?.ended
   }
 
-  #planOf(cycle: number): Plan {
+  #planOf(cycle: number): CyclePlan {
     const random = this.#random.fork(`plan ${cycle}`)
-    const { shim, isRough = false } = this.#options
-    const isClosed = random.chance(0.08) && !isRough
-    const killsAtCall = !isClosed && (random.chance(0.6) || isRough)
+    const { shim, isAggressive = false } = this.#options
+    const isClosed = random.chance(0.08) && !isAggressive
+    const killsAtCall = !isClosed && (random.chance(0.6) || isAggressive)
     const call = 1 + (random.chance(0.3) ? random.below(openingCalls) : random.below(callsMax))
-    const staysOn = random.chance(0.35) && !isRough
-    const survival = isRough ? roughSurvivals : survivals
+    const keepsPower = random.chance(0.35) && !isAggressive
+    const survival = isAggressive ? aggressiveSurvivals : survivals
     const bytes = survival[random.below(survival.length)] ?? 'none'
-    const names = namings[random.below(namings.length)] ?? 'none'
+    const names = nameSurvivals[random.below(nameSurvivals.length)] ?? 'none'
     const workMs = 10 + random.below(killsAtCall ? 500 : 150)
     const isCounted = killsAtCall && shim !== undefined
     return {
@@ -129,15 +129,15 @@ class Campaign {
       workMs: isCounted ? countedMsMax : workMs,
       call: isCounted ? call * (random.chance(0.5) ? 1 : -1) : undefined,
       isClosed,
-      power: staysOn || shim === undefined ? undefined : { bytes, names },
+      power: keepsPower || shim === undefined ? undefined : { bytes, names },
     }
   }
 
-  async #cycle(cycle: number, plan: Plan, isLast: boolean): Promise<void> {
+  async #cycle(cycle: number, plan: CyclePlan, isLast: boolean): Promise<void> {
     const worker = this.#next ?? this.#start(plan)
     this.#next = isLast
       ? undefined
-      : this.#start(cycle + 1 === this.#options.cycleCount ? looking : this.#planOf(cycle + 1))
+      : this.#start(cycle + 1 === this.#options.cycleCount ? verifyOnly : this.#planOf(cycle + 1))
     const timers: NodeJS.Timeout[] = []
     const seen = { isOpen: false, isClosed: false }
     const receive = (message: Message): void => {
@@ -145,9 +145,9 @@ class Campaign {
         seen.isOpen = true
         this.#compare(message)
         if (this.#violations.length > 0) worker.kill()
-        worker.order('go')
+        worker.send('go')
         const end = (): void => {
-          if (plan.isClosed) worker.order('stop')
+          if (plan.isClosed) worker.send('stop')
           else worker.kill()
         }
         timers.push(setTimeout(end, plan.workMs))
@@ -157,9 +157,9 @@ class Campaign {
     timers.push(
       setTimeout(() => {
         worker.kill()
-      }, endsWithinMs),
+      }, workerTimeoutMs),
     )
-    worker.order(
+    worker.send(
       JSON.stringify({
         path: this.#path,
         seed: this.#options.seed,
@@ -169,7 +169,7 @@ class Campaign {
         compactedTo: this.#models.map(({ compacted }) => compacted?.compactedTo ?? null),
       }),
     )
-    await hear(worker.reports, receive)
+    await readMessages(worker.reports, receive)
     const end = await worker.ended
     for (const timer of timers) clearTimeout(timer)
     if (end !== 'SIGKILL' && !seen.isClosed) this.#violated(`the worker exited with ${end}`)
@@ -177,29 +177,30 @@ class Campaign {
       seen.isClosed ? 'clean stops' : seen.isOpen ? 'kills while running' : 'kills while opening',
     )
     if (seen.isClosed) for (const model of this.#models) model.keepOnlyNewest()
-    const [why] = this.#violations
-    if (why !== undefined) this.#violations[0] = `${why} (cycle ${cycle}) ${worker.errors()}`
+    const [violation] = this.#violations
+    if (violation !== undefined)
+      this.#violations[0] = `${violation} (cycle ${cycle}) ${worker.errors()}`
     else if (plan.power !== undefined) this.#losePower(cycle, plan.power)
-    this.#isSinceKill = plan.power === undefined && !seen.isClosed
+    this.#wasKilledWithPower = plan.power === undefined && !seen.isClosed
   }
 
   #losePower(cycle: number, power: Pick<PowerLoss, 'bytes' | 'names'>): void {
     const lost = losePower({
       root: this.#path,
-      notes: this.#notes,
+      notes: this.#undoDirectory,
       journaled: ['table'],
       random: this.#random.fork(`power ${cycle}`),
       ...power,
     })
     this.#boot += 1
-    if (this.#isSinceKill) this.#count('killed, opened again, then power lost')
+    if (this.#wasKilledWithPower) this.#count('killed, opened again, then power lost')
     if (lost.names > 0) this.#count('a new file’s name lost')
     this.#count('power losses')
     this.#count('writes lost', lost.writes)
     this.#count('names lost', lost.names)
   }
 
-  #start({ call }: Plan): Worker {
+  #start({ call }: CyclePlan): Worker {
     const { shim, mutant } = this.#options
     return new Worker({
       ...(mutant !== undefined && { SLUICE_SIM_MUTANT: JSON.stringify(mutant) }),
@@ -207,7 +208,7 @@ class Campaign {
         LD_PRELOAD: shim,
         NODE_COMPILE_CACHE: path.join(path.dirname(shim), 'code'),
         SLUICE_POWER_ROOT: this.#path,
-        SLUICE_POWER_NOTES: this.#notes,
+        SLUICE_POWER_NOTES: this.#undoDirectory,
         ...(call !== undefined && { SLUICE_POWER_CUT: String(call) }),
       }),
     })
@@ -220,8 +221,8 @@ class Campaign {
       if (unclean?.reason === 'interval') this.#count('interval, power lost')
       if (unclean?.reason === 'corrupt')
         this.#violated(`log ${model.index} was reported as corrupt`)
-      const why = model.check(logs[model.index], unclean !== undefined)
-      if (why !== undefined) this.#violated(why)
+      const violation = model.check(logs[model.index], unclean !== undefined)
+      if (violation !== undefined) this.#violated(violation)
     }
     const [end] = logs
     const [epoch = -1] = lastEpochs
@@ -240,12 +241,12 @@ class Campaign {
     else if (message.type === 'did') this.#count(message.what)
     else {
       const model = this.#models[message.log]
-      if (model !== undefined) perform(model, message.event)
+      if (model !== undefined) applyEvent(model, message.event)
     }
   }
 
-  #violated(why: string): void {
-    this.#violations.push(why)
+  #violated(violation: string): void {
+    this.#violations.push(violation)
   }
 
   #count(what: string, by = 1): void {
@@ -253,7 +254,7 @@ class Campaign {
   }
 }
 
-const looking: Plan = { workMs: 1, call: undefined, isClosed: true, power: undefined }
+const verifyOnly: CyclePlan = { workMs: 1, call: undefined, isClosed: true, power: undefined }
 
 /** The driver's handle to a worker process. */
 class Worker {
@@ -261,15 +262,15 @@ class Worker {
   /** Resolves with the worker's exit signal or status. */
   readonly ended: Promise<string>
   readonly reports: Readable
-  readonly #orders: Writable
+  readonly #commands: Writable
   #errors = ''
 
   constructor(environment: Readonly<Record<string, string>>) {
-    const plant =
+    const injectArgs =
       'SLUICE_SIM_MUTANT' in environment
         ? ['--import', path.join(root, 'test/sim/mutants/plant.ts')]
         : []
-    const child = spawn(process.execPath, [...plant, `${root}test/crash/worker.ts`], {
+    const child = spawn(process.execPath, [...injectArgs, `${root}test/crash/worker.ts`], {
       stdio: ['pipe', 'ignore', 'pipe', 'pipe'],
       env: {
         PATH: process.env['PATH'],
@@ -280,7 +281,7 @@ class Worker {
     this.#process = child
     const { stdin, stderr } = child
     if (stdin === null || stderr === null) throw new Error('the worker has no pipes')
-    this.#orders = stdin
+    this.#commands = stdin
     // The worker may exit before it has read its commands.
     stdin.on('error', () => undefined)
     stderr.on('data', (chunk: unknown) => {
@@ -294,8 +295,8 @@ class Worker {
     })
   }
 
-  order(line: string): void {
-    this.#orders.write(`${line}\n`)
+  send(line: string): void {
+    this.#commands.write(`${line}\n`)
   }
 
   kill(): void {

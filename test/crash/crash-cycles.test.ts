@@ -16,9 +16,9 @@ test(`no acknowledged record is lost or changed by six ${power}`, async () => {
   if (compiler !== undefined) mustCount.push('writes lost')
   // This seed has compacted logs, long cycles and a kill during recovery, so one campaign covers all required events.
   const options = { seed: 'gate-107', cycleCount: 6, mustCount }
-  const { broken, missing } = await crashCycles(options, (line) => {
+  const { failed, missing } = await crashCycles(options, (line) => {
     lines.push(line)
   })
-  expect(broken?.violation, lines.join('\n')).toBeUndefined()
+  expect(failed?.violation, lines.join('\n')).toBeUndefined()
   expect(missing).toEqual([])
 })

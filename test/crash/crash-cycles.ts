@@ -26,12 +26,12 @@ export interface CrashVerdict {
   readonly counts: ReadonlyMap<string, number>
   /** The events of `mustCount` that never occurred. */
   readonly missing: readonly string[]
-  readonly broken: CampaignResult | undefined
+  readonly failed: CampaignResult | undefined
 }
 
 const campaignCycles = 20
 const campaignsAtOnce = 2
-const roughRoundsMax = 20
+const aggressiveRoundsMax = 20
 
 /** Runs the campaigns, and passes notices and failures to `report`. */
 export async function crashCycles(
@@ -39,50 +39,64 @@ export async function crashCycles(
   report: (line: string) => void = () => undefined,
 ): Promise<CrashVerdict> {
   const startedAtMs = performance.now()
-  const made = mkdtempSync(path.join(tmpdir(), 'sluice-shim-'))
+  const buildDirectory = mkdtempSync(path.join(tmpdir(), 'sluice-shim-'))
   const counts = new Map<string, number>()
   const missing = (): readonly string[] => mustCount.filter((what) => !counts.has(what))
   let done = 0
-  let broken: CampaignResult | undefined
+  let failed: CampaignResult | undefined
   try {
-    const shim = compiler === undefined ? undefined : compile('shim.c', made)
+    const shim = compiler === undefined ? undefined : compile('shim.c', buildDirectory)
     if (shim === undefined)
       report('no C compiler found: workers are killed, but power loss is not simulated')
     // A seed with a campaign suffix reproduces only that campaign.
-    const isRoughOne = /\.rough\.\d+[ab]$/.test(seed)
-    const isOne = isRoughOne || /\.\d+$/.test(seed)
-    const seeds = isOne
+    const isAggressiveSeed = /\.rough\.\d+[ab]$/.test(seed)
+    const isSingleCampaign = isAggressiveSeed || /\.\d+$/.test(seed)
+    const seeds = isSingleCampaign
       ? [seed]
       : Array.from({ length: Math.ceil(cycleCount / campaignCycles) }, (_, at) => `${seed}.${at}`)
-    const run = async (each: string, isRough: boolean): Promise<void> => {
-      if (broken !== undefined) return
-      const left = isOne ? cycleCount : Math.min(campaignCycles, cycleCount)
-      const options = { seed: each, cycleCount: left, shim, isRough, ...(mutant && { mutant }) }
+    const run = async (each: string, isAggressive: boolean): Promise<void> => {
+      if (failed !== undefined) return
+      const campaignCycleCount = isSingleCampaign
+        ? cycleCount
+        : Math.min(campaignCycles, cycleCount)
+      const options = {
+        seed: each,
+        cycleCount: campaignCycleCount,
+        shim,
+        isAggressive,
+        ...(mutant && { mutant }),
+      }
       const result = await runCampaign(options)
-      done += left
+      done += campaignCycleCount
       for (const [what, count] of result.counts) counts.set(what, (counts.get(what) ?? 0) + count)
       if (result.violation === undefined) return
-      broken ??= result
+      failed ??= result
       report(`seed ${each}: ${result.violation}`)
-      report(`reproduce with: npm run crash -- --seed ${each} --cycles ${left}`)
+      report(`reproduce with: npm run crash -- --seed ${each} --cycles ${campaignCycleCount}`)
     }
-    await mapBounded(campaignsAtOnce, seeds, async (each) => run(each, isRoughOne))
-    const isRough = (): boolean => missing().length > 0 && broken === undefined
-    for (let round = 0; round < roughRoundsMax && isRough(); round++)
+    await mapBounded(campaignsAtOnce, seeds, async (each) => run(each, isAggressiveSeed))
+    const isAggressive = (): boolean => missing().length > 0 && failed === undefined
+    for (let round = 0; round < aggressiveRoundsMax && isAggressive(); round++)
       await mapBounded(campaignsAtOnce, ['a', 'b'], async (half) =>
         run(`${seed}.rough.${round}${half}`, true),
       )
   } finally {
-    rmSync(made, { recursive: true, force: true })
+    rmSync(buildDirectory, { recursive: true, force: true })
   }
   const seconds = (performance.now() - startedAtMs) / 1000
-  return { cycleCount: done, seconds, counts, missing: missing(), broken }
+  return { cycleCount: done, seconds, counts, missing: missing(), failed }
 }
 
-export function lineOf({ cycleCount, seconds, counts, missing, broken }: CrashVerdict): string {
-  const facts = [...counts].sort().map(([what, count]) => `${what} ${count}`)
-  const what = [`${cycleCount} cycles in ${seconds.toFixed(1)} s`, ...facts].join(', ')
-  const verdict = broken === undefined ? 'nothing was lost' : `seed ${broken.seed} lost something`
+export function formatVerdict({
+  cycleCount,
+  seconds,
+  counts,
+  missing,
+  failed,
+}: CrashVerdict): string {
+  const totals = [...counts].sort().map(([what, count]) => `${what} ${count}`)
+  const what = [`${cycleCount} cycles in ${seconds.toFixed(1)} s`, ...totals].join(', ')
+  const verdict = failed === undefined ? 'nothing was lost' : `seed ${failed.seed} lost something`
   const never = missing.length === 0 ? '' : `, but never hit: ${missing.join('; ')}`
   return `crash: ${what}: ${verdict}${never}`
 }

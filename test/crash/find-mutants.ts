@@ -19,11 +19,11 @@ export async function findCrashMutants(
 ): Promise<readonly CrashFinding[]> {
   const findings: CrashFinding[] = []
   for (const mutant of mutants) {
-    const { broken, cycleCount: done } = await crashCycles({ seed: 'mutants', cycleCount, mutant })
-    const evidence = broken?.violation?.split('\n')[0] ?? `no violation in ${done} cycles`
+    const { failed, cycleCount: done } = await crashCycles({ seed: 'mutants', cycleCount, mutant })
+    const evidence = failed?.violation?.split('\n')[0] ?? `no violation in ${done} cycles`
     // A worker also exits if the edit does not match or its module is not loaded. That is not a detection.
-    const isPlanted = !evidence.includes('matches') && !evidence.includes('never loaded')
-    const finding = { mutant, isFound: broken !== undefined && isPlanted, evidence }
+    const isInjected = !evidence.includes('matches') && !evidence.includes('never loaded')
+    const finding = { mutant, isFound: failed !== undefined && isInjected, evidence }
     onFinding(finding)
     findings.push(finding)
   }

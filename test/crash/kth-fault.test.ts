@@ -34,36 +34,36 @@ interface Fault {
 
 /** The violations of one run, and whether the fault was triggered at all. */
 interface Run {
-  readonly wrong: readonly string[]
+  readonly violations: readonly string[]
   readonly hasFailed: boolean
 }
 
 async function inSimulation(fault: Fault): Promise<Run> {
-  const world = new StorageFixture({ seed: `${fault.kind} ${fault.k}`, host, settings })
+  const fixture = new StorageFixture({ seed: `${fault.kind} ${fault.k}`, host, settings })
   let faulty: FaultyPorts | undefined
-  let wrong: readonly string[] = []
-  await world.scheduler.run(async () => {
-    await world.format()
-    wrong = await runWithFault({
+  let violations: readonly string[] = []
+  await fixture.scheduler.run(async () => {
+    await fixture.format()
+    violations = await runWithFault({
       open: async (isFaulty) =>
-        world.open(settings, (ports) => {
+        fixture.open(settings, (ports) => {
           if (!isFaulty) return ports
           faulty = new FaultyPorts(ports, fault)
           return faulty
         }),
-      rest: async () => world.sleep(100),
+      untilIdle: async () => fixture.sleep(100),
       end: async () => {
-        world.powerOff()
+        fixture.powerOff()
         return Promise.resolve()
       },
     })
   })
-  return { wrong, hasFailed: faulty?.hasFailed ?? false }
+  return { violations, hasFailed: faulty?.hasFailed ?? false }
 }
 
 async function onRealFiles(fault: Fault): Promise<Run> {
   const root = mkdtempSync(path.join(tmpdir(), 'sluice-fault-'))
-  const where = {
+  const identity = {
     path: path.join(root, 'data'),
     clusterId: clusterId('C'.repeat(22)),
     nodeId: nodeId(1),
@@ -71,30 +71,30 @@ async function onRealFiles(fault: Fault): Promise<Run> {
   const ports = storagePorts()
   const faulty = new FaultyPorts(ports, fault)
   try {
-    await LogDirectory.format({ ...ports, ...where })
-    const wrong = await runWithFault({
+    await LogDirectory.format({ ...ports, ...identity })
+    const violations = await runWithFault({
       open: async (isFaulty) =>
         LogDirectory.open({
-          ...where,
+          ...identity,
           settings,
           ports: isFaulty ? { ...ports, files: faulty.files, stores: faulty.stores } : ports,
         }),
-      rest: async () => cameToRest(faulty, ports.clock),
+      untilIdle: async () => untilIdle(faulty, ports.clock),
       end: async (directory) => {
         await directory?.close().catch(() => undefined)
       },
     })
-    const left = openFilesIn(root).map((file) => `${file} is still open`)
-    return { wrong: [...wrong, ...left], hasFailed: faulty.hasFailed }
+    const leaked = openFilesIn(root).map((file) => `${file} is still open`)
+    return { violations: [...violations, ...leaked], hasFailed: faulty.hasFailed }
   } finally {
     rmSync(root, { recursive: true, force: true })
   }
 }
 
 /** Resolves once no operation has started for two flush intervals, however slow the disk is. */
-async function cameToRest(ports: FaultyPorts, clock: Clock): Promise<void> {
-  for (let seen = -1; seen !== ports.actCount;) {
-    seen = ports.actCount
+async function untilIdle(ports: FaultyPorts, clock: Clock): Promise<void> {
+  for (let seen = -1; seen !== ports.operationCount;) {
+    seen = ports.operationCount
     await sleep(clock, 2 * settings.flushIntervalMs)
   }
 }
@@ -119,8 +119,8 @@ test.each(faultKinds)(
     // The fault kinds use steps of 11, 12, 13 and 14, so that they hit different operations.
     const step = isFull ? 1 : 11 + faultKinds.indexOf(kind)
     for (let k = 1; k <= kMax; k += step) {
-      const { wrong, hasFailed } = await inSimulation({ kind, k })
-      expect(wrong, `${kind} ${k}`).toEqual([])
+      const { violations, hasFailed } = await inSimulation({ kind, k })
+      expect(violations, `${kind} ${k}`).toEqual([])
       expect(hasFailed, `${kind} ${k}`).toBe(true)
     }
   },
@@ -137,7 +137,7 @@ test.each(faultKinds)(
       k,
       ...(await onRealFiles({ kind, k })),
     }))
-    expect(runs.filter(({ wrong }) => wrong.length > 0)).toEqual([])
+    expect(runs.filter(({ violations }) => violations.length > 0)).toEqual([])
     const failedCount = runs.filter(({ hasFailed }) => hasFailed).length
     if (isFull) console.log(`${kind}: ${failedCount} faults in ${runs.length} runs, nothing lost`)
     expect(failedCount).toBeGreaterThan(runs.length / 2)

@@ -47,17 +47,17 @@ describe.skipIf(compiler === undefined)('the power-loss shim (needs a C compiler
   })
 
   /** Runs one call under the shim, simulates a power loss, and returns the watched directory. */
-  function after(
+  function afterPowerLoss(
     call: string,
-    how: Pick<PowerLoss, 'bytes' | 'names'>,
-    begin: (root: string) => void,
+    survival: Pick<PowerLoss, 'bytes' | 'names'>,
+    setUp: (root: string) => void,
   ): string {
     const at = mkdtempSync(path.join(base, 'case-'))
     const root = path.join(at, 'root')
-    const notes = path.join(at, 'notes')
+    const undoDirectory = path.join(at, 'notes')
     mkdirSync(root)
-    mkdirSync(path.join(notes, 'kept'), { recursive: true })
-    begin(root)
+    mkdirSync(path.join(undoDirectory, 'kept'), { recursive: true })
+    setUp(root)
     const command: readonly string[] = call.startsWith('node ')
       ? [process.execPath, path.join(import.meta.dirname, 'power-loss/probe-node.ts'), root]
       : [probe, call, path.join(root, 'file'), path.join(root, 'other')]
@@ -65,11 +65,17 @@ describe.skipIf(compiler === undefined)('the power-loss shim (needs a C compiler
       env: {
         LD_PRELOAD: shim,
         SLUICE_POWER_ROOT: root,
-        SLUICE_POWER_NOTES: notes,
+        SLUICE_POWER_NOTES: undoDirectory,
         UV_USE_IO_URING: '0',
       },
     })
-    losePower({ root, notes, journaled: ['table'], random: seededRandom('probe'), ...how })
+    losePower({
+      root,
+      notes: undoDirectory,
+      journaled: ['table'],
+      random: seededRandom('probe'),
+      ...survival,
+    })
     return root
   }
 
@@ -88,39 +94,41 @@ describe.skipIf(compiler === undefined)('the power-loss shim (needs a C compiler
   const all = { bytes: 'all', names: 'all' } as const
 
   test.each(calls.bytes)('%s is lost without a sync and survives with one', (call) => {
-    expect(read(after(call, none, withFile))).toBe(old)
-    const whole = read(after(call, all, withFile))
-    expect(whole).not.toBe(old)
-    expect(read(after(`${call}+sync`, none, withFile))).toBe(whole)
+    expect(read(afterPowerLoss(call, none, withFile))).toBe(old)
+    const complete = read(afterPowerLoss(call, all, withFile))
+    expect(complete).not.toBe(old)
+    expect(read(afterPowerLoss(`${call}+sync`, none, withFile))).toBe(complete)
   })
 
   test.each(calls.durable)('%s survives without a sync', (call) => {
-    expect(read(after(call, none, withFile))).toBe(`${'a'.repeat(3000)}${'b'.repeat(6000)}`)
+    expect(read(afterPowerLoss(call, none, withFile))).toBe(
+      `${'a'.repeat(3000)}${'b'.repeat(6000)}`,
+    )
   })
 
   test.each(calls.creations)('%s: a new file is lost unless its directory is synced', (call) => {
-    const nothing = (): void => undefined
-    expect(read(after(call, none, nothing))).toBeUndefined()
-    expect(read(after(`${call}+sync`, none, nothing))).toBeDefined()
+    const noop = (): void => undefined
+    expect(read(afterPowerLoss(call, none, noop))).toBeUndefined()
+    expect(read(afterPowerLoss(`${call}+sync`, none, noop))).toBeDefined()
   })
 
   test.each(calls.removals)(
     '%s: a removed file reappears unless its directory is synced',
     (call) => {
-      expect(read(after(call, none, withFile))).toBe(old)
-      expect(read(after(`${call}+sync`, none, withFile))).toBeUndefined()
+      expect(read(afterPowerLoss(call, none, withFile))).toBe(old)
+      expect(read(afterPowerLoss(`${call}+sync`, none, withFile))).toBeUndefined()
     },
   )
 
   test.each(calls.renames)('%s: a rename is undone unless its directory is synced', (call) => {
-    const lost = after(call, none, withBoth)
+    const lost = afterPowerLoss(call, none, withBoth)
     expect([read(lost), read(lost, 'other')]).toEqual([old, 'other'])
-    const kept = after(`${call}+sync`, none, withBoth)
+    const kept = afterPowerLoss(`${call}+sync`, none, withBoth)
     expect([read(kept), read(kept, 'other')]).toEqual([undefined, old])
   })
 
   test('a torn write leaves each sector entirely old or entirely new', () => {
-    const torn = read(after('pwrite', { bytes: 'sectors', names: 'all' }, withFile)) ?? ''
+    const torn = read(afterPowerLoss('pwrite', { bytes: 'sectors', names: 'all' }, withFile)) ?? ''
     const sectors = Array.from({ length: 16 }, (_, index) =>
       torn.slice(index * 512, index * 512 + 512),
     )
@@ -131,18 +139,18 @@ describe.skipIf(compiler === undefined)('the power-loss shim (needs a C compiler
   })
 
   test('the shim intercepts every call that Node and LevelDB make', async () => {
-    const made = after('node ', none, (root) => {
+    const directory = afterPowerLoss('node ', none, (root) => {
       for (const name of ['table', 'files']) mkdirSync(path.join(root, name))
       writeFileSync(path.join(root, 'files', 'there'), old)
       writeFileSync(path.join(root, 'files', 'doomed'), old)
       writeFileSync(path.join(root, 'files', 'old-name'), old)
     })
     const names = ['there', 'doomed', 'old-name', 'new-name', 'created']
-    const left = names.map((name) => read(made, `files/${name}`))
+    const left = names.map((name) => read(directory, `files/${name}`))
     expect(left).toEqual([old, old, old, undefined, undefined])
-    const synced = readFileSync(path.join(made, 'files/durable'), 'utf8')
+    const synced = readFileSync(path.join(directory, 'files/durable'), 'utf8')
     expect(synced).toBe('ccc')
-    const store = await levelStores().open(path.join(made, 'table'), { create: false })
+    const store = await levelStores().open(path.join(directory, 'table'), { create: false })
     const kept = await store.get(utf8('synced'))
     expect(kept !== undefined && textOf(kept)).toBe('synced')
     expect(await store.get(utf8('not synced'))).toBeUndefined()

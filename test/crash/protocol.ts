@@ -41,7 +41,7 @@ export type Message =
   | { readonly type: 'closed' }
 
 /** The first line on a worker's standard input. The commands `go` and `stop` follow. */
-export interface Begin {
+export interface WorkerConfig {
   readonly path: string
   readonly seed: string
   readonly cycle: number
@@ -56,7 +56,7 @@ export interface Begin {
 const lengthBytes = 4
 
 /** Writes a message synchronously, so that it is in the pipe on return. */
-export function say(pipe: number, message: Message): void {
+export function writeMessage(pipe: number, message: Message): void {
   const body = v8.serialize(message)
   const framed = Buffer.alloc(lengthBytes + body.length)
   framed.writeUInt32LE(body.length)
@@ -65,7 +65,10 @@ export function say(pipe: number, message: Message): void {
 }
 
 /** Reads a worker's messages until the pipe closes. An incomplete last message is ignored. */
-export async function hear(pipe: Readable, receive: (message: Message) => void): Promise<void> {
+export async function readMessages(
+  pipe: Readable,
+  receive: (message: Message) => void,
+): Promise<void> {
   let rest: Buffer = Buffer.alloc(0)
   for await (const chunk of pipe as AsyncIterable<Buffer>) {
     rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk])

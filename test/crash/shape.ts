@@ -16,7 +16,7 @@ import { drawSettings } from '../../src/sim/storage/storage-world.ts'
 
 const kib = 1024
 
-export interface Shape {
+export interface CampaignConfig {
   /** A metadata directory has one log, and writes the commit mark after every group. */
   readonly isMetadata: boolean
   readonly settings: StorageSettings
@@ -27,7 +27,7 @@ export interface Shape {
 }
 
 /** One seed in five gets a metadata directory. */
-export function shapeOf(seed: string): Shape {
+export function configOf(seed: string): CampaignConfig {
   const random = seededRandom(seed).fork('shape')
   const isMetadata = random.chance(0.2)
   const count = isMetadata ? 1 : 2 + random.below(4)
@@ -58,7 +58,7 @@ export async function formatDirectory(path: string): Promise<void> {
 /** The options that open the directory on the real file system. */
 export function openOptions(
   path: string,
-  { settings, isMetadata }: Shape,
+  { settings, isMetadata }: CampaignConfig,
   bootId: string,
 ): OpenDirectoryOptions {
   return {

@@ -18,7 +18,7 @@ export class ReportingModel implements ActorModel {
   readonly #report: (event: ModelEvent) => void
 
   constructor(
-    of: {
+    options: {
       readonly index: number
       readonly flush: FlushMode
       /** The offset up to which the log was offered to compaction, or null if the log is not compacted. */
@@ -26,14 +26,14 @@ export class ReportingModel implements ActorModel {
     },
     report: (event: ModelEvent) => void,
   ) {
-    this.index = of.index
-    if (of.compactedTo !== null) {
+    this.index = options.index
+    if (options.compactedTo !== null) {
       this.compacted = new CompactedLog(true, (offset) => {
         report({ type: 'offered', offset })
       })
-      this.compacted.compactedTo = of.compactedTo
+      this.compacted.compactedTo = options.compactedTo
     }
-    this.#inner = new LogModel(of.index, of.flush, this.compacted)
+    this.#inner = new LogModel(options.index, options.flush, this.compacted)
     this.#report = report
   }
 
@@ -48,7 +48,7 @@ export class ReportingModel implements ActorModel {
   }
 
   set presence(presence: LogModel['presence']) {
-    this.#do({ type: 'presence', presence })
+    this.#apply({ type: 'presence', presence })
   }
 
   get flush(): FlushMode {
@@ -56,7 +56,7 @@ export class ReportingModel implements ActorModel {
   }
 
   set flush(flush: FlushMode) {
-    this.#do({ type: 'flush', flush })
+    this.#apply({ type: 'flush', flush })
   }
 
   get isModeKnown(): boolean {
@@ -64,40 +64,40 @@ export class ReportingModel implements ActorModel {
   }
 
   set isModeKnown(isModeKnown: boolean) {
-    this.#do({ type: 'known', isModeKnown })
+    this.#apply({ type: 'known', isModeKnown })
   }
 
   begin(): void {
-    this.#do({ type: 'begin' })
+    this.#apply({ type: 'begin' })
   }
 
   append(base: number, next: number, bytes: Uint8Array): void {
-    this.#do({ type: 'append', base, next, bytes })
+    this.#apply({ type: 'append', base, next, bytes })
   }
 
   acknowledge(end: number): void {
-    this.#do({ type: 'acknowledged', end })
+    this.#apply({ type: 'acknowledged', end })
   }
 
   truncate(offset: number): number {
-    this.#do({ type: 'cut', offset })
+    this.#apply({ type: 'cut', offset })
     return this.#inner.end()
   }
 
   restart(offset: number): void {
-    this.#do({ type: 'restart', offset })
+    this.#apply({ type: 'restart', offset })
   }
 
   moveStart(offset: number): void {
-    this.#do({ type: 'start', offset })
+    this.#apply({ type: 'start', offset })
   }
 
   confirmChange(): void {
-    this.#do({ type: 'answered' })
+    this.#apply({ type: 'answered' })
   }
 
   keepOnlyNewest(): void {
-    this.#do({ type: 'newest' })
+    this.#apply({ type: 'newest' })
   }
 
   bytesFrom(from: number): Uint8Array {
@@ -108,14 +108,14 @@ export class ReportingModel implements ActorModel {
     return this.#inner.offsetAt(share)
   }
 
-  #do(event: ModelEvent): void {
+  #apply(event: ModelEvent): void {
     this.#report(event)
-    perform(this.#inner, event)
+    applyEvent(this.#inner, event)
   }
 }
 
 /** Applies a reported event to a model. */
-export function perform(model: LogModel, event: ModelEvent): void {
+export function applyEvent(model: LogModel, event: ModelEvent): void {
   switch (event.type) {
     case 'presence':
       model.presence = event.presence

@@ -10,9 +10,9 @@ import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { readRecovered } from '../../src/sim/storage/log-model.ts'
 import { StorageActor } from '../../src/sim/storage/storage-actor.ts'
 import { partition, topicOf } from '../../src/sim/storage/storage-world.ts'
-import { lookingFirst } from './as-it-lies.ts'
-import { type Begin, say } from './protocol.ts'
-import { openOptions, shapeOf } from './shape.ts'
+import { withCrashInspection } from './as-it-lies.ts'
+import { type WorkerConfig, writeMessage } from './protocol.ts'
+import { openOptions, configOf } from './shape.ts'
 import { ReportingModel } from './told-model.ts'
 
 /** More epochs than one cycle can use. */
@@ -20,45 +20,52 @@ const epochsPerCycle = 1000
 
 const pipe = 3
 
-const orders = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
-await work(JSON.parse(await order()) as Begin)
+const commands = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
+await run(JSON.parse(await nextCommand()) as WorkerConfig)
 process.exit(0)
 
-async function order(): Promise<string> {
-  const { value, done } = await orders.next()
+async function nextCommand(): Promise<string> {
+  const { value, done } = await commands.next()
   // The driver has exited.
   if (done === true) process.exit(0)
   return value
 }
 
-async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin): Promise<void> {
-  const shape = shapeOf(seed)
-  const options = lookingFirst(openOptions(path, shape, bootId), (what) => {
-    say(pipe, { type: 'did', what })
+async function run({
+  path,
+  seed,
+  cycle,
+  bootId,
+  flushes,
+  compactedTo,
+}: WorkerConfig): Promise<void> {
+  const config = configOf(seed)
+  const options = withCrashInspection(openOptions(path, config, bootId), (what) => {
+    writeMessage(pipe, { type: 'did', what })
   })
   const directory = await LogDirectory.open(options)
   const models = flushes.map(
     (flush, log) =>
       new ReportingModel({ index: log, flush, compactedTo: compactedTo[log] ?? null }, (event) => {
-        say(pipe, { type: 'event', log, event })
+        writeMessage(pipe, { type: 'event', log, event })
       }),
   )
   await reportContents(directory, models)
-  await order()
+  await nextCommand()
   await directory.acknowledgeReport()
   const random = seededRandom(`${seed} work ${cycle}`)
   const actors = models.map((model) => actorOf(directory, model, random.fork(String(model.index))))
   const working = Promise.all(actors.map(async (actor) => actor.run()))
-  await order()
+  await nextCommand()
   for (const actor of actors) actor.isStopped = true
   await working
   await directory.close()
-  say(pipe, { type: 'closed' })
+  writeMessage(pipe, { type: 'closed' })
 
   function actorOf(
     of: LogDirectory,
     model: ReportingModel,
-    draws: ReturnType<typeof seededRandom>,
+    actorRandom: ReturnType<typeof seededRandom>,
   ): StorageActor {
     // An earlier worker may have been killed during a change of the flush mode, so the mode is unknown.
     model.epoch = cycle * epochsPerCycle
@@ -68,14 +75,14 @@ async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin):
       directory: of,
       model,
       clock: options.ports.clock,
-      random: draws,
-      segmentBytes: shape.segmentBytes,
-      isMetadata: shape.isMetadata,
+      random: actorRandom,
+      segmentBytes: config.segmentBytes,
+      isMetadata: config.isMetadata,
       count: (what) => {
-        say(pipe, { type: 'did', what })
+        writeMessage(pipe, { type: 'did', what })
       },
       onViolation: (message) => {
-        say(pipe, { type: 'violated', message })
+        writeMessage(pipe, { type: 'violated', message })
       },
     })
   }
@@ -90,7 +97,7 @@ async function reportContents(
   const found = await Promise.all(
     logs.map(async (log) => (log === undefined ? undefined : readRecovered(log))),
   )
-  say(pipe, {
+  writeMessage(pipe, {
     type: 'opened',
     report: directory.report,
     markedEnd: logs[0]?.markedEnd(),

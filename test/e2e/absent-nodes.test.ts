@@ -11,9 +11,9 @@ import { type Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { TransportFault } from '../../src/engine/ports/fault.ts'
 import { mapBounded } from '../../src/engine/runtime/gate.ts'
-import { untilBrokersKnow } from '../processes/brokers-know.ts'
-import { type Ended, sluice } from '../processes/command.ts'
-import { clientBehind, warningsTo } from '../unit/engine/client/start-cluster.ts'
+import { waitForMetadata } from '../processes/brokers-know.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
+import { interceptedClient, warningsTo } from '../unit/engine/client/start-cluster.ts'
 
 /**
  * The expected result of a command: it names broker 3, is rejected until all nodes are upgraded, succeeds because the
@@ -56,7 +56,7 @@ const steps: readonly (readonly [line: string, old: Expected, behind: Expected, 
 ]
 
 /** Commands that show coordinator state, grouped by the internal topic that stores that state. */
-const ofCoordinators = Object.entries({
+const coordinatorCommands = Object.entries({
   __consumer_offsets: [
     'group list',
     'group describe g',
@@ -80,7 +80,7 @@ const ofCoordinators = Object.entries({
 }).flatMap(([topic, lines]) => lines.map((line) => ({ line, topic })))
 
 /** The other commands that show cluster state. */
-const ofController = [
+const controllerCommands = [
   ...['broker list', 'broker describe 2', 'broker safe-to-stop 1', 'logdirs list'],
   ...['topic list', 'topic describe all', 'config get topic all', 'features describe'],
   ...['quota list', 'user list', 'acl list', 'acl suggest', 'mirror status'],
@@ -170,37 +170,37 @@ async function closeCluster(): Promise<void> {
 afterAll(closeCluster)
 
 /** A reassignment plan that removes broker 2 and keeps broker 3. */
-const move = JSON.stringify({ partitions: [{ topic: 'all', partition: 0, replicas: [3, 4, 1] }] })
+const plan = JSON.stringify({ partitions: [{ topic: 'all', partition: 0, replicas: [3, 4, 1] }] })
 
-async function run(line: string): Promise<Ended> {
+async function run(line: string): Promise<CommandResult> {
   const [first = ''] = cluster.bootstrap.split(',')
-  return sluice([...line.split(' '), '--bootstrap', first], { input: `${move}\n` })
+  return sluice([...line.split(' '), '--bootstrap', first], { input: `${plan}\n` })
 }
 
 /**
  * Checks the output of a command. A command with a short `--timeout` is retried, because on a busy host it may time out
  * before its first response.
  */
-async function expectSaid(line: string, said: RegExp): Promise<void> {
+async function expectOutput(line: string, pattern: RegExp): Promise<void> {
   const outputOf = async (): Promise<string> => {
     const { status, stdout, stderr } = await run(line)
     return `status ${String(status)}\n${stdout}${stderr}`
   }
   if (line.includes('--timeout'))
-    await expect.poll(outputOf, { ...polling, message: line }).toMatch(said)
-  else expect.soft(await outputOf(), line).toMatch(said)
+    await expect.poll(outputOf, { ...polling, message: line }).toMatch(pattern)
+  else expect.soft(await outputOf(), line).toMatch(pattern)
 }
 
 async function expectSteps(column: 1 | 2 | 3): Promise<void> {
-  const said = {
+  const pattern = {
     names: /broker 3\b|\b3: (down|\S+ %)/i,
     refused: /^status 1\n[^]*sluice features upgrade$/m,
     done: /^status 0\n/,
   }
   for (const { 0: line, [column]: expected } of steps) {
     if (expected === '-') continue
-    await untilBrokersKnow(client, column === 3 ? 3 : undefined)
-    await expectSaid(line, said[expected])
+    await waitForMetadata(client, column === 3 ? 3 : undefined)
+    await expectOutput(line, pattern[expected])
   }
 }
 
@@ -219,8 +219,8 @@ test('every command has a row in this file, or a reason for having none', async 
   )
   const lines = [
     ...steps.map(([line]) => line),
-    ...ofCoordinators.map(({ line }) => line),
-    ...ofController,
+    ...coordinatorCommands.map(({ line }) => line),
+    ...controllerCommands,
   ]
   const begins = (text: string, words: string): boolean => `${text} `.startsWith(`${words} `)
   const hasRow = (name: string): boolean =>
@@ -232,13 +232,13 @@ test('while old nodes may be running, operations that they do not support are re
   await reach('healthy')
   await client.admin.updateFeatures({ 'metadata.version': 1 }, { mayLower: true })
   await expectSteps(1)
-  await expectSaid('features upgrade', /^status 0/)
+  await expectOutput('features upgrade', /^status 0/)
 })
 
 async function throttleBroker3(): Promise<void> {
   await killBroker3()
   // At this rate, the broker needs most of an hour to catch up.
-  await expectSaid('reassign throttle 1kB', /^status 0/)
+  await expectOutput('reassign throttle 1kB', /^status 0/)
   await client.admin.alterConfig(
     { type: 'topic', name: 'all' },
     { 'leader.replication.throttled.replicas': '*' },
@@ -255,8 +255,8 @@ test('with broker 3 out of sync, every operation that depends on it names it', a
 })
 
 async function stopBroker3WithCoordinators(): Promise<void> {
-  await expectSaid('reassign throttle none', /^status 0/)
-  await giveCoordinatorsTo3()
+  await expectOutput('reassign throttle none', /^status 0/)
+  await moveCoordinatorsTo3()
   await killBroker3()
 }
 
@@ -266,7 +266,7 @@ test('with broker 3 down, every operation that depends on it names it', async ()
 })
 
 /** Creates the internal topics of all coordinators, with broker 3 as their only replica. */
-async function giveCoordinatorsTo3(): Promise<void> {
+async function moveCoordinatorsTo3(): Promise<void> {
   const { admin } = client
   await admin.createTopic('_schemas', {
     assignments: [[3]],
@@ -280,7 +280,7 @@ async function giveCoordinatorsTo3(): Promise<void> {
       .transaction(async (open) => open.send('all', { value: 'now' })),
     client.producer().send('all', { value: 'later', delayMs: 3_600_000 }),
   ])
-  await untilBrokersKnow(client)
+  await waitForMetadata(client)
   const { topics } = await admin.describeCluster({ topics: 'all' })
   await admin.reassignments.start(
     topics
@@ -299,28 +299,31 @@ test('creating a topic with no replica on the stopped broker prints no warning',
 
 test('while a coordinator is down, commands that show its state fail and name its topic', async () => {
   await reach('broker 3 down')
-  await mapBounded(5, ofCoordinators, async ({ line, topic }) =>
-    expectSaid(
+  await mapBounded(5, coordinatorCommands, async ({ line, topic }) =>
+    expectOutput(
       `${line} --timeout 400ms`,
       new RegExp(`^status [13]\\n[^]*no leader: sluice topic describe ${topic}\\n$`),
     ),
   )
-  await expectSaid('doctor --timeout 1s', /^BAD +Could not list open transactions/m)
+  await expectOutput('doctor --timeout 1s', /^BAD +Could not list open transactions/m)
 })
 
-const saysSo = /no (active controller|controller is active)/i
+const noController = /no (active controller|controller is active)/i
 
 async function stopController(): Promise<void> {
   await cluster.kill(2)
-  await expect.poll(async () => (await run('broker list')).stderr, polling).toMatch(saysSo)
+  await expect.poll(async () => (await run('broker list')).stderr, polling).toMatch(noController)
 }
 
 test('without an active controller, every command that shows state reports that', async () => {
   await reach('no controller')
-  const lines = [...ofController, ...ofCoordinators.map(({ line }) => line)]
-  await mapBounded(5, lines, async (line) => expectSaid(`${line} --timeout 400ms`, saysSo))
+  const lines = [...controllerCommands, ...coordinatorCommands.map(({ line }) => line)]
+  await mapBounded(5, lines, async (line) => expectOutput(`${line} --timeout 400ms`, noController))
   // With --json, stdout is unchanged and stderr holds one JSON value, even when the command fails.
-  const warning = { code: 'NO_ACTIVE_CONTROLLER', message: expect.stringMatching(saysSo) as string }
+  const warning = {
+    code: 'NO_ACTIVE_CONTROLLER',
+    message: expect.stringMatching(noController) as string,
+  }
   const [listed, failed] = await Promise.all([
     run('topic list --json'),
     run('broker describe 9 --json'),
@@ -334,7 +337,7 @@ test('without an active controller, every command that shows state reports that'
 
 test('a call reports the missing controller even if its request to the broker times out', async () => {
   await reach('no controller')
-  await using behind = clientBehind(
+  await using behind = interceptedClient(
     cluster,
     async (api, ask) => {
       if (api === 'describe-quorum') throw new TransportFault('timeout', 'no answer in time')

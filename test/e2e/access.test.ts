@@ -10,13 +10,13 @@ import { noTopicId } from '../../src/core/wire/apis/step.ts'
 import { listOffsetsApi } from '../../src/core/wire/schemas/log.ts'
 import { saslAuthenticateApi, saslHandshakeApi } from '../../src/core/wire/schemas/security.ts'
 import { TestKafkaClient } from '../unit/edge/kafka/kafka-peer.ts'
-import { untilBrokersKnow } from '../processes/brokers-know.ts'
+import { waitForMetadata } from '../processes/brokers-know.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { WebApi } from '../processes/web-api.ts'
 
-const guarded = [
+const securitySettings = [
   'listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
   'sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,PLAIN',
   'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="top secret";',
@@ -31,7 +31,7 @@ let running: TemporaryCluster
 let admin: Client
 
 beforeAll(async () => {
-  running = await startTemporaryCluster({ set: guarded })
+  running = await startTemporaryCluster({ set: securitySettings })
   admin = clientOf('admin')
   await admin.admin.createTopic('orders', { partitions: 3 })
   await admin.admin.createTopic('bills')
@@ -42,7 +42,7 @@ beforeAll(async () => {
     { ...ann, operation: 'read' },
     { ...ann, resourceType: 'group', name: 'readers', operation: 'read' },
   ])
-  await untilBrokersKnow(admin)
+  await waitForMetadata(admin)
 })
 
 afterAll(async () => {
@@ -160,7 +160,7 @@ test('the same ACLs apply over HTTP, whichever node is the leader or coordinator
   await root.call('POST /acls', { input })
   expect(await root.call('GET /acls')).toContainEqual(input)
   await root.call('POST /acls/remove', { input })
-  await untilBrokersKnow(admin)
+  await waitForMetadata(admin)
   for (const name of ['readers', 'others']) await root.call('DELETE /groups/{group}', { name })
 })
 
@@ -219,7 +219,7 @@ test.runIf(hasBrowser)(
 
 test('consumer.run reports every missing ACL at startup, with a command that grants it', async () => {
   await admin.admin.users.set('bob', passwords.bob)
-  await untilBrokersKnow(admin)
+  await waitForMetadata(admin)
   await using bob = clientOf('bob')
   await using transaction = bob.producer({ transactionalId: 'packing-1' })
   const stop = new AbortController()
@@ -256,11 +256,13 @@ test('consumer.run reports every missing ACL at startup, with a command that gra
   expect(await codeOf(working)).toBe('done')
 })
 
-const settling = ['read', 'write', 'create'].map((operation) => `${operation} --topic lost.settled`)
+const settledAcls = ['read', 'write', 'create'].map(
+  (operation) => `${operation} --topic lost.settled`,
+)
 
 /** A command line or an SDK call, followed by the missing ACLs that its error must list. */
 // prettier-ignore
-const beginnings: readonly (readonly [string | ((client: Client) => Promise<unknown>), ...string[]])[] = [
+const denials: readonly (readonly [string | ((client: Client) => Promise<unknown>), ...string[]])[] = [
   ['consume closed',                       'read --topic closed'],
   ['consume closed --group h',             'read --topic closed', 'read --group h'],
   ['consume closed --group h --share',     'read --topic closed', 'read --group h'],
@@ -271,9 +273,9 @@ const beginnings: readonly (readonly [string | ((client: Client) => Promise<unkn
   ['queue retry closed --all',             'read --topic closed'],
   ['queue delete closed --all --yes',      'read --topic closed'],
   ['queue list lost',                      'read --topic lost.settled'],
-  ['queue retry lost --all',               'write --topic closed', 'write --topic vault', ...settling],
-  ['queue delete lost --all --yes',        ...settling],
-  [async (client) => client.admin.deadLetters.retry('lost', { reason: 'vault' }),   'write --topic vault', ...settling],
+  ['queue retry lost --all',               'write --topic closed', 'write --topic vault', ...settledAcls],
+  ['queue delete lost --all --yes',        ...settledAcls],
+  [async (client) => client.admin.deadLetters.retry('lost', { reason: 'vault' }),   'write --topic vault', ...settledAcls],
   [async (client) => client.admin.deadLetters.delete('closed'),                     'read --topic closed'],
   [async (client) => client.producer().send('closed', { value: 'no' }),             'write --topic closed'],
   [async (client) => client.producer({ transactionalId: 't' }).transaction(async (tx) => tx.send('closed', { value: 'no' })), 'write --transactional-id t'],
@@ -296,22 +298,26 @@ test('the first denial lists all ACLs that the operation needs, and no weaker on
     await admin.producer().send('lost', { value: 'letter', headers })
   }
   const env = { SLUICE_BOOTSTRAP: running.bootstrap, SLUICE_USER: 'dee', SLUICE_PASSWORD: 'own' }
-  const denialOf = async (work: (typeof beginnings)[number][0]): Promise<string> => {
-    if (typeof work === 'string')
-      return (await sluice(work.split(' '), { env, input: 'no\n' })).stderr
+  const denialOf = async (operation: (typeof denials)[number][0]): Promise<string> => {
+    if (typeof operation === 'string')
+      return (await sluice(operation.split(' '), { env, input: 'no\n' })).stderr
     await using client = new Client({ bootstrap: running.bootstrap, sasl: credentials })
-    return await work(client).then(() => 'done', String)
+    return await operation(client).then(() => 'done', String)
   }
   const expectNamed = async (when: string): Promise<void> => {
-    await untilBrokersKnow(admin)
-    for (const [work, ...acls] of beginnings) {
-      const named = (await denialOf(work)).match(/(?<=--operation ).*/g)
-      expect.soft(named, `${when}: ${String(work)}`).toEqual(acls)
+    await waitForMetadata(admin)
+    for (const [operation, ...acls] of denials) {
+      const named = (await denialOf(operation)).match(/(?<=--operation ).*/g)
+      expect.soft(named, `${when}: ${String(operation)}`).toEqual(acls)
     }
   }
   await expectNamed('without any ACL')
-  const seeing = { principal: 'User:dee', operation: 'describe', resourceType: 'topic' } as const
-  await admin.admin.acls.add(['closed', 'vault'].map((name) => ({ ...seeing, name })))
+  const describeAcl = {
+    principal: 'User:dee',
+    operation: 'describe',
+    resourceType: 'topic',
+  } as const
+  await admin.admin.acls.add(['closed', 'vault'].map((name) => ({ ...describeAcl, name })))
   await expectNamed('with a describe ACL')
 })
 
@@ -333,8 +339,8 @@ test('acl suggest lists the ACLs that denied requests still lack', async () => {
 test('a client with missing or wrong credentials fails immediately', async () => {
   await using wrong = clientOf('ann', 'a guess')
   expect(await codeOf(wrong.admin.listTopics())).toBe('SASL_AUTHENTICATION_FAILED')
-  await using nobody = new Client({ bootstrap: running.bootstrap })
-  expect(await codeOf(nobody.admin.listTopics())).toBe('SASL_AUTHENTICATION_FAILED')
+  await using anonymous = new Client({ bootstrap: running.bootstrap })
+  expect(await codeOf(anonymous.admin.listTopics())).toBe('SASL_AUTHENTICATION_FAILED')
   const result = await sluice(['topic', 'list', '--bootstrap', running.bootstrap])
   expect(result.status).toBe(1)
   expect(result.stderr).toContain('listener requires authentication')
@@ -367,7 +373,7 @@ test('clients re-authenticate under load until their user is removed', async () 
   await admin.admin.acls.add([
     { principal: 'User:bob', resourceType: 'topic', name: 'bills', operation: 'write' },
   ])
-  await untilBrokersKnow(admin)
+  await waitForMetadata(admin)
   await using client = new Client({ bootstrap: running.bootstrap, sasl: user })
   await using producer = client.producer()
   const kafka = new Kafka({
@@ -418,7 +424,7 @@ test('every change and every denial is recorded in the audit topic', async () =>
   await expect
     .poll(async () => codeOf(ann.admin.deleteTopic('traced')), { timeout: 30_000 })
     .toBe('done')
-  const wanted = [
+  const expected = [
     {
       principal: 'User:ann',
       isAllowed: false,
@@ -446,13 +452,13 @@ test('every change and every denial is recorded in the audit topic', async () =>
       time: expect.any(String) as string,
       host: expect.any(String) as string,
     })
-    const at = wanted.findIndex((one) =>
+    const at = expected.findIndex((one) =>
       Object.entries(one).every(([key, word]) => value[key] === word),
     )
-    if (at >= 0) wanted.splice(at, 1)
-    if (wanted.length === 0) break
+    if (at >= 0) expected.splice(at, 1)
+    if (expected.length === 0) break
   }
-  expect(wanted).toEqual([])
+  expect(expected).toEqual([])
 })
 
 test('removing an ACL stops a running consumer, even after a controller failover', async () => {
@@ -472,7 +478,7 @@ test('removing an ACL stops a running consumer, even after a controller failover
     .not.toBe(leaderId)
   await admin.admin.acls.remove({ principal: 'User:ann', resourceType: 'topic' })
   expect(await failure).toBe('TOPIC_AUTHORIZATION_FAILED')
-  await untilBrokersKnow(admin, leaderId)
+  await waitForMetadata(admin, leaderId)
   await using producer = ann.producer()
   expect(await codeOf(producer.send('orders', { value: 'late' }))).toBe(
     'TOPIC_AUTHORIZATION_FAILED',

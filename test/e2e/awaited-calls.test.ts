@@ -12,7 +12,7 @@ import { openKafkaSource } from '../processes/kafka-source.ts'
 
 const entry = (name: string): string =>
   new URL(`../../src/app/${name}/index.ts`, import.meta.url).href
-const scratch = mkdtempSync(join(tmpdir(), 'sluice-awaited-'))
+const tempDir = mkdtempSync(join(tmpdir(), 'sluice-awaited-'))
 const source = await openKafkaSource('copied')
 let running: TestCluster
 let client: Client
@@ -41,7 +41,7 @@ afterAll(async () => {
   await client.close()
   await running.close()
   await source[Symbol.asyncDispose]()
-  rmSync(scratch, { recursive: true })
+  rmSync(tempDir, { recursive: true })
 })
 
 const app = `const text = (name) => topic(name, { key: serde.string, value: serde.string })
@@ -131,7 +131,7 @@ const slowResponseWarning =
 
 test.concurrent.each(Object.entries(programs))('%s', async (call, lines) => {
   const name = call.replaceAll(/\W+/g, '-')
-  const file = join(scratch, `${name}.mts`)
+  const file = join(tempDir, `${name}.mts`)
   writeFileSync(
     file,
     `import { Client } from '${entry('sdk')}'

@@ -10,26 +10,29 @@ import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, serde, topic } from '../../src/app/sdk/index.ts'
 import { until } from '../chaos/until.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
-import { typed } from '../processes/typed.ts'
+import { runShellLine } from '../processes/typed.ts'
 import { shellLinesOf } from '../snippets.ts'
 
 let directory: string
 let url: string
 let running: TemporaryCluster
 
-const on = async (...args: readonly string[]): Promise<Ended> =>
+const cli = async (...args: readonly string[]): Promise<CommandResult> =>
   sluice([...args, '--bootstrap', running.bootstrap])
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'sluice-store-'))
   url = pathToFileURL(directory).href
-  const quickly = ['remote.log.manager.task.interval.ms=50', 'remote.log.upload.interval.ms=50']
+  const shortIntervals = [
+    'remote.log.manager.task.interval.ms=50',
+    'remote.log.upload.interval.ms=50',
+  ]
   const small = ['offsets.topic.num.partitions=1', 'transaction.state.log.num.partitions=1']
   running = await startTemporaryCluster({
     nodeCount: 1,
-    set: [`remote.log.storage.url=${url}`, ...quickly, ...small],
+    set: [`remote.log.storage.url=${url}`, ...shortIntervals, ...small],
   })
 })
 
@@ -61,7 +64,7 @@ test('a Kafka client reads committed records from tiered storage, and from a top
   await using client = new Client({ bootstrap: running.bootstrap })
   const config = ['--config', 'remote.storage.enable=true', '--config', 'local.retention.bytes=0']
   config.push('--config', 'leader.replication.throttled.replicas=0:1')
-  expect(await on('topic', 'create', 'orders', '--partitions', '1', ...config)).toMatchObject({
+  expect(await cli('topic', 'create', 'orders', '--partitions', '1', ...config)).toMatchObject({
     status: 0,
     stderr: '',
   })
@@ -82,7 +85,7 @@ test('a Kafka client reads committed records from tiered storage, and from a top
   })
   const kafka = new Kafka({ brokers: running.bootstrap.split(','), logLevel: logLevel.NOTHING })
   expect(await readByKafka(kafka, 'orders')).toEqual(['first', 'last'])
-  expect((await on('doctor')).stdout).toMatch(
+  expect((await cli('doctor')).stdout).toMatch(
     /has \d+ bytes of records; the upload backlog is 0 bytes/,
   )
   expect((await sluice(['backup', 'list', '--store', url])).stdout).toMatch(
@@ -90,18 +93,18 @@ test('a Kafka client reads committed records from tiered storage, and from a top
   )
 
   await client.admin.deleteTopic('orders')
-  expect(await on('backup', 'restore', 'orders', '--store', url, '--set-aside')).toMatchObject({
+  expect(await cli('backup', 'restore', 'orders', '--store', url, '--set-aside')).toMatchObject({
     status: 1,
     stderr: expect.stringContaining('Nothing of orders is set aside') as unknown,
   })
-  expect(await on('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
+  expect(await cli('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
     status: 0,
     stdout:
       'Topic again restored: 6 offsets in 1 partition, and the committed offsets of billing. Skipped settings that refer to brokers of the old cluster: leader.replication.throttled.replicas.\n',
   })
   await client.producer().send('again', { value: 'new' })
   expect((await readByKafka(kafka, 'again')).slice(0, 2)).toEqual(['first', 'last'])
-  expect(await on('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
+  expect(await cli('backup', 'restore', 'orders', '--store', url, '--as', 'again')).toMatchObject({
     status: 1,
     stderr: expect.stringContaining(
       'Topic again exists, and a restore never overwrites a topic',
@@ -111,7 +114,7 @@ test('a Kafka client reads committed records from tiered storage, and from a top
 
 test('list and restore report partitions without a backup, and restore says which topic of that name it chose', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
-  const createCopied = async (): Promise<string> => {
+  const createBackedUp = async (): Promise<string> => {
     await client.admin.createTopic('halved', {
       partitions: 2,
       config: { 'remote.storage.enable': 'true' },
@@ -122,14 +125,14 @@ test('list and restore report partitions without a backup, and restore says whic
       return keys.filter((key) => key.includes(id) && key.endsWith('manifest.json')).toSorted()[1]
     })
   }
-  const second = await createCopied()
+  const second = await createBackedUp()
   await client.admin.deleteTopic('halved')
-  await createCopied()
+  await createBackedUp()
   await rm(join(directory, second))
   expect((await sluice(['backup', 'list', '--store', url])).stdout).toMatch(
     /halved .*no backup of partition 1/,
   )
-  const { stderr } = await on('backup', 'restore', 'halved', '--store', url, '--as', 'half')
+  const { stderr } = await cli('backup', 'restore', 'halved', '--store', url, '--as', 'half')
   expect(stderr).toContain('These partitions have no backup and are empty: half-1.')
   expect(stderr).toMatch(/several topics named halved\. Restored .*, which was deleted/)
 })
@@ -173,7 +176,7 @@ test('list flags future timestamps, and list and restore warn of expired records
   await client.admin.alterConfig({ type: 'topic', name: 'aged' }, { 'retention.ms': '3600000' })
   const row = await listed(/aged .*expired.*/)
   expect(row).toMatch(/has timestamps in the future, \d+ bytes expired: restore with --config/)
-  const { stderr } = await on('backup', 'restore', 'aged', '--store', url, '--as', 'aged-again')
+  const { stderr } = await cli('backup', 'restore', 'aged', '--store', url, '--as', 'aged-again')
   expect(stderr).toMatch(/^\d+ bytes of aged-again are older .* run the command again with/)
 })
 
@@ -200,7 +203,7 @@ test('a corrupt backup does not block other topics, and --skip-damaged completes
   await truncate(await objectOf('torn'), 10)
   await objectOf('whole')
   const restore = ['backup', 'restore', 'torn', '--store', url]
-  const stopped = await on(...restore, 'whole')
+  const stopped = await cli(...restore, 'whole')
   expect(stopped).toMatchObject({
     status: 1,
     stdout: 'Topic whole restored: 1 offsets in 1 partition.\n',
@@ -208,7 +211,7 @@ test('a corrupt backup does not block other topics, and --skip-damaged completes
   expect(stopped.stderr).toMatch(
     /torn is only partly restored.*\n +offsets 0 to 0 .* shorter .*\n.*--skip-damaged/,
   )
-  const finished = await on(...restore, '--skip-damaged')
+  const finished = await cli(...restore, '--skip-damaged')
   expect(finished.stderr).toContain('The backup of torn has lost offsets 0 to 0 of partition 0')
   expect(finished).toMatchObject({
     status: 0,
@@ -229,18 +232,18 @@ test('a restore includes the topic’s schemas, and is rejected if the registry 
     return (hasSchemas && /counts .* 1 +1 +\d+ bytes/.test(stdout)) || undefined
   })
   await using empty = await startTemporaryCluster({ nodeCount: 1 })
-  const there = async (...args: readonly string[]): Promise<Ended> =>
+  const cliOnEmpty = async (...args: readonly string[]): Promise<CommandResult> =>
     sluice([...args, '--bootstrap', empty.bootstrap])
   await using other = new Client({ bootstrap: empty.bootstrap })
   await other.admin.schemas.takeOver()
   await other.admin.schemas.register('own', { text: '"string"' })
   const restore = ['backup', 'restore', 'counts', '--store', url]
-  const rejected = await there(...restore)
+  const rejected = await cliOnEmpty(...restore)
   expect(rejected.status).toBe(1)
   expect(rejected.stderr).toMatch(
     /ID 1 of .*counts-value.* belongs to a different schema.*--no-schemas/,
   )
-  const plain = await there(...restore, '--no-schemas', '--as', 'plain', '--json')
+  const plain = await cliOnEmpty(...restore, '--no-schemas', '--as', 'plain', '--json')
   const [{ notRestored }] = JSON.parse(plain.stdout) as [{ notRestored: { kind: string }[] }]
   expect(notRestored.map(({ kind }) => kind)).toEqual(
     expect.arrayContaining(['schemas', 'topics', 'tiered-storage']),
@@ -248,8 +251,8 @@ test('a restore includes the topic’s schemas, and is rejected if the registry 
 
   await other.admin.schemas.undoTakeOver()
   await other.admin.deleteTopic('_schemas')
-  expect((await there(...restore)).stderr).toContain('restored with their IDs: 1 version.')
-  const read = await there(
+  expect((await cliOnEmpty(...restore)).stderr).toContain('restored with their IDs: 1 version.')
+  const read = await cliOnEmpty(
     'consume',
     'counts',
     '--from',
@@ -282,9 +285,9 @@ test.each([
   [['restore', '--store', 'URL'], 2, /Specify either the topics to restore or --all/],
   [['restore', '--all', '--as', 'x', '--store', 'URL'], 2, /--as needs exactly one topic/],
   [['restore', 'absent', '--store', 'URL'], 1, /The store has no topic absent/],
-])('sluice backup %j is rejected', async (args, status, said) => {
-  const ended = await on('backup', ...args.map((word) => (word === 'URL' ? url : word)))
-  expect(ended).toMatchObject({ status, stderr: expect.stringMatching(said) as unknown })
+])('sluice backup %j is rejected', async (args, status, pattern) => {
+  const result = await cli('backup', ...args.map((word) => (word === 'URL' ? url : word)))
+  expect(result).toMatchObject({ status, stderr: expect.stringMatching(pattern) as unknown })
 })
 
 test('the first steps of backup-restore.md run as written', async () => {
@@ -292,12 +295,12 @@ test('the first steps of backup-restore.md run as written', async () => {
   const [, ...lines] = shellLinesOf('docs/operations/backup-restore.md', 'cluster up').map((line) =>
     line.replace('file://$PWD/store', url).replace('orders', 'guide'),
   )
-  const listed = async (): Promise<string> => (await on('backup', 'list', '--store', url)).stdout
+  const listed = async (): Promise<string> => (await cli('backup', 'list', '--store', url)).stdout
   let printed = ''
   for (const line of lines) {
     if (line.startsWith('sleep'))
       await expect.poll(listed, { timeout: 60_000 }).toMatch(/^guide .* 1000 /m)
-    else printed = await typed(line, running)
+    else printed = await runShellLine(line, running)
   }
   expect(printed.trim().split('\n')).toHaveLength(1000)
 })

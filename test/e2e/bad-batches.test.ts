@@ -17,7 +17,7 @@ import { nativeCompressor } from '../../src/edge/compression/codecs.ts'
 import { GrpcTransport } from '../../src/edge/grpc/transport.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { type Channel } from '../../src/engine/ports/transport.ts'
-import { untilServed } from '../processes/brokers-know.ts'
+import { waitForTopic } from '../processes/brokers-know.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
@@ -38,10 +38,10 @@ afterAll(async () => {
   await running[Symbol.asyncDispose]()
 })
 
-async function onCluster(...args: readonly string[]): Promise<string> {
-  const ended = await sluice([...args, '--bootstrap', running.bootstrap])
-  expect(ended).toMatchObject({ status: 0 })
-  return ended.stdout
+async function cli(...args: readonly string[]): Promise<string> {
+  const result = await sluice([...args, '--bootstrap', running.bootstrap])
+  expect(result).toMatchObject({ status: 0 })
+  return result.stdout
 }
 
 function batchOf(values: readonly string[], timestampMs = Date.now()): Uint8Array {
@@ -65,10 +65,10 @@ function withBytes(batch: Uint8Array, at: number, bytes: readonly number[]): Uin
 /** Returns the batch compressed with each codec. */
 async function bombsOf(batch: Uint8Array): Promise<readonly Uint8Array[]> {
   const codecs = ['gzip', 'snappy', 'lz4', 'zstd'] as const
-  return Promise.all(codecs.map(async (codec) => packedWith(codec, batch)))
+  return Promise.all(codecs.map(async (codec) => compressedWith(codec, batch)))
 }
 
-async function packedWith(codec: CompressionName, batch: Uint8Array): Promise<Uint8Array> {
+async function compressedWith(codec: CompressionName, batch: Uint8Array): Promise<Uint8Array> {
   const records = await compressor.compress(codec, batch.subarray(header.batchHeaderBytes))
   return header.withCompressedRecords(batch, 0, { codec, records })
 }
@@ -80,9 +80,9 @@ async function send(
   entries: readonly Uint8Array[],
 ): Promise<readonly PartitionProduced[]> {
   const configs = config.flatMap((each) => ['--config', each])
-  await onCluster('topic', 'create', topic, '--partitions', '1', ...configs)
+  await cli('topic', 'create', topic, '--partitions', '1', ...configs)
   await using client = new Client({ bootstrap: running.bootstrap })
-  await untilServed(client, topic)
+  await waitForTopic(client, topic)
   const found = await channel.request('metadata', { topics: [topic] }, { timeoutMs: 10_000 })
   const topicId = found.ok ? found.value.topics[0]?.id : undefined
   if (topicId === undefined) throw new Error(`no topic ${topic}`)
@@ -96,15 +96,15 @@ async function send(
   return outcome.ok ? outcome.value.partitions : []
 }
 
-function expectSentences(topic: string, results: readonly PartitionProduced[]): void {
-  const sentence = new RegExp(`^${topic}-0: batch \\d+ \\(at byte \\d+\\) .+[:;] .+`)
-  for (const { error } of results) if (error) expect(error.message).toMatch(sentence)
+function expectMessages(topic: string, results: readonly PartitionProduced[]): void {
+  const pattern = new RegExp(`^${topic}-0: batch \\d+ \\(at byte \\d+\\) .+[:;] .+`)
+  for (const { error } of results) if (error) expect(error.message).toMatch(pattern)
 }
 
 test('batches with a bad CRC, count, offset, codec or attribute are rejected individually, and the rest are stored', async () => {
-  const sound = batchOf(['sound'])
+  const valid = batchOf(['sound'])
   const two = batchOf(['one', 'two'])
-  const wrongCrc = sound.slice()
+  const wrongCrc = valid.slice()
   wrongCrc[wrongCrc.length - 2] = 0x7f
   const results = await send('headers', ['max.message.bytes=2000'], [
     batchOf(['before']),
@@ -112,12 +112,12 @@ test('batches with a bad CRC, count, offset, codec or attribute are rejected ind
     withBytes(two, 57, [0, 0, 0, 1]), // one record that spans two offsets
     withBytes(two, 57, [0, 0, 0, 9]), // nine records in two offsets
     withBytes(two, 23, [0, 0, 0, 7]), // offsets that would overlap the next batch
-    withBytes(sound, 22, [5]), // codec 5
-    withBytes(sound, 22, [32]), // a control batch
-    withBytes(sound, 27, [0x7f]), // a timestamp beyond the safe integer range
+    withBytes(valid, 22, [5]), // codec 5
+    withBytes(valid, 22, [32]), // a control batch
+    withBytes(valid, 27, [0x7f]), // a timestamp beyond the safe integer range
     batchOf(['tomorrow'], Date.now() + 86_400_000),
     batchOf(['x'.repeat(3000)]),
-    concatBytes([sound, sound.subarray(0, 40)]),
+    concatBytes([valid, valid.subarray(0, 40)]),
     utf8('GET / HTTP/1.1\r\nHost: somebody.example\r\nAccept: */*\r\n\r\nnot a batch'),
     batchOf(['after']),
   ]) // prettier-ignore
@@ -136,26 +136,26 @@ test('batches with a bad CRC, count, offset, codec or attribute are rejected ind
     'CORRUPT_MESSAGE',
     undefined,
   ])
-  expectSentences('headers', results)
-  expect(await onCluster('consume', 'headers')).toBe('before\nafter\n')
+  expectMessages('headers', results)
+  expect(await cli('consume', 'headers')).toBe('before\nafter\n')
 })
 
 test('decompression bombs of every codec are rejected, whether or not the topic recompresses batches', async () => {
   const bombs = await bombsOf(batchOf(['x'.repeat(140_000_000)])) // beyond the decompression limit
-  const large = await packedWith('gzip', batchOf(['y'.repeat(120_000_000)]))
+  const large = await compressedWith('gzip', batchOf(['y'.repeat(120_000_000)]))
   const after = batchOf(['after'])
   const rejected = bombs.map(() => 'MESSAGE_TOO_LARGE')
 
-  const opened = ['compression.type=none', 'max.message.bytes=10000000']
-  const results = await send('bombs', opened, [...bombs, large, after])
+  const recompressing = ['compression.type=none', 'max.message.bytes=10000000']
+  const results = await send('bombs', recompressing, [...bombs, large, after])
   expect(results.map(({ error }) => error?.code)).toEqual([...rejected, rejected[0], undefined])
-  expectSentences('bombs', results)
-  expect(await onCluster('consume', 'bombs')).toBe('after\n')
+  expectMessages('bombs', results)
+  expect(await cli('consume', 'bombs')).toBe('after\n')
 
   const kept = await send('kept', ['max.message.bytes=10000000'], [...bombs, large, after])
   expect(kept.map(({ error }) => error?.code)).toEqual([...rejected, undefined, undefined])
-  expectSentences('kept', kept)
-  const lengths = (await onCluster('consume', 'kept')).split('\n').map(({ length }) => length)
+  expectMessages('kept', kept)
+  const lengths = (await cli('consume', 'kept')).split('\n').map(({ length }) => length)
   expect(lengths).toEqual([120_000_000, 5, 0])
 })
 
@@ -178,8 +178,8 @@ test('malformed records are rejected when the topic recompresses batches', async
     'CORRUPT_MESSAGE',
     undefined,
   ])
-  expectSentences('records', results)
-  expect(await onCluster('consume', 'records')).toBe('one\ntwo\n')
+  expectMessages('records', results)
+  expect(await cli('consume', 'records')).toBe('one\ntwo\n')
 })
 
 test('a record with a timestamp that is too old is detected anywhere in its batch', async () => {
@@ -193,10 +193,10 @@ test('a record with a timestamp that is too old is detected anywhere in its batc
   }
   const results = await send('recent', ['message.timestamp.before.max.ms=3600000'], [
     batch(nowMs, nowMs - 7_200_000, nowMs),
-    await packedWith('zstd', batch(nowMs, nowMs - 7_200_000, nowMs)),
+    await compressedWith('zstd', batch(nowMs, nowMs - 7_200_000, nowMs)),
     batch(nowMs, nowMs - 1000, nowMs),
   ]) // prettier-ignore
   const codes = results.map(({ error }) => error?.code)
   expect(codes).toEqual(['INVALID_TIMESTAMP', 'INVALID_TIMESTAMP', undefined])
-  expectSentences('recent', results)
+  expectMessages('recent', results)
 })

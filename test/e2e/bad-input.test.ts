@@ -7,59 +7,59 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { freePort } from '../processes/free-port.ts'
 import {
-  patientQuorum,
+  longFetchTimeout,
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
 
 let running: TemporaryCluster
-const scratch = mkdtempSync(join(tmpdir(), 'sluice-bad-'))
+const tempDir = mkdtempSync(join(tmpdir(), 'sluice-bad-'))
 const kept = Array.from({ length: 50 }, (_, index) => `kept ${index}`)
 
 beforeAll(async () => {
-  running = await startTemporaryCluster({ set: [patientQuorum] })
-  await on(['topic', 'create', 'kept', '--partitions', '1'])
-  await on(['produce', 'kept'], kept.join('\n'))
+  running = await startTemporaryCluster({ set: [longFetchTimeout] })
+  await cli(['topic', 'create', 'kept', '--partitions', '1'])
+  await cli(['produce', 'kept'], kept.join('\n'))
 }, 100_000)
 
 afterEach(async () => {
-  expect((await on(['consume', 'kept'])).stdout).toBe(`${kept.join('\n')}\n`)
+  expect((await cli(['consume', 'kept'])).stdout).toBe(`${kept.join('\n')}\n`)
 })
 
 afterAll(async () => {
   await running[Symbol.asyncDispose]()
-  rmSync(scratch, { recursive: true, force: true })
+  rmSync(tempDir, { recursive: true, force: true })
 })
 
-async function on(args: readonly string[], input = ''): Promise<Ended> {
+async function cli(args: readonly string[], input = ''): Promise<CommandResult> {
   return sluice([...args, '--bootstrap', running.bootstrap], { input })
 }
 
 /** Expects the exit status, an empty stdout, and one line on stderr that matches `what`. */
-function expectRejection(ended: Ended, status: number, what: RegExp): void {
-  expect(ended.stderr).toMatch(what)
-  expect(ended.stderr.trimEnd().split('\n')).toHaveLength(1)
+function expectRejection(result: CommandResult, status: number, what: RegExp): void {
+  expect(result.stderr).toMatch(what)
+  expect(result.stderr.trimEnd().split('\n')).toHaveLength(1)
   // A message ends with punctuation unless it ends with a command, which users must be able to copy without a period.
-  expect(ended.stderr).toMatch(
+  expect(result.stderr).toMatch(
     /^sluice: ([A-Z0-9'"/.-]|[a-z]+[.]).*([.!?)]|\bsluice [a-z]+[^.]*[^.\s])\n$/,
   )
-  expect(ended).toMatchObject({ status, stdout: '' })
+  expect(result).toMatchObject({ status, stdout: '' })
 }
 
 test('an unknown topic is named in the error', async () => {
-  expectRejection(await on(['topic', 'describe', 'ghost']), 1, /ghost/)
-  expectRejection(await on(['topic', 'delete', 'ghost']), 1, /ghost/)
-  expectRejection(await on(['consume', 'ghost']), 1, /ghost/)
-  const produced = await on(['produce', 'ghost'], 'lost?\n')
+  expectRejection(await cli(['topic', 'describe', 'ghost']), 1, /ghost/)
+  expectRejection(await cli(['topic', 'delete', 'ghost']), 1, /ghost/)
+  expectRejection(await cli(['consume', 'ghost']), 1, /ghost/)
+  const produced = await cli(['produce', 'ghost'], 'lost?\n')
   expect(produced.status).toBe(1)
   expect(produced.stderr).toMatch(/1 failed with UNKNOWN_TOPIC_OR_PARTITION.*ghost/)
 })
 
 test('a failure with --json is one JSON error', async () => {
-  const { stderr, status } = await on(['topic', 'describe', 'ghost', '--json'])
+  const { stderr, status } = await cli(['topic', 'describe', 'ghost', '--json'])
   expect(status).toBe(1)
   expect(JSON.parse(stderr)).toEqual({
     error: {
@@ -72,48 +72,52 @@ test('a failure with --json is one JSON error', async () => {
 
 test('a topic name with illegal characters is rejected', async () => {
   for (const name of ['bad/name', 'ö', '..', 'a'.repeat(250)])
-    expectRejection(await on(['topic', 'create', name]), 1, /name/i)
+    expectRejection(await cli(['topic', 'create', name]), 1, /name/i)
 })
 
 test('zero or a billion partitions are rejected', async () => {
-  expectRejection(await on(['topic', 'create', 'none', '--partitions', '0']), 1, /partition/i)
+  expectRejection(await cli(['topic', 'create', 'none', '--partitions', '0']), 1, /partition/i)
   expectRejection(
-    await on(['topic', 'create', 'all', '--partitions', '1000000000']),
+    await cli(['topic', 'create', 'all', '--partitions', '1000000000']),
     1,
     /partition/i,
   )
-  expectRejection(await on(['topic', 'create', 'x', '--partitions', 'six']), 2, /--partitions.*six/)
+  expectRejection(
+    await cli(['topic', 'create', 'x', '--partitions', 'six']),
+    2,
+    /--partitions.*six/,
+  )
 })
 
 test('a replication factor above the broker count is rejected', async () => {
-  const rejected = await on(['topic', 'create', 'wide', '--replication-factor', '4'])
+  const rejected = await cli(['topic', 'create', 'wide', '--replication-factor', '4'])
   expectRejection(rejected, 1, /replica/i)
-  expect((await on(['topic', 'list'])).stdout).not.toMatch(/wide/)
+  expect((await cli(['topic', 'list'])).stdout).not.toMatch(/wide/)
 })
 
 test('a record over max.message.bytes fails without affecting other records', async () => {
-  await on(['topic', 'create', 'small', '--partitions', '1', '--config', 'max.message.bytes=2000'])
-  const produced = await on(['produce', 'small'], `one\n${'x'.repeat(5000)}\ntwo\n`)
+  await cli(['topic', 'create', 'small', '--partitions', '1', '--config', 'max.message.bytes=2000'])
+  const produced = await cli(['produce', 'small'], `one\n${'x'.repeat(5000)}\ntwo\n`)
   expect(produced.status).toBe(1)
   expect(produced.stderr).toMatch(/^2 acknowledged, 1 failed/)
   expect(produced.stderr).toMatch(/1 failed with MESSAGE_TOO_LARGE, the first in line 2/)
-  expect((await on(['consume', 'small'])).stdout).toBe('one\ntwo\n')
+  expect((await cli(['consume', 'small'])).stdout).toBe('one\ntwo\n')
 })
 
 test('a topic may accept larger records than the broker default', async () => {
-  await on(['topic', 'create', 'big', '--config', 'max.message.bytes=3000000'])
+  await cli(['topic', 'create', 'big', '--config', 'max.message.bytes=3000000'])
   const line = 'x'.repeat(2_500_000)
-  expect((await on(['produce', 'big'], `${line}\n`)).stderr).toMatch(/^1 acknowledged/)
-  expect((await on(['consume', 'big'])).stdout).toBe(`${line}\n`)
-  const rejected = await on(['produce', 'big'], 'y'.repeat(3_500_000))
+  expect((await cli(['produce', 'big'], `${line}\n`)).stderr).toMatch(/^1 acknowledged/)
+  expect((await cli(['consume', 'big'])).stdout).toBe(`${line}\n`)
+  const rejected = await cli(['produce', 'big'], 'y'.repeat(3_500_000))
   expect(rejected.stderr).toMatch(/MESSAGE_TOO_LARGE.*max\.message\.bytes is 3000000/s)
 })
 
 test('min.insync.replicas is -1 or at least 1', async () => {
   const zero = 'min.insync.replicas=0'
-  expectRejection(await on(['config', 'set', 'topic', 'kept', zero]), 1, /from 1 to 1000, or -1/)
-  expectRejection(await on(['config', 'set', 'cluster', zero]), 1, /from 1 to 1000, or -1/)
-  expect((await on(['config', 'set', 'topic', 'kept', 'min.insync.replicas=-1'])).status).toBe(0)
+  expectRejection(await cli(['config', 'set', 'topic', 'kept', zero]), 1, /from 1 to 1000, or -1/)
+  expectRejection(await cli(['config', 'set', 'cluster', zero]), 1, /from 1 to 1000, or -1/)
+  expect((await cli(['config', 'set', 'topic', 'kept', 'min.insync.replicas=-1'])).status).toBe(0)
 })
 
 test('an unreachable bootstrap server is named in the error', async () => {
@@ -126,11 +130,11 @@ test('an unreachable bootstrap server is named in the error', async () => {
     2,
     /no:such:thing/,
   )
-  expectRejection(await on(['topic', 'list', '--timeout', '0']), 2, /--timeout/)
+  expectRejection(await cli(['topic', 'list', '--timeout', '0']), 2, /--timeout/)
 })
 
 test('an unknown setting is reported with the closest known one', async () => {
-  const file = join(scratch, 'typo.properties')
+  const file = join(tempDir, 'typo.properties')
   writeFileSync(file, 'log.segment.byte=100000\n')
   expectRejection(
     await sluice(['start', '--config', file]),
@@ -138,12 +142,12 @@ test('an unknown setting is reported with the closest known one', async () => {
     /log\.segment\.byte .*log\.segment\.bytes\?/,
   )
   expectRejection(await sluice(['start', '--set', 'num.partitions=0']), 2, /num\.partitions/)
-  expectRejection(await sluice(['start', '--config', join(scratch, 'absent')]), 2, /absent/)
+  expectRejection(await sluice(['start', '--config', join(tempDir, 'absent')]), 2, /absent/)
 })
 
 /** Returns the arguments for a broker that would join the running cluster with separate directories. */
 function brokerArgs(name: string, set: Readonly<Record<string, string>> = {}): readonly string[] {
-  const dir = join(scratch, name)
+  const dir = join(tempDir, name)
   mkdirSync(dir, { recursive: true })
   const values = {
     'node.id': '9',
@@ -174,8 +178,8 @@ test('an unformatted directory is rejected', async () => {
 
 test('a directory with unrelated files is rejected and left unchanged', async () => {
   const args = brokerArgs('stray')
-  mkdirSync(join(scratch, 'stray', 'metadata'))
-  writeFileSync(join(scratch, 'stray', 'metadata', 'mine.txt'), 'mine')
+  mkdirSync(join(tempDir, 'stray', 'metadata'))
+  writeFileSync(join(tempDir, 'stray', 'metadata', 'mine.txt'), 'mine')
   expectRejection(await sluice(['format', ...args]), 1, /metadata is not empty.*sluice format/)
   await expectStartFails(args, /not formatted/)
 })
@@ -202,14 +206,14 @@ test('a directory with a newer format is rejected', async () => {
   const args = brokerArgs('newer')
   const format = ['format', '--cluster-id', running.status.clusterId]
   expect((await sluice([...format, ...args])).status).toBe(0)
-  const marker = join(scratch, 'newer', 'data', 'sluice.properties')
+  const marker = join(tempDir, 'newer', 'data', 'sluice.properties')
   writeFileSync(marker, readFileSync(marker, 'utf8').replace(/^format=\d+/, 'format=99'))
   await expectStartFails(args, /newer\/data\/sluice\.properties has format 99, this version reads/)
 })
 
 test('a file in place of a directory is named in the error', async () => {
   const args = brokerArgs('file')
-  writeFileSync(join(scratch, 'file', 'data'), 'mine')
+  writeFileSync(join(tempDir, 'file', 'data'), 'mine')
   expectRejection(await sluice(['format', ...args]), 1, /file\/data is a file/)
 })
 
@@ -239,7 +243,7 @@ test('a port that is in use is named in the error', async () => {
     '--nodes',
     '1',
     '--dir',
-    join(scratch, 'x'),
+    join(tempDir, 'x'),
     '--set',
     'x',
   ])
@@ -265,7 +269,7 @@ test('garbage and oversized frames on any port do not affect other clients', asy
   await Promise.all(
     [garbage, oversize].flatMap((bytes) => ports.map(async (port) => send(port ?? '', bytes))),
   )
-  expect((await on(['broker', 'list'])).status).toBe(0)
+  expect((await cli(['broker', 'list'])).status).toBe(0)
   expect((await fetch(`http://${node?.http ?? ''}/readyz`)).status).toBe(200)
 })
 

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, expect, test } from 'vitest'
 import { planNodes } from '../../src/app/local-cluster/plan.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 
 const run = promisify(execFile)
 const script = fileURLToPath(new URL('../../scripts/bootstrap-node', import.meta.url))
@@ -45,7 +45,7 @@ test('the script reports its actions, joins a node through a seed, and leaves a 
 }, 240_000)
 
 test('the script sets up a cluster with TLS and SASL from a settings file and certificates from sluice cert', async () => {
-  const cert = async (...args: readonly string[]): Promise<Ended> =>
+  const cert = async (...args: readonly string[]): Promise<CommandResult> =>
     sluice(['cert', ...args, '--dir', dir])
   expect((await cert('issue', 'first')).stderr).toContain('create them: sluice cert authority')
   await cert('authority')

@@ -4,11 +4,11 @@ import { sendBrokenFrames } from '../broken-frames/campaign.ts'
 
 test('a malformed Kafka request affects only its own connection', async () => {
   const options = { seed: 'gate', roundCount: 2, stride: 5 }
-  const { problems, responseCount, neighbourCount } = await sendBrokenFrames(
+  const { problems, responseCount, bystanderCount } = await sendBrokenFrames(
     options,
     () => undefined,
   )
   expect(problems).toEqual([])
   expect(responseCount).toBeGreaterThan(200)
-  expect(neighbourCount).toBeGreaterThan(10)
+  expect(bystanderCount).toBeGreaterThan(10)
 })

@@ -4,14 +4,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 
-const scratch = mkdtempSync(join(tmpdir(), 'sluice-folder-'))
-const original = join(scratch, 'original')
-const copy = join(scratch, 'copy')
+const tempDir = mkdtempSync(join(tmpdir(), 'sluice-folder-'))
+const original = join(tempDir, 'original')
+const copy = join(tempDir, 'copy')
 let bootstrap = ''
 
-async function at(dir: string, ...args: readonly string[]): Promise<Ended> {
+async function clusterCommand(dir: string, ...args: readonly string[]): Promise<CommandResult> {
   return sluice(['cluster', ...args, '--dir', dir, '--json'])
 }
 
@@ -20,18 +20,18 @@ async function topics(): Promise<string> {
 }
 
 beforeAll(async () => {
-  const up = await at(original, 'up', '--nodes', '1', '--ports', 'auto')
+  const up = await clusterCommand(original, 'up', '--nodes', '1', '--ports', 'auto')
   ;({ bootstrap } = JSON.parse(up.stdout) as { bootstrap: string })
   await sluice(['topic', 'create', 'kept', '--bootstrap', bootstrap])
 }, 100_000)
 
 afterAll(async () => {
-  for (const dir of [original, copy]) await at(dir, 'wipe', '--yes')
-  rmSync(scratch, { recursive: true, force: true })
+  for (const dir of [original, copy]) await clusterCommand(dir, 'wipe', '--yes')
+  rmSync(tempDir, { recursive: true, force: true })
 })
 
 test('concurrent commands that start nodes keep track of every node', async () => {
-  const dir = join(scratch, 'three')
+  const dir = join(tempDir, 'three')
   const cluster = new LocalCluster(dir)
   try {
     await cluster.up({ nodeCount: 3, isSplit: false, ports: 'auto', set: [] })
@@ -47,41 +47,41 @@ test('concurrent commands that start nodes keep track of every node', async () =
 
 test('a copied directory has separate records and processes', async () => {
   cpSync(original, copy, { recursive: true })
-  expect(JSON.parse((await at(copy, 'status')).stdout)).toMatchObject({
+  expect(JSON.parse((await clusterCommand(copy, 'status')).stdout)).toMatchObject({
     nodes: [{ state: 'stopped', pid: null, dir: join(copy, 'node-1') }],
   })
-  const rejected = await at(copy, 'up')
+  const rejected = await clusterCommand(copy, 'up')
   expect(rejected).toMatchObject({ status: 1, stdout: '' })
   expect(rejected.stderr).toMatch(/Port \d+ of node 1 is in use.*copy of this cluster/)
-  expect((await at(original, 'down')).status).toBe(0)
-  expect((await at(copy, 'up')).status).toBe(0)
+  expect((await clusterCommand(original, 'down')).status).toBe(0)
+  expect((await clusterCommand(copy, 'up')).status).toBe(0)
   await sluice(['topic', 'delete', 'kept', '--bootstrap', bootstrap])
   expect(await topics()).toBe('')
-  expect((await at(copy, 'down')).status).toBe(0)
-  expect((await at(original, 'up')).status).toBe(0)
+  expect((await clusterCommand(copy, 'down')).status).toBe(0)
+  expect((await clusterCommand(original, 'up')).status).toBe(0)
   expect(await topics()).toBe('kept\n')
-  expect((await at(copy, 'wipe', '--yes')).status).toBe(0)
+  expect((await clusterCommand(copy, 'wipe', '--yes')).status).toBe(0)
   expect(existsSync(copy)).toBe(false)
   expect(await topics()).toBe('kept\n')
 }, 100_000)
 
 test('a directory that is moved, or reached through a symlink, is the same cluster', async () => {
-  const link = join(scratch, 'link')
+  const link = join(tempDir, 'link')
   symlinkSync(original, link)
-  expect(JSON.parse((await at(link, 'status')).stdout)).toMatchObject({
+  expect(JSON.parse((await clusterCommand(link, 'status')).stdout)).toMatchObject({
     nodes: [{ state: 'running' }],
   })
-  await at(original, 'down')
-  const moved = join(scratch, 'moved')
+  await clusterCommand(original, 'down')
+  const moved = join(tempDir, 'moved')
   renameSync(original, moved)
-  expect((await at(moved, 'up')).status).toBe(0)
+  expect((await clusterCommand(moved, 'up')).status).toBe(0)
   expect(await topics()).toBe('kept\n')
-  await at(moved, 'down')
+  await clusterCommand(moved, 'down')
   renameSync(moved, original)
 }, 100_000)
 
 test('a directory name that a setting cannot represent is rejected before anything is created', async () => {
-  const dir = join(scratch, 'a,b')
+  const dir = join(tempDir, 'a,b')
   for (const args of [
     ['cluster', 'up'],
     ['dev', '--brokers', '1'],

@@ -14,51 +14,51 @@ import {
   nextOffset,
   verifyBatch,
 } from '../../src/core/record/batch-header.ts'
-import { untilBrokersKnow, untilServed } from '../processes/brokers-know.ts'
-import { type Ended, sluice, sluiceProcess } from '../processes/command.ts'
+import { waitForMetadata, waitForTopic } from '../processes/brokers-know.ts'
+import { type CommandResult, sluice, sluiceProcess } from '../processes/command.ts'
 import {
-  patientQuorum,
+  longFetchTimeout,
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
 
 let running: TemporaryCluster
 let client: Client
-const scratch = mkdtempSync(join(tmpdir(), 'sluice-cli-'))
+const tempDir = mkdtempSync(join(tmpdir(), 'sluice-cli-'))
 
 beforeAll(async () => {
-  running = await startTemporaryCluster({ set: [patientQuorum] })
+  running = await startTemporaryCluster({ set: [longFetchTimeout] })
   client = new Client({ bootstrap: running.bootstrap })
 }, 100_000)
 
 afterAll(async () => {
   await client.close()
   await running[Symbol.asyncDispose]()
-  rmSync(scratch, { recursive: true, force: true })
+  rmSync(tempDir, { recursive: true, force: true })
 })
 
 /** Runs a command. After a metadata change, waits until every broker has applied it. */
-async function on(...args: readonly string[]): Promise<Ended> {
-  const ended = await sluice([...args, '--bootstrap', running.bootstrap])
+async function cli(...args: readonly string[]): Promise<CommandResult> {
+  const result = await sluice([...args, '--bootstrap', running.bootstrap])
   const [, verb = ''] = args
   if (/^(create|alter|delete|set|unset|upgrade|downgrade)$/.test(verb))
-    await untilBrokersKnow(client)
-  return ended
+    await waitForMetadata(client)
+  return result
 }
 
 async function json(...args: readonly string[]): Promise<unknown> {
-  const { status, stdout, stderr } = await on(...args, '--json')
+  const { status, stdout, stderr } = await cli(...args, '--json')
   expect(stderr).toBe('')
   expect(status).toBe(0)
   return JSON.parse(stdout) as unknown
 }
 
 test('a topic is created, listed, described, altered and deleted', async () => {
-  await on('topic', 'create', 'life', '--partitions', '2', '--config', 'segment.bytes=1048576')
+  await cli('topic', 'create', 'life', '--partitions', '2', '--config', 'segment.bytes=1048576')
   expect(await json('topic', 'list')).toContainEqual(
     expect.objectContaining({ name: 'life', partitions: 2, replicationFactor: 3 }),
   )
-  await untilServed(client, 'life')
+  await waitForTopic(client, 'life')
   const described = await json('topic', 'describe', 'life')
   expect(described).toEqual({
     name: 'life',
@@ -75,7 +75,7 @@ test('a topic is created, listed, described, altered and deleted', async () => {
       highWatermark: 0,
     })),
   })
-  const rejected = await on(
+  const rejected = await cli(
     'topic',
     'alter',
     'life',
@@ -85,35 +85,35 @@ test('a topic is created, listed, described, altered and deleted', async () => {
     'flush=often',
   )
   expect(rejected.status).toBe(1)
-  expect((await on('topic', 'alter', 'life', '--partitions', '3')).status).toBe(0)
+  expect((await cli('topic', 'alter', 'life', '--partitions', '3')).status).toBe(0)
   expect(await json('topic', 'describe', 'life')).toMatchObject({
     partitions: { length: 3 },
   })
-  expect((await on('topic', 'delete', 'life')).status).toBe(0)
-  expect((await on('topic', 'describe', 'life')).status).toBe(1)
+  expect((await cli('topic', 'delete', 'life')).status).toBe(0)
+  expect((await cli('topic', 'describe', 'life')).status).toBe(1)
 })
 
 test('creating an existing topic fails, except with --if-not-exists', async () => {
-  await on('topic', 'create', 'twice')
-  const again = await on('topic', 'create', 'twice')
+  await cli('topic', 'create', 'twice')
+  const again = await cli('topic', 'create', 'twice')
   expect(again).toMatchObject({ status: 1, stdout: '' })
   expect(again.stderr).toMatch(/twice/)
-  expect((await on('topic', 'create', 'twice', '--if-not-exists')).status).toBe(0)
+  expect((await cli('topic', 'create', 'twice', '--if-not-exists')).status).toBe(0)
 })
 
 test('delete-records advances the log start offset, and the remaining records can be consumed', async () => {
-  await on('topic', 'create', 'cut', '--partitions', '2')
-  const file = join(scratch, 'cut.txt')
+  await cli('topic', 'create', 'cut', '--partitions', '2')
+  const file = join(tempDir, 'cut.txt')
   writeFileSync(file, Array.from({ length: 10 }, (_, index) => `value ${index}\n`).join(''))
-  await on('produce', 'cut', file, '--partition', '0')
-  const deleteRecords = async (...args: readonly string[]): Promise<Ended> =>
-    on('topic', 'delete-records', 'cut', ...args)
+  await cli('produce', 'cut', file, '--partition', '0')
+  const deleteRecords = async (...args: readonly string[]): Promise<CommandResult> =>
+    cli('topic', 'delete-records', 'cut', ...args)
   const deletion = ['topic', 'delete-records', 'cut', '--partition', '0', '--before'] as const
   expect(await json(...deletion, '4')).toEqual({
     name: 'cut',
     partitions: [{ partition: 0, lowWatermark: 4 }],
   })
-  const left = (await on('consume', 'cut')).stdout.trimEnd().split('\n')
+  const left = (await cli('consume', 'cut')).stdout.trimEnd().split('\n')
   expect(left).toEqual([4, 5, 6, 7, 8, 9].map((index) => `value ${index}`))
   expect(await json(...deletion, '2020-01-01T00:00:00Z')).toMatchObject({
     partitions: [{ lowWatermark: 4 }],
@@ -123,7 +123,7 @@ test('delete-records advances the log start offset, and the remaining records ca
   expect(beyond.stderr).toMatch(/high watermark 10: .* up to offset 11/)
   const partly = await deleteRecords('--before', '6') // the other partition is empty
   expect(partly.stderr).toMatch(/cut-1 ends at 0, .* requested offset 6: nothing was deleted/)
-  expect((await on('consume', 'cut')).stdout.trimEnd().split('\n')).toEqual(left)
+  expect((await cli('consume', 'cut')).stdout.trimEnd().split('\n')).toEqual(left)
   expect(await deleteRecords()).toMatchObject({ status: 2 })
   expect((await deleteRecords('--before', 'soon')).stderr).toMatch(/--before.*soon/)
   expect((await deleteRecords('--partition', '7', '--before', 'end')).stderr).toMatch(
@@ -132,24 +132,24 @@ test('delete-records advances the log start offset, and the remaining records ca
   expect(await json('topic', 'delete-records', 'cut', '--before', 'end')).toMatchObject({
     partitions: [{ lowWatermark: 10 }, { lowWatermark: 0 }],
   })
-  expect((await on('consume', 'cut')).stdout).toBe('')
-  await on('topic', 'create', 'keyed', '--config', 'cleanup.policy=compact')
-  const rejected = await on('topic', 'delete-records', 'keyed', '--before', 'end')
+  expect((await cli('consume', 'cut')).stdout).toBe('')
+  await cli('topic', 'create', 'keyed', '--config', 'cleanup.policy=compact')
+  const rejected = await cli('topic', 'delete-records', 'keyed', '--before', 'end')
   expect(rejected.stderr).toMatch(/cleanup.policy is compact/)
 })
 
 test('produced records are consumed with their keys and headers, and match --acked-log', async () => {
-  await on('topic', 'create', 'orders', '--partitions', '3')
+  await cli('topic', 'create', 'orders', '--partitions', '3')
   const lines = Array.from({ length: 500 }, (_, index) => `k${index % 7}:value ${index}`)
-  const file = join(scratch, 'orders.txt')
-  const acked = join(scratch, 'acked.txt')
+  const file = join(tempDir, 'orders.txt')
+  const acked = join(tempDir, 'acked.txt')
   writeFileSync(file, `${lines.join('\n')}\n`)
   const args = ['--key-separator', ':', '--header', 'from=test', '--acked-log', acked]
-  const produced = await on('produce', 'orders', file, ...args)
+  const produced = await cli('produce', 'orders', file, ...args)
   expect(produced).toMatchObject({ status: 0, stdout: '' })
   expect(produced.stderr).toMatch(/^500 acknowledged, 0 failed/)
 
-  const consumed = await on('consume', 'orders', '--json')
+  const consumed = await cli('consume', 'orders', '--json')
   expect(consumed.status).toBe(0)
   const records = consumed.stdout
     .trimEnd()
@@ -180,12 +180,12 @@ test('produced records are consumed with their keys and headers, and match --ack
 })
 
 test('consume starts and stops at the requested offsets or times', async () => {
-  await on('topic', 'create', 'places', '--partitions', '1')
+  await cli('topic', 'create', 'places', '--partitions', '1')
   await sluiceProcess(['produce', 'places', '--bootstrap', running.bootstrap], {
     input: 'a\nb\nc\nd\ne\n',
   })
   const values = async (...args: readonly string[]): Promise<string> =>
-    (await on('consume', 'places', ...args)).stdout.replaceAll('\n', '')
+    (await cli('consume', 'places', ...args)).stdout.replaceAll('\n', '')
   expect(await values()).toBe('abcde')
   expect(await values('--from', '2')).toBe('cde')
   expect(await values('--from', '1', '--until', '3')).toBe('bc')
@@ -194,21 +194,21 @@ test('consume starts and stops at the requested offsets or times', async () => {
   expect(await values('--from', '2000-01-01T00:00:00Z')).toBe('abcde')
   expect(await values('--from', '2999-01-01T00:00:00Z', '--until', 'end')).toBe('')
   expect(await values('--from', 'end', '--until', 'end')).toBe('')
-  const templated = await on('consume', 'places', '--format', '{offset}={value}', '--max', '1')
+  const templated = await cli('consume', 'places', '--format', '{offset}={value}', '--max', '1')
   expect(templated.stdout).toBe('0=a\n')
 })
 
 test('bench reports how many records it produced and consumed', async () => {
-  await on('topic', 'create', 'measured', '--partitions', '2')
+  await cli('topic', 'create', 'measured', '--partitions', '2')
   const written = await json('bench', 'produce', 'measured', '--records', '2000')
   expect(written).toMatchObject({ acknowledged: 2000, failed: 0, latencyMs: {} })
   expect(await json('bench', 'consume', 'measured')).toMatchObject({ records: 2000 })
   expect(await json('bench', 'consume', 'measured', '--records', '7')).toMatchObject({ records: 7 })
-  expect((await on('bench', 'produce', 'nowhere')).stderr).toMatch(/There is no topic nowhere/)
+  expect((await cli('bench', 'produce', 'nowhere')).stderr).toMatch(/There is no topic nowhere/)
 })
 
 test('consume exits with status 3 when it times out waiting for records', async () => {
-  await on('topic', 'create', 'silent', '--partitions', '1')
+  await cli('topic', 'create', 'silent', '--partitions', '1')
   const waiting = ['consume', 'silent', '--follow', '--timeout', '700ms']
   const waited = await sluiceProcess([...waiting, '--bootstrap', running.bootstrap])
   expect(waited.status).toBe(3)
@@ -216,14 +216,14 @@ test('consume exits with status 3 when it times out waiting for records', async 
 })
 
 test('every codec survives the round trip', async () => {
-  await on('topic', 'create', 'codecs', '--partitions', '1')
+  await cli('topic', 'create', 'codecs', '--partitions', '1')
   const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
   for (const codec of codecs) {
     const input = `${codec} `.repeat(2000).trimEnd()
     const args = ['produce', 'codecs', '--compression', codec, '--bootstrap', running.bootstrap]
     expect((await sluice(args, { input })).status).toBe(0)
   }
-  const { stdout } = await on('consume', 'codecs')
+  const { stdout } = await cli('consume', 'codecs')
   expect(stdout.trimEnd().split('\n')).toEqual(
     codecs.map((codec) => `${codec} `.repeat(2000).trimEnd()),
   )
@@ -249,7 +249,7 @@ test('brokers and the quorum are described', async () => {
     })),
     observers: [],
   })
-  expect((await on('quorum', 'replication')).stdout).toMatch(/leader/)
+  expect((await cli('quorum', 'replication')).stdout).toMatch(/leader/)
 })
 
 test('a feature is raised, and lowered only by a downgrade', async () => {
@@ -257,36 +257,36 @@ test('a feature is raised, and lowered only by a downgrade', async () => {
   expect(await json('features', 'upgrade')).toMatchObject({ 'transaction.version': 2 })
   const raised: unknown = expect.objectContaining({ ...transactions, level: 2 })
   expect(await json('features', 'describe')).toContainEqual(raised)
-  const rejected = await on('features', 'upgrade', 'transaction.version=1')
+  const rejected = await cli('features', 'upgrade', 'transaction.version=1')
   expect(rejected).toMatchObject({ status: 1, stdout: '' })
-  expect((await on('features', 'downgrade', 'transaction.version=1')).status).toBe(0)
+  expect((await cli('features', 'downgrade', 'transaction.version=1')).status).toBe(0)
 })
 
 test('settings can be set and unset, and report their source', async () => {
-  await on('topic', 'create', 'tuned')
-  await on('config', 'set', 'topic', 'tuned', 'max.message.bytes=2000')
+  await cli('topic', 'create', 'tuned')
+  await cli('config', 'set', 'topic', 'tuned', 'max.message.bytes=2000')
   expect(await json('config', 'get', 'topic', 'tuned', 'max.message.bytes')).toMatchObject([
     { key: 'max.message.bytes', value: '2000', source: 'topic' },
   ])
-  await on('config', 'unset', 'topic', 'tuned', 'max.message.bytes')
+  await cli('config', 'unset', 'topic', 'tuned', 'max.message.bytes')
   expect(await json('config', 'get', 'topic', 'tuned', 'max.message.bytes')).toMatchObject([
     { source: 'default' },
   ])
-  const strange = await on('config', 'set', 'topic', 'tuned', 'max.mesage.bytes=2000')
-  expect(strange.status).toBe(1)
-  expect(strange.stderr).toMatch(/max\.message\.bytes/)
+  const misspelt = await cli('config', 'set', 'topic', 'tuned', 'max.mesage.bytes=2000')
+  expect(misspelt.status).toBe(1)
+  expect(misspelt.stderr).toMatch(/max\.message\.bytes/)
 })
 
 test('metadata can be browsed as a tree, both online and from a log directory', async () => {
-  await on('topic', 'create', 'leafy', '--partitions', '1')
-  expect((await on('metadata', 'ls', '/topics')).stdout).toMatch(/^leafy\/$/m)
+  await cli('topic', 'create', 'leafy', '--partitions', '1')
+  expect((await cli('metadata', 'ls', '/topics')).stdout).toMatch(/^leafy\/$/m)
   expect(await json('metadata', 'cat', '/topics/leafy/partitions/0')).toMatchObject({
     replicas: expect.arrayContaining([1, 2, 3]) as unknown,
   })
   expect(await json('metadata', 'find', '/topics/leafy')).toContain('/topics/leafy/partitions/0')
-  const drawn = await on('metadata', 'tree')
+  const drawn = await cli('metadata', 'tree')
   expect(drawn.stdout).toMatch(/brokers\/[\s\S]*topics\/[\s\S]*leafy/)
-  const missing = await on('metadata', 'cat', '/topics/none')
+  const missing = await cli('metadata', 'cat', '/topics/none')
   expect(missing).toMatchObject({ status: 1, stdout: '' })
 
   const directory = join(running.dir, 'node-1', 'metadata')
@@ -328,7 +328,7 @@ test('a log directory can be dumped while its node is running', async () => {
   const words = ['--topic', String(one?.topic), '--partition', String(one?.partition), '--json']
   const chosen = await sluice(['log', 'dump', data, ...words])
   expect(chosen.stdout.match(/"row":"log"/g)).toHaveLength(1)
-  const elsewhere = join(scratch, 'metadata-elsewhere')
+  const elsewhere = join(tempDir, 'metadata-elsewhere')
   const lost = await sluice(['log', 'dump', data, ...words, '--metadata', elsewhere])
   expect(lost).toMatchObject({
     status: 1,
@@ -340,24 +340,27 @@ test('a log directory can be dumped while its node is running', async () => {
 })
 
 test('a log can be dumped as a Kafka segment while its node is running', async () => {
-  await on('topic', 'create', 'for-kafka', '--partitions', '1', '--replication-factor', '3')
+  await cli('topic', 'create', 'for-kafka', '--partitions', '1', '--replication-factor', '3')
   const lines = Array.from({ length: 500 }, (_, index) => `line ${index}`)
   await sluice(['produce', 'for-kafka', '--compression', 'lz4', '--bootstrap', running.bootstrap], {
     input: lines.join('\n'),
   })
-  const dump = async (...args: readonly string[]): Promise<Ended> =>
+  const dump = async (...args: readonly string[]): Promise<CommandResult> =>
     sluice(['log', 'dump', join(running.dir, 'node-1', 'data'), ...args])
-  const target = join(scratch, 'segments')
+  const target = join(tempDir, 'segments')
   mkdirSync(target)
   const dumped = await dump('--topic', 'for-kafka', '--kafka-segment', target, '--json')
   expect(dumped).toMatchObject({ status: 0, stderr: '' })
   expect(JSON.parse(dumped.stdout)).toMatchObject({ startOffset: 0, endOffset: 500 })
   const segment = new Uint8Array(readFileSync(join(target, '00000000000000000000.log')))
   let next = 0
-  forEachBatch(segment, (at) => {
-    expect(verifyBatch(segment, at)).toBeUndefined()
-    expect([baseOffset(segment, at), compression(segment, at)]).toEqual([next, 'lz4'])
-    next = nextOffset(segment, at)
+  forEachBatch(segment, (clusterCommand) => {
+    expect(verifyBatch(segment, clusterCommand)).toBeUndefined()
+    expect([baseOffset(segment, clusterCommand), compression(segment, clusterCommand)]).toEqual([
+      next,
+      'lz4',
+    ])
+    next = nextOffset(segment, clusterCommand)
   })
   expect(next).toBe(500)
   const again = await dump('--topic', 'for-kafka', '--kafka-segment', target)
@@ -365,23 +368,31 @@ test('a log can be dumped as a Kafka segment while its node is running', async (
     status: 1,
     stderr: expect.stringMatching(/it already exists; specify another/) as unknown,
   })
-  const made = await dump('--topic', 'for-kafka', '--kafka-segment', join(target, 'new/'))
-  expect(made).toMatchObject({ status: 0, stdout: expect.stringContaining('new/0000') as unknown })
+  const created = await dump('--topic', 'for-kafka', '--kafka-segment', join(target, 'new/'))
+  expect(created).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining('new/0000') as unknown,
+  })
   const unknown = await dump('--topic', 'nobodys', '--kafka-segment', join(target, 'x'))
   expect(unknown).toMatchObject({ status: 1, stderr: expect.stringMatching(/nobodys/) as unknown })
-  const unsaid = await dump('--kafka-segment', join(target, 'x'))
-  expect(unsaid).toMatchObject({ status: 1, stderr: expect.stringMatching(/--topic/) as unknown })
+  const withoutTopic = await dump('--kafka-segment', join(target, 'x'))
+  expect(withoutTopic).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/--topic/) as unknown,
+  })
 })
 
 test('a preferred leader election succeeds', async () => {
-  await on('topic', 'create', 'elected', '--partitions', '3')
-  expect((await on('elect', 'preferred', '--topic', 'elected')).status).toBe(0)
+  await cli('topic', 'create', 'elected', '--partitions', '3')
+  expect((await cli('elect', 'preferred', '--topic', 'elected')).status).toBe(0)
 })
 
 test('the cluster command lists, kills, pauses and restarts its nodes', async () => {
-  const at = async (...args: readonly string[]): Promise<Ended> =>
+  const clusterCommand = async (...args: readonly string[]): Promise<CommandResult> =>
     sluice(['cluster', ...args, '--dir', running.dir, '--json'])
-  const status = JSON.parse((await at('status')).stdout) as { nodes: { id: number; pid: number }[] }
+  const status = JSON.parse((await clusterCommand('status')).stdout) as {
+    nodes: { id: number; pid: number }[]
+  }
   expect(status).toMatchObject({
     bootstrap: running.bootstrap,
     clusterId: expect.stringMatching(/^[\w-]{22}$/) as unknown,
@@ -399,13 +410,18 @@ test('the cluster command lists, kills, pauses and restarts its nodes', async ()
     isReady: true,
     whyNotReady: null,
   })
-  expect(JSON.parse((await at('pause', '2')).stdout)).toMatchObject({ state: 'paused' })
-  expect(JSON.parse((await at('resume', '2')).stdout)).toMatchObject({ state: 'running' })
-  expect(JSON.parse((await at('kill', '2')).stdout)).toMatchObject({ state: 'stopped', pid: null })
+  expect(JSON.parse((await clusterCommand('pause', '2')).stdout)).toMatchObject({ state: 'paused' })
+  expect(JSON.parse((await clusterCommand('resume', '2')).stdout)).toMatchObject({
+    state: 'running',
+  })
+  expect(JSON.parse((await clusterCommand('kill', '2')).stdout)).toMatchObject({
+    state: 'stopped',
+    pid: null,
+  })
   const [tree, logdirs, groups] = await Promise.all([
-    on('metadata', 'tree'),
-    on('logdirs'),
-    on('group', 'list'),
+    cli('metadata', 'tree'),
+    cli('logdirs'),
+    cli('group', 'list'),
   ])
   expect(tree).toMatchObject({ status: 0, stdout: expect.stringMatching(/topics\//) as unknown })
   expect(tree.stderr).toMatch(
@@ -417,23 +433,27 @@ test('the cluster command lists, kills, pauses and restarts its nodes', async ()
     /^(Still waiting: .*\n)*Broker 2 is not responding: .*ECONNREFUSED.*\n$/,
   )
   expect(groups).toMatchObject({ status: 0 })
-  const again = await at('kill', '2')
+  const again = await clusterCommand('kill', '2')
   expect(again.status).toBe(1)
   expect(JSON.parse(again.stderr)).toMatchObject({ error: { isRetriable: false } })
-  expect(JSON.parse((await at('start', '2')).stdout)).toMatchObject({ state: 'running' })
-  expect(JSON.parse((await at('restart', '2')).stdout)).toMatchObject({ state: 'running' })
-  expect((await at('logs', '2')).stdout).toMatch(
+  expect(JSON.parse((await clusterCommand('start', '2')).stdout)).toMatchObject({
+    state: 'running',
+  })
+  expect(JSON.parse((await clusterCommand('restart', '2')).stdout)).toMatchObject({
+    state: 'running',
+  })
+  expect((await clusterCommand('logs', '2')).stdout).toMatch(
     /sluice ready node=2 roles=broker,controller grpc=/,
   )
 }, 120_000)
 
 test('why lists the events of a topic in order, also as JSON', async () => {
-  await on('topic', 'create', 'known')
+  await cli('topic', 'create', 'known')
   expect(await json('why', 'topic', 'known')).toEqual([
     { at: expect.stringMatching(/^20.*Z$/) as unknown, what: 'topic known was created', why: null },
     expect.objectContaining({ what: expect.stringMatching(/^known-0 was created on/) as unknown }),
   ])
-  const unknown = await on('why', 'group', 'nobody')
+  const unknown = await cli('why', 'group', 'nobody')
   expect(unknown.status).toBe(1)
   expect(unknown.stderr).toContain('sluice: There is no group nobody.\n')
 })

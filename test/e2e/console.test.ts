@@ -14,13 +14,13 @@ import { configFileOf, logFileOf } from '../../src/app/local-cluster/node-proces
 import { Client, type ProducerRecord, serde } from '../../src/app/sdk/index.ts'
 import { endpoints, type EndpointRequest } from '../../src/core/web/endpoints.ts'
 import { type RecordView } from '../../src/core/web/views.ts'
-import { untilServed } from '../processes/brokers-know.ts'
+import { waitForTopic } from '../processes/brokers-know.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { WebApi } from '../processes/web-api.ts'
 
-const patiently = { timeout: 60_000, interval: 500 }
+const polling = { timeout: 60_000, interval: 500 }
 const markup = '<img src=x onerror="document.title=1">'
 /** Group names may contain any character. */
 const group = `billing/eu ${markup}`
@@ -34,7 +34,7 @@ let base: string
 let browser: Browser | undefined
 let page: Page
 /** Script errors on the pages, and requests to other hosts. */
-const mishaps: string[] = []
+const problems: string[] = []
 
 beforeAll(async () => {
   running = await startTemporaryCluster({
@@ -65,14 +65,14 @@ beforeAll(async () => {
     .run(orders, handle, { signal: stop.signal })
     .catch(() => undefined)
   // The group counts as stuck from the first cluster status poll that sees it.
-  await vi.waitUntil(async () => (await api.call('GET /groups'))[0]?.lag === 3, patiently)
+  await vi.waitUntil(async () => (await api.call('GET /groups'))[0]?.lag === 3, polling)
   if (!hasBrowser) return
   browser = await launchBrowser()
   page = await browser.newPage()
-  page.on('pageerror', (error) => mishaps.push(error.message))
+  page.on('pageerror', (error) => problems.push(error.message))
   page.on(
     'request',
-    (input) => /^(blob:)?http:\/\/127\.0\.0\.1:/.test(input.url()) || mishaps.push(input.url()),
+    (input) => /^(blob:)?http:\/\/127\.0\.0\.1:/.test(input.url()) || problems.push(input.url()),
   )
 })
 
@@ -147,7 +147,7 @@ test('paged search returns each record once and in order, in both directions, ac
     )
   const all = Array.from({ length: 960 }, (_, index) => index)
 
-  await expect.poll(async () => numbers({ max: 400 }), patiently).toEqual(all)
+  await expect.poll(async () => numbers({ max: 400 }), polling).toEqual(all)
   expect(await numbers({ max: 130, order: 'newest' })).toEqual(all.toReversed())
   const found = await numbers({ max: 20, order: 'newest', where: 'key=k3 value.n<500' })
   expect(found.toSorted((one, other) => one - other)).toEqual(
@@ -162,7 +162,7 @@ test('paged search returns each record once and in order, in both directions, ac
 
 test('a live tail returns all records after a cursor, or a sample and the number omitted', async () => {
   await client.admin.createTopic('busy', { partitions: 2 })
-  await untilServed(client, 'busy')
+  await waitForTopic(client, 'busy')
   let [shownCount, cursor] = [0, '']
   for await (const { event, id, json } of api.follow('busy', { max: 10 })) {
     if (event === 'record') shownCount += 1
@@ -195,10 +195,10 @@ test('a trailing transaction marker does not make a group stuck, an open transac
   await client.admin.createTopic('pay.dead', { partitions: 1 })
   const producer = client.producer({ transactionalId: 'payer' })
   await producer.transaction(async (tx) => tx.send('pay', { value: 'one' }))
-  await expect.poll(async () => readAll('pay', {}), patiently).toHaveLength(1)
+  await expect.poll(async () => readAll('pay', {}), polling).toHaveLength(1)
   await client.admin.groups.resetOffsets('careful', { offset: 1 }, { topic: 'pay' })
   await expect
-    .poll(async () => api.call('GET /groups/{group}', { name: 'careful' }), patiently)
+    .poll(async () => api.call('GET /groups/{group}', { name: 'careful' }), polling)
     .toMatchObject({ lag: 1, standstill: null, partitions: [{ committed: 1, end: 2 }] })
   await api.call('POST /groups/{group}/reset', { name: 'careful', input: { shift: -1 } })
   expect(await api.call('GET /groups/{group}', { name: 'careful' })).toMatchObject({
@@ -237,7 +237,7 @@ test('a trailing transaction marker does not make a group stuck, an open transac
     input: { reason: 'late' },
   })
   await expect
-    .poll(async () => (await readAll('pay', {})).map(({ value }) => value), patiently)
+    .poll(async () => (await readAll('pay', {})).map(({ value }) => value), polling)
     .toEqual(['one', 'late', 'late'])
 })
 
@@ -258,7 +258,7 @@ test('a share group reports its lag and its in-flight records', async () => {
     (await api.call('GET /groups')).find(({ type }) => type === 'share')
   const inFlight: unknown = expect.toSatisfy((count: number) => count > 0)
   await expect
-    .poll(groupOf, patiently)
+    .poll(groupOf, polling)
     .toMatchObject({ group: 'workers', lag: 10, standstill: null, shared: { inFlight, dead: 0 } })
 })
 
@@ -286,7 +286,7 @@ test.runIf(hasBrowser)(
   'a user can find why a consumer is stuck, and view the bad record',
   async () => {
     await page.goto(base)
-    await page.getByText('is stuck at offset 1').waitFor(patiently)
+    await page.getByText('is stuck at offset 1').waitFor(polling)
     await page.getByRole('link', { name: 'View the record' }).click()
     await page.getByText('This is not valid JSON').waitFor()
     expect(await page.locator('pre').allInnerTexts()).toEqual([markup, broken])
@@ -341,7 +341,7 @@ test.runIf(hasBrowser)(
     await page.keyboard.press('Enter')
     await page.getByRole('heading', { name: 'Topics' }).waitFor()
     await expect
-      .poll(async () => (await api.call('GET /topics')).map(({ name }) => name), patiently)
+      .poll(async () => (await api.call('GET /topics')).map(({ name }) => name), polling)
       .not.toContain('fresh')
   },
 )
@@ -389,7 +389,7 @@ test.runIf(hasBrowser)(
         errors: [],
       })
     }
-    expect(mishaps).toEqual([])
+    expect(problems).toEqual([])
   },
 )
 
@@ -402,12 +402,12 @@ test('with a broker down, the API returns the available data and names what it c
   await client.admin.groups.resetOffsets('lonely', 'earliest', { topic: 'alone' })
   await running.cluster.kill(3)
   await expect
-    .poll(async () => (await api.call('GET /brokers')).map(({ state }) => state), patiently)
+    .poll(async () => (await api.call('GET /brokers')).map(({ state }) => state), polling)
     .toEqual(['running', 'running', 'fenced'])
   await expect
     .poll(
       async () => (await api.call('GET /groups/{group}', { name: 'lonely' })).standstill,
-      patiently,
+      polling,
     )
     .toMatchObject({ cause: 'no-leader', partition: 1 })
   expect(await api.call('GET /topics/{topic}/records', { name: 'alone' })).toMatchObject({
@@ -457,20 +457,20 @@ test('settings can hide records and forbid changes; behind a proxy, the printed 
       response.setHeader('content-type', 'text/html').end(`<iframe src="${base}"></iframe>`)
       return
     }
-    const onward = request(`http://${http}${url.slice('/kafka'.length)}`, {
+    const upstream = request(`http://${http}${url.slice('/kafka'.length)}`, {
       method,
       headers: { ...headers, 'x-forwarded-for': '192.0.2.1' },
     })
-    onward.on('response', (reply) =>
+    upstream.on('response', (reply) =>
       reply.pipe(response.writeHead(reply.statusCode ?? 500, reply.headers)),
     )
-    input.pipe(onward.on('error', () => response.destroy()))
+    input.pipe(upstream.on('error', () => response.destroy()))
   })
   await once(proxy.listen(0, '127.0.0.1'), 'listening')
   const origin = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
   const keyOf = (): string | undefined =>
     /once: http:\/\/127\.0\.0\.1:\d+\/(#key=\S+)/.exec(readFileSync(logFileOf(dir), 'utf8'))?.[1]
-  await expect.poll(keyOf, patiently).toBeDefined()
+  await expect.poll(keyOf, polling).toBeDefined()
   await page.goto(`${origin}/kafka/${keyOf() ?? ''}`)
   await page.getByRole('heading', { name: 'Overview' }).waitFor()
   await page.goto(`${origin}/kafka/#/topics/orders`)

@@ -21,7 +21,7 @@ import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { present } from '../../src/base/assert.ts'
 import { type Extent } from '../../src/engine/storage/table/extent.ts'
 import { segmentFileName } from '../../src/engine/storage/files/segment-files.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const topics = ['whole', 'one', 'two', 'cut'] as const
@@ -35,8 +35,8 @@ function linesOf(topic: string): string {
 beforeAll(async () => {
   running = await startTemporaryCluster({ nodeCount: 1 })
   for (const topic of topics) {
-    await on(['topic', 'create', topic, '--partitions', '1'])
-    expect((await on(['produce', topic], linesOf(topic))).status).toBe(0)
+    await cli(['topic', 'create', topic, '--partitions', '1'])
+    expect((await cli(['produce', topic], linesOf(topic))).status).toBe(0)
   }
 }, 100_000)
 
@@ -44,7 +44,7 @@ afterAll(async () => {
   await running[Symbol.asyncDispose]()
 })
 
-async function on(args: readonly string[], input = ''): Promise<Ended> {
+async function cli(args: readonly string[], input = ''): Promise<CommandResult> {
   return sluice([...args, '--bootstrap', running.bootstrap], { input })
 }
 
@@ -82,20 +82,20 @@ test('truncated or swapped records are reported as corrupt, and never served for
   expect(found).toMatch(/\n4 logs, .* problems found: 3\n$/)
 
   await running.cluster.start(1)
-  expect((await on(['consume', 'whole'])).stdout).toBe(linesOf('whole'))
+  expect((await cli(['consume', 'whole'])).stdout).toBe(linesOf('whole'))
   for (const topic of ['one', 'two', 'cut']) {
-    const rejected = await on(['consume', topic])
+    const rejected = await cli(['consume', topic])
     expect(rejected).toMatchObject({ status: 1, stdout: '' })
     expect(rejected.stderr).toContain(`sluice: Reading ${topic}-0: offset 0 is corrupt on disk`)
   }
-  expect((await on(['produce', 'cut'], 'after\n')).status).toBe(0)
-  expect((await on(['consume', 'cut', '--from', '400'])).stdout).toBe('after\n')
+  expect((await cli(['produce', 'cut'], 'after\n')).status).toBe(0)
+  expect((await cli(['consume', 'cut', '--from', '400'])).stdout).toBe('after\n')
 })
 
 test('a corrupt journal leaves a single-replica partition leaderless, and the CLI shows how to recover', async () => {
-  await on(['topic', 'create', 'held', '--partitions', '1'])
+  await cli(['topic', 'create', 'held', '--partitions', '1'])
   for (const line of ['first', 'second', 'third', 'fourth'])
-    await on(['produce', 'held'], `${line}\n`)
+    await cli(['produce', 'held'], `${line}\n`)
   await running.cluster.kill(1)
   const journals = join(nodeDirOf(running.dir, 1), 'data', 'journal')
   const corrupted = readdirSync(journals).filter((name) => {
@@ -108,16 +108,16 @@ test('a corrupt journal leaves a single-replica partition leaderless, and the CL
   })
   expect(corrupted).toHaveLength(1)
   await running.cluster.start(1)
-  const waiting = await on(['consume', 'held', '--timeout', '8s'])
+  const waiting = await cli(['consume', 'held', '--timeout', '8s'])
   expect(waiting.stderr).toContain(
     'held-0 has no leader, so its records are missing from the output: sluice topic describe held',
   )
-  const described = await on(['topic', 'describe', 'held'])
-  const [, wayOut = ''] = /most complete one: sluice (.*)$/m.exec(described.stderr) ?? []
-  expect(wayOut).toBe('elect unclean --topic held')
-  expect((await on([...wayOut.split(' '), '--yes'])).status).toBe(0)
-  expect((await on(['produce', 'held'], 'fifth\n')).status).toBe(0)
-  expect((await on(['consume', 'held'])).stdout).toBe('first\nsecond\nfifth\n')
+  const described = await cli(['topic', 'describe', 'held'])
+  const [, recovery = ''] = /most complete one: sluice (.*)$/m.exec(described.stderr) ?? []
+  expect(recovery).toBe('elect unclean --topic held')
+  expect((await cli([...recovery.split(' '), '--yes'])).status).toBe(0)
+  expect((await cli(['produce', 'held'], 'fifth\n')).status).toBe(0)
+  expect((await cli(['consume', 'held'])).stdout).toBe('first\nsecond\nfifth\n')
 })
 
 test('log verify detects lost rows in the segment table, even if the remaining rows are consistent', async () => {

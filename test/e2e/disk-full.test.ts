@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { afterAll, expect, test } from 'vitest'
 import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const disk = mkdtempSync(join(tmpdir(), 'sluice-disk-'))
@@ -28,15 +28,15 @@ test.runIf(isMounted)(
   async () => {
     const shape = { nodeCount: 1, isSplit: false, ports: 'auto', set: [] } as const
     const { bootstrap } = await new LocalCluster(dir).up(shape)
-    const on = async (args: readonly string[], input = ''): Promise<Ended> =>
+    const cli = async (args: readonly string[], input = ''): Promise<CommandResult> =>
       sluice([...args, '--bootstrap', bootstrap], { input })
-    await on(['topic', 'create', 'kept', '--partitions', '1'])
-    expect((await on(['produce', 'kept'], 'before\n')).status).toBe(0)
+    await cli(['topic', 'create', 'kept', '--partitions', '1'])
+    expect((await cli(['produce', 'kept'], 'before\n')).status).toBe(0)
 
     spawnSync('dd', ['if=/dev/zero', `of=${ballast}`, 'bs=1M'])
     const line = `${'x'.repeat(1000)}\n`
     const big = line.repeat(40_000)
-    const rejected = await on(['produce', 'kept', '--timeout', '8s', '--acks', 'all'], big)
+    const rejected = await cli(['produce', 'kept', '--timeout', '8s', '--acks', 'all'], big)
     expect(rejected.status).toBeGreaterThan(0)
     expect(rejected.stderr).toMatch(/full|space/i)
     const acked = Number(/^(\d+) acknowledged/m.exec(rejected.stderr)?.[1])
@@ -44,7 +44,7 @@ test.runIf(isMounted)(
     const status = await sluice(['cluster', 'status', '--dir', dir])
     expect(status.stderr).toMatch(/^Node 1 rejects writes: the disk of .*log\.dir\.reserve\.bytes/)
 
-    const read = await on(['consume', 'kept'])
+    const read = await cli(['consume', 'kept'])
     expect(read.status).toBe(0)
     expect(read.stdout.startsWith('before\n')).toBe(true)
     expect(read.stdout.split('\n').length - 1).toBeGreaterThanOrEqual(acked + 1)
@@ -53,13 +53,13 @@ test.runIf(isMounted)(
 
     rmSync(ballast)
     const limitAtMs = performance.now() + 30_000
-    let after = await on(['produce', 'kept', '--timeout', '2s'], 'after\n')
+    let after = await cli(['produce', 'kept', '--timeout', '2s'], 'after\n')
     while (after.status !== 0 && performance.now() < limitAtMs) {
       await pause(200)
-      after = await on(['produce', 'kept', '--timeout', '2s'], 'after\n')
+      after = await cli(['produce', 'kept', '--timeout', '2s'], 'after\n')
     }
     expect(after.status).toBe(0)
-    expect((await on(['consume', 'kept'])).stdout).toMatch(/^before\n[\s\S]*after\n$/)
+    expect((await cli(['consume', 'kept'])).stdout).toMatch(/^before\n[\s\S]*after\n$/)
   },
   120_000,
 )
@@ -76,18 +76,18 @@ test.runIf(isMounted)(
     const set = [`log.dirs=${paths.join(',')}`, 'log.dir.reserve.bytes=1048576']
     const running = await startTemporaryCluster({ nodeCount: 1, set })
     try {
-      const on = async (args: readonly string[], input = ''): Promise<Ended> =>
+      const cli = async (args: readonly string[], input = ''): Promise<CommandResult> =>
         sluice([...args, '--bootstrap', running.bootstrap], { input })
       const states = async (): Promise<readonly string[]> => {
-        const { stdout } = await on(['logdirs', '--json'])
+        const { stdout } = await cli(['logdirs', '--json'])
         const [broker] = JSON.parse(stdout) as readonly Described[]
         return paths.map(
           (path) => broker?.directories.find((each) => each.path === path)?.state ?? 'none',
         )
       }
       for (const topic of ['one', 'two']) {
-        await on(['topic', 'create', topic, '--partitions', '1'])
-        expect((await on(['produce', topic], `in ${topic}\n`)).status).toBe(0)
+        await cli(['topic', 'create', topic, '--partitions', '1'])
+        expect((await cli(['produce', topic], `in ${topic}\n`)).status).toBe(0)
       }
       await running.cluster.stop(1)
       spawnSync('dd', ['if=/dev/zero', `of=${ballast}`, 'bs=1M'])
@@ -99,8 +99,8 @@ test.runIf(isMounted)(
       while ((await states()).includes('full') && performance.now() < limitAtMs) await pause(200)
       expect(await states()).toEqual(['online', 'online'])
       for (const topic of ['one', 'two']) {
-        expect((await on(['produce', topic], 'after\n')).status).toBe(0)
-        expect((await on(['consume', topic])).stdout).toBe(`in ${topic}\nafter\n`)
+        expect((await cli(['produce', topic], 'after\n')).status).toBe(0)
+        expect((await cli(['consume', topic])).stdout).toBe(`in ${topic}\nafter\n`)
       }
     } finally {
       await running[Symbol.asyncDispose]()

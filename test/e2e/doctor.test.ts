@@ -99,9 +99,9 @@ test('a node starts with a super.users entry that matches no principal, and doct
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': users,
   }
-  await using guarded = await TestCluster.start({ brokers: 1, ports: 'auto', settings })
-  const words = 'No principal can match User:ops* in super.users.'
-  expect((await sluice(['doctor', '--bootstrap', guarded.bootstrap])).stdout).toContain(words)
+  await using cluster = await TestCluster.start({ brokers: 1, ports: 'auto', settings })
+  const warning = 'No principal can match User:ops* in super.users.'
+  expect((await sluice(['doctor', '--bootstrap', cluster.bootstrap])).stdout).toContain(warning)
   const shown = await sluice(['config', 'show', '--set', `super.users=${users}`])
-  expect([shown.status, shown.stderr]).toEqual([0, expect.stringContaining(words)])
+  expect([shown.status, shown.stderr]).toEqual([0, expect.stringContaining(warning)])
 })

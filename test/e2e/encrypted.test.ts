@@ -8,15 +8,15 @@ import { json } from 'node:stream/consumers'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, type TlsOptions } from '../../src/app/sdk/index.ts'
-import { Authority } from '../processes/certificates.ts'
+import { TestCa } from '../processes/certificates.ts'
 import { sluice } from '../processes/command.ts'
 import {
-  patientQuorum,
+  longFetchTimeout,
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
 
-const authority = new Authority()
+const authority = new TestCa()
 const alice = authority.issue('alice', { subject: '/CN=alice' })
 let running: TemporaryCluster
 
@@ -24,7 +24,7 @@ beforeAll(async () => {
   const node = authority.issue('node', { subject: '/CN=node' })
   running = await startTemporaryCluster({
     set: [
-      patientQuorum,
+      longFetchTimeout,
       'listener.security.protocol.map=CLIENT:SSL,CONTROLLER:SSL',
       `ssl.keystore.location=${node}`,
       `ssl.truststore.location=${authority.file}`,
@@ -39,9 +39,9 @@ afterAll(async () => {
 })
 
 const text = (path: string): string => readFileSync(path, 'utf8')
-const own: TlsOptions = { ca: authority.text, cert: text(alice) }
+const aliceTls: TlsOptions = { ca: authority.text, cert: text(alice) }
 
-async function trouble(tls: TlsOptions | undefined): Promise<string> {
+async function errorWith(tls: TlsOptions | undefined): Promise<string> {
   const limits = { connectTimeoutMs: 10_000, refusedTimeoutMs: 100 }
   await using client = new Client({ ...limits, bootstrap: running.bootstrap, ...(tls && { tls }) })
   return await client.admin.listTopics().then(
@@ -51,7 +51,7 @@ async function trouble(tls: TlsOptions | undefined): Promise<string> {
 }
 
 test('SDK and Kafka clients exchange replicated records over TLS', async () => {
-  await using client = new Client({ bootstrap: running.bootstrap, tls: own })
+  await using client = new Client({ bootstrap: running.bootstrap, tls: aliceTls })
   await client.admin.createTopic('orders', { partitions: 3, replicationFactor: 3 })
   await using producer = client.producer()
   await producer.send('orders', { key: 'k', value: 'from the SDK' })
@@ -112,28 +112,30 @@ test('the HTTP port identifies callers by certificate, and rejects all others', 
     records: [{ value: 'from the SDK' }, { value: 'from kafkajs' }],
     problems: [],
   })
-  const ended = /ECONNRESET|EPIPE|hang up|alert/
-  await expect(request('/node')).rejects.toThrow(ended)
+  const closed = /ECONNRESET|EPIPE|hang up|alert/
+  await expect(request('/node')).rejects.toThrow(closed)
   expect(await (await fetch(`http://${base}/node`)).json()).toMatchObject({
     error: { code: 'CERTIFICATE_REQUIRED' },
   })
-  using otherCa = new Authority('somebody else')
+  using otherCa = new TestCa('somebody else')
   const untrusted = text(otherCa.issue('other', { subject: '/CN=alice' }))
-  await expect(request('/node', untrusted)).rejects.toThrow(ended)
+  await expect(request('/node', untrusted)).rejects.toThrow(closed)
 })
 
 test('a client that is untrusted, or does not trust the cluster, gets the reason in its error', async () => {
-  const plaintext = await trouble(undefined)
+  const plaintext = await errorWith(undefined)
   expect(plaintext).toMatch(/This port is encrypted: connect with TLS.*--tls-ca.*tls: \{ ca \}/)
   expect(plaintext).not.toContain('cluster up')
-  expect(await trouble({ ca: authority.text })).toContain('requires a client certificate')
-  const otherCa = new Authority('somebody else')
-  expect(await trouble({ ...own, ca: otherCa.text })).toContain('signed by an untrusted CA')
+  expect(await errorWith({ ca: authority.text })).toContain('requires a client certificate')
+  const otherCa = new TestCa('somebody else')
+  expect(await errorWith({ ...aliceTls, ca: otherCa.text })).toContain('signed by an untrusted CA')
   const mallory = text(otherCa.issue('mallory', { subject: '/CN=alice' }))
-  expect(await trouble({ ...own, cert: mallory })).toContain('may not trust the client certificate')
+  expect(await errorWith({ ...aliceTls, cert: mallory })).toContain(
+    'may not trust the client certificate',
+  )
   otherCa[Symbol.dispose]()
-  expect(await trouble({ ...own, serverName: 'elsewhere' })).toContain(
+  expect(await errorWith({ ...aliceTls, serverName: 'elsewhere' })).toContain(
     'does not match the host name elsewhere',
   )
-  expect(await trouble(own)).toBe('none')
+  expect(await errorWith(aliceTls)).toBe('none')
 })

@@ -15,7 +15,7 @@ import { command } from '../processes/bundled.ts'
 import { sluice } from '../processes/command.ts'
 
 const sdk = new URL('../../src/app/sdk/index.ts', import.meta.url).href
-const scratch = mkdtempSync(join(tmpdir(), 'sluice-forgotten-'))
+const tempDir = mkdtempSync(join(tmpdir(), 'sluice-forgotten-'))
 let running: TestCluster
 
 beforeAll(async () => {
@@ -26,11 +26,11 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await running.close()
-  rmSync(scratch, { recursive: true })
+  rmSync(tempDir, { recursive: true })
 })
 
 function start(name: string, lines: string): ChildProcessByStdio<null, Readable, null> {
-  const file = join(scratch, `${name}.mts`)
+  const file = join(tempDir, `${name}.mts`)
   const head = `import { Client } from '${sdk}'\nconst client = new Client({ bootstrap: '${running.bootstrap}' })\n`
   writeFileSync(file, head + lines)
   return spawn(process.execPath, [file], {

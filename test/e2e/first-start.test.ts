@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { command } from '../processes/bundled.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { freePort } from '../processes/free-port.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'sluice-first-start-'))
@@ -17,28 +17,28 @@ afterEach(async () => {
 })
 
 test('a new node formats itself once, and advertises the listener that the client connected to', async () => {
-  const [near, far, quorum] = [await freePort(), await freePort(), await freePort()]
+  const [internal, external, quorum] = [await freePort(), await freePort(), await freePort()]
   const settings = {
     'log.dirs': join(dir, 'records'),
     'metadata.log.dir': join(dir, 'metadata'),
     'http.listener': '',
     'log.dir.reserve.bytes': '0',
     'controller.quorum.bootstrap.servers': `127.0.0.1:${quorum}`,
-    listeners: `CLIENT://127.0.0.1:${near},HOST://127.0.0.1:${far},CONTROLLER://127.0.0.1:${quorum}`,
-    'advertised.listeners': `CLIENT://node-1.invalid:${near},HOST://127.0.0.1:${far}`,
+    listeners: `CLIENT://127.0.0.1:${internal},HOST://127.0.0.1:${external},CONTROLLER://127.0.0.1:${quorum}`,
+    'advertised.listeners': `CLIENT://node-1.invalid:${internal},HOST://127.0.0.1:${external}`,
   }
   const set = Object.entries(settings).map(([key, value]) => `--set=${key}=${value}`)
   const start = async (): Promise<string> => startNode([...set, '--format-if-new', '--standalone'])
-  const on = async (args: readonly string[], input = ''): Promise<Ended> =>
-    sluice([...args, '--bootstrap', `127.0.0.1:${far}`], { input })
+  const cli = async (args: readonly string[], input = ''): Promise<CommandResult> =>
+    sluice([...args, '--bootstrap', `127.0.0.1:${external}`], { input })
 
   expect(await start()).toContain('Formatted. Node 0 of cluster')
-  expect((await on(['topic', 'create', 'kept'])).status).toBe(0)
-  expect((await on(['produce', 'kept'], 'before\n')).stderr).toContain('1 acknowledged')
+  expect((await cli(['topic', 'create', 'kept'])).status).toBe(0)
+  expect((await cli(['produce', 'kept'], 'before\n')).stderr).toContain('1 acknowledged')
   await end('SIGTERM')
 
   expect(await start()).not.toContain('Formatted')
-  expect((await on(['consume', 'kept', '--from', 'beginning'])).stdout).toBe('before\n')
+  expect((await cli(['consume', 'kept', '--from', 'beginning'])).stdout).toBe('before\n')
 
   // Simulate a second node in another container, which cannot see the process that holds the lock.
   for (const name of ['records', 'metadata']) rmSync(join(dir, name, 'LOCK'))
@@ -48,18 +48,18 @@ test('a new node formats itself once, and advertises the listener that the clien
     status: 1,
     stderr: expect.stringMatching(/in use by another process/) as string,
   })
-  expect((await on(['produce', 'kept'], 'after\n')).stderr).toContain('1 acknowledged')
+  expect((await cli(['produce', 'kept'], 'after\n')).stderr).toContain('1 acknowledged')
 }, 120_000)
 
 test('a broker that waits for its controllers is live, and reports why it is not ready', async () => {
-  const [http, nobody] = [await freePort(), await freePort()]
+  const [http, closedPort] = [await freePort(), await freePort()]
   const set = Object.entries({
     'process.roles': 'broker',
     'log.dirs': join(dir, 'records'),
     'metadata.log.dir': join(dir, 'metadata'),
     'http.listener': `127.0.0.1:${http}`,
     'log.dir.reserve.bytes': '0',
-    'controller.quorum.bootstrap.servers': `127.0.0.1:${nobody}`,
+    'controller.quorum.bootstrap.servers': `127.0.0.1:${closedPort}`,
     listeners: 'CLIENT://127.0.0.1:0',
   }).map(([key, value]) => `--set=${key}=${value}`)
   const formatting = ['--format-if-new', '--cluster-id', 'MkU3OEVBNTcwNTJENDM2Qg']

@@ -14,22 +14,22 @@ import { configFileOf, logFileOf } from '../../src/app/local-cluster/node-proces
 import { LocalCluster, type LocalNodeStatus } from '../../src/app/local-cluster/local-cluster.ts'
 import { openState } from '../../src/app/local-cluster/relocate.ts'
 import { Client } from '../../src/app/sdk/index.ts'
-import { untilServed } from '../processes/brokers-know.ts'
+import { waitForTopic } from '../processes/brokers-know.ts'
 import { sluice } from '../processes/command.ts'
 import {
-  patientQuorum,
+  longFetchTimeout,
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
 
-const soon = { timeout: 90_000, interval: 200 }
+const polling = { timeout: 90_000, interval: 200 }
 let running: TemporaryCluster
 const paused = new Set<number>()
 
 beforeAll(async () => {
   // Long timeouts keep a hung broker listed as healthy in the metadata for the whole test.
   const slow = ['broker.session.timeout.ms', 'replica.lag.time.max.ms', hangTimeout]
-  const set = ['broker.processes=3', 'broker.processes.port.step=0', patientQuorum]
+  const set = ['broker.processes=3', 'broker.processes.port.step=0', longFetchTimeout]
   running = await startTemporaryCluster({
     nodeCount: 1,
     set: [...set, ...slow.map((key) => `${key}=600000`)],
@@ -37,7 +37,7 @@ beforeAll(async () => {
   await using client = new Client({ bootstrap: running.bootstrap, requestTimeoutMs: 60_000 })
   const config = { 'min.insync.replicas': '1' }
   await client.admin.createTopic('orders', { assignments: [[1001, 2001]], config })
-  await untilServed(client, 'orders')
+  await waitForTopic(client, 'orders')
 })
 
 afterAll(async () => {
@@ -111,21 +111,21 @@ async function passingChecks(): Promise<readonly string[]> {
 }
 
 test('every health check fails while an additional broker hangs, except for liveness', async () => {
-  await expect.poll(passingChecks, soon).toEqual(Object.keys(checks))
+  await expect.poll(passingChecks, polling).toEqual(Object.keys(checks))
   const pid = await hangSecondBroker()
-  await expect.poll(async () => get('/readyz'), soon).toMatch(/Broker 2001 .* not respond/)
+  await expect.poll(async () => get('/readyz'), polling).toMatch(/Broker 2001 .* not respond/)
   expect(await passingChecks()).toEqual([])
   // Restarting the whole node would also interrupt the brokers that work.
   expect(await get('/livez')).toBe('live\n')
   process.kill(pid, 'SIGCONT')
-  await expect.poll(async () => get('/readyz'), soon).toBe('ready\n')
+  await expect.poll(async () => get('/readyz'), polling).toBe('ready\n')
   expect(children()).toContain(pid)
 })
 
 test('SIGHUP is logged and shuts the node down gracefully', async () => {
   const { pid, dir } = await node()
   process.kill(present(pid ?? undefined, 'a running node'), 'SIGHUP')
-  await expect.poll(async () => (await node()).state, soon).toBe('stopped')
+  await expect.poll(async () => (await node()).state, polling).toBe('stopped')
   const log = await readFile(logFileOf(dir), 'utf8')
   expect(log).toContain('"signal":"SIGHUP"')
   expect(log.match(/node-stopping/g)).toHaveLength(3)
@@ -136,8 +136,8 @@ test('a hung additional broker is replaced', async () => {
   await appendFile(configFileOf(dir), `\n${hangTimeout}=5000\nbroker.session.timeout.ms=3000\n`)
   await running.cluster.start(1)
   const pid = await hangSecondBroker()
-  await expect.poll(children, soon).not.toContain(pid)
-  await expect.poll(async () => get('/readyz'), soon).toBe('ready\n')
+  await expect.poll(children, polling).not.toContain(pid)
+  await expect.poll(async () => get('/readyz'), polling).toBe('ready\n')
   expect(await readFile(logFileOf(dir), 'utf8')).toContain('was killed because it was hung')
 })
 
@@ -149,7 +149,7 @@ test('automatic ports are chosen again when another program takes one first', as
   try {
     const chosen = async (): Promise<number | undefined> =>
       (await openState(dir).catch(() => undefined))?.nodes[0]?.ports.grpc
-    await expect.poll(chosen, { ...soon, interval: 5 }).toBeDefined()
+    await expect.poll(chosen, { ...polling, interval: 5 }).toBeDefined()
     const port = await chosen()
     await once(other.listen(port, '127.0.0.1'), 'listening')
     expect((await up).bootstrap).not.toBe(`127.0.0.1:${port}`)

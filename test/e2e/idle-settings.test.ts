@@ -11,9 +11,9 @@ test('every command that sets an ignored setting names it, and no other setting'
     ['config set topic t flush.ms=3', 'flush.ms'],
     ['config set cluster num.partitions=2 num.io.threads=4', 'num.io.threads'],
   ] as const) {
-    const ended = await sluice([...line.split(' '), '--bootstrap', cluster.bootstrap])
+    const result = await sluice([...line.split(' '), '--bootstrap', cluster.bootstrap])
     const stderr = `Accepted for compatibility with Kafka, but ignored: ${key}.\n`
-    expect(ended).toMatchObject({ status: 0, stderr })
+    expect(result).toMatchObject({ status: 0, stderr })
   }
   const stderrOf = async (line: string): Promise<string> =>
     (await sluice([...line.split(' '), '--bootstrap', cluster.bootstrap])).stderr

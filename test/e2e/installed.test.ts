@@ -19,14 +19,14 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { brokenLinks } from '../../scripts/docs/links.ts'
 
 const root = new URL('../..', import.meta.url).pathname
-const scratch = mkdtempSync(join(tmpdir(), 'sluice-installed-'))
-const checkout = join(scratch, 'checkout')
+const tempDir = mkdtempSync(join(tmpdir(), 'sluice-installed-'))
+const checkout = join(tempDir, 'checkout')
 const isFromGit = process.env['INTEROP'] === 'all'
 const bundler = 'esbuild@0.28.2'
 const env = { ...process.env, PATH: `${dirname(process.execPath)}:${process.env['PATH'] ?? ''}` }
 
 /** Produces and consumes in each schema format. The library for a format must not be loaded before its first use. */
-const bySchemas = `const { Client, serde, topic } = require('sluice')
+const schemaProgram = `const { Client, serde, topic } = require('sluice')
   const loaded = Object.keys(require.cache).filter((path) => /node_modules.(avsc|ajv|@bufbuild)/.test(path))
   console.log('loaded at the start: ' + loaded.length)
   const formats = {
@@ -63,18 +63,18 @@ beforeAll(() => {
   const names = listed
     .split('\0')
     .filter((name) => /^(src|proto|cluster|docs|scripts|test\/(bench|examples)|[^/]+$)/.test(name))
-  const archive = join(scratch, 'files.tar')
+  const archive = join(tempDir, 'files.tar')
   run(root, 'tar', ['--ignore-failed-read', '-cf', archive, ...names])
   run(checkout, 'tar', ['-xf', archive])
   if (isFromGit) commit()
-  else borrowPackages()
+  else linkPackages()
 })
 
 /**
  * Links the checkout's `node_modules` into the copy. Removes `postpack`, which would recreate the link to the `sluice`
  * command while other tests use it.
  */
-function borrowPackages(): void {
+function linkPackages(): void {
   const path = join(checkout, 'package.json')
   const fields = JSON.parse(readFileSync(path, 'utf8')) as { scripts: { postpack?: string } }
   delete fields.scripts.postpack
@@ -109,7 +109,7 @@ function commit(): void {
 
 /** Creates an empty project, runs `npm install` in it, and returns its path. */
 function projectWith(name: string, args: readonly string[]): string {
-  const path = join(scratch, name)
+  const path = join(tempDir, name)
   mkdirSync(path)
   writeFileSync(join(path, 'package.json'), '{ "private": true }')
   run(path, 'npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', ...args])
@@ -117,13 +117,13 @@ function projectWith(name: string, args: readonly string[]): string {
 }
 
 afterAll(() => {
-  rmSync(scratch, { recursive: true, force: true })
+  rmSync(tempDir, { recursive: true, force: true })
 })
 
 test('without optional packages, the README’s program runs when imported, required and bundled', async () => {
   const origin = isFromGit ? `git+file://${checkout}` : checkout
-  const tarball = run(scratch, 'npm', ['pack', '--silent', '--prefer-offline', origin]).trim()
-  const project = projectWith('project', ['--omit=optional', join(scratch, tarball)])
+  const tarball = run(tempDir, 'npm', ['pack', '--silent', '--prefer-offline', origin]).trim()
+  const project = projectWith('project', ['--omit=optional', join(tempDir, tarball)])
   const command = join(project, 'node_modules/.bin/sluice')
   const sluice = (...args: string[]): string => run(project, command, args)
   expect(run(project, 'npx', ['--no-install', 'sluice', '--version'])).toMatch(/^sluice \d/)
@@ -142,25 +142,25 @@ test('without optional packages, the README’s program runs when imported, requ
       join(project, 'requires.cts'),
       `async function main() {\n${required}\n}\nmain()\n`,
     )
-    const said = /^written to partition \d at offset \d\nread tea\n$/
-    expect(run(project, process.execPath, ['imports.mts'])).toMatch(said)
+    const expected = /^written to partition \d at offset \d\nread tea\n$/
+    expect(run(project, process.execPath, ['imports.mts'])).toMatch(expected)
     const oneLibrary = `import * as one from 'sluice'; import { createRequire } from 'node:module'
       console.log(one.SluiceError === createRequire(import.meta.url)('sluice').SluiceError)`
     const evaluated = run(project, process.execPath, ['--input-type=module', '--eval', oneLibrary])
     expect(evaluated).toBe('true\n')
     // As in Jest, whose `require` cannot load ES modules.
     const onlyCommonJs = '--no-experimental-require-module'
-    expect(run(project, process.execPath, [onlyCommonJs, 'requires.cts'])).toMatch(said)
+    expect(run(project, process.execPath, [onlyCommonJs, 'requires.cts'])).toMatch(expected)
     // Installing the bundler into the project would also install all optional packages.
     const esbuild = join(projectWith('tools', [bundler]), 'node_modules/.bin/esbuild')
-    const bundle = join(scratch, 'bundle.cjs')
-    const how = ['--bundle', '--platform=node', `--outfile=${bundle}`]
+    const bundle = join(tempDir, 'bundle.cjs')
+    const flags = ['--bundle', '--platform=node', `--outfile=${bundle}`]
     // NODE_PATH exposes the checkout's optional packages, so bundling fails if it reaches a native package.
-    run(project, esbuild, ['requires.cts', ...how], { NODE_PATH: join(root, 'node_modules') })
-    expect(run(scratch, process.execPath, [bundle])).toMatch(said)
+    run(project, esbuild, ['requires.cts', ...flags], { NODE_PATH: join(root, 'node_modules') })
+    expect(run(tempDir, process.execPath, [bundle])).toMatch(expected)
     expect(sluice('consume', 'orders', '--bootstrap', bootstrap)).toBe('{"item":"tea"}\n'.repeat(3))
     sluice('schema', 'takeover', '--bootstrap', bootstrap)
-    writeFileSync(join(project, 'schemas.cjs'), bySchemas)
+    writeFileSync(join(project, 'schemas.cjs'), schemaProgram)
     expect(run(project, process.execPath, [onlyCommonJs, 'schemas.cjs', bootstrap])).toBe(
       'loaded at the start: 0\ntea\ntea\ntea\n',
     )
@@ -178,19 +178,19 @@ test('without optional packages, the README’s program runs when imported, requ
 })
 
 test('the package has no script that npm runs or warns about at installation', () => {
-  const path = join(scratch, 'project/node_modules/sluice/package.json')
+  const path = join(tempDir, 'project/node_modules/sluice/package.json')
   const { scripts } = JSON.parse(readFileSync(path, 'utf8')) as { scripts: object }
   expect(Object.keys(scripts).filter((name) => /install$|prepare$/.test(name))).toEqual([])
 })
 
 test('the package includes the docs, and all their links resolve', () => {
-  const installed = join(scratch, 'project/node_modules/sluice')
+  const installed = join(tempDir, 'project/node_modules/sluice')
   expect(existsSync(join(installed, 'docs/reference/configuration.md'))).toBe(true)
   expect(brokenLinks(installed)).toEqual([])
 })
 
 test('the testkit runs in node:test and vitest, imported and required', () => {
-  const project = join(scratch, 'project')
+  const project = join(tempDir, 'project')
   const body = `test('a record is sent', async () => {
     const cluster = await TestCluster.start()
     const client = cluster.client()
@@ -218,8 +218,8 @@ test.each([
   ['node10', 'typescript'],
   ['node16', 'typescript-7'],
   ['bundler', 'typescript-7'],
-] as const)('TypeScript finds its types with moduleResolution %s', (way, compiler) => {
-  const project = join(scratch, 'project')
+] as const)('TypeScript finds its types with moduleResolution %s', (resolution, compiler) => {
+  const project = join(tempDir, 'project')
   const program = `import { Client, serde } from 'sluice'
     import { StreamsBuilder } from 'sluice/streams'
     import { TestCluster } from 'sluice/testkit'
@@ -227,15 +227,15 @@ test.each([
     export const made: Client = new Client({ clientId: 'typed' })
     export const table = new StreamsBuilder().table(made.topic('t', { key: serde.string }))`
   writeFileSync(join(project, 'typed.ts'), program)
-  const module = { node10: 'commonjs', node16: 'node16', bundler: 'esnext' }[way]
-  const old = way === 'node10' ? ['--ignoreDeprecations', '6.0'] : []
+  const module = { node10: 'commonjs', node16: 'node16', bundler: 'esnext' }[resolution]
+  const old = resolution === 'node10' ? ['--ignoreDeprecations', '6.0'] : []
   const tsc = join(root, 'node_modules', compiler, 'bin/tsc')
   const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')]
-  const how = [
+  const flags = [
     '--module',
     module,
     '--moduleResolution',
-    way,
+    resolution,
     '--target',
     'es2022',
     '--skipLibCheck',
@@ -244,7 +244,7 @@ test.each([
     tsc,
     '--noEmit',
     '--strict',
-    ...how,
+    ...flags,
     ...types,
     ...old,
     'typed.ts',

@@ -8,13 +8,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { endpoints } from '../../src/core/web/endpoints.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
-import { typed } from '../processes/typed.ts'
+import { runShellLine } from '../processes/typed.ts'
 import { WebApi } from '../processes/web-api.ts'
 import { shellLinesOf } from '../snippets.ts'
 
-const patiently = { timeout: 60_000 }
+const polling = { timeout: 60_000 }
 /** A marker that is used as a password, so that leaks can be found. */
-const mark = 'hUnTeR2x'
+const secret = 'hUnTeR2x'
 
 let running: TemporaryCluster
 let api: WebApi
@@ -25,8 +25,8 @@ beforeAll(async () => {
     set: [
       'auto.create.topics.enable=true',
       'log.cleaner.backoff.ms=100',
-      `ssl.key.password=${mark}`,
-      `sasl.jaas.config=M required username="admin" password="${mark}";`,
+      `ssl.key.password=${secret}`,
+      `sasl.jaas.config=M required username="admin" password="${secret}";`,
     ],
   })
   api = new WebApi(running.status.nodes[0]?.http ?? '')
@@ -39,7 +39,7 @@ afterAll(async () => {
 
 /** Runs the command that a dry run returned, parsed by a real shell. */
 async function runShown({ command }: { readonly command: string }): Promise<void> {
-  await typed(command, running)
+  await runShellLine(command, running)
 }
 
 test('invalid input is named in the error, and reading a topic does not auto-create it', async () => {
@@ -83,7 +83,7 @@ test('a dry run changes nothing, and the command that it returns makes the chang
   })
   await expect(api.call('GET /topics/{topic}', { name })).rejects.toThrow('404')
   await runShown(creation)
-  await expect.poll(async () => (await api.call('GET /topics')).length, patiently).toBe(2)
+  await expect.poll(async () => (await api.call('GET /topics')).length, polling).toBe(2)
   const record = { key: { base64: '/wA=' }, value: `it's "$HOME"\n\\`, headers: { a: ['1', null] } }
   await runShown(
     await api.call('POST /topics/{topic}/records', { name, dryRun, input: { records: [record] } }),
@@ -106,7 +106,7 @@ test('a dry run changes nothing, and the command that it returns makes the chang
     }),
   )
   await expect
-    .poll(async () => api.call('GET /quotas'), patiently)
+    .poll(async () => api.call('GET /quotas'), polling)
     .toEqual([{ user: '', clientId: 'a b', quotas: { producer_byte_rate: 9999 } }])
   expect((await api.call('GET /topics/{topic}', { name })).partitions).toHaveLength(2)
   expect(
@@ -174,7 +174,7 @@ test('a compacted topic is readable from either end, and unusual records are ret
         })
         return keysOf('newest')
       },
-      { ...patiently, interval: 300 },
+      { ...polling, interval: 300 },
     )
     .toEqual(['last', 'often', 'odd'])
   expect(await keysOf('oldest')).toEqual(['odd', 'often', 'last'])
@@ -196,18 +196,18 @@ test('no HTTP response contains a password from a setting, a user or an invalid 
   }
   const user = 'PUT /api/v1/users/ann'
   const bodies = [
-    `{"password":"${mark}"}`,
-    `{"pasword":"${mark}"}`,
-    `{"password":["${mark}"]}`,
-    `{"password":${mark}}`,
-    `"${mark}"`,
+    `{"password":"${secret}"}`,
+    `{"pasword":"${secret}"}`,
+    `{"password":["${secret}"]}`,
+    `{"password":${secret}}`,
+    `"${secret}"`,
   ]
   const authorizations = [
-    `Basic ${btoa(`ann:${mark}`)}`,
-    `Basic ${mark}`,
-    `Bearer ${mark}`,
-    `Session ${mark}`,
-    mark,
+    `Basic ${btoa(`ann:${secret}`)}`,
+    `Basic ${secret}`,
+    `Bearer ${secret}`,
+    `Session ${secret}`,
+    secret,
   ]
   const reads = Object.keys(endpoints).filter((name) => name.startsWith('GET'))
   const requests: readonly Parameters<typeof responseTo>[] = [
@@ -215,7 +215,7 @@ test('no HTTP response contains a password from a setting, a user or an invalid 
       [user, { body }],
       [`${user}?dryRun=true`, { body }],
     ]),
-    [`${user}?password=${mark}`],
+    [`${user}?password=${secret}`],
     ...authorizations.map((authorization): Parameters<typeof responseTo> => [
       'POST /api/v1/session',
       { headers: { authorization } },
@@ -227,7 +227,7 @@ test('no HTTP response contains a password from a setting, a user or an invalid 
   ]
   for (const request of requests) {
     const [status, text] = await responseTo(...request)
-    expect([request, status < 500, text.includes(mark)]).toEqual([request, true, false])
+    expect([request, status < 500, text.includes(secret)]).toEqual([request, true, false])
   }
   expect(await api.call('GET /users')).toMatchObject([{ name: 'ann' }])
 })

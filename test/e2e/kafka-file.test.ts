@@ -11,16 +11,16 @@ import { command } from '../processes/bundled.ts'
 import { sluice } from '../processes/command.ts'
 import { TestKafkaClient } from '../unit/edge/kafka/kafka-peer.ts'
 
-const scratch = mkdtempSync(join(tmpdir(), 'sluice-kafka-file-'))
+const tempDir = mkdtempSync(join(tmpdir(), 'sluice-kafka-file-'))
 
 afterAll(() => {
-  rmSync(scratch, { recursive: true, force: true })
+  rmSync(tempDir, { recursive: true, force: true })
 })
 
 test('Kafka’s server.properties starts a node that auto-creates topics', async () => {
   const [plan] = await planNodes({ nodeCount: 1, isSplit: false, ports: 'auto' })
   const { grpc = 0, quorum = 0, http = 0 } = plan?.ports ?? {}
-  const config = join(scratch, 'server.properties')
+  const config = join(tempDir, 'server.properties')
   writeFileSync(
     config,
     `# The settings of Kafka's own file for one node.
@@ -37,7 +37,7 @@ num.io.threads=8
 socket.send.buffer.bytes=102400
 socket.receive.buffer.bytes=102400
 socket.request.max.bytes=104857600
-log.dirs=${join(scratch, 'kraft-combined-logs')}
+log.dirs=${join(tempDir, 'kraft-combined-logs')}
 num.partitions=1
 num.recovery.threads.per.data.dir=1
 offsets.topic.replication.factor=1
@@ -53,14 +53,14 @@ http.listener=127.0.0.1:${http}
   )
   expect((await sluice(['format', '--config', config, '--standalone'])).status).toBe(0)
   const node = spawn(process.execPath, [command, 'start', '--config', config])
-  const ended = once(node, 'exit')
+  const exited = once(node, 'exit')
   onTestFinished(async () => {
     node.kill('SIGKILL')
-    await ended
+    await exited
   })
   let log = ''
   node.stderr.on('data', (chunk: Buffer) => (log += chunk.toString()))
-  await Promise.race([once(node.stdout, 'data'), ended])
+  await Promise.race([once(node.stdout, 'data'), exited])
   expect(log.match(/num\.io\.threads/g)).toHaveLength(1)
 
   const bootstrap = ['--bootstrap', `localhost:${grpc}`]

@@ -9,10 +9,10 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
-interface Described {
+interface BrokerLogDirs {
   readonly broker: number
   readonly directories: readonly {
     readonly path: string
@@ -32,7 +32,7 @@ let running: TemporaryCluster
 beforeAll(async () => {
   const set = [`log.dirs=${first},${second}`, 'log.dir.reserve.bytes=1048576']
   running = await startTemporaryCluster({ nodeCount: 1, set })
-  expect((await on(['topic', 'create', 'orders', '--partitions', '1'])).status).toBe(0)
+  expect((await cli(['topic', 'create', 'orders', '--partitions', '1'])).status).toBe(0)
 }, 100_000)
 
 afterAll(async () => {
@@ -40,35 +40,35 @@ afterAll(async () => {
   rmSync(disks, { recursive: true, force: true })
 })
 
-async function on(args: readonly string[], input = ''): Promise<Ended> {
+async function cli(args: readonly string[], input = ''): Promise<CommandResult> {
   return sluice([...args, '--bootstrap', running.bootstrap], { input })
 }
 
-async function describe(...args: readonly string[]): Promise<Described['directories']> {
-  const { stdout } = await on(['logdirs', '--json', ...args])
-  return (JSON.parse(stdout) as readonly Described[]).flatMap(({ directories }) => directories)
+async function describeLogDirs(...args: readonly string[]): Promise<BrokerLogDirs['directories']> {
+  const { stdout } = await cli(['logdirs', '--json', ...args])
+  return (JSON.parse(stdout) as readonly BrokerLogDirs[]).flatMap(({ directories }) => directories)
 }
 
 /** Returns the directory that holds the log of `orders`, or undefined while the log is being moved. */
-async function home(): Promise<string | undefined> {
-  const holders = (await describe('--topic', 'orders')).filter(({ logs }) => logs.length > 0)
+async function currentDirectory(): Promise<string | undefined> {
+  const holders = (await describeLogDirs('--topic', 'orders')).filter(({ logs }) => logs.length > 0)
   return holders.length === 1 ? holders[0]?.path : undefined
 }
 
-async function move(to: string, ...args: readonly string[]): Promise<Ended> {
-  return on(['logdirs', 'move', 'orders-0', '--broker', '1', '--to', to, ...args])
+async function move(to: string, ...args: readonly string[]): Promise<CommandResult> {
+  return cli(['logdirs', 'move', 'orders-0', '--broker', '1', '--to', to, ...args])
 }
 
-async function moved(to: string): Promise<void> {
+async function waitForMove(to: string): Promise<void> {
   const limitAtMs = performance.now() + 20_000
-  while ((await home()) !== to) {
+  while ((await currentDirectory()) !== to) {
     expect(performance.now()).toBeLessThan(limitAtMs)
     await pause(50)
   }
 }
 
 /** Starts the node in the foreground with log directories that it is expected to reject. */
-async function startWith(...paths: readonly string[]): Promise<Ended> {
+async function startWith(...paths: readonly string[]): Promise<CommandResult> {
   const config = configFileOf(nodeDirOf(running.dir, 1))
   return sluice(['start', '--config', config, '--set', `log.dirs=${paths.join(',')}`], {
     limitMs: 20_000,
@@ -76,31 +76,31 @@ async function startWith(...paths: readonly string[]): Promise<Ended> {
 }
 
 test('a log moves to another directory and back, and keeps its records', async () => {
-  expect((await on(['produce', 'orders'], lines)).status).toBe(0)
-  expect((await describe()).map(({ path, state }) => [path, state])).toEqual([
+  expect((await cli(['produce', 'orders'], lines)).status).toBe(0)
+  expect((await describeLogDirs()).map(({ path, state }) => [path, state])).toEqual([
     [first, 'online'],
     [second, 'online'],
   ])
-  const from = await home()
+  const from = await currentDirectory()
   const to = from === first ? second : first
   const result = await move(to)
   expect(result).toMatchObject({ status: 0, stderr: '' })
   expect(result.stdout).toMatch(`Moving orders-0 of broker 1 to ${to}.`)
-  await moved(to)
-  expect((await on(['consume', 'orders'])).stdout).toBe(lines)
+  await waitForMove(to)
+  expect((await cli(['consume', 'orders'])).stdout).toBe(lines)
 
   const back = await move(from ?? '', '--json')
   expect(JSON.parse(back.stdout)).toEqual({ broker: 1, topic: 'orders', partition: 0, path: from })
-  await moved(from ?? '')
-  expect((await on(['produce', 'orders'], 'after\n')).status).toBe(0)
-  expect((await on(['consume', 'orders'])).stdout).toBe(`${lines}after\n`)
+  await waitForMove(from ?? '')
+  expect((await cli(['produce', 'orders'], 'after\n')).status).toBe(0)
+  expect((await cli(['consume', 'orders'])).stdout).toBe(`${lines}after\n`)
 
-  const table = (await on(['logdirs', '--broker', '1', '--topic', 'orders'])).stdout
+  const table = (await cli(['logdirs', '--broker', '1', '--topic', 'orders'])).stdout
   expect(table).toMatch(
     /^BROKER +PATH +STATE +FREE MB +TOTAL MB +SCRUBBED +LAST SCRUB +CORRUPT +LOG +MB +LAG\n/,
   )
   expect(table).toMatch(/ online +\d+\.\d +\d+\.\d +\d+ % +- +[-0]/)
-  for (const { scrub } of await describe()) expect(scrub).toMatchObject({ damagedCount: 0 })
+  for (const { scrub } of await describeLogDirs()) expect(scrub).toMatchObject({ damagedCount: 0 })
   expect(table).toMatch(/orders-0 +0\.\d +0 *\n/)
 }, 60_000)
 
@@ -115,7 +115,7 @@ test.each([
   { args: ['move', 'orders-99999999999', '--broker', '1', '--to', first], status: 2, says: /99999999999/ }, // prettier-ignore
   { args: ['move', 'orders', '--broker', '1', '--to', first], status: 2, says: /TOPIC-PARTITION, such as orders-0, not 'orders'/ }, // prettier-ignore
 ])('logdirs $args is rejected with a one-line error', async ({ args, status, says }) => {
-  const rejected = await on(['logdirs', ...args])
+  const rejected = await cli(['logdirs', ...args])
   expect(rejected).toMatchObject({ status, stdout: '' })
   expect(rejected.stderr).toMatch(says)
   expect(rejected.stderr.trimEnd().split('\n')).toHaveLength(1)
@@ -146,14 +146,14 @@ test('a directory can be added, and an unformatted, missing or copied one is rej
   expect(copied.stderr).toContain(`${copy} is a copy of ${first}`)
 
   await running.cluster.start(1)
-  expect((await describe()).map(({ path, state }) => [path, state])).toEqual([
+  expect((await describeLogDirs()).map(({ path, state }) => [path, state])).toEqual([
     [first, 'online'],
     [second, 'online'],
     [third, 'online'],
   ])
   expect((await move(third)).status).toBe(0)
-  await moved(third)
-  expect((await on(['consume', 'orders'])).stdout).toBe(`${lines}after\n`)
+  await waitForMove(third)
+  expect((await cli(['consume', 'orders'])).stdout).toBe(`${lines}after\n`)
 
   await running.cluster.stop(1)
   rmSync(second, { recursive: true })

@@ -9,8 +9,8 @@ import { expect, test } from 'vitest'
 import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { Client } from '../../src/app/sdk/index.ts'
-import { untilServed } from '../processes/brokers-know.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { waitForTopic } from '../processes/brokers-know.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { WebApi } from '../processes/web-api.ts'
 
@@ -26,15 +26,15 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
   await using running = await startTemporaryCluster({
     set: ['offsets.topic.replication.factor=1', 'offsets.topic.num.partitions=3'],
   })
-  const on = async (...args: readonly string[]): Promise<Ended> =>
+  const cli = async (...args: readonly string[]): Promise<CommandResult> =>
     sluice([...args, '--bootstrap', running.bootstrap])
   const quorum = async (): Promise<Quorum> =>
-    JSON.parse((await on('quorum', 'status', '--json')).stdout) as Quorum
-  const home = nodeDirOf(running.dir, 3)
-  const config = ['--config', configFileOf(home)]
+    JSON.parse((await cli('quorum', 'status', '--json')).stdout) as Quorum
+  const nodeDir = nodeDirOf(running.dir, 3)
+  const config = ['--config', configFileOf(nodeDir)]
 
   await running.cluster.kill(3)
-  for (const part of ['metadata', 'data']) rmSync(join(home, part), { recursive: true })
+  for (const part of ['metadata', 'data']) rmSync(join(nodeDir, part), { recursive: true })
   const { clusterId, voters } = await quorum()
   const lost = voters.find(({ id }) => id === 3)?.directoryId
   const unnamed = await sluice(['format', ...config, '--no-initial-controllers'])
@@ -46,18 +46,18 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
   expect(added).toMatchObject({ id: 3 })
   expect(added?.directoryId).not.toBe(lost)
 
-  const tooEarly = await on('quorum', 'add-voter', '3')
+  const tooEarly = await cli('quorum', 'add-voter', '3')
   expect(tooEarly).toMatchObject({ status: 1 })
   expect(tooEarly.stderr).toContain('sluice quorum remove-voter 3')
-  expect((await on('quorum', 'remove-voter', '3')).stdout).toContain('The voters are 1, 2.')
-  expect((await on('quorum', 'add-voter', '3')).stdout).toContain('The voters are 1, 2, 3.')
+  expect((await cli('quorum', 'remove-voter', '3')).stdout).toContain('The voters are 1, 2.')
+  expect((await cli('quorum', 'add-voter', '3')).stdout).toContain('The voters are 1, 2, 3.')
 
   // Each broker coordinates one of these groups. With a replication factor of 1, no other broker can take over.
   const http = running.status.nodes.find(({ id }) => id === 2)?.http ?? ''
   const api = new WebApi(http)
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('read', { partitions: 1 })
-  await untilServed(client, 'read')
+  await waitForTopic(client, 'read')
   for (const name of ['a', 'b', 'c'])
     await client.admin.groups.resetOffsets(name, 'earliest', { topic: 'read' })
   await client.close()
@@ -67,7 +67,7 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
 
   // With another controller down, every commit needs the vote of the new one.
   await running.cluster.kill(1)
-  const created = await on('topic', 'create', 'orders', '--replication-factor', '2')
+  const created = await cli('topic', 'create', 'orders', '--replication-factor', '2')
   expect(created).toMatchObject({ status: 0 })
   expect((await quorum()).voters.map(({ id }) => id)).toEqual([1, 2, 3])
 
@@ -105,16 +105,16 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
     status: 1,
   })
   await running.cluster.kill(2)
-  const unasked = await sluice(recover)
-  expect(unasked.status).toBe(1)
-  expect(unasked.stderr).toMatch(/up to offset \d+, epoch \d+.* The voters were 1, 2, 3\./)
-  expect(unasked.stderr).toContain('Later metadata changes are lost')
-  expect(unasked.stdout).toMatch(/^Nothing was changed\..*--yes/)
+  const unconfirmed = await sluice(recover)
+  expect(unconfirmed.status).toBe(1)
+  expect(unconfirmed.stderr).toMatch(/up to offset \d+, epoch \d+.* The voters were 1, 2, 3\./)
+  expect(unconfirmed.stderr).toContain('Later metadata changes are lost')
+  expect(unconfirmed.stdout).toMatch(/^Nothing was changed\..*--yes/)
   const declined = await sluice(recover, { input: 'n\n', isTyped: true })
-  expect(declined).toMatchObject({ status: 1, stdout: unasked.stdout })
+  expect(declined).toMatchObject({ status: 1, stdout: unconfirmed.stdout })
   expect(declined.stderr).toContain('Continue with node 2 as the only voter? [y/N]')
-  const agreed = await sluice([...recover, '--json'], { input: 'y\n', isTyped: true })
-  expect(JSON.parse(agreed.stdout)).toMatchObject({ voters: [1, 2, 3], isRecovered: true })
+  const confirmed = await sluice([...recover, '--json'], { input: 'y\n', isTyped: true })
+  expect(JSON.parse(confirmed.stdout)).toMatchObject({ voters: [1, 2, 3], isRecovered: true })
   const forced = await sluice([...recover, '--yes'], { isTyped: true })
   expect(forced.status).toBe(0)
   expect(forced.stdout).toContain('Node 2 is the only voter now')
@@ -122,5 +122,5 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
 
   expect(await running.cluster.start(2)).toBe(true)
   expect((await quorum()).voters.map(({ id }) => id)).toEqual([2])
-  expect((await on('why', 'controller')).stdout).toContain('most voters were lost')
+  expect((await cli('why', 'controller')).stdout).toContain('most voters were lost')
 }, 200_000)

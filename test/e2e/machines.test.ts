@@ -5,10 +5,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { type LocalClusterStatus } from '../../src/app/local-cluster/local-cluster.ts'
 import { Client } from '../../src/app/sdk/index.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
-const soon = { timeout: 60_000, interval: 100 }
+const polling = { timeout: 60_000, interval: 100 }
 const recordCount = 40
 
 let running: TemporaryCluster
@@ -32,7 +32,7 @@ afterAll(async () => {
   await running[Symbol.asyncDispose]()
 })
 
-async function on(...args: readonly string[]): Promise<Ended> {
+async function cli(...args: readonly string[]): Promise<CommandResult> {
   return sluice(['--bootstrap', running.bootstrap, '--timeout', '60s', ...args])
 }
 
@@ -45,7 +45,7 @@ async function get(path: string): Promise<string> {
 }
 
 /** Returns the PID of broker 1001. */
-async function furtherPid(): Promise<number> {
+async function childPid(): Promise<number> {
   const parent = (await node())?.pid
   const rows = execFileSync('ps', ['-A', '-o', 'pid=,ppid='], { encoding: 'utf8' })
     .trim()
@@ -57,25 +57,25 @@ async function furtherPid(): Promise<number> {
 }
 
 /** A zombie process does not count as running. */
-function runs(pid: number): boolean {
+function isRunning(pid: number): boolean {
   const rows = execFileSync('ps', ['-A', '-o', 'pid=,stat='], { encoding: 'utf8' })
   return new RegExp(`^ *${pid} +[^Z ]`, 'm').test(rows)
 }
 
 async function countRecords(): Promise<number> {
-  return (await on('consume', 'orders')).stdout.trim().split('\n').length
+  return (await cli('consume', 'orders')).stdout.trim().split('\n').length
 }
 
 test('both brokers lead partitions, and count as one host', async () => {
-  const listed = JSON.parse((await on('broker', 'list', '--json')).stdout) as unknown
+  const listed = JSON.parse((await cli('broker', 'list', '--json')).stdout) as unknown
   const two = [expect.any(String), expect.any(String)] as unknown
   expect(listed).toMatchObject([
     { id: 1, machine: 1, leads: two, holds: two },
     { id: 1001, machine: 1, leads: two, holds: two },
   ])
-  const stop = await on('broker', 'safe-to-stop', '1')
+  const stop = await cli('broker', 'safe-to-stop', '1')
   expect(stop.stdout).toContain('orders-0, orders-1, orders-2, orders-3 would go offline')
-  expect((await on('broker', 'drain', '1')).status).toBe(1)
+  expect((await cli('broker', 'drain', '1')).status).toBe(1)
 })
 
 test('log verify reads the directories of both brokers', async () => {
@@ -94,24 +94,24 @@ test('the node’s metrics include both brokers', async () => {
 })
 
 test('a killed additional broker makes its node unready, and restarts with its records', async () => {
-  process.kill(await furtherPid(), 'SIGKILL')
-  await expect.poll(async () => get('/readyz'), soon).toContain('Broker 1001 of this node')
-  await expect.poll(async () => get('/readyz'), soon).toBe('ready\n')
+  process.kill(await childPid(), 'SIGKILL')
+  await expect.poll(async () => get('/readyz'), polling).toContain('Broker 1001 of this node')
+  await expect.poll(async () => get('/readyz'), polling).toBe('ready\n')
   expect(await countRecords()).toBe(recordCount)
 })
 
 test('no broker outlives its node, whether the node is killed or stopped', async () => {
-  const first = await furtherPid()
+  const first = await childPid()
   await running.cluster.kill(1)
-  await expect.poll(() => runs(first), soon).toBe(false)
+  await expect.poll(() => isRunning(first), polling).toBe(false)
   await running.cluster.start(1)
   expect(await countRecords()).toBe(recordCount)
 
-  expect((await on('broker', 'drain', '1001')).stdout).toContain(
+  expect((await cli('broker', 'drain', '1001')).stdout).toContain(
     'Broker 1001 is drained: it has no replicas',
   )
   expect(await countRecords()).toBe(recordCount)
-  const second = await furtherPid()
+  const second = await childPid()
   await running.cluster.stop(1)
-  expect(runs(second)).toBe(false)
+  expect(isRunning(second)).toBe(false)
 })

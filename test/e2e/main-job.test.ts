@@ -6,16 +6,16 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { complaintsOf, printReport } from '../../scripts/main-job/report.ts'
-import { type MainJobReport, runMainJob } from '../../scripts/main-job/run.ts'
+import { findViolations, formatReport } from '../../scripts/main-job/report.ts'
+import { type FailoverDemoReport, runFailoverDemo } from '../../scripts/main-job/run.ts'
 import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
 
 let parent = ''
-let report: MainJobReport
+let report: FailoverDemoReport
 
 beforeAll(async () => {
   parent = await mkdtemp(join(tmpdir(), 'sluice-main-job-'))
-  report = await runMainJob({
+  report = await runFailoverDemo({
     dir: join(parent, 'cluster'),
     ports: 'auto',
     recordsPerSecond: 20_000,
@@ -38,7 +38,7 @@ test('no acknowledged record is lost, misplaced, duplicated or reordered', () =>
 })
 
 test('every record is eventually acknowledged, with progress in each phase of the run', () => {
-  expect(complaintsOf(report)).toEqual([])
+  expect(findViolations(report)).toEqual([])
   expect(report.audit.acknowledgedCount).toBe(200_000)
 })
 
@@ -51,7 +51,7 @@ test('a leader and the active controller are killed, and leadership fails over',
 })
 
 test('the printed report shows these results', () => {
-  const table = printReport(report)
+  const table = formatReport(report)
   expect(table).toMatch(/lost +0\n/)
   expect(table).toMatch(/duplicates +0\n/)
   expect(table).toMatch(/order violations by first occurrence +0\n/)

@@ -92,34 +92,34 @@ test('the dashboard queries only metrics that exist', async () => {
 }, 120_000)
 
 /** Waits until the given alerts would fire. If the list is empty, waits until no alert would fire. */
-async function untilFiring(running: TemporaryCluster, wanted: readonly string[]): Promise<void> {
+async function untilFiring(running: TemporaryCluster, expected: readonly string[]): Promise<void> {
   const endAtMs = performance.now() + limitMs
   for (;;) {
     const text = await scrape(await running.cluster.status())
-    const firing = rules.filter(({ expr }) => holds(expr, text)).map(({ alert }) => alert)
+    const firing = rules.filter(({ expr }) => isFiring(expr, text)).map(({ alert }) => alert)
     const isDone =
-      wanted.length === 0 ? firing.length === 0 : wanted.every((one) => firing.includes(one))
+      expected.length === 0 ? firing.length === 0 : expected.every((one) => firing.includes(one))
     if (isDone) return
-    if (performance.now() > endAtMs) expect(firing).toEqual(wanted)
+    if (performance.now() > endAtMs) expect(firing).toEqual(expected)
     await pause(200)
   }
 }
 
 /** Evaluates an expression like `sum(metric) > 0` or `(sum(metric) or vector(0)) != 1`, as Prometheus would. */
-function holds(expression: string, text: string): boolean {
-  const [, fold, name = '', otherwise, comparison, bound] =
+function isFiring(expression: string, text: string): boolean {
+  const [, aggregation, name = '', otherwise, comparison, threshold] =
     /^\(?(sum|min|max)\((\w+)\)( or vector\(0\)\))? (>|<|!=) (\d+)$/.exec(expression) ?? []
   const values = [...text.matchAll(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, 'gm'))].map(
     ([, value]) => Number(value),
   )
-  if (fold === undefined) throw new Error(`unsupported alert expression: ${expression}`)
+  if (aggregation === undefined) throw new Error(`unsupported alert expression: ${expression}`)
   if (values.length === 0 && otherwise === undefined) return false
   const value =
-    fold === 'sum'
+    aggregation === 'sum'
       ? values.reduce((sum, each) => sum + each, 0)
-      : Math[fold as 'min' | 'max'](...values)
-  if (comparison === '!=') return value !== Number(bound)
-  return comparison === '>' ? value > Number(bound) : value < Number(bound)
+      : Math[aggregation as 'min' | 'max'](...values)
+  if (comparison === '!=') return value !== Number(threshold)
+  return comparison === '>' ? value > Number(threshold) : value < Number(threshold)
 }
 
 /** Returns the concatenated metrics of all running nodes. */

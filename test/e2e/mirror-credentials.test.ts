@@ -3,14 +3,14 @@ import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { Authority } from '../processes/certificates.ts'
+import { TestCa } from '../processes/certificates.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const password = 'MARKED secret'
 
 test('brokers resolve a referenced password and TLS key, store neither, and keep their metadata private', async () => {
-  using authority = new Authority()
+  using authority = new TestCa()
   const own = authority.issue('client', { subject: '/CN=client' })
   const passwordFile = join(authority.dir, 'password')
   writeFileSync(passwordFile, `${password}\n`)

@@ -10,22 +10,22 @@ import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
-import { Authority } from '../processes/certificates.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { TestCa } from '../processes/certificates.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const password = 'MARKED secret'
-const authority = new Authority()
-const own = authority.issue('client', { subject: '/CN=client' })
+const authority = new TestCa()
+const clientCert = authority.issue('client', { subject: '/CN=client' })
 const logged: unknown[] = []
 const printed: string[] = []
 let issuer: Server
 let tokenUrl: string
 let tokenCount = 0
-let isWithdrawn = false
-let old: TemporaryCluster
-let there: Client
-let here: TestCluster
+let isRevoked = false
+let source: TemporaryCluster
+let sourceClient: Client
+let target: TestCluster
 
 beforeAll(async () => {
   const keys = await generateKeyPair('ES256')
@@ -33,7 +33,7 @@ beforeAll(async () => {
   issuer = createServer(({ url, headers }, response) => {
     if (url === '/jwks') response.end(JSON.stringify({ keys: [key] }))
     else if (
-      isWithdrawn ||
+      isRevoked ||
       headers.authorization !== `Basic ${btoa(`admin:${encodeURIComponent(password)}`)}`
     )
       response.writeHead(401).end(JSON.stringify({ error: `not ${password}` }))
@@ -52,7 +52,7 @@ beforeAll(async () => {
   await new Promise<void>((resolve) => issuer.listen(0, '127.0.0.1', resolve))
   const origin = `http://127.0.0.1:${(issuer.address() as AddressInfo).port}`
   tokenUrl = `${origin}/token`
-  old = await startTemporaryCluster({
+  source = await startTemporaryCluster({
     nodeCount: 1,
     set: [
       'listener.security.protocol.map=CLIENT:SASL_SSL,CONTROLLER:SASL_SSL',
@@ -67,41 +67,41 @@ beforeAll(async () => {
     ],
   })
   const sasl = { username: 'admin', password }
-  const tls = { ca: authority.text, cert: readFileSync(own) }
-  there = new Client({ bootstrap: old.bootstrap, tls, sasl })
+  const tls = { ca: authority.text, cert: readFileSync(clientCert) }
+  sourceClient = new Client({ bootstrap: source.bootstrap, tls, sasl })
   const log = (...line: readonly unknown[]): void => {
     logged.push(line)
   }
   const logger = { debug: log, info: log, warn: log, error: log }
-  here = await TestCluster.start({ brokers: 1, ports: 'auto', logger })
-  await there.admin.createTopic('orders', {
+  target = await TestCluster.start({ brokers: 1, ports: 'auto', logger })
+  await sourceClient.admin.createTopic('orders', {
     config: { 'retention.ms': '123456789', 'compression.type': 'gzip' },
   })
-  await there.admin.users.set('ann', 'hers')
-  await there.admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1_000_000 })
+  await sourceClient.admin.users.set('ann', 'hers')
+  await sourceClient.admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1_000_000 })
 }, 240_000)
 
 afterAll(async () => {
-  await there.close()
-  await here.close()
-  await old[Symbol.asyncDispose]()
+  await sourceClient.close()
+  await target.close()
+  await source[Symbol.asyncDispose]()
   issuer.close()
   authority[Symbol.dispose]()
 })
 
-async function run(...words: readonly string[]): Promise<Ended> {
-  const ended = await sluice([...words, '--bootstrap', here.bootstrap])
-  printed.push(ended.stdout, ended.stderr)
-  return ended
+async function run(...words: readonly string[]): Promise<CommandResult> {
+  const result = await sluice([...words, '--bootstrap', target.bootstrap])
+  printed.push(result.stdout, result.stderr)
+  return result
 }
 
 /** Writes a Kafka client properties file for the source cluster, and returns the option that refers to it. */
 function from(changes: Readonly<Record<string, string>> = {}): readonly string[] {
   const properties = {
-    'bootstrap.servers': old.bootstrap,
+    'bootstrap.servers': source.bootstrap,
     'security.protocol': 'SASL_SSL',
     'ssl.truststore.location': authority.file,
-    'ssl.keystore.location': own,
+    'ssl.keystore.location': clientCert,
     'sasl.mechanism': 'SCRAM-SHA-512',
     'sasl.jaas.config': `ScramLoginModule required username="admin" password="${password}";`,
     ...changes,
@@ -116,7 +116,7 @@ function from(changes: Readonly<Record<string, string>> = {}): readonly string[]
   return ['--from-config', file]
 }
 
-function byToken(secret: string): Readonly<Record<string, string>> {
+function oauthProperties(secret: string): Readonly<Record<string, string>> {
   return {
     'sasl.mechanism': 'OAUTHBEARER',
     'sasl.oauthbearer.token.endpoint.url': tokenUrl,
@@ -135,7 +135,7 @@ test('a misconfigured source is rejected with advice on what to change', async (
       /sasl.jaas.config is malformed/,
     ],
     [
-      byToken('MARKED not'),
+      oauthProperties('MARKED not'),
       /token endpoint of the source rejected the client admin \(status 401\)/,
     ],
     [{ 'sasl.mechanism': 'GSSAPI' }, /cannot authenticate with GSSAPI/],
@@ -150,7 +150,7 @@ test('a misconfigured source is rejected with advice on what to change', async (
   }
   const impossible = await run('doctor', 'migrate', ...from(), '--except', 'a;b')
   expect(impossible.stderr).toContain('No topic can match a;b')
-  const itself = await run('mirror', 'start', '--from', here.bootstrap, '--topics', '.*')
+  const itself = await run('mirror', 'start', '--from', target.bootstrap, '--topics', '.*')
   expect(itself.stderr).toContain('is this cluster itself')
   expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
 })
@@ -163,8 +163,8 @@ test('a topic migrates with its group under every SASL mechanism, and migrates b
   )
   const quotas = 'Quotas are not copied: 1, the first of user ann.'
   expect(doctor.stdout).toContain(quotas)
-  const producer = there.producer()
-  const mechanisms = [{}, { 'sasl.mechanism': 'PLAIN' }, byToken(password)]
+  const producer = sourceClient.producer()
+  const mechanisms = [{}, { 'sasl.mechanism': 'PLAIN' }, oauthProperties(password)]
   for (const [index, properties] of mechanisms.entries()) {
     const started = await run('mirror', 'start', ...from(properties), '--topics', 'ord.*')
     expect(started.stdout).toContain(': orders.')
@@ -185,13 +185,13 @@ test('a topic migrates with its group under every SASL mechanism, and migrates b
   const countBefore = tokenCount
   await expect.poll(() => tokenCount, { timeout: 60_000 }).toBeGreaterThan(countBefore)
   // The token endpoint rejects the running mirror's credentials, and echoes the password in its response.
-  isWithdrawn = true
+  isRevoked = true
   expect((await run('mirror', 'status')).stderr).toContain('rejected the client admin')
   await expect.poll(() => JSON.stringify(logged), { timeout: 60_000 }).toContain('"mirror-waits"')
-  isWithdrawn = false
-  await there.admin.groups.resetOffsets('billing', { offset: 2 }, { topic: 'orders' })
+  isRevoked = false
+  await sourceClient.admin.groups.resetOffsets('billing', { offset: 2 }, { topic: 'orders' })
   expect(
-    (await sluice(['produce', 'orders', '--bootstrap', here.bootstrap], { input: 'early\n' }))
+    (await sluice(['produce', 'orders', '--bootstrap', target.bootstrap], { input: 'early\n' }))
       .stderr,
   ).toContain('read-only mirror')
   await run('metadata', 'tree')
@@ -203,18 +203,18 @@ test('a topic migrates with its group under every SASL mechanism, and migrates b
     expect.stringMatching(/^Promoted: orders. Nothing was left behind/),
   ])
   expect(promoted.stdout).toContain(quotas)
-  await sluice(['produce', 'orders', '--bootstrap', here.bootstrap], { input: 'new\n' })
+  await sluice(['produce', 'orders', '--bootstrap', target.bootstrap], { input: 'new\n' })
   expect((await run('consume', 'orders', '--group', 'billing', '--max', '2')).stdout).toBe(
     'old 2\nnew\n',
   )
   expect((await run('metadata', 'cat', '/configs/topic/orders')).stdout).toContain('123456789')
   expect(JSON.stringify([printed, logged])).not.toContain('MARKED')
 
-  await there.admin.deleteTopic('orders')
-  await there.admin.mirrors.start({ from: here.bootstrap, topics: 'orders' })
-  const back = await there.admin.mirrors.promote()
+  await sourceClient.admin.deleteTopic('orders')
+  await sourceClient.admin.mirrors.start({ from: target.bootstrap, topics: 'orders' })
+  const back = await sourceClient.admin.mirrors.promote()
   expect(back.topics[0]?.partitions).toMatchObject([{ endOffset: 5, sourceEndOffset: 5 }])
   expect(
-    (await there.admin.groups.describe('billing')).partitions[0]?.committed,
+    (await sourceClient.admin.groups.describe('billing')).partitions[0]?.committed,
   ).toBeGreaterThanOrEqual(5)
 })

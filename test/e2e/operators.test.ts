@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 
 let running: TestCluster
 let client: Client
@@ -17,7 +17,7 @@ afterAll(async () => {
   await running.close()
 })
 
-async function on(...args: readonly string[]): Promise<Ended> {
+async function cli(...args: readonly string[]): Promise<CommandResult> {
   return sluice([...args, '--bootstrap', running.bootstrap])
 }
 
@@ -29,7 +29,7 @@ test('group offsets can be reset to earliest, latest, an offset or a time, or sh
     await producer.send('orders', { value: Buffer.from('v'), timestampMs: startMs + index * 1000 })
   const reset = async (...to: readonly string[]): Promise<unknown> => {
     const args = ['group', 'reset-offsets', 'billing', '--topic', 'orders', '--json']
-    const { stdout, stderr } = await on(...args, ...to)
+    const { stdout, stderr } = await cli(...args, ...to)
     return stdout === '' ? stderr : JSON.parse(stdout)
   }
   const moved = (from: number | null, to: number) => [{ topic: 'orders', partition: 0, from, to }]
@@ -40,7 +40,7 @@ test('group offsets can be reset to earliest, latest, an offset or a time, or sh
   expect(await reset('--to', '6')).toEqual(moved(4, 6))
   expect(await reset('--to', 'earliest')).toEqual(moved(6, 0))
   expect(await reset('--to', 'somewhere')).toContain('--to takes earliest, latest, an offset')
-  const unknown = await on('group', 'reset-offsets', 'typo', '--to', 'earliest')
+  const unknown = await cli('group', 'reset-offsets', 'typo', '--to', 'earliest')
   expect(unknown).toMatchObject({
     status: 1,
     stderr: expect.stringContaining('--topic') as unknown,
@@ -52,17 +52,17 @@ test('a group is consumed, described, explained and deleted without disturbing a
   await using producer = client.producer()
   const send = async (value: string) => producer.send('parcels', { value: Buffer.from(value) })
   for (const value of ['a', 'b', 'c']) await send(value)
-  const first = await on('consume', 'parcels', '--group', 'packing', '--max', '2')
+  const first = await cli('consume', 'parcels', '--group', 'packing', '--max', '2')
   expect(first).toMatchObject({ status: 0, stdout: 'a\nb\n' })
   const lag = async (): Promise<unknown> =>
-    JSON.parse((await on('group', 'lag', 'packing', '--json')).stdout)
+    JSON.parse((await cli('group', 'lag', 'packing', '--json')).stdout)
   const position = { topic: 'parcels', partition: 0, committed: 2 }
   expect(await lag()).toEqual([{ ...position, end: 3, lag: 1, member: null }])
 
   const member = client.consumer({ group: 'packing' })
   const reading = member.subscribe('parcels')
   expect((await reading.next()).value).toMatchObject({ offset: 2 })
-  const { stdout } = await on('group', 'describe', 'packing', '--json')
+  const { stdout } = await cli('group', 'describe', 'packing', '--json')
   expect(JSON.parse(stdout)).toMatchObject({
     group: 'packing',
     state: 'Stable',
@@ -70,22 +70,22 @@ test('a group is consumed, described, explained and deleted without disturbing a
     members: [{ clientId: 'payer', assignment: [{ topic: 'parcels', partition: 0 }] }],
     partitions: [{ ...position, lag: 1 }],
   })
-  expect((await on('group', 'list')).stdout).toMatch(/^packing +consumer +Stable$/m)
+  expect((await cli('group', 'list')).stdout).toMatch(/^packing +consumer +Stable$/m)
   for (const change of [
     ['delete', 'packing'],
     ['reset-offsets', 'packing', '--to', 'earliest'],
     ['delete-offsets', 'packing', 'parcels'],
   ]) {
-    const rejected = await on('group', ...change)
+    const rejected = await cli('group', ...change)
     expect(rejected).toMatchObject({ status: 1, stdout: '' })
     expect(rejected.stderr).toMatch(/[Ss]top them first/)
   }
   await member.close()
   expect(await lag()).toEqual([{ ...position, end: 3, lag: 1, member: null }])
-  const why = (await on('why', 'group', 'packing')).stdout
+  const why = (await cli('why', 'group', 'packing')).stdout
   expect(why).toMatch(/joined[^]*because it left/)
-  expect(await on('group', 'delete', 'packing')).toMatchObject({ status: 0 })
-  const gone = await on('group', 'describe', 'packing')
+  expect(await cli('group', 'delete', 'packing')).toMatchObject({ status: 0 })
+  const gone = await cli('group', 'describe', 'packing')
   expect(gone).toMatchObject({ status: 1, stderr: 'sluice: There is no group packing.\n' })
 }, 100_000)
 
@@ -103,34 +103,34 @@ test('a hanging transaction is found, aborted and explained', async () => {
   await using other = client.producer()
   await other.send('debits', { value: Buffer.from('whole') })
   const find = ['transaction', 'find-hanging', '--longer-than', '1ms', '--json']
-  expect(JSON.parse((await on(...find)).stdout)).toMatchObject([{ transactionalId: 'transfers' }])
-  expect((await on('transaction', 'list', '--state', 'ongoing')).stdout).toMatch(
+  expect(JSON.parse((await cli(...find)).stdout)).toMatchObject([{ transactionalId: 'transfers' }])
+  expect((await cli('transaction', 'list', '--state', 'ongoing')).stdout).toMatch(
     /^transfers +ongoing/m,
   )
   const described: unknown = JSON.parse(
-    (await on('transaction', 'describe', 'transfers', '--json')).stdout,
+    (await cli('transaction', 'describe', 'transfers', '--json')).stdout,
   )
   expect(described).toMatchObject({
     state: 'ongoing',
     partitions: [expect.stringMatching(/^debits-/)],
   })
-  const misspelt = await on('transaction', 'abort', 'transfer')
+  const misspelt = await cli('transaction', 'abort', 'transfer')
   expect(misspelt).toMatchObject({
     status: 1,
     stderr: 'sluice: No producer has initialized the transactional ID “transfer”.\n',
   })
-  expect((await on('transaction', 'abort', 'transfers')).stdout).toContain('is aborted')
-  const again = await on('transaction', 'abort', 'transfers')
+  expect((await cli('transaction', 'abort', 'transfers')).stdout).toContain('is aborted')
+  const again = await cli('transaction', 'abort', 'transfers')
   expect(again).toMatchObject({ status: 0, stdout: 'transfers has no open transaction.\n' })
-  expect(JSON.parse((await on(...find)).stdout)).toEqual([])
-  const read = await on('consume', 'debits', '--from', 'beginning', '--max', '1')
+  expect(JSON.parse((await cli(...find)).stdout)).toEqual([])
+  const read = await cli('consume', 'debits', '--from', 'beginning', '--max', '1')
   expect(read.stdout).toBe('whole\n')
-  expect((await on('why', 'transaction', 'transfers')).stdout).toContain('because an operator')
+  expect((await cli('why', 'transaction', 'transfers')).stdout).toContain('because an operator')
 }, 100_000)
 
 test('doctor --no-loss fails with status 1 on a single-node cluster', async () => {
   await client.admin.createTopic('alone')
-  const { status, stdout } = await on('doctor', '--no-loss', 'alone')
+  const { status, stdout } = await cli('doctor', '--no-loss', 'alone')
   expect(status).toBe(1)
   expect(stdout).toMatch(/^BAD {2}Topic alone has a partition with only 1 replica/)
 }, 100_000)

@@ -12,7 +12,7 @@ import { asFiles, snippetsOf } from '../snippets.ts'
 test('scheduled records can be sent, listed, delivered early, deleted and retried', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
-  const on = async (...args: string[]): ReturnType<typeof sluice> =>
+  const cli = async (...args: string[]): ReturnType<typeof sluice> =>
     sluice([...args, '--bootstrap', bootstrap], { input: 'call ann\ncall bob\n' })
   await using client = new Client({ bootstrap })
   const { admin } = client
@@ -26,27 +26,27 @@ test('scheduled records can be sent, listed, delivered early, deleted and retrie
   expect(printed).toEqual(['true', 'your tea is ready'])
 
   await admin.createTopic('calls', { partitions: 1 })
-  expect(await on('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })
-  const { stdout } = await on('queue', 'list', 'calls')
+  expect(await cli('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })
+  const { stdout } = await cli('queue', 'list', 'calls')
   expect(stdout).toContain('calls has 2 scheduled records.')
   const [ann = '', bob = ''] = stdout.match(/^\d+-\d+(?= .* call )/gm) ?? []
-  expect((await on('queue', 'retry', 'calls', ann)).stdout).toBe('1 record sent again.\n')
+  expect((await cli('queue', 'retry', 'calls', ann)).stdout).toBe('1 record sent again.\n')
   const first = await client.consumer({ from: 'earliest' }).subscribe('calls').next()
   expect(first.value).toMatchObject({ value: new TextEncoder().encode('call ann') })
-  const late = await on('queue', 'delete', 'calls', ann, bob)
+  const late = await cli('queue', 'delete', 'calls', ann, bob)
   expect(late).toMatchObject({ status: 1, stdout: '1 record deleted.\n' })
   expect(late.stderr).toContain('1 of 2 IDs not found')
 
   // `dlq` does not affect scheduled records, but `scheduled` does.
-  expect(await on('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })
-  const listed = JSON.parse((await on('scheduled', 'list', 'calls', '--json')).stdout) as {
+  expect(await cli('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })
+  const listed = JSON.parse((await cli('scheduled', 'list', 'calls', '--json')).stdout) as {
     records: { scheduleId: string }[]
   }
   const [one = '', other = ''] = listed.records.map(({ scheduleId }) => scheduleId)
-  expect(await on('dlq', 'delete', 'calls', one)).toMatchObject({ status: 1 })
-  expect(await on('dlq', 'retry', 'calls', other)).toMatchObject({ status: 1 })
-  expect((await on('scheduled', 'cancel', 'calls', one)).stdout).toBe('1 record cancelled.\n')
-  expect((await on('scheduled', 'deliver', 'calls', other)).stdout).toBe('1 record due now.\n')
+  expect(await cli('dlq', 'delete', 'calls', one)).toMatchObject({ status: 1 })
+  expect(await cli('dlq', 'retry', 'calls', other)).toMatchObject({ status: 1 })
+  expect((await cli('scheduled', 'cancel', 'calls', one)).stdout).toBe('1 record cancelled.\n')
+  expect((await cli('scheduled', 'deliver', 'calls', other)).stdout).toBe('1 record due now.\n')
 
   // The delay must outlast the topic deletion even on a busy host. A record of a deleted topic cannot be delivered
   // early.
@@ -55,19 +55,19 @@ test('scheduled records can be sent, listed, delivered early, deleted and retrie
   await vi.waitFor(async () => {
     expect(await admin.scheduled.counts()).toMatchObject([{ deadCount: 1 }])
   }, 60_000)
-  expect(JSON.parse((await on('queue', 'list', 'calls', '--json')).stdout)).toMatchObject({
+  expect(JSON.parse((await cli('queue', 'list', 'calls', '--json')).stdout)).toMatchObject({
     waiting: { count: 0 },
     dead: {
       reasons: [{ reason: 'the topic calls was deleted' }],
       letters: [{ value: 'too late' }],
     },
   })
-  expect(JSON.parse((await on('dlq', 'list', 'calls', '--json')).stdout)).toMatchObject({
+  expect(JSON.parse((await cli('dlq', 'list', 'calls', '--json')).stdout)).toMatchObject({
     count: 1,
     letters: [{ value: 'too late' }],
   })
-  const unasked = await on('queue', 'delete', 'calls', '--all')
-  expect(unasked.stderr).toContain('This deletes 1 dead-letter record of calls: add --yes.')
+  const unconfirmed = await cli('queue', 'delete', 'calls', '--all')
+  expect(unconfirmed.stderr).toContain('This deletes 1 dead-letter record of calls: add --yes.')
   await admin.createTopic('calls')
-  expect((await on('queue', 'retry', 'calls', '--all')).stdout).toBe('1 record sent again.\n')
+  expect((await cli('queue', 'retry', 'calls', '--all')).stdout).toBe('1 record sent again.\n')
 })

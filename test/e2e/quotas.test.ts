@@ -14,11 +14,11 @@ const recordCount = 12
 test('a client over its quota is throttled, over gRPC and over the Kafka protocol', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
-  const on = async (...args: string[]): Promise<string> =>
+  const cli = async (...args: string[]): Promise<string> =>
     (await sluice([...args, '--bootstrap', bootstrap])).stdout
-  await on('topic', 'create', 't', '--partitions', '1')
-  await on('config', 'set', 'client', 'slow', `producer_byte_rate=${bytesPerSecond}`)
-  expect(await on('config', 'get', 'clients')).toMatch(/slow +producer_byte_rate +200000/)
+  await cli('topic', 'create', 't', '--partitions', '1')
+  await cli('config', 'set', 'client', 'slow', `producer_byte_rate=${bytesPerSecond}`)
+  expect(await cli('config', 'get', 'clients')).toMatch(/slow +producer_byte_rate +200000/)
 
   const overGrpc = async (): Promise<number> => {
     await using client = new Client({ bootstrap, clientId: 'slow' })
@@ -46,21 +46,21 @@ test('a client over its quota is throttled, over gRPC and over the Kafka protoco
 test('the SDK, a Kafka client and the CLI see the same user and IP quotas', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
-  const on = async (...args: string[]): Promise<string> => {
-    const ended = await sluice([...args, '--bootstrap', bootstrap])
-    expect(ended).toMatchObject({ status: 0 })
-    return ended.stdout
+  const cli = async (...args: string[]): Promise<string> => {
+    const result = await sluice([...args, '--bootstrap', bootstrap])
+    expect(result).toMatchObject({ status: 0 })
+    return result.stdout
   }
   const set = ['quota', 'set']
-  await on(...set, 'user', 'ann', 'client', 'reports', 'consumer_byte_rate=4194304')
-  await on(...set, 'users', 'request_percentage=12.5')
-  await on(...set, 'ip', '10.0.0.1', 'connection_creation_rate=5')
+  await cli(...set, 'user', 'ann', 'client', 'reports', 'consumer_byte_rate=4194304')
+  await cli(...set, 'users', 'request_percentage=12.5')
+  await cli(...set, 'ip', '10.0.0.1', 'connection_creation_rate=5')
   const wrong = await sluice([...set, 'ip', 'x', 'producer_byte_rate=1', '--bootstrap', bootstrap])
   expect(wrong.stderr).toContain('"x" is not an IP address')
 
   await using client = new Client({ bootstrap })
   await client.admin.quotas.set({ clientId: 'billing' }, { producer_byte_rate: 1000 })
-  const owned = [
+  const expected = [
     { clientId: 'billing', quotas: { producer_byte_rate: 1000 } },
     { ip: '10.0.0.1', quotas: { connection_creation_rate: 5 } },
     { user: '', quotas: { request_percentage: 12.5 } },
@@ -68,11 +68,11 @@ test('the SDK, a Kafka client and the CLI see the same user and IP quotas', asyn
   ]
   const byText = (one: object, other: object): number =>
     JSON.stringify(one) < JSON.stringify(other) ? -1 : 1
-  expect((await client.admin.quotas.list()).toSorted(byText)).toEqual(owned)
+  expect((await client.admin.quotas.list()).toSorted(byText)).toEqual(expected)
   expect([...(await client.admin.describeClientQuotas()).keys()]).toEqual(['billing'])
-  const listed = JSON.parse(await on('quota', 'list', 'user', 'ann', '--json')) as unknown
-  expect(listed).toEqual([owned[3]])
-  expect(await on('metadata', 'tree')).toContain('ann/client/reports')
+  const listed = JSON.parse(await cli('quota', 'list', 'user', 'ann', '--json')) as unknown
+  expect(listed).toEqual([expected[3]])
+  expect(await cli('metadata', 'tree')).toContain('ann/client/reports')
 
   const admin = new Admin({ clientId: 'admin', bootstrapBrokers: [bootstrap] })
   const ofUsers = async (strict: boolean): Promise<readonly unknown[]> => {
@@ -97,7 +97,7 @@ test('the SDK, a Kafka client and the CLI see the same user and IP quotas', asyn
     expect(found).toHaveLength(validateOnly ? 4 : 5)
   }
   await admin.close()
-  await on('quota', 'unset', 'user', 'ann', 'controller_mutation_rate')
+  await cli('quota', 'unset', 'user', 'ann', 'controller_mutation_rate')
   expect(await client.admin.quotas.list()).toHaveLength(4)
 })
 
@@ -107,10 +107,10 @@ test('controller_mutation_rate throttles topic creation until the quota is remov
   await using client = new Client({ bootstrap })
   await client.admin.quotas.set({ user: 'ANONYMOUS' }, { controller_mutation_rate: 2 })
   const admin = new Admin({ clientId: 'admin', bootstrapBrokers: [bootstrap], retries: 0 })
-  const make = async (topic: string): Promise<unknown> =>
+  const create = async (topic: string): Promise<unknown> =>
     admin.createTopics({ topics: [topic], partitions: 30, replicas: 1 })
-  await make('first')
-  await expect(make('second')).rejects.toThrow()
+  await create('first')
+  await expect(create('second')).rejects.toThrow()
   await admin.close()
   const rejected = client.admin.createTopic('third', { partitions: 1, timeoutMs: 1000 })
   await expect(rejected).rejects.toMatchObject({ code: 'THROTTLED' })

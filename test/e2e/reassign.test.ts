@@ -3,10 +3,10 @@ import kafkajs from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 
 /** A broker may apply a change shortly after the controller has acknowledged it. */
-const soon = { timeout: 30_000 }
+const polling = { timeout: 30_000 }
 
 let running: TestCluster
 let client: Client
@@ -21,7 +21,7 @@ afterAll(async () => {
   await running.close()
 })
 
-async function on(args: readonly string[], input = ''): Promise<Ended> {
+async function cli(args: readonly string[], input = ''): Promise<CommandResult> {
   return sluice(['--bootstrap', running.bootstrap, '--timeout', '60s', ...args], { input })
 }
 
@@ -38,7 +38,7 @@ test('a plan balances a topic over four brokers, and is applied while records ar
   const sent = Array.from({ length: 100 }, async (_, key) =>
     producer.send('orders', { key: Buffer.from(`${key}`), value: Buffer.from(`${key}`) }),
   )
-  const planned = await on(['reassign', 'plan', '--topics', 'orders', '--json'])
+  const planned = await cli(['reassign', 'plan', '--topics', 'orders', '--json'])
   const plan = JSON.parse(planned.stdout) as { readonly brokers: readonly unknown[] }
   expect(plan.brokers).toEqual([
     { id: 1, replicas: { now: 4, then: 3 }, leaders: { now: 4, then: 1 } },
@@ -46,14 +46,14 @@ test('a plan balances a topic over four brokers, and is applied while records ar
     { id: 3, replicas: { now: 4, then: 3 }, leaders: { now: 0, then: 1 } },
     { id: 4, replicas: { now: 0, then: 3 }, leaders: { now: 0, then: 1 } },
   ])
-  const applied = await on(['reassign', 'apply', '-', '--wait'], planned.stdout)
+  const applied = await cli(['reassign', 'apply', '-', '--wait'], planned.stdout)
   expect(applied).toMatchObject({ status: 0, stdout: '3 of 3 partitions have moved.\n' })
   await Promise.all(sent)
   const leaders = async () => (await replicasOf('orders')).map(([first]) => first).toSorted()
-  await expect.poll(leaders, soon).toEqual([1, 2, 3, 4])
-  const read = await on(['consume', 'orders', '--from', 'beginning', '--until', 'end'])
+  await expect.poll(leaders, polling).toEqual([1, 2, 3, 4])
+  const read = await cli(['consume', 'orders', '--from', 'beginning', '--until', 'end'])
   expect(read.stdout.trim().split('\n')).toHaveLength(100)
-  const even = await on(['reassign', 'plan', '--topics', 'orders'])
+  const even = await cli(['reassign', 'plan', '--topics', 'orders'])
   expect(even.stdout).toBe('Replicas and leaders are spread evenly: there is nothing to move.\n')
 }, 100_000)
 
@@ -62,17 +62,17 @@ test('a throttle applies to all brokers, overriding their own settings, until it
   await client.admin.alterConfig({ type: 'broker', name: '2' }, { [key]: '1000' })
   const plan = { partitions: [{ topic: 'orders', partition: 0, replicas: [1, 2, 3] }] }
   const args = ['reassign', 'apply', '-', '--wait', '--throttle', '50MB']
-  expect(await on(args, JSON.stringify(plan))).toMatchObject({ status: 0 })
+  expect(await cli(args, JSON.stringify(plan))).toMatchObject({ status: 0 })
   const rates = async () => {
-    const { stdout } = await on(['reassign', 'throttle', '--json'])
+    const { stdout } = await cli(['reassign', 'throttle', '--json'])
     return JSON.parse(stdout) as unknown
   }
   const all = (rate: number | null) =>
     [1, 2, 3, 4].map((broker) => ({ broker, sends: rate, fetches: rate }))
-  await expect.poll(rates, soon).toEqual(all(50_000_000))
-  const lifted = await on(['reassign', 'throttle', 'none'])
+  await expect.poll(rates, polling).toEqual(all(50_000_000))
+  const lifted = await cli(['reassign', 'throttle', 'none'])
   expect(lifted.stdout).toBe('Reassignments are not throttled.\n')
-  await expect.poll(rates, soon).toEqual(all(null))
+  await expect.poll(rates, polling).toEqual(all(null))
 }, 100_000)
 
 test('KafkaJS reassigns a partition', async () => {
@@ -81,11 +81,11 @@ test('KafkaJS reassigns a partition', async () => {
   const admin = kafka.admin()
   await admin.connect()
   const partitionAssignment = [{ partition: 0, replicas: [2, 3, 4] }]
-  const moves = [{ topic: 'letters', partitionAssignment }]
-  await admin.alterPartitionReassignments({ topics: moves, timeout: 60_000 })
+  const reassignments = [{ topic: 'letters', partitionAssignment }]
+  await admin.alterPartitionReassignments({ topics: reassignments, timeout: 60_000 })
   const topics = [{ topic: 'letters', partitions: [0] }]
   expect(await admin.listPartitionReassignments({ topics })).toHaveProperty('topics')
-  await expect.poll(async () => replicasOf('letters'), soon).toEqual([[2, 3, 4]])
+  await expect.poll(async () => replicasOf('letters'), polling).toEqual([[2, 3, 4]])
   await admin.disconnect()
 }, 100_000)
 
@@ -93,21 +93,21 @@ test('a reassignment to a broker that is down is listed, and can be cancelled', 
   await client.admin.createTopic('parcels', { assignments: [[1, 2, 3]] })
   await running.kill(4)
   const plan = { partitions: [{ topic: 'parcels', partition: 0, replicas: [4, 2, 3] }] }
-  const begun = await on(['reassign', 'apply', '-'], JSON.stringify(plan))
-  expect(begun).toMatchObject({ status: 0, stdout: '1 of 1 partitions are being reassigned.\n' })
-  const late = await on(
+  const started = await cli(['reassign', 'apply', '-'], JSON.stringify(plan))
+  expect(started).toMatchObject({ status: 0, stdout: '1 of 1 partitions are being reassigned.\n' })
+  const late = await cli(
     ['reassign', 'apply', '-', '--wait', '--timeout', '1s'],
     JSON.stringify(plan),
   )
   expect(late).toMatchObject({ status: 3, stdout: '' })
-  const { stdout } = await on(['reassign', 'status', '--json'])
+  const { stdout } = await cli(['reassign', 'status', '--json'])
   expect(JSON.parse(stdout)).toMatchObject([
     { topic: 'parcels', partition: 0, from: [1, 2, 3], to: [4, 2, 3], copies: [{ broker: 4 }] },
   ])
-  expect((await on(['reassign', 'cancel', 'parcels-0'])).status).toBe(0)
-  expect((await on(['reassign', 'status'])).stdout).toBe('No reassignment is in progress.\n')
-  await expect.poll(async () => replicasOf('parcels'), soon).toEqual([[1, 2, 3]])
-  const again = await on(['reassign', 'cancel', 'parcels-0'])
+  expect((await cli(['reassign', 'cancel', 'parcels-0'])).status).toBe(0)
+  expect((await cli(['reassign', 'status'])).stdout).toBe('No reassignment is in progress.\n')
+  await expect.poll(async () => replicasOf('parcels'), polling).toEqual([[1, 2, 3]])
+  const again = await cli(['reassign', 'cancel', 'parcels-0'])
   expect(again).toMatchObject({ status: 1 })
   expect(again.stdout).toMatch(/parcels-0 has no reassignment in progress to cancel/)
   await running.start(4)
@@ -140,26 +140,26 @@ test('invalid plans, unknown brokers and unknown topics are reported', async () 
     [['throttle', 'fast'], '', 2, /such as 50MB, or none, not 'fast'/],
   ]
   for (const [args, input, status, stderr] of mistakes) {
-    const ended = await on(['reassign', ...args], input)
-    expect(ended).toMatchObject({ status, stdout: '' })
-    expect(ended.stderr).toMatch(stderr)
+    const result = await cli(['reassign', ...args], input)
+    expect(result).toMatchObject({ status, stdout: '' })
+    expect(result.stderr).toMatch(stderr)
   }
 }, 100_000)
 
 test('a drained broker gets no new replicas, and is unregistered after it stops', async () => {
   await client.admin.createTopic('stamps', { assignments: [[4, 1, 2]] })
-  const drained = await on(['broker', 'drain', '4'])
+  const drained = await cli(['broker', 'drain', '4'])
   expect(drained.stdout).toBe('Broker 4 is drained: it has no replicas and gets no new ones.\n')
   await client.admin.createTopic('coins', { partitions: 4, replicationFactor: 3 })
-  await expect.poll(async () => (await replicasOf('coins')).flat(), soon).not.toContain(4)
-  expect((await on(['broker', 'list'])).stdout).toMatch(/^4 +draining .* 0 +0 /m)
-  const tooMany = await on(['broker', 'drain', '3'])
+  await expect.poll(async () => (await replicasOf('coins')).flat(), polling).not.toContain(4)
+  expect((await cli(['broker', 'list'])).stdout).toMatch(/^4 +draining .* 0 +0 /m)
+  const tooMany = await cli(['broker', 'drain', '3'])
   expect(tooMany).toMatchObject({ status: 1, stdout: '' })
   expect(tooMany.stderr).toMatch(/3 replicas, which need 3 brokers, but only 2 can host replicas/)
-  const leaving = on(['broker', 'decommission', '4'])
+  const leaving = cli(['broker', 'decommission', '4'])
   await running.kill(4)
   expect((await leaving).stdout).toBe('Broker 4 has left the cluster.\n')
   await expect
-    .poll(async () => (await client.admin.describeCluster()).brokers, soon)
+    .poll(async () => (await client.admin.describeCluster()).brokers, polling)
     .toHaveLength(3)
 }, 100_000)

@@ -1,7 +1,7 @@
 /** Responses to a user with few ACLs name only the resources that the user may describe. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { untilBrokersKnow } from '../processes/brokers-know.ts'
+import { waitForMetadata } from '../processes/brokers-know.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
@@ -32,7 +32,7 @@ beforeAll(async () => {
     { principal, resourceType: 'topic', name: 'orders', operation: 'delete' },
     { principal, resourceType: 'group', name: '*', operation: 'describe' },
   ])
-  await untilBrokersKnow(root)
+  await waitForMetadata(root)
   ann = new Client({ bootstrap, sasl: { username: 'ann', password } })
 })
 

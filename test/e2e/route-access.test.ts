@@ -9,17 +9,17 @@ import { configFileOf, logFileOf } from '../../src/app/local-cluster/node-proces
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { families } from '../../src/app/web/families.ts'
 import { type EndpointName } from '../../src/core/web/endpoints.ts'
-import { untilBrokersKnow } from '../processes/brokers-know.ts'
+import { waitForMetadata } from '../processes/brokers-know.ts'
 import { sluice } from '../processes/command.ts'
 import { freePort } from '../processes/free-port.ts'
 import {
-  patientQuorum,
+  longFetchTimeout,
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
 
 const secret = 'sEcReTmArK'
-const soon = { timeout: 60_000, interval: 200 }
+const polling = { timeout: 60_000, interval: 200 }
 const proxied = { 'x-forwarded-for': '192.0.2.1' }
 const as = (user: string): Record<string, string> => ({
   authorization: `Basic ${btoa(`${user}:${secret}`)}`,
@@ -36,7 +36,7 @@ let admin: Client
 beforeAll(async () => {
   const set = [
     ...security,
-    patientQuorum,
+    longFetchTimeout,
     'listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
     'super.users=User:admin',
     'sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER',
@@ -61,7 +61,7 @@ beforeAll(async () => {
     { principal: 'User:limited', operation: 'write', resourceType: 'topic', name: '*' },
   ])
   await admin.admin.quotas.set({ user: 'limited' }, { producer_byte_rate: 20_000 })
-  await untilBrokersKnow(admin)
+  await waitForMetadata(admin)
 })
 
 afterAll(async () => {
@@ -205,7 +205,7 @@ test('rate and lag history count only the topics that the viewer may describe', 
     return [...lag, ...rate].filter((point) => point > 0.001)
   }
   for (const query of ['?range=recent&group=hidden', '?range=recent']) {
-    await expect.poll(async () => positive('admin', query), soon).not.toEqual([])
+    await expect.poll(async () => positive('admin', query), polling).not.toEqual([])
     expect(await positive('viewer', query), query).toEqual([])
   }
 })
@@ -229,7 +229,7 @@ test('OAuth without an expected audience is a warning at start and a finding of 
 })
 
 test('an open node serves its heap to local callers until it may hold a secret, and stays usable while it is secured', async () => {
-  await using cluster = await startTemporaryCluster({ nodeCount: 1, set: [patientQuorum] })
+  await using cluster = await startTemporaryCluster({ nodeCount: 1, set: [longFetchTimeout] })
   await using client = new Client({ bootstrap: cluster.bootstrap, requestTimeoutMs: 60_000 })
   const statusOf = async (path: string, headers = {}): Promise<number> =>
     (await call(get(path), headers, { cluster })).status
@@ -259,7 +259,7 @@ test('an open node serves its heap to local callers until it may hold a secret, 
   ]
   await appendFile(configFileOf(dir), `\n${firstRound.join('\n')}\n`)
   await cluster.cluster.start(1)
-  await expect.poll(async () => statusOf('/subjects', proxied), soon).toBe(200)
+  await expect.poll(async () => statusOf('/subjects', proxied), polling).toBe(200)
   expect(await statusOf('/subjects', as('admin'))).toBe(200)
   expect(await statusOf('/subjects', as('mistyped'))).toBe(401)
   expect(await statusOf('/subjects', { authorization: 'Session expired' })).toBe(401)

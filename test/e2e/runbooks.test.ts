@@ -11,7 +11,7 @@ import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { Client } from '../../src/app/sdk/index.ts'
 import { Operator } from '../processes/runbook.ts'
 import {
-  patientQuorum,
+  longFetchTimeout,
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
@@ -55,7 +55,7 @@ describe('on three nodes', () => {
   beforeEach(async () => {
     if (isStarted) return
     running = await startTemporaryCluster({
-      set: [patientQuorum, 'offsets.topic.num.partitions=3', 'broker.session.timeout.ms=6000'],
+      set: [longFetchTimeout, 'offsets.topic.num.partitions=3', 'broker.session.timeout.ms=6000'],
     })
     operator = new Operator(running)
     isStarted = true

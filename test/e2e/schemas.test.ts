@@ -3,13 +3,13 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { untilBrokersKnow } from '../processes/brokers-know.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { waitForMetadata } from '../processes/brokers-know.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 test('schemas are added, checked and shown, and their records are produced and consumed as JSON', async () => {
   await using cluster = await startTemporaryCluster({ nodeCount: 1 })
-  const run = async (line: string, input = ''): Promise<Ended> =>
+  const run = async (line: string, input = ''): Promise<CommandResult> =>
     sluice([...line.split(' '), '--bootstrap', cluster.bootstrap], { input, cwd: cluster.dir })
   const order = (more: string): string =>
     `{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}${more}]}`
@@ -120,7 +120,7 @@ test('over HTTP, every broker requires authentication and ACLs on the subject’
     { principal: 'User:ann', resourceType: 'topic', name: 'orders', operation: 'write' },
   ])
   await client.admin.schemas.takeOver()
-  await untilBrokersKnow(client)
+  await waitForMetadata(client)
 
   for (const { http } of cluster.status.nodes) {
     const request = async (user: string, line: string): Promise<Response> => {

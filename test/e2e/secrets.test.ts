@@ -5,8 +5,8 @@ import { Client, type SdkClientOptions } from '../../src/app/sdk/client.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
 
-const mark = 'hUnTeR2x'
-const key = `-----BEGIN PRIVATE KEY-----\n${mark}\n-----END PRIVATE KEY-----`
+const secret = 'hUnTeR2x'
+const key = `-----BEGIN PRIVATE KEY-----\n${secret}\n-----END PRIVATE KEY-----`
 let cluster: TestCluster
 
 beforeAll(async () => {
@@ -19,21 +19,21 @@ afterAll(async () => {
 
 const lines: readonly (readonly string[])[] = [
   ...[
-    `user set ann ${mark}`,
-    `topic list --password ${mark}`,
-    `topic list --password=${mark}`,
-    `topic list --password=it's${mark} --json`,
-    `topic list --user ann:${mark}`,
-    `topic list --token-file eyJhbGciOiJSUzI1NiJ9.${mark}.${mark}`,
-    `topic list --bootstrap sasl://ann:${mark}@127.0.0.1`,
-    `doctor connect ann:${mark}@127.0.0.1`,
-    `mirror start --from sasl://ann:${mark}@127.0.0.1:1 --topics orders`,
-    `config set cluster ssl.key.password=${mark}`,
-    `config set cluster ssl.key.pasword=${mark}`,
-    `config set broker 1 listener.name.client.sasl.jaas.config=${mark}`,
-    `config show --set sasl.jaas.confg=${mark}`,
-    `format --standalone --add-scram SCRAM-SHA-256=[name=ann,pasword=${mark}]`,
-    `format --standalone --add-scram SCRAM-SHA-1=[name=ann,password=${mark}]`,
+    `user set ann ${secret}`,
+    `topic list --password ${secret}`,
+    `topic list --password=${secret}`,
+    `topic list --password=it's${secret} --json`,
+    `topic list --user ann:${secret}`,
+    `topic list --token-file eyJhbGciOiJSUzI1NiJ9.${secret}.${secret}`,
+    `topic list --bootstrap sasl://ann:${secret}@127.0.0.1`,
+    `doctor connect ann:${secret}@127.0.0.1`,
+    `mirror start --from sasl://ann:${secret}@127.0.0.1:1 --topics orders`,
+    `config set cluster ssl.key.password=${secret}`,
+    `config set cluster ssl.key.pasword=${secret}`,
+    `config set broker 1 listener.name.client.sasl.jaas.config=${secret}`,
+    `config show --set sasl.jaas.confg=${secret}`,
+    `format --standalone --add-scram SCRAM-SHA-256=[name=ann,pasword=${secret}]`,
+    `format --standalone --add-scram SCRAM-SHA-1=[name=ann,password=${secret}]`,
   ].map((line) => line.split(' ')),
   ['topic', 'list', `--tls-key=${key}`],
 ]
@@ -45,26 +45,26 @@ test.each(lines.map((words) => [words.join(' ').split('\n')[0], words] as const)
       env: { SLUICE_BOOTSTRAP: cluster.bootstrap },
     })
     expect(status).not.toBe(0)
-    expect(stdout + stderr).not.toContain(mark)
+    expect(stdout + stderr).not.toContain(secret)
   },
 )
 
 test('a stored password appears in no description of the cluster', async () => {
   const env = { SLUICE_BOOTSTRAP: cluster.bootstrap }
-  await cluster.client().admin.users.set('ann', mark)
+  await cluster.client().admin.users.set('ann', secret)
   for (const line of ['user list --json', 'metadata tree --json', 'why controller'])
-    expect((await sluice(line.split(' '), { env })).stdout).not.toContain(mark)
+    expect((await sluice(line.split(' '), { env })).stdout).not.toContain(secret)
 })
 
 test.each<readonly [string, unknown]>([
-  ['a password', { sasl: { username: 'ann', password: mark } }],
-  ['a token', { sasl: { token: mark } }],
-  ['credentials without a username', { sasl: { password: mark } }],
-  ['credentials as a string', { sasl: `ann:${mark}` }],
-  ['a password as a top-level option', { password: mark }],
-  ['an invalid key', { tls: { cert: key, key, passphrase: mark } }],
+  ['a password', { sasl: { username: 'ann', password: secret } }],
+  ['a token', { sasl: { token: secret } }],
+  ['credentials without a username', { sasl: { password: secret } }],
+  ['credentials as a string', { sasl: `ann:${secret}` }],
+  ['a password as a top-level option', { password: secret }],
+  ['an invalid key', { tls: { cert: key, key, passphrase: secret } }],
   ['a misspelt key option', { tls: { keys: key } }],
-  ['credentials in the address', { bootstrap: `ann:${mark}@127.0.0.1` }],
+  ['credentials in the address', { bootstrap: `ann:${secret}@127.0.0.1` }],
 ])(
   'a client with %s does not reveal it when printed, in errors or in its log',
   async (_, given) => {
@@ -81,6 +81,6 @@ test.each<readonly [string, unknown]>([
     } catch (cause) {
       shown.push(cause)
     }
-    expect(inspect(shown, { depth: 20, showHidden: true })).not.toContain(mark)
+    expect(inspect(shown, { depth: 20, showHidden: true })).not.toContain(secret)
   },
 )

@@ -8,10 +8,10 @@ import { serde, StreamsApp, StreamsBuilder, topic } from '../../src/app/streams/
 import { shellWord } from '../../src/core/web/command-line.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
-import { typed } from '../processes/typed.ts'
+import { runShellLine } from '../processes/typed.ts'
 import { WebApi } from '../processes/web-api.ts'
 
-const patiently = { timeout: 60_000 }
+const polling = { timeout: 60_000 }
 
 let running: TemporaryCluster
 let client: Client
@@ -29,7 +29,7 @@ afterAll(async () => {
   await running[Symbol.asyncDispose]()
 })
 
-async function fail(name: string, reasons: readonly string[]): Promise<void> {
+async function addDeadLetters(name: string, reasons: readonly string[]): Promise<void> {
   await client.admin.createTopic(name, { partitions: 1, ifNotExists: true })
   await using producer = client.producer()
   for (const reason of reasons) {
@@ -46,13 +46,13 @@ test.each(['retry', 'delete'] as const)(
   'the API and its command %s the records with one reason, and a snapshot excludes later ones',
   async (verb) => {
     const [name, endpoint] = [`dead-${verb}`, `POST /topics/{topic}/queue/${verb}`] as const
-    await fail(name, ['order 1', 'order 12'])
+    await addDeadLetters(name, ['order 1', 'order 12'])
     const input = { exactReason: 'order 1' }
     const { snapshot = '', command } = await api.call(endpoint, { name, input, dryRun: true })
-    await fail(name, ['order 1'])
+    await addDeadLetters(name, ['order 1'])
     await api.call(endpoint, { name, input: { ...input, snapshot } })
     expect(await idsOf(name)).toEqual(['0@1', '0@2'])
-    await typed(verb === 'delete' ? `${command} --yes` : command, running)
+    await runShellLine(verb === 'delete' ? `${command} --yes` : command, running)
     expect(await idsOf(name)).toEqual(['0@1'])
     for (const wrong of [
       {},
@@ -68,7 +68,7 @@ test.each(['retry', 'delete'] as const)(
 test.runIf(process.platform === 'linux' && existsSync('/usr/bin/script'))(
   'dlq delete keeps records that arrive during the confirmation prompt',
   async () => {
-    await fail('dead-confirm', ['a', 'b'])
+    await addDeadLetters('dead-confirm', ['a', 'b'])
     const words = [
       process.execPath,
       'node_modules/.bin/sluice',
@@ -84,13 +84,13 @@ test.runIf(process.platform === 'linux' && existsSync('/usr/bin/script'))(
       ['-qec', words.map(shellWord).join(' '), '/dev/null'],
       { timeout: 120_000 },
     )
-    const ended = once(terminal, 'exit')
+    const exited = once(terminal, 'exit')
     let shown = ''
     terminal.stdout.on('data', (chunk: Buffer) => (shown += chunk.toString()))
-    await expect.poll(() => shown, patiently).toContain('Delete 2 ')
-    await fail('dead-confirm', ['c'])
+    await expect.poll(() => shown, polling).toContain('Delete 2 ')
+    await addDeadLetters('dead-confirm', ['c'])
     terminal.stdin.end('y\n')
-    await ended
+    await exited
     expect(await idsOf('dead-confirm')).toEqual(['0@2'])
   },
 )
@@ -101,12 +101,12 @@ test('an invalid reset target is reported by its JSON key, not by a command-line
 })
 
 test('an offset reset with the snapshot of its dry run skips no record that arrived since', async () => {
-  await fail('skipped', ['a', 'b'])
+  await addDeadLetters('skipped', ['a', 'b'])
   const [name, input] = ['readers', { to: 'latest', topic: 'skipped' }]
   await client.admin.groups.resetOffsets(name, 'earliest', { topic: 'skipped' })
   const endpoint = 'POST /groups/{group}/reset'
   const { snapshot = '', offsets } = await api.call(endpoint, { name, input, dryRun: true })
-  await fail('skipped', ['c'])
+  await addDeadLetters('skipped', ['c'])
   expect(await api.call(endpoint, { name, input: { ...input, snapshot } })).toMatchObject({
     offsets,
   })
@@ -119,14 +119,14 @@ test('an offset reset with the snapshot of its dry run skips no record that arri
 
 test('streams reset deletes the topics of one application, though another ID starts with its own', async () => {
   const input = topic('shop-audit-changelog', { key: serde.string, value: serde.string })
-  await fail(input.name, ['a'])
+  await addDeadLetters(input.name, ['a'])
   const run = async (applicationId: string, stores: readonly string[]) => {
     const builder = new StreamsBuilder()
     const grouped = builder.stream(input).groupByKey()
     for (const store of stores) grouped.count({ store })
     await using app = new StreamsApp(client, builder.build(), { applicationId })
     await app.start()
-    await expect.poll(async () => app.store(stores[0] ?? '').get('k'), patiently).toBe(1)
+    await expect.poll(async () => app.store(stores[0] ?? '').get('k'), polling).toBe(1)
   }
   await run('shop', ['eu', 'eu-totals'])
   await run('shop-eu', ['sums'])

@@ -8,7 +8,7 @@ import { asFiles, snippetsOf } from '../snippets.ts'
 test('the guide’s program and the CLI consume a queue, and its share group is described, reset and deleted', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
-  const on = async (...args: string[]): ReturnType<typeof sluice> =>
+  const cli = async (...args: string[]): ReturnType<typeof sluice> =>
     sluice([...args, '--bootstrap', bootstrap], { input: 'a\nb\nc\n' })
 
   const printed: string[] = []
@@ -22,21 +22,21 @@ test('the guide’s program and the CLI consume a queue, and its share group is 
   process.listeners('SIGTERM').find((listener) => !signals.includes(listener))?.('SIGTERM')
   await program
 
-  await on('produce', 'jobs', '--partition', '0')
+  await cli('produce', 'jobs', '--partition', '0')
   const share = ['consume', 'jobs', '--share', '--group', 'resize']
-  expect(await on(...share, '--max', '2')).toMatchObject({ status: 0, stdout: 'a\nb\n' })
-  const { stdout: table } = await on('group', 'describe', 'resize')
+  expect(await cli(...share, '--max', '2')).toMatchObject({ status: 0, stdout: 'a\nb\n' })
+  const { stdout: table } = await cli('group', 'describe', 'resize')
   expect(table).toMatch(/LAG +IN FLIGHT +RETRYING +DEAD\njobs +0 +\d +\d +1 +0 +0 +0\n/)
-  expect((await on('why', 'group', 'resize')).stdout).toContain('because it left')
-  expect(await on('group', 'reset-offsets', 'resize', '--to', 'earliest')).toMatchObject({
+  expect((await cli('why', 'group', 'resize')).stdout).toContain('because it left')
+  expect(await cli('group', 'reset-offsets', 'resize', '--to', 'earliest')).toMatchObject({
     status: 0,
   })
-  expect((await on(...share, '--max', '4')).stdout.split('\n').sort()).toEqual([
+  expect((await cli(...share, '--max', '4')).stdout.split('\n').sort()).toEqual([
     '',
     'a',
     'b',
     'c',
     '{"image":"cat.png"}',
   ])
-  expect(await on('group', 'delete', 'resize')).toMatchObject({ status: 0 })
+  expect(await cli('group', 'delete', 'resize')).toMatchObject({ status: 0 })
 })

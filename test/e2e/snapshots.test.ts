@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { Client } from '../../src/app/sdk/index.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 interface Status {
@@ -18,21 +18,21 @@ interface Status {
 }
 
 /** Takes a snapshot every few topics, and retains nothing of the log below it. */
-const tiny = [
+const frequentSnapshots = [
   'metadata.log.max.record.bytes.between.snapshots=4096',
   'metadata.max.retention.bytes=0',
 ]
 
 test('killed nodes, and a node with an empty disk, catch up from a metadata snapshot', async () => {
-  await using running = await startTemporaryCluster({ set: tiny })
+  await using running = await startTemporaryCluster({ set: frequentSnapshots })
   const { cluster, dir, bootstrap } = running
-  const on = async (...args: readonly string[]): Promise<Ended> => {
-    const ended = await sluice([...args, '--bootstrap', bootstrap])
-    expect(ended).toMatchObject({ status: 0 })
-    return ended
+  const cli = async (...args: readonly string[]): Promise<CommandResult> => {
+    const result = await sluice([...args, '--bootstrap', bootstrap])
+    expect(result).toMatchObject({ status: 0 })
+    return result
   }
   const status = async (): Promise<Status> =>
-    JSON.parse((await on('quorum', 'status', '--json')).stdout) as Status
+    JSON.parse((await cli('quorum', 'status', '--json')).stdout) as Status
   let topicCount = 0
   /** Changes the metadata until the log start offset has advanced by more than 50. */
   const churn = async (): Promise<void> => {
@@ -47,8 +47,8 @@ test('killed nodes, and a node with an empty disk, catch up from a metadata snap
       await Promise.all(names.slice(1).map(async (name) => client.admin.deleteTopic(name)))
     }
   }
-  const home = nodeDirOf(dir, 3)
-  const metadata = join(home, 'metadata')
+  const nodeDir = nodeDirOf(dir, 3)
+  const metadata = join(nodeDir, 'metadata')
 
   await churn()
   await cluster.kill(2)
@@ -57,18 +57,18 @@ test('killed nodes, and a node with an empty disk, catch up from a metadata snap
 
   // A controller with a new disk joins as an empty observer, and then becomes a voter.
   await cluster.kill(3)
-  for (const path of [metadata, join(home, 'data')]) rmSync(path, { recursive: true })
+  for (const path of [metadata, join(nodeDir, 'data')]) rmSync(path, { recursive: true })
   const { clusterId } = await status()
   const joining = ['--cluster-id', clusterId, '--no-initial-controllers']
-  expect(await sluice(['format', '--config', configFileOf(home), ...joining])).toMatchObject({
+  expect(await sluice(['format', '--config', configFileOf(nodeDir), ...joining])).toMatchObject({
     status: 0,
   })
   await churn()
   expect(await cluster.start(3)).toBe(true)
-  await on('quorum', 'remove-voter', '3')
-  await on('quorum', 'add-voter', '3')
+  await cli('quorum', 'remove-voter', '3')
+  await cli('quorum', 'add-voter', '3')
   await cluster.kill(1)
-  await on('topic', 'create', 'last', '--replication-factor', '2')
+  await cli('topic', 'create', 'last', '--replication-factor', '2')
   expect(await cluster.start(1)).toBe(true)
 
   const trees = new Set<string>()

@@ -51,7 +51,7 @@ test('two threads count words, and the application can be reset once it has stop
     bootstrap,
     join(directory, 'state'),
   ])
-  const ended = new Promise((resolve) => app.once('exit', resolve))
+  const exited = new Promise((resolve) => app.once('exit', resolve))
   for await (const line of createInterface(app.stdout)) {
     expect(JSON.parse(line)).toEqual(['milk', 'rum', 'tea'])
     break
@@ -61,7 +61,7 @@ test('two threads count words, and the application can be reset once it has stop
     /Application words is running in sluice at .* and 1 more: stop it first/,
   )
   app.stdin.write('\n')
-  expect(await ended).toBe(0)
+  expect(await exited).toBe(0)
   const planned = await command('streams', 'reset', 'words', '--dry-run', '--json')
   expect(JSON.parse(planned.stdout)).toMatchObject({
     dryRun: true,

@@ -117,8 +117,8 @@ test('over HTTP, a token has the ACLs of its subject, and its session expires wi
   expect(await statusWith(`Bearer ${await tokenFor('ann', { seconds: -5 })}`)).toBe(401)
 
   const headers = { authorization: `Bearer ${await tokenFor('ann', { seconds: 6 })}` }
-  const begun = await fetch(`${api}/session`, { method: 'POST', headers })
-  const session = `Session ${((await begun.json()) as { token: string }).token}`
+  const created = await fetch(`${api}/session`, { method: 'POST', headers })
+  const session = `Session ${((await created.json()) as { token: string }).token}`
   expect(await statusWith(session)).toBe(200)
   await expect.poll(async () => statusWith(session), { timeout: 60_000, interval: 500 }).toBe(401)
 })

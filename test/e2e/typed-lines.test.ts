@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { type Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
-import { untilBrokersKnow } from '../processes/brokers-know.ts'
+import { waitForMetadata } from '../processes/brokers-know.ts'
 import { sluice } from '../processes/command.ts'
-import { typed } from '../processes/typed.ts'
+import { runShellLine } from '../processes/typed.ts'
 import { asFiles, shellLinesOf, snippetsOf } from '../snippets.ts'
 
 const cwd = mkdtempSync(join(tmpdir(), 'sluice-typed-'))
@@ -30,40 +30,40 @@ afterAll(async () => {
 /**
  * Runs the lines one at a time, and waits for every broker to apply each change. Returns the output of the last line.
  */
-async function typeAll(lines: readonly string[]): Promise<string> {
+async function runLines(lines: readonly string[]): Promise<string> {
   let printed = ''
   for (const line of lines) {
-    printed = await typed(line, { bootstrap: cluster.bootstrap, cwd })
-    await untilBrokersKnow(client)
+    printed = await runShellLine(line, { bootstrap: cluster.bootstrap, cwd })
+    await waitForMetadata(client)
   }
   return printed
 }
 
 /** Runs a command, and then the last command that its output suggests. */
-async function follow(line: string): Promise<void> {
+async function runSuggested(line: string): Promise<void> {
   const { stdout, stderr } = await sluice([...line.split(' '), '--bootstrap', cluster.bootstrap], {
     cwd,
   })
-  const named = (stdout + stderr).match(/\bsluice [a-z].*$/gm) ?? []
-  expect(named, stdout + stderr).not.toEqual([])
-  await typeAll(named.slice(-1))
+  const suggested = (stdout + stderr).match(/\bsluice [a-z].*$/gm) ?? []
+  expect(suggested, stdout + stderr).not.toEqual([])
+  await runLines(suggested.slice(-1))
 }
 
 test('the command suggested below a plan applies that plan', async () => {
   await client.admin.createTopic('moved', { assignments: [[1]] })
-  await untilBrokersKnow(client)
-  await follow('reassign plan --topics moved --brokers 2')
-  expect(await typeAll(['sluice topic describe moved --json'])).toMatch(/"replicas":\[(1,)?2/)
+  await waitForMetadata(client)
+  await runSuggested('reassign plan --topics moved --brokers 2')
+  expect(await runLines(['sluice topic describe moved --json'])).toMatch(/"replicas":\[(1,)?2/)
 })
 
 test('the command suggested by doctor --no-loss changes the setting', async () => {
-  await typeAll(['sluice topic create kept --replication-factor 2'])
-  await follow('doctor --no-loss kept')
-  expect(await typeAll(['sluice config get topic kept min.insync.replicas'])).toMatch(/\b2\b/)
+  await runLines(['sluice topic create kept --replication-factor 2'])
+  await runSuggested('doctor --no-loss kept')
+  expect(await runLines(['sluice config get topic kept min.insync.replicas'])).toMatch(/\b2\b/)
 })
 
 test('the command suggested below a list of dead letters retries only those records', async () => {
-  await typeAll(['sluice topic create jobs', 'sluice topic create jobs.dead'])
+  await runLines(['sluice topic create jobs', 'sluice topic create jobs.dead'])
   const producer = client.producer()
   for (const reason of ['late', 'broken']) {
     const headers = {
@@ -74,25 +74,25 @@ test('the command suggested below a list of dead letters retries only those reco
     }
     await producer.send('jobs.dead', { value: reason, headers })
   }
-  await follow('queue list jobs.dead --reason late')
-  expect(await typeAll(['sluice consume jobs'])).toBe('late\n')
+  await runSuggested('queue list jobs.dead --reason late')
+  expect(await runLines(['sluice consume jobs'])).toBe('late\n')
 })
 
 test('the command suggested for a missing CA creates it in the right directory', async () => {
-  await follow('cert issue first --dir keys')
-  await typeAll(['sluice cert issue first --dir keys'])
+  await runSuggested('cert issue first --dir keys')
+  await runLines(['sluice cert issue first --dir keys'])
 })
 
 test('the first steps of schema-registry.md and its program run as written', async () => {
   const page = 'docs/guides/schema-registry.md'
-  expect(await typeAll(shellLinesOf(page, 'schema add'))).toContain('"value":{"item":"tea"}')
+  expect(await runLines(shellLinesOf(page, 'schema add'))).toContain('"value":{"item":"tea"}')
   const programs = snippetsOf(page).map((program) =>
     program.replace('new Client()', `new Client({ bootstrap: '${cluster.bootstrap}' })`),
   )
   const { mock } = vi.spyOn(console, 'log').mockImplementation(() => undefined)
   await asFiles(programs, async ([path = '']) => import(path) as Promise<unknown>)
   expect(mock.calls.map((values) => values.join(' '))).toEqual(['tea 1', 'jam 2'])
-  await typeAll(shellLinesOf(page, 'sluice.schema.validation'))
+  await runLines(shellLinesOf(page, 'sluice.schema.validation'))
 })
 
 test.each([
@@ -101,5 +101,5 @@ test.each([
   ['docs/operations/scaling.md', '--throttle 50MB'],
   ['docs/operations/troubleshooting.md', '--under-replicated'],
 ])('the block of %s with %s runs as written', async (page, text) => {
-  await typeAll(shellLinesOf(page, text))
+  await runLines(shellLinesOf(page, text))
 })

@@ -1,7 +1,7 @@
 /** The shortest scenarios of `npm run upgrade`: a rolling upgrade from a release to this version, under client load. */
 import { expect, test } from 'vitest'
 import { buildOf, isInHistory, lastRelease, releases, thisBuild } from '../rolling/releases.ts'
-import { walkUpgrade } from '../rolling/upgrade.ts'
+import { runUpgrade } from '../rolling/upgrade.ts'
 
 // Only a release with a lower `metadata.version` can show that features wait for the last old node.
 const lastWithLowerLevel = releases.findLast(({ level }) => level < thisBuild.level) ?? lastRelease
@@ -11,8 +11,14 @@ for (const release of new Set([lastWithLowerLevel, lastRelease])) {
     `a cluster of ${release.name} is upgraded node by node under load, and new features wait for the last old node`,
     async () => {
       const from = await buildOf(release)
-      const walk = { from, order: 'nnN', programs: [from], isWhole: false, report: () => undefined }
-      expect(await walkUpgrade(walk)).toBeGreaterThan(0)
+      const scenario = {
+        from,
+        order: 'nnN',
+        programs: [from],
+        isFull: false,
+        report: () => undefined,
+      }
+      expect(await runUpgrade(scenario)).toBeGreaterThan(0)
     },
   )
 }

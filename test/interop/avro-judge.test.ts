@@ -6,18 +6,18 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { avroPairs, ourVerdict } from '../golden/schema/avro-pairs.ts'
-import { fetched } from './fetched.ts'
-import { isPresent, outputOf } from './present.ts'
+import { cachedDownload } from './fetched.ts'
+import { isInstalled, outputOf } from './present.ts'
 
 const version = '1.12.2'
 const goldenCount = 2000
 const pom = `<project><modelVersion>4.0.0</modelVersion><groupId>sluice</groupId><artifactId>judge</artifactId><version>1</version>
 <dependencies><dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>${version}</version></dependency></dependencies></project>`
 
-test.skipIf(process.env['INTEROP'] !== 'all' || !isPresent('mvn', '--version'))(
+test.skipIf(process.env['INTEROP'] !== 'all' || !isInstalled('mvn', '--version'))(
   'Avro’s SchemaCompatibility agrees with Sluice on 40,000 schema pairs (only in `npm run interop`; needs Maven and a JDK)',
   async () => {
-    const dir = await fetched(`avro-${version}`, async (to) => {
+    const dir = await cachedDownload(`avro-${version}`, async (to) => {
       await writeFile(join(to, 'pom.xml'), pom)
       const args = ['-q', '-B', 'dependency:copy-dependencies', `-DoutputDirectory=${to}`]
       await outputOf('mvn', args, { cwd: to, limitMs: 280_000 })

@@ -10,7 +10,7 @@ import { fetchedKafka } from '../bench/kafka/fetch.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const jars = fetchedKafka()
-const isWanted = process.env['INTEROP'] === 'all' && jars !== undefined
+const isEnabled = process.env['INTEROP'] === 'all' && jars !== undefined
 const words = ['tea', 'milk', 'sugar', 'cup', 'spoon'] as const
 const roundCount = 3
 const linesPerRound = 100
@@ -27,7 +27,7 @@ function startWordCount({ bootstrap, dir }: TemporaryCluster, incarnation: numbe
   return spawn('java', [...options, ...args], { stdio: ['ignore', 'inherit', 'inherit'] })
 }
 
-test.skipIf(!isWanted)(
+test.skipIf(!isEnabled)(
   'Kafka Streams counts words exactly once while it and a broker are killed',
   { timeout: limitMs + 60_000 },
   async () => {

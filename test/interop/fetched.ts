@@ -10,7 +10,7 @@ import { join } from 'node:path'
 const cache = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'sluice-interop')
 
 /** Returns the cache directory `name`, and calls `fetch` to fill it on first use. */
-export async function fetched(
+export async function cachedDownload(
   name: string,
   fetch: (dir: string) => Promise<unknown>,
 ): Promise<string> {

@@ -14,20 +14,20 @@ import kafkajs, {
 } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
-import { untilBrokersKnow, untilServed } from '../processes/brokers-know.ts'
+import { waitForMetadata, waitForTopic } from '../processes/brokers-know.ts'
 import { sluice } from '../processes/command.ts'
 import {
-  patientQuorum,
+  longFetchTimeout,
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
-import { isPresent, outputOf } from './present.ts'
+import { isInstalled, outputOf } from './present.ts'
 
 const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
-const isWhole = process.env['INTEROP'] === 'all'
-const hasKcat = isPresent('kcat', '-V')
+const isFullRun = process.env['INTEROP'] === 'all'
+const hasKcat = isInstalled('kcat', '-V')
 const python = ['python3', '/usr/bin/python3'].find((path) =>
-  isPresent(path, '-c', 'import confluent_kafka'),
+  isInstalled(path, '-c', 'import confluent_kafka'),
 )
 
 let running: TemporaryCluster
@@ -35,7 +35,7 @@ let observer: Client
 
 beforeAll(async () => {
   running = await startTemporaryCluster({
-    set: [patientQuorum, 'group.initial.rebalance.delay.ms=0'],
+    set: [longFetchTimeout, 'group.initial.rebalance.delay.ms=0'],
   })
   observer = new Client({ bootstrap: running.bootstrap })
 })
@@ -45,25 +45,25 @@ afterAll(async () => {
   await running[Symbol.asyncDispose]()
 })
 
-async function on(args: readonly string[], input = ''): Promise<string> {
-  const ended = await sluice([...args, '--bootstrap', running.bootstrap], { input })
-  expect(ended).toMatchObject({ status: 0 })
-  return ended.stdout
+async function cli(args: readonly string[], input = ''): Promise<string> {
+  const result = await sluice([...args, '--bootstrap', running.bootstrap], { input })
+  expect(result).toMatchObject({ status: 0 })
+  return result.stdout
 }
 
 async function create(topic: string): Promise<void> {
-  await on(['topic', 'create', topic, '--partitions', '3'])
-  await untilServed(observer, topic)
+  await cli(['topic', 'create', topic, '--partitions', '3'])
+  await waitForTopic(observer, topic)
 }
 
 /** Returns the sorted values of a topic, read with `sluice consume`. */
 async function valuesIn(topic: string): Promise<readonly string[]> {
-  const text = await on(['consume', topic, '--from', 'beginning', '--until', 'end'])
+  const text = await cli(['consume', topic, '--from', 'beginning', '--until', 'end'])
   return text.trim().split('\n').sort()
 }
 
 /** Returns the sorted values of a topic, read with kcat. */
-async function kcatReads(topic: string): Promise<readonly string[]> {
+async function valuesFromKcat(topic: string): Promise<readonly string[]> {
   const text = await outputOf('kcat', ['-b', running.bootstrap, '-C', '-t', topic, '-e', '-q'])
   return text.trim().split('\n').sort()
 }
@@ -78,7 +78,7 @@ test('KafkaJS creates a topic, produces to it, describes it and deletes it', asy
     { name: 'flush.messages', value: '1' }, // maps to flush=ack
   ]
   await admin.createTopics({ topics: [{ topic: 'from-kafkajs', numPartitions: 2, configEntries }] })
-  await untilServed(observer, 'from-kafkajs')
+  await waitForTopic(observer, 'from-kafkajs')
   for (const compression of [CompressionTypes.None, CompressionTypes.GZIP]) {
     const messages = [{ key: 'k', value: `codec ${compression}`, headers: { trace: 'abc' } }]
     await producer.send({ topic: 'from-kafkajs', compression, messages })
@@ -97,7 +97,7 @@ test('KafkaJS creates a topic, produces to it, describes it and deletes it', asy
   }))
   expect(described).toEqual(expect.arrayContaining(configEntries))
   await admin.deleteTopics({ topics: ['from-kafkajs'] })
-  await untilBrokersKnow(observer)
+  await waitForMetadata(observer)
   expect(await admin.listTopics()).not.toContain('from-kafkajs')
   await Promise.all([admin.disconnect(), producer.disconnect()])
 })
@@ -122,10 +122,10 @@ test('KafkaJS transactions commit consumer offsets, and an aborted transaction h
     await (value === 'lost' ? transaction.abort() : transaction.commit())
   }
   // A commit is acknowledged before its transaction markers are written.
-  const soon = { timeout: 60_000 }
-  await expect.poll(async () => valuesIn(of.topic), soon).toEqual(['first', 'second'])
+  const polling = { timeout: 60_000 }
+  await expect.poll(async () => valuesIn(of.topic), polling).toEqual(['first', 'second'])
   await expect
-    .poll(async () => admin.fetchOffsets({ groupId: 'payers', topics: [of.topic] }), soon)
+    .poll(async () => admin.fetchOffsets({ groupId: 'payers', topics: [of.topic] }), polling)
     .toMatchObject([
       {
         partitions: expect.arrayContaining([
@@ -298,7 +298,7 @@ test.skipIf(!hasKcat)(
       const args = ['-b', running.bootstrap, '-P', '-t', 'from-kcat', '-z', codec]
       await outputOf('kcat', args, { input: `codec ${codec}\n` })
     }
-    expect(await kcatReads('from-sluice')).toEqual(values.toSorted())
+    expect(await valuesFromKcat('from-sluice')).toEqual(values.toSorted())
     expect(await valuesIn('from-kcat')).toEqual(values.toSorted())
   },
 )
@@ -326,7 +326,7 @@ test.skipIf(python === undefined)(
   },
 )
 
-test.skipIf(!isWhole || !isPresent('go', 'version'))(
+test.skipIf(!isFullRun || !isInstalled('go', 'version'))(
   'franz-go produces and consumes (only in `npm run interop`; skipped without Go)',
   async () => {
     await create('from-go')

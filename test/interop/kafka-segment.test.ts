@@ -35,24 +35,24 @@ test.skipIf(process.env['INTEROP'] !== 'all' || kafka === undefined)(
   async () => {
     await using running = await startTemporaryCluster({ nodeCount: 1 })
     const target = await mkdtemp(join(tmpdir(), 'sluice-segments-'))
-    const on = async (args: readonly string[], input = ''): Promise<void> => {
-      const ended = await sluice([...args, '--bootstrap', running.bootstrap], { input })
-      expect(ended).toMatchObject({ status: 0 })
+    const cli = async (args: readonly string[], input = ''): Promise<void> => {
+      const result = await sluice([...args, '--bootstrap', running.bootstrap], { input })
+      expect(result).toMatchObject({ status: 0 })
     }
     try {
       const files: string[] = []
       for (const { name, config, sent } of topics) {
-        await on(['topic', 'create', name, '--partitions', '1', ...config])
-        const how = ['--compression', sent, '--key-separator', '\t', '--header', 'trace=abc']
-        await on(['produce', name, ...how], lines.join('\n'))
+        await cli(['topic', 'create', name, '--partitions', '1', ...config])
+        const flags = ['--compression', sent, '--key-separator', '\t', '--header', 'trace=abc']
+        await cli(['produce', name, ...flags], lines.join('\n'))
         const directory = join(target, `${name}-0`)
         await mkdir(directory)
         const data = join(running.dir, 'node-1', 'data')
-        await on(['log', 'dump', data, '--topic', name, '--kafka-segment', directory])
+        await cli(['log', 'dump', data, '--topic', name, '--kafka-segment', directory])
         files.push(join(directory, '00000000000000000000.log'))
       }
-      const said = await dumpLogSegments(files)
-      const sections = said.split('Dumping ').slice(1)
+      const output = await dumpLogSegments(files)
+      const sections = output.split('Dumping ').slice(1)
       expect(sections).toHaveLength(topics.length)
       for (const [index, { stored }] of topics.entries()) expectClean(sections[index] ?? '', stored)
     } finally {
@@ -64,9 +64,9 @@ test.skipIf(process.env['INTEROP'] !== 'all' || kafka === undefined)(
 async function dumpLogSegments(files: readonly string[]): Promise<string> {
   const java = [`-Dlog4j2.configurationFile=${kafka?.clientLogging ?? ''}`]
   const tool = ['-cp', kafka?.classPath ?? '', 'org.apache.kafka.tools.DumpLogSegments']
-  const how = ['--deep-iteration', '--print-data-log', '--files', files.join(',')]
+  const flags = ['--deep-iteration', '--print-data-log', '--files', files.join(',')]
   const what = 'Kafka’s DumpLogSegments'
-  return (await run('java', [...java, ...tool, ...how], { limitSeconds: 100, what })).stdout
+  return (await run('java', [...java, ...tool, ...flags], { limitSeconds: 100, what })).stdout
 }
 
 /** Expects every record to be present, and every batch to be valid and compressed with `codec`. */

@@ -5,17 +5,17 @@ import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { outputOf } from './present.ts'
 
-const isWhole = process.env['INTEROP'] === 'all'
+const isFullRun = process.env['INTEROP'] === 'all'
 const classPath = fetchedKafka()?.classPath
 const program = new URL('StreamsWordCount.java', import.meta.url).pathname
 
-test.skipIf(!isWhole || classPath === undefined)(
+test.skipIf(!isFullRun || classPath === undefined)(
   'a Kafka Streams application gets its tasks through the streams protocol (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)',
   async () => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
-    const on = ['--bootstrap', cluster.bootstrap]
-    await sluice(['topic', 'create', 'lines', '--partitions', '4', ...on])
-    await sluice(['topic', 'create', 'counts', '--partitions', '1', ...on])
+    const bootstrapArgs = ['--bootstrap', cluster.bootstrap]
+    await sluice(['topic', 'create', 'lines', '--partitions', '4', ...bootstrapArgs])
+    await sluice(['topic', 'create', 'counts', '--partitions', '1', ...bootstrapArgs])
     const options = { limitMs: 280_000 }
     const printed = await outputOf(
       'java',
@@ -23,7 +23,7 @@ test.skipIf(!isWhole || classPath === undefined)(
       options,
     )
     expect(printed).toMatch(/^one 4, two 4\none 8$/m)
-    const described = await sluice(['group', 'list', '--json', ...on])
+    const described = await sluice(['group', 'list', '--json', ...bootstrapArgs])
     expect(JSON.parse(described.stdout)).toContainEqual(
       expect.objectContaining({ group: 'java-words', type: 'streams' }),
     )

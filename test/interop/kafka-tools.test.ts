@@ -10,9 +10,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { fetchKafka } from '../bench/kafka/fetch.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
-import { isPresent } from './present.ts'
+import { isInstalled } from './present.ts'
 
-const isWanted = process.env['INTEROP'] === 'all' && isPresent('mvn', '--version')
+const isEnabled = process.env['INTEROP'] === 'all' && isInstalled('mvn', '--version')
 
 /** The main class of each `kafka-*.sh` script. */
 const classes: Readonly<Record<string, string>> = {
@@ -234,7 +234,7 @@ async function openTransaction(): Promise<void> {
   })
 }
 
-describe.skipIf(!isWanted)(
+describe.skipIf(!isEnabled)(
   'Kafka’s tools (only in `npm run interop`; skipped without Maven)',
   () => {
     beforeAll(async () => {

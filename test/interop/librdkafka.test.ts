@@ -10,10 +10,10 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { cache } from '../bench/kafka/fetch.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
-import { isPresent, outputOf } from './present.ts'
+import { isInstalled, outputOf } from './present.ts'
 
-const isWanted =
-  process.env['INTEROP'] === 'all' && ['make', 'g++'].every((one) => isPresent(one, '--version'))
+const isEnabled =
+  process.env['INTEROP'] === 'all' && ['make', 'g++'].every((one) => isInstalled(one, '--version'))
 
 /** This version of the npm package contains librdkafka 2.16.0. */
 const version = '1.11.1'
@@ -26,20 +26,20 @@ const buildMs = 900_000
  * The tests to run, by librdkafka's test number. None needs Kafka's scripts or connects to anything but the cluster.
  * The group tests run with both the classic and the consumer protocol.
  */
-const ofRecords = {
+const recordTests = {
   '0011': 'batches and per-record errors',
   '0017': 'compression',
   '0054': 'offsets by timestamp',
   '0090': 'idempotence',
 }
-const ofGroups = {
+const groupTests = {
   '0030': 'commits',
   '0102': 'static members',
   '0103': 'transactions',
   '0129': 'aborted records',
 }
 /** A number may be followed by a substring that selects subtests by name. */
-const ofShareGroups = {
+const shareGroupTests = {
   '0171 fetch_max_bytes': 'small fetch responses for share consumers',
   '0175': 'several share groups on a topic',
 }
@@ -57,7 +57,7 @@ async function build(): Promise<void> {
   await run(sources, 'make', jobs, '-C', 'tests', 'test-runner')
 }
 
-describe.skipIf(!isWanted)(
+describe.skipIf(!isEnabled)(
   'librdkafka (only in `npm run interop`; skipped without make and g++)',
   () => {
     let cluster: TemporaryCluster
@@ -103,9 +103,9 @@ describe.skipIf(!isWanted)(
     const patterns = { '0033': 'subscriptions by pattern' }
 
     test.concurrent.each([
-      ...rowsOf('classic', { ...ofRecords, ...ofGroups, ...patterns }),
+      ...rowsOf('classic', { ...recordTests, ...groupTests, ...patterns }),
       // With the classic protocol, 0081 waits more than six minutes for its groups.
-      ...rowsOf('consumer', { ...ofGroups, ...ofShareGroups, '0081': 'administration' }),
+      ...rowsOf('consumer', { ...groupTests, ...shareGroupTests, '0081': 'administration' }),
     ])(title, passes)
 
     // Not concurrent, because the patterns of one run would match the topics of the other.

@@ -8,34 +8,34 @@ import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { writeProperties } from '../../src/core/config/properties.ts'
 import { KafkaCluster } from '../bench/kafka/kafka-cluster.ts'
-import { type Ended, sluice } from '../processes/command.ts'
+import { type CommandResult, sluice } from '../processes/command.ts'
 import { freePort } from '../processes/free-port.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { startJava } from './java-process.ts'
 
-const patiently = { timeout: 300_000, interval: 500 }
+const polling = { timeout: 300_000, interval: 500 }
 const limitMs = 900_000
 
 describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
   let kafka: KafkaCluster
-  let here: TemporaryCluster
+  let cluster: TemporaryCluster
 
   beforeAll(async () => {
     const few = ['offsets.topic.num.partitions=2', 'transaction.state.log.num.partitions=2']
-    here = await startTemporaryCluster({ nodeCount: 1, set: few })
+    cluster = await startTemporaryCluster({ nodeCount: 1, set: few })
     kafka = await KafkaCluster.start(1)
   }, limitMs)
 
   afterAll(async () => {
-    await here[Symbol.asyncDispose]()
+    await cluster[Symbol.asyncDispose]()
     await kafka.close()
   })
 
-  const run = async (words: readonly string[], input = ''): Promise<Ended> =>
-    sluice([...words, '--bootstrap', here.bootstrap], { input, limitMs })
+  const run = async (words: readonly string[], input = ''): Promise<CommandResult> =>
+    sluice([...words, '--bootstrap', cluster.bootstrap], { input, limitMs })
 
   function fileWith(name: string, properties: Readonly<Record<string, string>>): string {
-    const path = join(here.dir, name)
+    const path = join(cluster.dir, name)
     writeFileSync(path, writeProperties(properties))
     return path
   }
@@ -46,12 +46,12 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
     async () => {
       using programs = await startJava([
         new URL('MigratingClients.java', import.meta.url).pathname,
-        here.dir,
+        cluster.dir,
       ])
       const round = async (address: string, first: number): Promise<void> => {
         const countBefore = programs.stdout().length
         programs.child.stdin.write(`${address}\n`)
-        await expect.poll(() => programs.stdout().slice(countBefore), patiently).toMatch(/\n$/)
+        await expect.poll(() => programs.stdout().slice(countBefore), polling).toMatch(/\n$/)
         const counts = `[${Array.from({ length: 20 }, (_, index) => first + index).join(', ')}]`
         expect(programs.stdout().slice(countBefore)).toBe(
           `counts {milk=${counts}, sugar=${counts}, tea=${counts}}\n`,
@@ -77,7 +77,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
       ])
       await round(kafka.bootstrap, 21)
       expect((await run(['mirror', 'promote'])).stdout).toContain('Nothing was left behind')
-      await round(here.bootstrap, 41)
+      await round(cluster.bootstrap, 41)
     },
   )
 
@@ -108,7 +108,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
         'org.apache.kafka.connect.mirror.MirrorMaker',
         fileWith('mm2.properties', {
           clusters: 'sluice, kafka',
-          'sluice.bootstrap.servers': here.bootstrap,
+          'sluice.bootstrap.servers': cluster.bootstrap,
           'kafka.bootstrap.servers': kafka.bootstrap,
           'sluice->kafka.enabled': 'true',
           'sluice->kafka.topics': 'returns',
@@ -131,16 +131,16 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
       ])
       const admin = new Kafka({ brokers: [kafka.bootstrap], logLevel: logLevel.NOTHING }).admin()
       const end = async (): Promise<unknown> => (await admin.fetchTopicOffsets('returns'))[0]?.high
-      await expect.poll(end, patiently).toBe('1')
+      await expect.poll(end, polling).toBe('1')
       await run(['produce', 'returns'], 'second\nthird\n')
       await run(['consume', 'returns', '--group', 'refunds', '--max', '3'])
-      await expect.poll(end, patiently).toBe('3')
+      await expect.poll(end, polling).toBe('3')
       const position = async (): Promise<number> =>
         Number(
           (await admin.fetchOffsets({ groupId: 'refunds', topics: ['returns'] }))[0]?.partitions[0]
             ?.offset,
         )
-      await expect.poll(position, patiently).toBeGreaterThan(0)
+      await expect.poll(position, polling).toBeGreaterThan(0)
       expect(await position()).toBeLessThanOrEqual(3)
       const resources = [{ type: 2, name: 'returns', configNames: ['retention.ms'] }]
       const described = await admin.describeConfigs({ resources, includeSynonyms: false })
@@ -155,7 +155,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
     { timeout: limitMs },
     async () => {
       const url = `http://127.0.0.1:${await freePort()}`
-      const [input, output] = [join(here.dir, 'in.txt'), join(here.dir, 'out.txt')]
+      const [input, output] = [join(cluster.dir, 'in.txt'), join(cluster.dir, 'out.txt')]
       const converter = 'org.apache.kafka.connect.storage.StringConverter'
       const stores = ['config', 'offset', 'status'].flatMap(
         (what): readonly (readonly [string, string])[] => [
@@ -166,7 +166,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
       using worker = await startJava([
         'org.apache.kafka.connect.cli.ConnectDistributed',
         fileWith('worker.properties', {
-          'bootstrap.servers': here.bootstrap,
+          'bootstrap.servers': cluster.bootstrap,
           'group.id': 'connect',
           listeners: url,
           'key.converter': converter,
@@ -188,7 +188,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
       }
       const put = async (path: string, body?: object): Promise<void> => {
         await expect
-          .poll(async () => call('PUT', `connectors/${path}`, body), patiently)
+          .poll(async () => call('PUT', `connectors/${path}`, body), polling)
           .toBeDefined()
       }
       const written = (): string => (existsSync(output) ? readFileSync(output, 'utf8') : '')
@@ -200,17 +200,17 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
         file: output,
         topics: 'files',
       })
-      await expect.poll(written, patiently).toBe('one\ntwo\n')
+      await expect.poll(written, polling).toBe('one\ntwo\n')
       await expect
-        .poll(async () => call('GET', 'connectors/in/offsets'), patiently)
+        .poll(async () => call('GET', 'connectors/in/offsets'), polling)
         .toContain('"position":8')
       await put('in/stop')
       await expect
-        .poll(async () => call('GET', 'connectors/in/status'), patiently)
+        .poll(async () => call('GET', 'connectors/in/status'), polling)
         .toContain('STOPPED')
       appendFileSync(input, 'three\n')
       await put('in/resume')
-      await expect.poll(written, patiently).toBe('one\ntwo\nthree\n')
+      await expect.poll(written, polling).toBe('one\ntwo\nthree\n')
       expect(worker.child.exitCode).toBeNull()
     },
   )

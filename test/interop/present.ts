@@ -5,7 +5,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 
 /** Returns whether the program exits with status 0 for these arguments. */
-export function isPresent(program: string, ...args: readonly string[]): boolean {
+export function isInstalled(program: string, ...args: readonly string[]): boolean {
   return spawnSync(program, args, { stdio: 'ignore', timeout: 20_000 }).status === 0
 }
 

@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 import { Client, type Serde, serde, topic } from '../../src/app/sdk/index.ts'
 import { descriptorOf } from '../../src/core/schema/protobuf/write-descriptor.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
-import { fetched } from './fetched.ts'
+import { cachedDownload } from './fetched.ts'
 import { outputOf } from './present.ts'
 
 const value = { item: 'tea', count: 2 }
@@ -34,7 +34,7 @@ async function runNode(name: string, url: string, input: string): Promise<string
     '@kafkajs/confluent-schema-registry@4.1.0',
     '@confluentinc/schemaregistry@1.10.1',
   ]
-  const cwd = await fetched('registry-clients-1', async (dir) => {
+  const cwd = await cachedDownload('registry-clients-1', async (dir) => {
     await writeFile(join(dir, 'package.json'), '{}')
     await outputOf('npm', ['install', '--no-audit', '--no-fund', '--ignore-scripts', ...packages], {
       cwd: dir,
@@ -49,11 +49,11 @@ async function runNode(name: string, url: string, input: string): Promise<string
 }
 
 async function runPython(_: string, url: string, input: string): Promise<string> {
-  const cwd = await fetched('confluent-kafka-2.16.2', async (dir) => {
-    const wanted = 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2'
+  const cwd = await cachedDownload('confluent-kafka-2.16.2', async (dir) => {
+    const requirement = 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2'
     await outputOf(
       'python3',
-      ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', dir, wanted],
+      ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', dir, requirement],
       { limitMs },
     )
   })

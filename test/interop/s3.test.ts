@@ -64,12 +64,13 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
           return fault
         }
         const calls = [
-          async (soon: AbortSignal) => store.get('a', soon),
-          async (soon: AbortSignal) => store.read('a', { position: 10, length: 200_000 }, soon),
-          async (soon: AbortSignal) => store.put('b', [randomBytes(3_000_000)], soon),
-          async (soon: AbortSignal) =>
-            store.swap('c', { bytes: randomBytes(9), version: undefined }, soon),
-          async (soon: AbortSignal) => store.list('', soon),
+          async (deadline: AbortSignal) => store.get('a', deadline),
+          async (deadline: AbortSignal) =>
+            store.read('a', { position: 10, length: 200_000 }, deadline),
+          async (deadline: AbortSignal) => store.put('b', [randomBytes(3_000_000)], deadline),
+          async (deadline: AbortSignal) =>
+            store.swap('c', { bytes: randomBytes(9), version: undefined }, deadline),
+          async (deadline: AbortSignal) => store.list('', deadline),
         ].filter((_, index) => fault !== 'cut' || index < 2 || index === 4)
         for (const call of calls)
           await expect(call(AbortSignal.timeout(fault === 'hung' ? 1000 : 20_000))).rejects.toThrow(
@@ -126,7 +127,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
       const faults = ['busy', 'reset', 'cut'] as const
       {
         await using first = await startTemporaryCluster({ nodeCount: 1, set: settingsFor(url) })
-        const on = async (args: readonly string[], input = '') =>
+        const cli = async (args: readonly string[], input = '') =>
           sluice([...args, '--bootstrap', first.bootstrap], { input })
         server.faults = () => (++requestCount % 5 === 0 ? faults[requestCount % 3] : undefined)
         const config = [
@@ -135,16 +136,16 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
           '--config',
           'local.retention.bytes=0',
         ]
-        await on(['topic', 'create', 'orders', '--partitions', '1', ...config])
-        expect(await on(['produce', 'orders'], expected)).toMatchObject({ status: 0 })
+        await cli(['topic', 'create', 'orders', '--partitions', '1', ...config])
+        expect(await cli(['produce', 'orders'], expected)).toMatchObject({ status: 0 })
         await until('the broker has deleted its records', 60_000, async () =>
           /"topic":"orders","partition":0,"bytes":0,/.test(
-            (await on(['logdirs', 'list', '--json'])).stdout,
+            (await cli(['logdirs', 'list', '--json'])).stdout,
           )
             ? true
             : undefined,
         )
-        expect((await on(consume)).stdout).toBe(expected)
+        expect((await cli(consume)).stdout).toBe(expected)
       }
       await using second = await startTemporaryCluster({ nodeCount: 1 })
       const restore = ['backup', 'restore', '--all', '--store', url, '--endpoint', server.endpoint]

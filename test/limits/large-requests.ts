@@ -93,13 +93,13 @@ export function kafkaFrame({ api, version }: Omit<KafkaList, 'path'>, request: o
 /** Returns the path of each part of a shape that `isSelected` accepts. In a path, `[]` stands for a list element. */
 export function shapePaths(
   kind: Kind,
-  isWanted: (kind: Kind) => boolean,
+  isSelected: (kind: Kind) => boolean,
 ): readonly (readonly string[])[] {
   const below = (name: string, part: Kind) =>
-    shapePaths(part, isWanted).map((path) => [name, ...path])
-  const own = isWanted(kind) ? [[]] : []
+    shapePaths(part, isSelected).map((path) => [name, ...path])
+  const own = isSelected(kind) ? [[]] : []
   if (kind.is === 'list') return [...own, ...below('[]', kind.of)]
-  if (kind.is === 'either') return kind.kinds.flatMap((one) => shapePaths(one, isWanted))
+  if (kind.is === 'either') return kind.kinds.flatMap((one) => shapePaths(one, isSelected))
   if (kind.is !== 'shape') return own
   return Object.entries(kind.fields).flatMap(([name, part]) => below(name, part))
 }

@@ -7,7 +7,7 @@ import { type ApiName } from '../../src/core/api/apis.ts'
 import { itemLimitsOf } from '../../src/core/config/memory-plan.ts'
 import { GrpcTransport } from '../../src/edge/grpc/transport.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { patientQuorum, startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { longFetchTimeout, startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const heapMib = 256
 const timeoutMs = 60_000
@@ -27,7 +27,7 @@ export interface SmallNode extends AsyncDisposable {
 export async function startSmallNode(): Promise<SmallNode> {
   const options = process.env['NODE_OPTIONS']
   process.env['NODE_OPTIONS'] = `--max-old-space-size=${heapMib}`
-  const running = await startTemporaryCluster({ nodeCount: 1, set: [patientQuorum] }).finally(
+  const running = await startTemporaryCluster({ nodeCount: 1, set: [longFetchTimeout] }).finally(
     () => {
       if (options === undefined) delete process.env['NODE_OPTIONS']
       else process.env['NODE_OPTIONS'] = options

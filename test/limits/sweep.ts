@@ -38,7 +38,7 @@ const logTailLength = 4000
 const marginCount = 100
 
 /** Without these fields, a heartbeat or a join is rejected before its lists are read. Other requests ignore them. */
-function joining(): object {
+function joinFields(): object {
   return { groupId: randomUUID(), rebalanceTimeoutMs: 100, sessionTimeoutMs: 6000 }
 }
 
@@ -62,7 +62,10 @@ export function grpcCase(api: ApiName, path: readonly string[]): SweepCase {
         kind.is === 'list'
           ? listOf(count, (index) => shapeValue(kind.of, undefined, index))
           : Object.fromEntries(listOf(count, (index) => [`k${index}`, 'v']))
-      const request = { ...(shapeValue(apis[api].request, { path, leaf }) as object), ...joining() }
+      const request = {
+        ...(shapeValue(apis[api].request, { path, leaf }) as object),
+        ...joinFields(),
+      }
       return async (node) => sendGrpc(node, api, request)
     },
   }
@@ -87,7 +90,7 @@ const subscriptionCase: SweepCase = {
     codecOf(consumerSubscription, consumerSubscription.fields, 0).write(to, { topics } as never)
     const request = {
       ...(shapeValue(apis['join-group'].request, undefined) as object),
-      ...joining(),
+      ...joinFields(),
       memberId: '',
       protocolType: 'consumer',
       protocols: [{ name: 'range', metadata: concatBytes(to.finish()) }],
@@ -105,7 +108,7 @@ function kafkaCase(list: KafkaList, isRepeated: boolean): SweepCase {
         listOf(count, (index) => element(isRepeated ? 0 : index)),
       )
       // A Produce request with the default, acks=0, gets no response.
-      const frame = kafkaFrame(list, { ...request, ...joining(), acks: 1 })
+      const frame = kafkaFrame(list, { ...request, ...joinFields(), acks: 1 })
       return async (node) => sendKafka(node, frame)
     },
   }
@@ -120,12 +123,12 @@ function kafkaCases(): readonly SweepCase[] {
   const onePerPath = (lists: readonly KafkaList[]): readonly KafkaList[] => [
     ...new Map(lists.map((one) => [`${one.api.name} ${one.path.join('.')}`, one])).values(),
   ]
-  const ofPartitions = kafkaLists().filter(({ path }) =>
+  const partitionLists = kafkaLists().filter(({ path }) =>
     (path.at(-1) ?? '').startsWith('partition'),
   )
   const cases = [
     ...onePerPath(kafkaLists()).map((list) => kafkaCase(list, false)),
-    ...onePerPath(ofPartitions.toReversed()).flatMap((list) => [
+    ...onePerPath(partitionLists.toReversed()).flatMap((list) => [
       kafkaCase(list, false),
       kafkaCase(list, true),
     ]),

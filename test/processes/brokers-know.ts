@@ -11,7 +11,7 @@ import { until } from '../chaos/until.ts'
 const limitMs = 60_000
 
 /** Resolves when every broker except `down` has applied all changes that were acknowledged before the call. */
-export async function untilBrokersKnow(client: Client, down?: number): Promise<void> {
+export async function waitForMetadata(client: Client, down?: number): Promise<void> {
   const cluster = client.connection()
   const { highWatermark } = await client.admin.describeQuorum()
   const { brokers } = await client.admin.describeCluster()
@@ -31,7 +31,7 @@ export async function untilBrokersKnow(client: Client, down?: number): Promise<v
 /**
  * Resolves when every broker knows a new topic and its leaders have opened their logs, which happens slightly later.
  */
-export async function untilServed(client: Client, topic: string): Promise<void> {
-  await untilBrokersKnow(client)
+export async function waitForTopic(client: Client, topic: string): Promise<void> {
+  await waitForMetadata(client)
   await client.admin.listOffsets(topic, { type: 'latest' })
 }

@@ -16,14 +16,14 @@ export interface CertificateOptions {
 }
 
 /** A certificate authority in a temporary directory, which is removed on disposal. */
-export class Authority {
+export class TestCa {
   readonly dir = mkdtempSync(join(tmpdir(), 'sluice-certificates-'))
   readonly file = join(this.dir, 'ca.pem')
   readonly #key = join(this.dir, 'ca.key')
 
   constructor(name = 'test authority') {
-    const made = ['-keyout', this.#key, '-out', this.file, '-days', '2', '-subj', `/CN=${name}`]
-    openssl(['req', '-x509', ...newKey, ...made])
+    const options = ['-keyout', this.#key, '-out', this.file, '-days', '2', '-subj', `/CN=${name}`]
+    openssl(['req', '-x509', ...newKey, ...options])
   }
 
   get text(): string {

@@ -6,7 +6,7 @@
 import { Readable, Writable } from 'node:stream'
 
 /** A command to run. */
-export interface Call {
+export interface CommandRequest {
   readonly args: readonly string[]
   readonly input: string | Uint8Array
   /** Makes stdin look like a terminal, so that the command shows its prompts. */
@@ -16,7 +16,7 @@ export interface Call {
 }
 
 /** A message to the parent: one for each chunk of output, and a final one with the exit status. */
-export type Said =
+export type HostMessage =
   | { readonly type: 'output'; readonly to: 'stdout' | 'stderr'; readonly bytes: Uint8Array }
   | { readonly type: 'ended'; readonly status: number }
 
@@ -28,7 +28,7 @@ const unsettledAwaitStatus = 13
 let phase: 'idle' | 'running' | 'returned' = 'idle'
 
 process.on('message', (call) => {
-  run(call as Call)
+  run(call as CommandRequest)
 })
 process.on('beforeExit', () => {
   if (phase === 'idle') return // the test process has exited, so this one does too
@@ -36,10 +36,10 @@ process.on('beforeExit', () => {
   phase = 'idle'
   for (const event of ['SIGINT', 'SIGTERM', 'uncaughtException']) process.removeAllListeners(event)
   process.channel?.ref()
-  say({ type: 'ended', status })
+  send({ type: 'ended', status })
 })
 
-function run({ args, input, isTyped, cwd, env }: Call): void {
+function run({ args, input, isTyped, cwd, env }: CommandRequest): void {
   phase = 'running'
   process.exitCode = undefined
   process.env = { ...ownEnv, ...env }
@@ -66,13 +66,13 @@ function run({ args, input, isTyped, cwd, env }: Call): void {
 function output(to: 'stdout' | 'stderr'): Writable {
   const stream = new Writable({
     write: (bytes: Uint8Array, _encoding, done) => {
-      say({ type: 'output', to, bytes })
+      send({ type: 'output', to, bytes })
       done()
     },
   })
   return Object.assign(stream, { fd: 1 })
 }
 
-function say(said: Said): void {
-  process.send?.(said)
+function send(message: HostMessage): void {
+  process.send?.(message)
 }

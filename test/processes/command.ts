@@ -6,12 +6,12 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { command } from './bundled.ts'
-import type { Call, Said } from './command-host.ts'
+import type { CommandRequest, HostMessage } from './command-host.ts'
 
-const compiled = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache') }
+const compileCacheEnv = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache') }
 
 /** The exit status and output of a command. */
-export interface Ended {
+export interface CommandResult {
   readonly status: number | null
   readonly stdout: string
   readonly stderr: string
@@ -29,13 +29,13 @@ interface Options {
 export async function sluiceProcess(
   args: readonly string[],
   options: Options = {},
-): Promise<Ended> {
+): Promise<CommandResult> {
   const { input = '', cwd, env, limitMs = 60_000 } = options
   const startedAtMs = performance.now()
   const child = spawn(process.execPath, [command, ...args], {
     stdio: ['pipe', 'pipe', 'pipe'],
     cwd,
-    env: { ...compiled, ...process.env, ...env },
+    env: { ...compileCacheEnv, ...process.env, ...env },
     timeout: limitMs,
     killSignal: 'SIGKILL',
   })
@@ -61,24 +61,24 @@ const idle: ChildProcess[] = []
  */
 export async function sluice(
   args: readonly string[],
-  options: Options & Partial<Pick<Call, 'isTyped'>> = {},
-): Promise<Ended> {
+  options: Options & Partial<Pick<CommandRequest, 'isTyped'>> = {},
+): Promise<CommandResult> {
   const { input = '', isTyped = false, cwd = process.cwd(), env = {}, limitMs = 60_000 } = options
   const startedAtMs = performance.now()
   const host = idle.pop() ?? startHost()
   // A pooled process has the environment from when it started, so pass the current one.
-  const present = { ...(process.env as Record<string, string>), ...env }
+  const currentEnv = { ...(process.env as Record<string, string>), ...env }
   const texts = { stdout: '', stderr: '' }
   const limit = setTimeout(() => host.kill('SIGKILL'), limitMs)
   // A node writes its log directly to the file descriptor, bypassing `process.stderr`.
   host.stderr?.on('data', (chunk: Buffer) => (texts.stderr += chunk.toString()))
   const status = await new Promise<number | null>((resolve) => {
-    host.on('message', (said: Said) => {
-      if (said.type === 'output') texts[said.to] += Buffer.from(said.bytes).toString()
-      else resolve(said.status)
+    host.on('message', (message: HostMessage) => {
+      if (message.type === 'output') texts[message.to] += Buffer.from(message.bytes).toString()
+      else resolve(message.status)
     })
     host.on('exit', resolve)
-    host.send({ args, input, isTyped, cwd, env: present } satisfies Call)
+    host.send({ args, input, isTyped, cwd, env: currentEnv } satisfies CommandRequest)
   })
   clearTimeout(limit)
   await nextTurn() // lets log output that came with the last message arrive
@@ -94,7 +94,7 @@ function startHost(): ChildProcess {
     execArgv: [],
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     serialization: 'advanced',
-    env: { ...compiled, ...process.env },
+    env: { ...compileCacheEnv, ...process.env },
   })
   host.unref()
   host.channel?.unref()

@@ -47,25 +47,25 @@ export async function openKafkaSource(
 /** Handles one request at a time, which is all that a mirror sends on a connection. */
 function serve(socket: Socket, kafka: KafkaState): void {
   let bytes = Buffer.alloc(0)
-  let parked: NodeJS.Timeout | undefined
+  let delayed: NodeJS.Timeout | undefined
   const respond = (frame: Uint8Array, mayWait: boolean): void => {
     const response = handleFrame(kafka, { brokerId: 1, frame, mayWait })
     if (typeof response === 'number') {
-      parked = setTimeout(respond, response, frame, false)
+      delayed = setTimeout(respond, response, frame, false)
       return
     }
     const size = Buffer.alloc(4)
     size.writeInt32BE(response.length)
     socket.write(Buffer.concat([size, response]))
   }
-  socket.on('data', (piece: Buffer) => {
-    bytes = Buffer.concat([bytes, piece])
+  socket.on('data', (chunk: Buffer) => {
+    bytes = Buffer.concat([bytes, chunk])
     if (bytes.length < 4 || bytes.length < 4 + bytes.readInt32BE()) return
     respond(bytes.subarray(4), true)
     bytes = Buffer.alloc(0)
   })
   socket.on('error', () => undefined) // a mirror resets its connections when it stops
   socket.on('close', () => {
-    clearTimeout(parked)
+    clearTimeout(delayed)
   })
 }

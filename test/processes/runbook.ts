@@ -7,7 +7,7 @@ import { expect } from 'vitest'
 import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { command } from './bundled.ts'
-import { type Ended, sluice } from './command.ts'
+import { type CommandResult, sluice } from './command.ts'
 import { type TemporaryCluster } from './temporary-cluster.ts'
 
 /** Returns the commands of each numbered step of a page, as argument lists. */
@@ -60,9 +60,9 @@ export class Operator {
       )
       if (args[0] === 'start') await this.#start(args)
       else {
-        const ended = await this.run(args)
-        output += ended.stdout + ended.stderr
-        expect(ended.status, `sluice ${args.join(' ')}\n${output}`).toBe(status)
+        const result = await this.run(args)
+        output += result.stdout + result.stderr
+        expect(result.status, `sluice ${args.join(' ')}\n${output}`).toBe(status)
       }
     }
     this.#steps.delete(number)
@@ -77,7 +77,7 @@ export class Operator {
     expect([...this.#steps.keys()]).toEqual([])
   }
 
-  async run(args: readonly string[], input = ''): Promise<Ended> {
+  async run(args: readonly string[], input = ''): Promise<CommandResult> {
     return sluice(args, {
       input,
       cwd: this.#cwd,

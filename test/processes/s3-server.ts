@@ -73,7 +73,7 @@ export async function startS3Server(): Promise<S3Server> {
     stdio: 'ignore',
     cwd: directory,
   })
-  const ended = once(child, 'exit')
+  const exited = once(child, 'exit')
   const kill = (): void => {
     child.kill('SIGKILL')
   }
@@ -83,7 +83,7 @@ export async function startS3Server(): Promise<S3Server> {
     // Node would treat an empty address as all interfaces.
     if (!isIPv4(address)) throw new Error(`the S3 server cannot listen at '${address}'`)
     const proxy = createServer((incoming, outgoing) => {
-      pass({ incoming, outgoing, port }, server.faults(incoming))
+      forward({ incoming, outgoing, port }, server.faults(incoming))
     })
     proxies.push(proxy)
     await once(proxy.listen(0, address), 'listening')
@@ -100,11 +100,11 @@ export async function startS3Server(): Promise<S3Server> {
       for (const proxy of proxies) proxy.close().closeAllConnections()
       process.off('exit', kill)
       kill()
-      await ended
+      await exited
       await rm(directory, { recursive: true, force: true })
     },
   }
-  await makeBucket(server.directEndpoint).catch(async (cause: unknown) => {
+  await createBucket(server.directEndpoint).catch(async (cause: unknown) => {
     await server[Symbol.asyncDispose]()
     throw cause
   })
@@ -142,7 +142,7 @@ async function argumentsOf(directory: string, s3Port: number): Promise<readonly 
   ]
 }
 
-async function makeBucket(endpoint: string): Promise<void> {
+async function createBucket(endpoint: string): Promise<void> {
   type Call = (input: object) => Promise<unknown>
   const { S3 } = (await optionalModule('@aws-sdk/client-s3')) as {
     readonly S3: new (
@@ -162,7 +162,7 @@ async function makeBucket(endpoint: string): Promise<void> {
   await client.deleteObject(probe)
 }
 
-function pass(
+function forward(
   {
     incoming,
     outgoing,
@@ -178,7 +178,7 @@ function pass(
   }
   // The signature covers the Host header, so forward it unchanged.
   const { method, url: path, headers } = incoming
-  const onward = request({ host, port, method, path, headers, agent: false }, (response) => {
+  const upstream = request({ host, port, method, path, headers, agent: false }, (response) => {
     if (fault === 'reset') outgoing.destroy()
     else if (fault === 'unconditional' && response.statusCode === 412)
       outgoing.writeHead(200, { etag: '"other"' }).end()
@@ -186,17 +186,17 @@ function pass(
     if (outgoing.destroyed || outgoing.writableEnded) response.resume()
     else if (fault !== 'cut') response.pipe(outgoing)
     else {
-      const breakOff = (): void => {
+      const disconnect = (): void => {
         outgoing.destroy()
       }
       response.once('data', (chunk: Buffer) =>
-        outgoing.write(chunk.subarray(0, chunk.length >> 1), breakOff),
+        outgoing.write(chunk.subarray(0, chunk.length >> 1), disconnect),
       )
-      response.on('end', () => setImmediate(breakOff))
+      response.on('end', () => setImmediate(disconnect))
     }
     response.on('error', () => outgoing.destroy())
   })
-  onward.on('error', () => outgoing.destroy())
-  incoming.on('error', () => onward.destroy())
-  incoming.pipe(onward)
+  upstream.on('error', () => outgoing.destroy())
+  incoming.on('error', () => upstream.destroy())
+  incoming.pipe(upstream)
 }

@@ -16,7 +16,7 @@ const upLimitMs = 200_000
  * controller lost: commands then print warnings, and a deletion has an unknown outcome. A killed controller is still
  * replaced immediately.
  */
-export const patientQuorum = 'controller.quorum.fetch.timeout.ms=10000'
+export const longFetchTimeout = 'controller.quorum.fetch.timeout.ms=10000'
 
 export interface TemporaryClusterOptions {
   readonly nodeCount?: number

@@ -15,7 +15,7 @@ interface ShellOptions {
 const functions = `sluice() { printf '%s\\0' "$@" >&3; cat >&3; }; npx() { "$@"; }`
 
 /** Runs a line that has at most one `sluice` command, at its end. Expects it to succeed, and returns its stdout. */
-export async function typed(
+export async function runShellLine(
   line: string,
   { bootstrap, cwd = process.cwd(), env = {} }: ShellOptions,
 ): Promise<string> {

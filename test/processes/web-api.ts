@@ -34,8 +34,8 @@ export class WebApi {
   ): Promise<EndpointResponse<E>> {
     const response = await this.#send(endpoint, options)
     const json: unknown = await response.json()
-    const wrong = validate(response.ok ? endpoints[endpoint].gives : errorView, json, 'answer')
-    if (wrong !== undefined) throw new Error(`${endpoint}: ${wrong}`)
+    const mismatch = validate(response.ok ? endpoints[endpoint].gives : errorView, json, 'answer')
+    if (mismatch !== undefined) throw new Error(`${endpoint}: ${mismatch}`)
     if (response.ok) return json as EndpointResponse<E>
     const { code, message } = (json as { error: { code: string; message: string } }).error
     throw new Error(`${response.status} ${code} ${message}`)

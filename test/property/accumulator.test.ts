@@ -122,7 +122,7 @@ class Model {
     this.accumulator.finishFrame(frame)
     for (const run of frame.runs) {
       if (how.ok) {
-        this.#take(run)
+        this.#accept(run)
         this.accumulator.complete(run, 'taken')
       } else if (!how.isTooLarge || !this.#cut(run)) {
         this.accumulator.reenqueue(run, { atMs: this.#nowMs + 3, mayHaveHappened: how.isUnknown })
@@ -161,7 +161,7 @@ class Model {
     this.#next += 1
   }
 
-  #take(run: Run<number>): void {
+  #accept(run: Run<number>): void {
     forEachBatch(run.bytes, (at) => {
       expect(verifyBatch(run.bytes, at)).toBeUndefined()
       const values = readRecords(run.bytes, at).map((record) => {
@@ -179,7 +179,7 @@ class Model {
 }
 
 /** Validates a partition's sequence numbers as a broker does: accepts the next batch, and recognizes duplicates. */
-class Numbers {
+class SequenceChecker {
   readonly #next = new Map<string, number>()
   epoch = 0
 
@@ -201,7 +201,7 @@ class Numbers {
 }
 
 /** Like `Model`, but with an idempotent producer and responses in any order. */
-class NumberedModel {
+class IdempotentModel {
   readonly accumulator = new Accumulator<number>({
     batchBytesMax: 2000,
     bufferBytesMax: 65_536,
@@ -213,7 +213,7 @@ class NumberedModel {
   readonly put: number[] = []
   readonly taken: number[] = []
   readonly failed: number[] = []
-  readonly #numbers = new Numbers()
+  readonly #sequences = new SequenceChecker()
   readonly #frames: { readonly frame: Frame<number>; readonly isTaken: boolean[] }[] = []
   greatestFrameCount = 0
   #nowMs = 0
@@ -240,13 +240,13 @@ class NumberedModel {
     this.greatestFrameCount = Math.max(this.greatestFrameCount, this.#frames.length)
   }
 
-  respond(pick: number, isHeard: boolean): void {
+  respond(pick: number, isReceived: boolean): void {
     const [sent] = this.#frames.splice(pick % Math.max(1, this.#frames.length), 1)
     if (sent === undefined) return
     this.accumulator.finishFrame(sent.frame)
     for (const [index, run] of sent.frame.runs.entries()) {
       const retry = { atMs: this.#nowMs, mayHaveHappened: true }
-      if (!isHeard) this.accumulator.reenqueue(run, retry)
+      if (!isReceived) this.accumulator.reenqueue(run, retry)
       else if (sent.isTaken[index] === true) this.accumulator.complete(run, 'taken')
       else this.accumulator.outOfOrder(run, this.#nowMs)
     }
@@ -254,12 +254,12 @@ class NumberedModel {
       this.failed.push(...(batch.tokens ?? []).map((token) => token ?? -1))
   }
 
-  giveUpOldest(): void {
+  expireOldest(): void {
     for (const { batch } of this.accumulator.removeOlder(this.#nowMs - 40))
       this.failed.push(...(batch.tokens ?? []).map((token) => token ?? -1))
   }
 
-  pass(ms: number): void {
+  advanceTime(ms: number): void {
     this.#nowMs += ms
   }
 
@@ -272,7 +272,7 @@ class NumberedModel {
   }
 
   #arrives(run: Run<number>): boolean {
-    const how = this.#numbers.check(run)
+    const how = this.#sequences.check(run)
     if (how === 'next')
       this.taken.push(
         ...run.batches.flatMap(({ tokens }) => (tokens ?? []).map((token) => token ?? -1)),
@@ -282,7 +282,7 @@ class NumberedModel {
 }
 
 test('an idempotent producer writes records once and in order, despite lost requests and reordered responses', () => {
-  const act = fc.oneof(
+  const action = fc.oneof(
     { weight: 9, arbitrary: fc.record({ type: fc.constant('put' as const), n: fc.integer({ min: 1, max: 1500 }) }) }, // prettier-ignore
     { weight: 8, arbitrary: fc.record({ type: fc.constant('send' as const), n: fc.nat(3) }) },
     { weight: 4, arbitrary: fc.record({ type: fc.constant('answer' as const), n: fc.nat(9) }) },
@@ -290,15 +290,15 @@ test('an idempotent producer writes records once and in order, despite lost requ
   )
   let greatestFrameCount = 0
   fc.assert(
-    fc.property(fc.array(act, { maxLength: 150, size: 'max' }), (acts) => {
-      const model = new NumberedModel()
-      for (const { type, n } of acts) {
+    fc.property(fc.array(action, { maxLength: 150, size: 'max' }), (actions) => {
+      const model = new IdempotentModel()
+      for (const { type, n } of actions) {
         if (type === 'put') model.append(n)
         else if (type === 'send') model.send(n === 0 ? 'lost' : 'arrives')
         else if (type === 'answer') model.respond(n, n % 3 !== 0)
         else {
-          model.pass(n)
-          model.giveUpOldest()
+          model.advanceTime(n)
+          model.expireOldest()
         }
       }
       model.finish()

@@ -48,7 +48,7 @@ const hosts = [
 ]
 
 /** Returns an address in the form that the broker sees for a caller. */
-function seen(host: string): string {
+function asSeenByBroker(host: string): string {
   const isIpv6 = host.includes(':')
   const shown = isIpv6 ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host
   return shown.startsWith('::ffff:') ? '10.0.0.1' : shown
@@ -75,7 +75,7 @@ test('every accepted ACL matches some request', () => {
       if (type === 'topic') expect(validateTopicName(some)).toBeUndefined()
       const caller = {
         principal: principal === 'User:*' ? 'User:ann' : principal,
-        host: host === '*' ? '10.0.0.9' : seen(host),
+        host: host === '*' ? '10.0.0.9' : asSeenByBroker(host),
       }
       const requested = operation === 'all' ? 'describe' : operation
       expect(new AclIndex([acl]).decide(caller, requested, { type, name: some })).toBe('allowed')
@@ -95,8 +95,8 @@ test.each<[Partial<Acl>, string]>([
   [{ principal: 'User:C = DE, O = Example, CN = eve' }, 'User:CN=ann,O=Example,C=DE'],
   [{ operation: 'cluster-action' }, 'Valid operations: read, write,'],
   [{ name: 'a b' }, 'not a valid topic name'],
-])('%j is rejected with a hint', (wrong, meant) => {
-  expect(validateAcl({ ...entry, ...wrong })?.message).toContain(meant)
+])('%j is rejected with a hint', (wrong, hint) => {
+  expect(validateAcl({ ...entry, ...wrong })?.message).toContain(hint)
 })
 
 test('an IPv6 address is normalized to Node’s canonical form', () => {

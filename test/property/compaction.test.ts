@@ -93,9 +93,9 @@ function endsOf(all: readonly Uint8Array[]): BatchEnds {
   }
 }
 
-function finish<T>(walk: Generator<undefined, T>): T {
+function finish<T>(steps: Generator<undefined, T>): T {
   for (;;) {
-    const step = walk.next()
+    const step = steps.next()
     if (step.done === true) return step.value
   }
 }
@@ -128,7 +128,7 @@ function compact(
   return { kept, upTo }
 }
 
-interface Seen {
+interface DecodedRecord {
   readonly offset: number
   readonly key: string | undefined
   readonly value: string | undefined
@@ -138,7 +138,7 @@ interface Seen {
 
 const decoder = new TextDecoder()
 
-function recordsOf(all: readonly Uint8Array[]): readonly Seen[] {
+function recordsOf(all: readonly Uint8Array[]): readonly DecodedRecord[] {
   return all.flatMap((batch) =>
     readRecords(batch, 0).map((view) => {
       const key = view.key()
@@ -155,8 +155,8 @@ function recordsOf(all: readonly Uint8Array[]): readonly Seen[] {
 }
 
 /** Returns the state that a consumer would materialize: the newest record of each key that is not deleted. */
-function stateOf(records: readonly Seen[]): ReadonlyMap<string, Seen> {
-  const newest = new Map<string, Seen>()
+function stateOf(records: readonly DecodedRecord[]): ReadonlyMap<string, DecodedRecord> {
+  const newest = new Map<string, DecodedRecord>()
   for (const each of records) {
     if (each.key === undefined) continue
     if (each.value === undefined) newest.delete(each.key)

@@ -43,12 +43,12 @@ class Member {
     this.owned = this.#assigned
   }
 
-  heartbeat(clerk: CoordinatorFixture, isResponseLost: boolean): void {
+  heartbeat(coordinator: CoordinatorFixture, isResponseLost: boolean): void {
     // Assigned partitions that the member may take at any moment are reported as owned, because it would not learn of
     // their revocation in time.
     const kept = union(this.owned, without(this.#assigned, this.owned))
     const isFull = this.#hasLostResponse || this.epoch === 0
-    const outcome = clerk.execute((view) =>
+    const outcome = coordinator.execute((view) =>
       decideConsumerGroupHeartbeat(
         view,
         {
@@ -90,12 +90,16 @@ function checkOwners(members: Iterable<Member>): void {
 
 const topics = ['a', 'b', 'c'] as const
 
-function act(clerk: CoordinatorFixture, members: Map<string, Member>, random: Random): void {
+function randomStep(
+  coordinator: CoordinatorFixture,
+  members: Map<string, Member>,
+  random: Random,
+): void {
   const all = [...members.values()]
   const member = all[random.below(Math.max(all.length, 1))]
   const dice = random.below(100)
   if (member === undefined || dice < 6) {
-    const id = `m${clerk.records.length}`
+    const id = `m${coordinator.records.length}`
     const names = topics.filter(() => random.below(3) > 0)
     const assignor = [undefined, 'uniform', 'range'][random.below(3)]
     members.set(id, new Member(id, names.length === 0 ? ['a'] : names, assignor))
@@ -103,55 +107,55 @@ function act(clerk: CoordinatorFixture, members: Map<string, Member>, random: Ra
     members.delete(member.id)
     const leave = { groupId: 'g', memberId: member.id, memberEpoch: -1 }
     const caller = { clientId: 'c', host: 'h', newMemberId: '' }
-    clerk.execute((view) => decideConsumerGroupHeartbeat(view, leave, caller))
+    coordinator.execute((view) => decideConsumerGroupHeartbeat(view, leave, caller))
   } else if (dice < 13) {
     members.delete(member.id)
-    clerk.execute((view) => decideRemoveMember(view, 'g', member.id))
+    coordinator.execute((view) => decideRemoveMember(view, 'g', member.id))
   } else if (dice < 15) {
-    clerk.setTopic(topics[random.below(3)] ?? 'a', 1 + random.below(9))
+    coordinator.setTopic(topics[random.below(3)] ?? 'a', 1 + random.below(9))
   } else if (dice < 55) member.reconcile()
-  else member.heartbeat(clerk, random.below(5) === 0)
+  else member.heartbeat(coordinator, random.below(5) === 0)
 }
 
 test('no partition ever has two owners, and all are assigned once the group is stable', () => {
   for (let seed = 0; seed < 100; seed++) {
     const random = seededRandom(`groups-${seed}`)
-    const clerk = new CoordinatorFixture()
-    for (const name of topics) clerk.setTopic(name, 1 + random.below(7))
+    const coordinator = new CoordinatorFixture()
+    for (const name of topics) coordinator.setTopic(name, 1 + random.below(7))
     const members = new Map<string, Member>()
     for (let step = 0; step < 150; step++) {
-      act(clerk, members, random)
+      randomStep(coordinator, members, random)
       checkOwners(members.values())
     }
     for (let round = 0; round < 12; round++) {
       for (const member of members.values()) {
-        member.heartbeat(clerk, false)
+        member.heartbeat(coordinator, false)
         member.reconcile()
         checkOwners(members.values())
       }
     }
-    const group = clerk.groups.group('g')
+    const group = coordinator.groups.group('g')
     if (members.size === 0 || group?.type !== 'consumer') continue
     expect(consumerGroupState(group), `seed ${seed}`).toBe('Stable')
     const read = [...members.values()].flatMap(({ owned }) => [...keysOf(owned)])
-    const counts = [...clerk.view().topics.partitionCounts(group).values()]
+    const counts = [...coordinator.view().topics.partitionCounts(group).values()]
     expect(read.length, `seed ${seed}`).toBe(counts.reduce((sum, count) => sum + count, 0))
   }
 })
 
 test('replaying only the newest record of each key gives the same group state as replaying all records', () => {
   const random = seededRandom('compacted')
-  const clerk = new CoordinatorFixture()
-  for (const name of topics) clerk.setTopic(name, 5)
+  const coordinator = new CoordinatorFixture()
+  for (const name of topics) coordinator.setTopic(name, 5)
   const members = new Map<string, Member>()
-  for (let step = 0; step < 400; step++) act(clerk, members, random)
-  const newest = new Map<string, (typeof clerk.records)[number]>()
-  for (const record of clerk.records) {
+  for (let step = 0; step < 400; step++) randomStep(coordinator, members, random)
+  const newest = new Map<string, (typeof coordinator.records)[number]>()
+  for (const record of coordinator.records) {
     const key = JSON.stringify({ ...record, value: undefined })
     newest.delete(key)
     newest.set(key, record)
   }
   const compacted = new GroupStateMachine()
   for (const record of newest.values()) compacted.replay(record)
-  expect(compacted.group('g')).toEqual(clerk.groups.group('g'))
+  expect(compacted.group('g')).toEqual(coordinator.groups.group('g'))
 })

@@ -9,123 +9,123 @@ export const anyBroker = fc.constantFrom(...brokerIds)
 const topic = fc.constantFrom('a', 'b', '__consumer_offsets')
 
 /** Applies one event to the controller. */
-export type Act = (clerk: ControllerHarness) => void
+export type Action = (controller: ControllerHarness) => void
 
 // The leader proposes an ISR of itself and the replicas whose bits are set in `mask`.
-function shrinkOrGrow(clerk: ControllerHarness, name: string, mask: number): void {
-  if (!clerk.image().topicIds.has(name)) return
-  const { leader, replicas } = clerk.partition(name, 0)
+function shrinkOrGrow(controller: ControllerHarness, name: string, mask: number): void {
+  if (!controller.image().topicIds.has(name)) return
+  const { leader, replicas } = controller.partition(name, 0)
   if (leader === undefined) return
   const isr = replicas.filter((id, index) => id === leader || (mask & (1 << index)) !== 0)
-  clerk.alterIsr(name, 0, { isr })
+  controller.alterIsr(name, 0, { isr })
 }
 
 function registerUnclean(
-  clerk: ControllerHarness,
+  controller: ControllerHarness,
   id: number,
   reason: 'interval' | 'corrupt' | 'damaged',
 ): void {
-  const uncleanLogs = [...clerk.image().topics.values()].map((image, index) => ({
+  const uncleanLogs = [...controller.image().topics.values()].map((image, index) => ({
     topicId: image.id,
     partition: partitionIndex(0),
     reason,
     lastEpoch: epoch(index),
     endOffset: offset(id * 10),
   }))
-  clerk.register(id, { uncleanLogs })
+  controller.register(id, { uncleanLogs })
   for (const { topicId } of uncleanLogs) {
-    const partition = clerk.image().topics.get(topicId)?.partitions[0]
+    const partition = controller.image().topics.get(topicId)?.partitions[0]
     expect(partition?.isr).not.toContain(id)
     expect(partition?.elr).not.toContain(id)
   }
 }
 
 /** Any cluster event. */
-export const anyAct: fc.Arbitrary<Act> = fc.oneof(
+export const anyAction: fc.Arbitrary<Action> = fc.oneof(
   anyBroker.map(
-    (id): Act =>
-      (clerk) =>
-        clerk.register(id),
+    (id): Action =>
+      (controller) =>
+        controller.register(id),
   ),
   anyBroker.map(
-    (id): Act =>
-      (clerk) =>
-        clerk.register(id, { directories: [`new${id}`] }),
+    (id): Action =>
+      (controller) =>
+        controller.register(id, { directories: [`new${id}`] }),
   ),
   fc
     .tuple(anyBroker, fc.constantFrom('interval' as const, 'corrupt' as const, 'damaged' as const))
-    .map(([id, reason]): Act => (clerk) => {
-      registerUnclean(clerk, id, reason)
+    .map(([id, reason]): Action => (controller) => {
+      registerUnclean(controller, id, reason)
     }),
   anyBroker.map(
-    (id): Act =>
-      (clerk) =>
-        clerk.heartbeat(id),
+    (id): Action =>
+      (controller) =>
+        controller.heartbeat(id),
   ),
   anyBroker.map(
-    (id): Act =>
-      (clerk) =>
-        clerk.heartbeat(id),
+    (id): Action =>
+      (controller) =>
+        controller.heartbeat(id),
   ),
   anyBroker.map(
-    (id): Act =>
-      (clerk) =>
-        clerk.heartbeat(id, { fence: true }),
+    (id): Action =>
+      (controller) =>
+        controller.heartbeat(id, { fence: true }),
   ),
   anyBroker.map(
-    (id): Act =>
-      (clerk) =>
-        clerk.heartbeat(id, { shutdown: true }),
+    (id): Action =>
+      (controller) =>
+        controller.heartbeat(id, { shutdown: true }),
   ),
   anyBroker.map(
-    (id): Act =>
-      (clerk) =>
-        clerk.heartbeat(id, { offline: [`dir${id}`] }),
+    (id): Action =>
+      (controller) =>
+        controller.heartbeat(id, { offline: [`dir${id}`] }),
   ),
   anyBroker.map(
-    (id): Act =>
-      (clerk) =>
-        clerk.fence(id),
+    (id): Action =>
+      (controller) =>
+        controller.fence(id),
   ),
   fc.tuple(topic, fc.integer({ min: 1, max: 4 })).map(
-    ([name, replication]): Act =>
-      (clerk) =>
-        clerk.create(name, { partitions: 2, replication }),
+    ([name, replication]): Action =>
+      (controller) =>
+        controller.create(name, { partitions: 2, replication }),
   ),
-  fc.tuple(topic, fc.nat(15)).map(([name, mask]): Act => (clerk) => {
-    shrinkOrGrow(clerk, name, mask)
+  fc.tuple(topic, fc.nat(15)).map(([name, mask]): Action => (controller) => {
+    shrinkOrGrow(controller, name, mask)
   }),
-  fc.tuple(topic, fc.nat(15)).map(([name, mask]): Act => (clerk) => {
-    shrinkOrGrow(clerk, name, mask)
+  fc.tuple(topic, fc.nat(15)).map(([name, mask]): Action => (controller) => {
+    shrinkOrGrow(controller, name, mask)
   }),
-  topic.map((name): Act => (clerk) => {
-    if (clerk.image().topicIds.has(name)) clerk.alterIsr(name, 0, { resigns: true })
+  topic.map((name): Action => (controller) => {
+    if (controller.image().topicIds.has(name)) controller.alterIsr(name, 0, { resigns: true })
   }),
   fc.tuple(topic, fc.constantFrom('1', '2', '3')).map(
-    ([name, value]): Act =>
-      (clerk) =>
-        clerk.configure({ type: 'topic', name }, 'min.insync.replicas', value),
+    ([name, value]): Action =>
+      (controller) =>
+        controller.configure({ type: 'topic', name }, 'min.insync.replicas', value),
   ),
   fc.tuple(topic, fc.constantFrom('true', 'false')).map(
-    ([name, value]): Act =>
-      (clerk) =>
-        clerk.configure({ type: 'topic', name }, 'unclean.leader.election.enable', value),
+    ([name, value]): Action =>
+      (controller) =>
+        controller.configure({ type: 'topic', name }, 'unclean.leader.election.enable', value),
   ),
   topic.map(
-    (name): Act =>
-      (clerk) =>
-        clerk.request('delete-topics', { names: [name] }),
+    (name): Action =>
+      (controller) =>
+        controller.request('delete-topics', { names: [name] }),
   ),
   fc.tuple(topic, fc.shuffledSubarray(brokerIds, { minLength: 1 })).map(
-    ([name, replicas]): Act =>
-      (clerk) =>
-        clerk.reassign(name, 0, replicas),
+    ([name, replicas]): Action =>
+      (controller) =>
+        controller.reassign(name, 0, replicas),
   ),
   topic.map(
-    (name): Act =>
-      (clerk) =>
-        clerk.reassign(name, 0),
+    (name): Action =>
+      (controller) =>
+        controller.reassign(name, 0),
   ),
-  fc.constant<Act>((clerk) => clerk.rebalance()),
-  fc.constant<Act>((clerk) => clerk.addReplicas()),
+  fc.constant<Action>((controller) => controller.rebalance()),
+  fc.constant<Action>((controller) => controller.addReplicas()),
 )

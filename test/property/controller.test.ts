@@ -18,7 +18,7 @@ import {
   targetReplicas,
 } from '../../src/core/metadata/image/move.ts'
 import { ControllerHarness } from '../golden/controller/clerk.ts'
-import { anyAct, anyBroker, brokerIds } from './controller-acts.ts'
+import { anyAction, anyBroker, brokerIds } from './controller-acts.ts'
 
 function checkPartition(
   image: MetadataImage,
@@ -40,13 +40,13 @@ function checkPartition(
   if (isr.length > 0) expect(leader, 'an ISR has a leader').toBeDefined()
   const target = targetReplicas(partition)
   expect(target, 'a reassignment has target replicas').not.toEqual([])
-  const isOver = target.every((id) => isr.includes(id))
+  const isComplete = target.every((id) => isr.includes(id))
   if (isReassigning(partition))
-    expect(isOver, 'a reassignment completes when all target replicas are in sync').toBe(false)
+    expect(isComplete, 'a reassignment completes when all target replicas are in sync').toBe(false)
 }
 
 /** When replicas are removed, the leader epoch must increase, and some remaining replica must have the records. */
-function checkDeparture(before: PartitionRegistration, after: PartitionRegistration): void {
+function checkReplicaRemoval(before: PartitionRegistration, after: PartitionRegistration): void {
   if (before.replicas.every((id) => after.replicas.includes(id))) return
   expect(after.leaderEpoch, 'the leader epoch increases').toBeGreaterThan(before.leaderEpoch)
   const counted = [...before.isr, ...before.elr, ...before.lastKnownElr]
@@ -60,7 +60,7 @@ function checkStep(before: MetadataImage, after: MetadataImage): void {
       checkPartition(after, name, partition)
       const earlier = before.topics.get(id)?.partitions[index]
       if (earlier === undefined || earlier === partition) return
-      checkDeparture(earlier, partition)
+      checkReplicaRemoval(earlier, partition)
       expect(partition.partitionEpoch).toBeGreaterThan(earlier.partitionEpoch)
       expect(partition.leaderEpoch).toBeGreaterThanOrEqual(earlier.leaderEpoch)
       if (partition.leader !== earlier.leader) {
@@ -72,14 +72,14 @@ function checkStep(before: MetadataImage, after: MetadataImage): void {
 
 test('the partition invariants P1, P2, P5 and P6 hold after every step', () => {
   fc.assert(
-    fc.property(fc.array(anyAct, { minLength: 1, maxLength: 60 }), (acts) => {
-      const clerk = new ControllerHarness()
-      clerk.startBrokers(1, 2, 3)
-      clerk.create('a', { partitions: 1, replication: 3 })
-      for (const perform of acts) {
-        const before = clerk.image()
-        perform(clerk)
-        checkStep(before, clerk.image())
+    fc.property(fc.array(anyAction, { minLength: 1, maxLength: 60 }), (actions) => {
+      const controller = new ControllerHarness()
+      controller.startBrokers(1, 2, 3)
+      controller.create('a', { partitions: 1, replication: 3 })
+      for (const perform of actions) {
+        const before = controller.image()
+        perform(controller)
+        checkStep(before, controller.image())
       }
     }),
     { numRuns: 600 },
@@ -89,20 +89,20 @@ test('the partition invariants P1, P2, P5 and P6 hold after every step', () => {
 test('once every broker is back with a clean log, every partition has a leader', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(anyBroker, fc.nat(3)), { maxLength: 40 }), (steps) => {
-      const clerk = new ControllerHarness()
-      clerk.startBrokers(...brokerIds)
-      for (const name of ['a', 'b', 'c']) clerk.create(name, { partitions: 2, replication: 3 })
+      const controller = new ControllerHarness()
+      controller.startBrokers(...brokerIds)
+      for (const name of ['a', 'b', 'c']) controller.create(name, { partitions: 2, replication: 3 })
       for (const [id, kind] of steps) {
-        if (kind === 0) clerk.fence(id)
-        if (kind === 1) clerk.register(id)
-        if (kind === 2) clerk.heartbeat(id)
-        if (kind === 3) clerk.heartbeat(id, { shutdown: true })
+        if (kind === 0) controller.fence(id)
+        if (kind === 1) controller.register(id)
+        if (kind === 2) controller.heartbeat(id)
+        if (kind === 3) controller.heartbeat(id, { shutdown: true })
       }
       for (const id of brokerIds) {
-        clerk.register(id)
-        clerk.heartbeat(id)
+        controller.register(id)
+        controller.heartbeat(id)
       }
-      for (const { partitions } of clerk.image().topics.values()) {
+      for (const { partitions } of controller.image().topics.values()) {
         for (const { leader } of partitions) expect(leader).toBeDefined()
       }
     }),

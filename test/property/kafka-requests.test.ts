@@ -45,17 +45,17 @@ function arbitraryOf(fields: Fields): fc.Arbitrary<Record<string, unknown>> {
 function fieldOf(field: Field): fc.Arbitrary<unknown> {
   if ('each' in field) return orNull(field, fc.array(arbitraryOf(field.each), { maxLength: 3 }))
   if ('fields' in field) return orNull(field, arbitraryOf(field.fields))
-  const [type, , facts] = field
+  const [type, , options] = field
   const isList = type.startsWith('[]')
   const scalar = scalars[(isList ? type.slice(2) : type) as ScalarName]
-  return orNull(facts, isList ? fc.array(scalar, { maxLength: 3 }) : scalar)
+  return orNull(options, isList ? fc.array(scalar, { maxLength: 3 }) : scalar)
 }
 
 function orNull(
-  facts: { readonly nullable?: string } | undefined,
+  options: { readonly nullable?: string } | undefined,
   value: fc.Arbitrary<unknown>,
 ): fc.Arbitrary<unknown> {
-  return facts?.nullable === undefined ? value : fc.option(value, { freq: 4 })
+  return options?.nullable === undefined ? value : fc.option(value, { freq: 4 })
 }
 
 function versionsOf({ schema, versions }: KafkaApi): fc.Arbitrary<number> {
@@ -143,10 +143,10 @@ const staleMembersFrom: Readonly<Record<string, number>> = {
  * Partition, disk and controller errors, which a client treats as fatal when a coordinator returns them. A coordinator
  * that cannot serve a request must return COORDINATOR_NOT_AVAILABLE (15) or NOT_COORDINATOR (16) instead.
  */
-const neverOfCoordinators = [2, 5, 6, 7, 8, 19, 20, 41, 55, 56, 74, 75, 95, 98]
+const nonCoordinatorErrors = [2, 5, 6, 7, 8, 19, 20, 41, 55, 56, 74, 75, 95, 98]
 
 function unknownNumbers({ schema: { name }, needs }: KafkaApi, version: number): readonly number[] {
-  const isOfCoordinator = needs.some((api) => {
+  const isCoordinatorApi = needs.some((api) => {
     const { service, answeredBy } = operationOf(api)
     if (answeredBy === 'partition-leader') return false
     return service === 'Groups' || service === 'Transactions' || api === 'init-producer-id'
@@ -155,7 +155,7 @@ function unknownNumbers({ schema: { name }, needs }: KafkaApi, version: number):
     ...(version < (fencedFrom[name] ?? 0) ? [errorNumbers.PRODUCER_FENCED] : []),
     ...(version < (topicIdsFrom[name] ?? 0) ? [100, 103] : []),
     ...(version < (staleMembersFrom[name] ?? 0) ? [errorNumbers.STALE_MEMBER_EPOCH] : []),
-    ...(isOfCoordinator ? neverOfCoordinators : []),
+    ...(isCoordinatorApi ? nonCoordinatorErrors : []),
   ]
 }
 

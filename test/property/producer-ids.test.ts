@@ -24,17 +24,17 @@ const request = fc.record({
 test('no two callers get the same producer ID', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(request, { minLength: 2, maxLength: 12 }), async (requests) => {
-      await withBrokers(1, async (stage) => {
-        await stage.request(1, 'find-coordinator', {
+      await withBrokers(1, async (fixture) => {
+        await fixture.request(1, 'find-coordinator', {
           type: 'transaction',
           keys: ['first', 'second'],
         })
-        await stage.sleep(1000)
+        await fixture.sleep(1000)
         const owners = new Map<number, string>()
         for (const [index, each] of requests.entries()) {
           const none: Outcome<unknown> = { ok: false, code: 'NOT_READY', message: '' }
           const [initRequest] = runPlan(initProducerId, each, none)
-          const outcome = await stage.request(
+          const outcome = await fixture.request(
             1,
             'init-producer-id',
             initRequest as InitProducerIdRequest,
@@ -56,19 +56,22 @@ test('no two callers get the same producer ID', async () => {
   )
 })
 
-interface Claim {
+interface MemberIdentity {
   readonly groupId: string
   readonly memberId: string
   readonly instanceId?: string
 }
 
-type Join = (stage: BrokerFixture, claim: Claim) => Promise<Outcome<{ readonly memberId: string }>>
+type Join = (
+  fixture: BrokerFixture,
+  claim: MemberIdentity,
+) => Promise<Outcome<{ readonly memberId: string }>>
 
 const joining = { memberEpoch: 0, rebalanceTimeoutMs: 100 }
 const classicJoin =
   (isMemberIdRequired: boolean): Join =>
-  async (stage, claim) =>
-    stage.request(1, 'join-group', {
+  async (fixture, claim) =>
+    fixture.request(1, 'join-group', {
       ...claim,
       sessionTimeoutMs: 10_000,
       rebalanceTimeoutMs: 100,
@@ -90,17 +93,17 @@ const classicJoin =
 const joins = {
   classic: classicJoin(false),
   'classic in two steps': classicJoin(true),
-  consumer: async (stage, claim) =>
-    stage.request(1, 'consumer-group-heartbeat', { ...claim, ...joining, topicNames: ['t'] }),
-  share: async (stage, { groupId, memberId }) =>
-    stage.request(1, 'share-group-heartbeat', {
+  consumer: async (fixture, claim) =>
+    fixture.request(1, 'consumer-group-heartbeat', { ...claim, ...joining, topicNames: ['t'] }),
+  share: async (fixture, { groupId, memberId }) =>
+    fixture.request(1, 'share-group-heartbeat', {
       groupId: `share-${groupId}`,
       memberId,
       memberEpoch: 0,
       topicNames: ['t'],
     }),
-  streams: async (stage, { groupId, memberId }) =>
-    stage.request(1, 'streams-group-heartbeat', {
+  streams: async (fixture, { groupId, memberId }) =>
+    fixture.request(1, 'streams-group-heartbeat', {
       ...joining,
       groupId: `streams-${groupId}`,
       memberId,
@@ -129,12 +132,12 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
   const settings = { 'offsets.topic.num.partitions': '1', 'group.initial.rebalance.delay.ms': '0' }
   await withBrokers(
     1,
-    async (stage) => {
-      await stage.topic('t', [1])
-      await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+    async (fixture) => {
+      await fixture.topic('t', [1])
+      await fixture.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
       const known = ['made up']
       for (const incarnation of [1, 2]) {
-        await stage.sleep(1000)
+        await fixture.sleep(1000)
         const served = new Set<string>()
         for (const [index, each] of fc
           .sample(join, { numRuns: 100, seed: incarnation })
@@ -145,7 +148,7 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
             instance,
           } = each
           const memberId = names === null ? '' : (known.at(-1 - (names % 4)) ?? '')
-          const outcome = await send(stage, { groupId: `g${index >> 3}`, memberId, ...instance })
+          const outcome = await send(fixture, { groupId: `g${index >> 3}`, memberId, ...instance })
           if (!outcome.ok || (memberId !== '' && outcome.value.memberId === memberId)) continue
           expect(['', ...known], name).not.toContain(outcome.value.memberId)
           known.push(outcome.value.memberId)
@@ -153,9 +156,9 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
         }
         expect([...served].sort()).toEqual(Object.keys(joins))
         if (incarnation === 2) break
-        stage.cluster.stop(stage.node(1), 'kill')
-        stage.cluster.start(stage.node(1))
-        await stage.until(() => stage.isRunning(stage.node(1)))
+        fixture.cluster.stop(fixture.node(1), 'kill')
+        fixture.cluster.start(fixture.node(1))
+        await fixture.until(() => fixture.isRunning(fixture.node(1)))
       }
     },
     settings,
@@ -175,14 +178,14 @@ test('no two schemas get the same ID, despite concurrent callers, deletions and 
     subject: fc.constantFrom(...subjects),
     size: fc.integer({ min: 1, max: 20 }),
   })
-  const meanings = new Map<number, number>()
+  const sizesById = new Map<number, number>()
   for (const round of [1, 2, 3, 4]) {
     const sample = fc.sample(registration, { numRuns: 12, seed: round })
     const all = sample.map(async ({ caller, subject, size }) => {
       const text = JSON.stringify({ type: 'fixed', name: 'F', size })
       const { id } = await caller.register(subject, { type: 'AVRO', text })
-      expect(meanings.get(id) ?? size).toBe(size)
-      meanings.set(id, size)
+      expect(sizesById.get(id) ?? size).toBe(size)
+      sizesById.set(id, size)
     })
     await Promise.all(all)
     for (const subject of new Set(sample.map((one) => one.subject)))
@@ -191,5 +194,5 @@ test('no two schemas get the same ID, despite concurrent callers, deletions and 
     await cluster.kill(1)
     await cluster.start(1)
   }
-  expect(meanings.size).toBeGreaterThan(20)
+  expect(sizesById.size).toBeGreaterThan(20)
 })

@@ -26,8 +26,8 @@ const step = fc.oneof(
 )
 
 /** Returns the expected verdict for a batch, by scanning the whole log. */
-function expectedVerdict(log: readonly LogRecord[], wanted: ProducerAppend): string {
-  const { producerId: id, producerEpoch, firstSequence, recordCount } = wanted
+function expectedVerdict(log: readonly LogRecord[], incoming: ProducerAppend): string {
+  const { producerId: id, producerEpoch, firstSequence, recordCount } = incoming
   const own = log.flatMap((record, at) => (record?.id === id ? [{ ...record, at }] : []))
   const last = own.at(-1)
   if (last === undefined || producerEpoch > last.epoch)
@@ -49,8 +49,8 @@ function expectedVerdict(log: readonly LogRecord[], wanted: ProducerAppend): str
   return isThere ? `duplicate ${first.at}` : 'OUT_OF_ORDER_SEQUENCE_NUMBER'
 }
 
-function verdictText(state: ProducerState, wanted: ProducerAppend): string {
-  const verdict = state.check(wanted)
+function verdictText(state: ProducerState, incoming: ProducerAppend): string {
+  const verdict = state.check(incoming)
   if (verdict.type === 'duplicate') return `duplicate ${verdict.baseOffset}`
   return verdict.type === 'refuse' ? verdict.code : 'accept'
 }
@@ -62,10 +62,14 @@ function nextOf(log: readonly LogRecord[], id: number): ProducerAppend {
 }
 
 /** Appends a batch to the model's log and to each state. */
-function append(log: LogRecord[], states: readonly ProducerState[], wanted: ProducerAppend): void {
-  const batch = { ...wanted, baseOffset: offset(log.length), appendTimeMs: -1 }
+function append(
+  log: LogRecord[],
+  states: readonly ProducerState[],
+  incoming: ProducerAppend,
+): void {
+  const batch = { ...incoming, baseOffset: offset(log.length), appendTimeMs: -1 }
   for (const state of states) state.replay(batch, 0)
-  const { producerId: id, producerEpoch: epoch, firstSequence, recordCount } = wanted
+  const { producerId: id, producerEpoch: epoch, firstSequence, recordCount } = incoming
   for (let index = 0; index < recordCount; index++)
     log.push({ id, epoch, sequence: firstSequence + index })
 }
@@ -88,12 +92,12 @@ test('verdicts match a model that scans the whole log, including after a snapsho
             log.push(undefined)
             continue
           }
-          const wanted = each === 'next' ? nextOf(log, index % 2) : each
-          const expected = expectedVerdict(log, wanted)
-          expect(verdictText(state, wanted)).toBe(expected)
-          if (restored !== undefined) expect(verdictText(restored, wanted)).toBe(expected)
+          const incoming = each === 'next' ? nextOf(log, index % 2) : each
+          const expected = expectedVerdict(log, incoming)
+          expect(verdictText(state, incoming)).toBe(expected)
+          if (restored !== undefined) expect(verdictText(restored, incoming)).toBe(expected)
           const states = restored === undefined ? [state] : [state, restored]
-          if (expected === 'accept') append(log, states, wanted)
+          if (expected === 'accept') append(log, states, incoming)
         }
         const values = log.flatMap((record) =>
           record === undefined ? [] : [JSON.stringify(record)],

@@ -21,14 +21,14 @@ test('the most specific quota applies: user before client ID, and an exact name 
   const caller = fc.record({ user: anyName.filter((name) => name !== ''), clientId: anyName })
   fc.assert(
     fc.property(quotas, caller, (entities, { user, clientId }) => {
-      const closeness = (wanted: string, name: string | undefined): number => {
+      const specificity = (actual: string, name: string | undefined): number => {
         if (name === undefined) return 0
-        return name === wanted ? 2 : name === '' ? 1 : -1
+        return name === actual ? 2 : name === '' ? 1 : -1
       }
       const ranked = entities.flatMap((entity, value) => {
         const isClient = entity.type === 'client'
-        const byUser = closeness(user, isClient ? undefined : entity.name)
-        const byClient = closeness(clientId, isClient ? entity.name : entity.clientId)
+        const byUser = specificity(user, isClient ? undefined : entity.name)
+        const byClient = specificity(clientId, isClient ? entity.name : entity.clientId)
         return byUser < 0 || byClient < 0 ? [] : [{ value, rank: byUser * 3 + byClient }]
       })
       const best = ranked.toSorted((left, right) => right.rank - left.rank)[0]

@@ -21,13 +21,13 @@ test('two majorities of a voter set always share a voter', () => {
 })
 
 test('the high watermark is the greatest offset synced by a majority, once it covers a record of the current epoch', () => {
-  const facts = fc.record({
+  const inputs = fc.record({
     syncedEnds: fc.array(offsets, { minLength: 1, maxLength: 7 }),
     epochStartOffset: offsets,
     highWatermark: offsets,
   })
   fc.assert(
-    fc.property(facts, (given) => {
+    fc.property(inputs, (given) => {
       const majority = votersUpTo(given.syncedEnds.length).majorityCount()
       let naive = 0
       for (let end = 0; end <= 30; end++) {
@@ -61,9 +61,9 @@ test('epoch end offsets match a list of the epoch of every record', () => {
         naive.length = Math.min(naive.length, truncateAt)
         history.truncateTo(offset(truncateAt))
         const below = naive.filter((one) => one <= queriedEpoch)
-        const want =
+        const expected =
           below.length === 0 ? undefined : { epoch: below.at(-1), endOffset: below.length }
-        expect(history.endOffsetFor(epoch(queriedEpoch), offset(naive.length))).toEqual(want)
+        expect(history.endOffsetFor(epoch(queriedEpoch), offset(naive.length))).toEqual(expected)
       },
     ),
   )

@@ -49,14 +49,14 @@ const history = fc.record({
 type History = typeof history extends fc.Arbitrary<infer T> ? T : never
 
 /** A log with a generated history, the records that are visible to consumers, and the offset where they end. */
-interface Stage {
+interface LogFixture {
   readonly log: PartitionLog
   readonly records: readonly TimestampAndOffset[]
   readonly upTo: Offset
   readonly lookup: TimestampLookup
 }
 
-async function onLog(of: History, work: (stage: Stage) => Promise<void>): Promise<void> {
+async function onLog(of: History, work: (stage: LogFixture) => Promise<void>): Promise<void> {
   const isOnDisk = of.where !== 'memory'
   const settings = isOnDisk ? { tailCacheBytes: 0, checkpointBytes: 1 } : {}
   const world = new StorageFixture({ seed: 1, host, settings })
@@ -115,11 +115,13 @@ test('a timestamp lookup finds the first visible record with that timestamp or a
       fc.array(fc.integer({ min: 0, max: timeMax + 22 }), { minLength: 5, maxLength: 5 }),
       async (of, times) => {
         await onLog(of, async ({ log, records, upTo, lookup }) => {
-          const bound = { upTo, deadlineAtMs: Infinity }
+          const limits = { upTo, deadlineAtMs: Infinity }
           for (const timestampMs of times) {
-            const wanted = records.find((record) => record.timestampMs >= timestampMs)
-            const found = await lookup.firstAt(log, timestampMs, bound)
-            expect(found).toEqual(wanted === undefined ? 'none' : expect.objectContaining(wanted))
+            const expected = records.find((record) => record.timestampMs >= timestampMs)
+            const found = await lookup.firstAt(log, timestampMs, limits)
+            expect(found).toEqual(
+              expected === undefined ? 'none' : expect.objectContaining(expected),
+            )
           }
         })
       },
@@ -133,10 +135,10 @@ test('the max-timestamp lookup finds the first visible record with the greatest 
     fc.asyncProperty(history, async (of) => {
       await onLog(of, async ({ log, records, upTo, lookup }) => {
         const greatestMs = Math.max(-1, ...records.map(({ timestampMs }) => timestampMs))
-        const wanted =
+        const expected =
           greatestMs < 0 ? undefined : records.find(({ timestampMs }) => timestampMs === greatestMs)
         const found = await lookup.maxTimestamp(log, { upTo, deadlineAtMs: Infinity })
-        expect(found).toEqual(wanted === undefined ? 'none' : expect.objectContaining(wanted))
+        expect(found).toEqual(expected === undefined ? 'none' : expect.objectContaining(expected))
       })
     }),
     { numRuns: 60 },

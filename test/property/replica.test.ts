@@ -3,43 +3,43 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ReplicaSet } from '../unit/core/replica/trio.ts'
 
-type Step = (trio: ReplicaSet) => void
+type Step = (replicaSet: ReplicaSet) => void
 
 const id = fc.constantFrom(1, 2, 3)
 
 function each(
   weight: number,
-  act: (trio: ReplicaSet, replica: number) => unknown,
+  act: (replicaSet: ReplicaSet, replica: number) => unknown,
 ): fc.WeightedArbitrary<Step> {
-  const arbitrary = id.map((replica): Step => (trio) => {
-    act(trio, replica)
+  const arbitrary = id.map((replica): Step => (replicaSet) => {
+    act(replicaSet, replica)
   })
   return { weight, arbitrary }
 }
 
 const step: fc.Arbitrary<Step> = fc.oneof(
-  each(4, (trio, replica) => { trio.produce(replica, 2) }),
-  each(3, (trio, replica) => { trio.flush(replica) }),
-  each(6, (trio, replica) => trio.fetch(replica)),
-  each(4, (trio, replica) => { trio.deliver(replica) }),
-  each(5, (trio, replica) => trio.alterIsr(replica)),
-  each(2, (trio, replica) => { trio.crash(replica) }),
-  each(4, (trio, replica) => { trio.restart(replica) }),
-  each(1, (trio, replica) => { trio.elect(replica) }),
+  each(4, (replicaSet, replica) => { replicaSet.produce(replica, 2) }),
+  each(3, (replicaSet, replica) => { replicaSet.flush(replica) }),
+  each(6, (replicaSet, replica) => replicaSet.fetch(replica)),
+  each(4, (replicaSet, replica) => { replicaSet.deliver(replica) }),
+  each(5, (replicaSet, replica) => replicaSet.alterIsr(replica)),
+  each(2, (replicaSet, replica) => { replicaSet.crash(replica) }),
+  each(4, (replicaSet, replica) => { replicaSet.restart(replica) }),
+  each(1, (replicaSet, replica) => { replicaSet.elect(replica) }),
   // The consecutive steps of a healthy follower, so that random sequences make progress.
-  each(8, (trio, replica) => {
-    trio.fetch(replica)
-    trio.flush(replica)
-    trio.fetch(replica)
+  each(8, (replicaSet, replica) => {
+    replicaSet.fetch(replica)
+    replicaSet.flush(replica)
+    replicaSet.fetch(replica)
   }),
-  each(1, (trio) => { trio.nowMs += 4000 }),
+  each(1, (replicaSet) => { replicaSet.nowMs += 4000 }),
 ) // prettier-ignore
 
 /** The committed records that any leader has reported, as values by offset. */
 type Committed = Map<number, number>
 
-function observe(trio: ReplicaSet, committed: Committed): void {
-  for (const { isUp, partition, log } of trio.replicas) {
+function observe(replicaSet: ReplicaSet, committed: Committed): void {
+  for (const { isUp, partition, log } of replicaSet.replicas) {
     const leader = partition.leader()
     if (!isUp || leader === undefined) continue
     for (let at = 0; at < leader.highWatermark(); at++) {
@@ -50,11 +50,11 @@ function observe(trio: ReplicaSet, committed: Committed): void {
       committed.set(at, value ?? -1)
     }
   }
-  for (const member of trio.registration.isr) {
-    const { log } = trio.replica(member)
+  for (const member of replicaSet.registration.isr) {
+    const { log } = replicaSet.replica(member)
     for (const [at, value] of committed) {
-      const isThere = log.records[at]?.value === value && at < log.durableCount
-      expect(isThere, `replica ${member} of the ISR lacks offset ${at}`).toBe(true)
+      const isDurable = log.records[at]?.value === value && at < log.durableCount
+      expect(isDurable, `replica ${member} of the ISR lacks offset ${at}`).toBe(true)
     }
   }
 }
@@ -62,11 +62,11 @@ function observe(trio: ReplicaSet, committed: Committed): void {
 test('a committed record stays on every ISR member, in any order of steps', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
-      const trio = new ReplicaSet()
+      const replicaSet = new ReplicaSet()
       const committed: Committed = new Map()
       for (const run of steps) {
-        run(trio)
-        observe(trio, committed)
+        run(replicaSet)
+        observe(replicaSet, committed)
       }
     }),
     { numRuns: 5000 },
@@ -76,11 +76,11 @@ test('a committed record stays on every ISR member, in any order of steps', () =
 test('a leader’s high watermark never decreases', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 80 }), (steps) => {
-      const trio = new ReplicaSet()
+      const replicaSet = new ReplicaSet()
       const seen = new Map<object, number>()
       for (const run of steps) {
-        run(trio)
-        for (const { partition } of trio.replicas) {
+        run(replicaSet)
+        for (const { partition } of replicaSet.replicas) {
           const leader = partition.leader()
           if (leader === undefined) continue
           expect(leader.highWatermark()).toBeGreaterThanOrEqual(seen.get(leader) ?? 0)
@@ -95,21 +95,21 @@ test('a leader’s high watermark never decreases', () => {
 test('once faults end, all replicas catch up, join the ISR and hold the same records', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
-      const trio = new ReplicaSet()
-      for (const run of steps) run(trio)
+      const replicaSet = new ReplicaSet()
+      for (const run of steps) run(replicaSet)
       for (let round = 0; round < 12; round++) {
-        for (const { id: replica } of trio.replicas) trio.restart(replica)
-        for (const { id: replica } of trio.replicas) trio.deliver(replica)
-        for (const { id: replica } of trio.replicas) trio.fetch(replica)
-        for (const { id: replica } of trio.replicas) trio.flush(replica)
-        for (const { id: replica } of trio.replicas) trio.fetch(replica)
-        for (const { id: replica } of trio.replicas) trio.alterIsr(replica)
+        for (const { id: replica } of replicaSet.replicas) replicaSet.restart(replica)
+        for (const { id: replica } of replicaSet.replicas) replicaSet.deliver(replica)
+        for (const { id: replica } of replicaSet.replicas) replicaSet.fetch(replica)
+        for (const { id: replica } of replicaSet.replicas) replicaSet.flush(replica)
+        for (const { id: replica } of replicaSet.replicas) replicaSet.fetch(replica)
+        for (const { id: replica } of replicaSet.replicas) replicaSet.alterIsr(replica)
       }
-      const [first, second, third] = trio.replicas.map(({ log }) => log.records)
-      expect([...trio.registration.isr].sort()).toEqual([1, 2, 3])
+      const [first, second, third] = replicaSet.replicas.map(({ log }) => log.records)
+      expect([...replicaSet.registration.isr].sort()).toEqual([1, 2, 3])
       expect(second).toEqual(first)
       expect(third).toEqual(first)
-      expect(trio.leading()?.partition.highWatermark()).toBe(first?.length)
+      expect(replicaSet.leading()?.partition.highWatermark()).toBe(first?.length)
     }),
     { numRuns: 500 },
   )

@@ -69,7 +69,7 @@ function plain(value: unknown): unknown {
 }
 
 test.each(serdes)('%s', (_, of) => {
-  let takenCount = 0
+  let acceptedCount = 0
   for (const field of values) {
     let read: { readonly field: unknown }
     try {
@@ -79,9 +79,9 @@ test.each(serdes)('%s', (_, of) => {
       continue
     }
     expect(plain(read.field)).toStrictEqual(plain(field))
-    takenCount += 1
+    acceptedCount += 1
   }
-  expect(takenCount).toBeGreaterThan(0)
+  expect(acceptedCount).toBeGreaterThan(0)
 })
 
 test('a Uint8Array in a union with a map is written as bytes, although it is not a Buffer', () => {
@@ -130,8 +130,8 @@ test.each<[string, Serde<unknown>, unknown]>([
   ],
   ['paid is string 7', order, { paid: '7' }],
   ['paid.value is number 7', order, { paid: { case: 'card', value: 7 } }],
-])('a value is rejected because %s', (sentence, of, value) => {
-  expect(() => readBack(of, value)).toThrow(sentence)
+])('a value is rejected because %s', (message, of, value) => {
+  expect(() => readBack(of, value)).toThrow(message)
 })
 
 test.each([{ order_id: undefined }, { card: null }, { paid: {} }])(

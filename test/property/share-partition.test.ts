@@ -13,7 +13,7 @@ import {
 
 const [lockMs, openCountMax, deliveryCountMax, logEndOffset] = [100, 12, 3, 40]
 
-interface Open {
+interface InFlight {
   count: number
   holder: Holder | undefined
   untilMs: number
@@ -27,7 +27,7 @@ const holders = fc.constantFrom(
 const ranges = fc
   .tuple(fc.nat(logEndOffset - 9), fc.nat(8))
   .map(([first, more]) => ({ first: offset(first), last: offset(first + more) }))
-const acts = fc.oneof(
+const actions = fc.oneof(
   {
     weight: 3,
     arbitrary: fc.record({
@@ -49,10 +49,10 @@ const acts = fc.oneof(
   { weight: 1, arbitrary: fc.record({ act: fc.constant('wait'), ms: fc.nat(120) }) },
   { weight: 1, arbitrary: fc.record({ act: fc.constant('fail-over') }) },
 )
-type Act = typeof acts extends fc.Arbitrary<infer T> ? T : never
+type Action = typeof actions extends fc.Arbitrary<infer T> ? T : never
 
 class Model {
-  readonly open = new Map<number, Open>()
+  readonly open = new Map<number, InFlight>()
   cursor = 0
   deadCount = 0
   nowMs = 0
@@ -70,11 +70,11 @@ class Model {
     return taken.map(([at, { count }]) => `${at}/${count}`)
   }
 
-  say({ holder, range, type, waitMs }: Act & { act: 'say' }): void {
+  acknowledge({ holder, range, type, waitMs }: Action & { act: 'say' }): void {
     for (const [at, one] of this.open) {
       const isFinal = type === 'accept' || type === 'reject'
-      const isHeard = one.holder?.memberId === holder.memberId || (holder.isWorker && isFinal)
-      if (at < range.first || at > range.last || !isHeard) continue
+      const isApplied = one.holder?.memberId === holder.memberId || (holder.isWorker && isFinal)
+      if (at < range.first || at > range.last || !isApplied) continue
       if (type === 'reject') this.deadCount += 1
       if (isFinal) this.open.delete(at)
       if (type === 'renew') one.untilMs = this.nowMs + lockMs
@@ -97,7 +97,7 @@ class Model {
     }
   }
 
-  #fail(at: number, one: Open, waitMs: number): void {
+  #fail(at: number, one: InFlight, waitMs: number): void {
     if (one.count >= deliveryCountMax && one.holder?.isWorker !== true) {
       this.deadCount += 1
       this.open.delete(at)
@@ -111,19 +111,19 @@ function each(range: { first: number; last: number; deliveryCount: number }): re
 }
 
 test('the same records are acquired as in the model, for any acknowledgements and leader changes', () => {
-  const property = fc.property(fc.array(acts, { maxLength: 80, size: 'max' }), (all) => {
+  const property = fc.property(fc.array(actions, { maxLength: 80, size: 'max' }), (all) => {
     const model = new Model()
-    const facts = () => ({ nowMs: model.nowMs, wallMs: model.nowMs, logEndOffset })
+    const context = () => ({ nowMs: model.nowMs, wallMs: model.nowMs, logEndOffset })
     const rules = (): ShareRules => {
       return {
-        ...facts(),
+        ...context(),
         openCountMax,
         deliveryCountMax,
         releaseWaitMs: () => 0,
         hasDeadLetters: false,
       }
     }
-    let share = new SharePartition(initialShare(0), facts())
+    let share = new SharePartition(initialShare(0), context())
     const saved = () => share.saved(model.nowMs, model.nowMs)
     for (const one of all) {
       if (one.act === 'take') {
@@ -133,12 +133,12 @@ test('the same records are acquired as in the model, for any acknowledgements an
         )
       } else if (one.act === 'say') {
         share.acknowledge({ ...one.range, type: one.type, waitMs: one.waitMs }, one.holder, rules())
-        model.say(one)
+        model.acknowledge(one)
       } else if (one.act === 'wait') {
         model.wait(one.ms)
         share.expire(rules())
       } else {
-        share = new SharePartition(decodeShare(encodeShare(saved())), facts())
+        share = new SharePartition(decodeShare(encodeShare(saved())), context())
         model.failOver()
       }
     }

@@ -17,7 +17,7 @@ import {
 import { VoterSet } from '../../src/core/raft/voter-set.ts'
 import { imageText } from '../../src/sim/checker/image-text.ts'
 import { ControllerHarness, idOf } from '../golden/controller/clerk.ts'
-import { anyAct } from './controller-acts.ts'
+import { anyAction } from './controller-acts.ts'
 
 const voters = new VoterSet(
   [1, 2, 3].map((id) => ({
@@ -63,11 +63,11 @@ const others: readonly MetadataRecord[] = [
 
 test('a snapshot decodes to the original image, which encodes to the same bytes again', () => {
   fc.assert(
-    fc.property(fc.array(anyAct, { maxLength: 40 }), (acts) => {
-      const clerk = new ControllerHarness()
-      clerk.startBrokers(1, 2, 3)
-      for (const perform of acts) perform(clerk)
-      const before = clerk.image()
+    fc.property(fc.array(anyAction, { maxLength: 40 }), (actions) => {
+      const controller = new ControllerHarness()
+      controller.startBrokers(1, 2, 3)
+      for (const perform of actions) perform(controller)
+      const before = controller.image()
       const position = { offset: before.offset, epoch: epoch(7) }
       const { image } = applyRecords(before, others, position)
       const bytes = concatBytes([...encodeSnapshot({ image, voters })])
@@ -82,17 +82,17 @@ test('a snapshot decodes to the original image, which encodes to the same bytes 
 })
 
 test('a truncated or corrupt snapshot is rejected, never partly read', () => {
-  const clerk = new ControllerHarness()
-  clerk.startBrokers(1, 2, 3)
-  clerk.create('a', { partitions: 700, replication: 3 })
-  const image = clerk.image()
+  const controller = new ControllerHarness()
+  controller.startBrokers(1, 2, 3)
+  controller.create('a', { partitions: 700, replication: 3 })
+  const image = controller.image()
   const batches = [...encodeSnapshot({ image, voters })]
   expect(batches.length).toBeGreaterThan(4)
-  const whole = concatBytes(batches)
-  expect(read(whole, image).image.topics.size).toBe(1)
+  const complete = concatBytes(batches)
+  expect(read(complete, image).image.topics.size).toBe(1)
   fc.assert(
-    fc.property(fc.nat(whole.length - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
-      const changed = Uint8Array.from(whole)
+    fc.property(fc.nat(complete.length - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
+      const changed = Uint8Array.from(complete)
       changed[at] = (changed[at] ?? 0) ^ change
       expect(() => read(changed, image)).toThrow(MalformedBytesError)
     }),

@@ -80,7 +80,7 @@ class Member {
     for (const task of tasksIn(this.owned)) this.#stores.set(taskName(task), 20_000)
   }
 
-  heartbeat(clerk: CoordinatorFixture, isResponseLost: boolean): void {
+  heartbeat(coordinator: CoordinatorFixture, isResponseLost: boolean): void {
     // Assigned tasks that the member may take at any moment are reported as owned, because it would not learn of their
     // revocation in time.
     const kept = fromTaskSets(merged(toTaskSets(this.owned), toTaskSets(this.#assigned)))
@@ -99,8 +99,10 @@ class Member {
         return { subtopologyId, partition: partitionIndex(Number(partition)), offset }
       }),
     }
-    clerk.storeReports.record(request)
-    const outcome = clerk.execute((view) => decideStreamsGroupHeartbeat(view, request, caller))
+    coordinator.storeReports.record(request)
+    const outcome = coordinator.execute((view) =>
+      decideStreamsGroupHeartbeat(view, request, caller),
+    )
     this.#reported = isResponseLost ? undefined : kept
     if (isResponseLost) return
     if (outcome.ok) {
@@ -138,59 +140,63 @@ function checkOwners(members: Iterable<Member>): void {
 }
 
 /** Creates the application's internal topics, as the coordinator would request. */
-function makeTopics(
-  clerk: CoordinatorFixture,
+function createInternalTopics(
+  coordinator: CoordinatorFixture,
   counts: { readonly a: number; readonly b: number },
 ): void {
-  clerk.setTopic('g-words-repartition', counts.a)
-  clerk.setTopic('g-counts-changelog', counts.a)
-  clerk.setTopic('g-b-changelog', counts.b)
+  coordinator.setTopic('g-words-repartition', counts.a)
+  coordinator.setTopic('g-counts-changelog', counts.a)
+  coordinator.setTopic('g-b-changelog', counts.b)
 }
 
-function act(clerk: CoordinatorFixture, members: Map<string, Member>, random: Random): void {
+function randomStep(
+  coordinator: CoordinatorFixture,
+  members: Map<string, Member>,
+  random: Random,
+): void {
   const all = [...members.values()]
   const member = all[random.below(Math.max(all.length, 1))]
   const dice = random.below(100)
   if (member === undefined || dice < 6) {
-    const id = `m${clerk.records.length}`
+    const id = `m${coordinator.records.length}`
     const processId = random.below(4) === 0 ? (member?.processId ?? id) : id
     members.set(id, new Member(id, processId))
   } else if (dice < 10) {
     members.delete(member.id)
     const leave = { groupId: 'g', memberId: member.id, memberEpoch: -1 }
-    clerk.execute((view) => decideStreamsGroupHeartbeat(view, leave, caller))
-    clerk.storeReports.forget('g', member.id)
+    coordinator.execute((view) => decideStreamsGroupHeartbeat(view, leave, caller))
+    coordinator.storeReports.forget('g', member.id)
   } else if (dice < 13) {
     members.delete(member.id)
-    clerk.execute((view) => decideRemoveMember(view, 'g', member.id))
-    clerk.storeReports.forget('g', member.id)
+    coordinator.execute((view) => decideRemoveMember(view, 'g', member.id))
+    coordinator.storeReports.forget('g', member.id)
   } else if (dice < 20) member.catchUp()
   else if (dice < 55) member.reconcile()
-  else member.heartbeat(clerk, random.below(5) === 0)
+  else member.heartbeat(coordinator, random.below(5) === 0)
 }
 
 test('no task ever has two owners, and a stable group runs all tasks with standbys in other processes', () => {
   for (let seed = 0; seed < 15; seed++) {
     const random = seededRandom(`streams-groups-${seed}`)
-    const clerk = new CoordinatorFixture()
+    const coordinator = new CoordinatorFixture()
     const counts = { a: 1 + random.below(7), b: 1 + random.below(7) }
-    clerk.setTopic('a', counts.a)
-    clerk.setTopic('b', counts.b)
+    coordinator.setTopic('a', counts.a)
+    coordinator.setTopic('b', counts.b)
     const members = new Map<string, Member>()
     for (let step = 0; step < 150; step++) {
-      if (step === 20) makeTopics(clerk, counts)
-      act(clerk, members, random)
+      if (step === 20) createInternalTopics(coordinator, counts)
+      randomStep(coordinator, members, random)
       checkOwners(members.values())
     }
     for (let round = 0; round < 16; round++) {
       for (const member of members.values()) {
-        member.heartbeat(clerk, false)
+        member.heartbeat(coordinator, false)
         member.reconcile()
         member.catchUp()
         checkOwners(members.values())
       }
     }
-    const group = clerk.groups.group('g')
+    const group = coordinator.groups.group('g')
     if (members.size === 0 || group?.type !== 'streams') continue
     expect(streamsGroupState(group), `seed ${seed}`).toBe('Stable')
     const tasks = [...members.values()].flatMap(({ owned }) => [...tasksIn(owned)])
@@ -205,14 +211,14 @@ test('no task ever has two owners, and a stable group runs all tasks with standb
 
 test('replaying only the newest record of each key, in Kafka’s format, gives the same group as replaying all records', () => {
   const random = seededRandom('compacted-streams')
-  const clerk = new CoordinatorFixture()
-  clerk.setTopic('a', 5)
-  clerk.setTopic('b', 3)
-  makeTopics(clerk, { a: 5, b: 3 })
+  const coordinator = new CoordinatorFixture()
+  coordinator.setTopic('a', 5)
+  coordinator.setTopic('b', 3)
+  createInternalTopics(coordinator, { a: 5, b: 3 })
   const members = new Map<string, Member>()
-  for (let step = 0; step < 400; step++) act(clerk, members, random)
-  const newest = new Map<string, (typeof clerk.records)[number]>()
-  for (const record of clerk.records) {
+  for (let step = 0; step < 400; step++) randomStep(coordinator, members, random)
+  const newest = new Map<string, (typeof coordinator.records)[number]>()
+  for (const record of coordinator.records) {
     const key = JSON.stringify({ ...record, value: undefined })
     newest.delete(key)
     newest.set(key, record)
@@ -222,5 +228,5 @@ test('replaying only the newest record of each key, in Kafka’s format, gives t
     const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
     if (read !== undefined) compacted.replay(read)
   }
-  expect(compacted.group('g')).toEqual(clerk.groups.group('g'))
+  expect(compacted.group('g')).toEqual(coordinator.groups.group('g'))
 })

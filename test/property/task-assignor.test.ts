@@ -55,14 +55,14 @@ function checkPlacement(input: TaskAssignorInput, assignment: Assignment): void 
     if (processIds.size !== all.length) expect.fail(`${name} is twice in one process`)
     const isStateful = sources.find(({ id }) => name.startsWith(`${id}_`))?.isStateful === true
     const freeCount = processCount - 1 - (warming.get(name)?.length ?? 0)
-    const wantedCount = isStateful ? Math.min(standbyCount, freeCount) : 0
+    const expectedCount = isStateful ? Math.min(standbyCount, freeCount) : 0
     const actualCount = standbys.get(name)?.length ?? 0
-    if (actualCount !== wantedCount) expect.fail(`${name} has ${actualCount} standbys`)
+    if (actualCount !== expectedCount) expect.fail(`${name} has ${actualCount} standbys`)
   }
 }
 
 /** Counts a member's tasks. A task that is being warmed up counts for its future owner. */
-function shareOf(
+function loadOf(
   assignment: Assignment,
   member: TaskMember,
   sources: readonly TaskSource[],
@@ -80,9 +80,9 @@ function shareOf(
   return own.length
 }
 
-function checkShares({ sources, members }: TaskAssignorInput, assignment: Assignment): void {
+function checkBalance({ sources, members }: TaskAssignorInput, assignment: Assignment): void {
   for (const some of [sources, sources.filter(({ isStateful }) => isStateful)]) {
-    const counts = members.map((member) => shareOf(assignment, member, some))
+    const counts = members.map((member) => loadOf(assignment, member, some))
     expect(Math.max(...counts) - Math.min(...counts)).toBeLessThanOrEqual(1)
   }
 }
@@ -119,7 +119,7 @@ function checkRebalances(seed: number): void {
     const input = { sources, members, standbyCount: random.below(3), lagOf, recoveryLagMax }
     const assignment = assignTasks(input)
     checkPlacement(input, assignment)
-    checkShares(input, assignment)
+    checkBalance(input, assignment)
     members = withTargets(members, assignment)
     const again = assignTasks({ ...input, members })
     expect(again, `seed ${seed}: tasks moved although nothing changed`).toEqual(assignment)

@@ -27,7 +27,7 @@ export interface ProgramStart {
   readonly dir: string
 }
 
-export type ProgramOrder = Job | 'stop-writing' | 'close'
+export type ProgramCommand = Job | 'stop-writing' | 'close'
 
 /** The number of records that each job of a program has processed. */
 export type Progress = Record<Job, number> & { isWriting: boolean }
@@ -40,7 +40,7 @@ interface Program {
   output: string
 }
 
-const stillMsMax = 90_000
+const stallMsMax = 90_000
 const env = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env }
 
 export class Load {
@@ -87,7 +87,7 @@ export class Load {
   }
 
   /** Waits until every job of every program has processed more records. */
-  async goesOn(): Promise<void> {
+  async waitForProgress(): Promise<void> {
     const before = this.#programs.map(({ progress }) => progress)
     await this.#until('every program makes progress', () =>
       this.#programs.every(({ jobs, progress }, index) =>
@@ -131,15 +131,15 @@ export class Load {
   }
 
   /** Waits for a condition, and rejects immediately if a program exits. */
-  async #until(what: string, isSo: () => boolean): Promise<void> {
-    const look = async (): Promise<true | undefined> => {
-      const ended = this.#programs.find(
+  async #until(what: string, condition: () => boolean): Promise<void> {
+    const check = async (): Promise<true | undefined> => {
+      const exited = this.#programs.find(
         ({ child }) => (child.exitCode ?? child.signalCode) !== null,
       )
-      if (ended !== undefined) throw new Error(`the program ${ended.name} exited`)
-      return Promise.resolve(isSo() || undefined)
+      if (exited !== undefined) throw new Error(`the program ${exited.name} exited`)
+      return Promise.resolve(condition() || undefined)
     }
-    await until(what, stillMsMax, look).catch((cause: unknown) => {
+    await until(what, stallMsMax, check).catch((cause: unknown) => {
       const states = this.#programs.map(({ name, progress, output }) =>
         `${name}: ${JSON.stringify(progress)}\n${output}`.trimEnd(),
       )

@@ -14,7 +14,7 @@ import { quietClient } from '../chaos/clients/quiet-client.ts'
 import { until } from '../chaos/until.ts'
 import { loadTopic } from './load.ts'
 import { commandOf, thisBuild } from './releases.ts'
-import { awaitWhole, onCluster, type Scene } from './scene.ts'
+import { waitForHealthy, onCluster, type RollingFixture } from './scene.ts'
 
 const page = new URL('../../docs/security/securing-a-running-cluster.md', import.meta.url)
 const password = 'top-secret'
@@ -22,7 +22,7 @@ const program = 'billing'
 const timeoutMs = 60_000
 
 /** A node's configuration before the first round, and its actual ports, keyed by the ports that the guide uses. */
-interface Machine {
+interface NodeSetup {
   readonly id: number
   readonly file: string
   readonly open: Readonly<Record<string, string>>
@@ -30,7 +30,7 @@ interface Machine {
 }
 
 /** The connection options for either the plaintext or the secured listeners. */
-interface Way {
+interface Access {
   /** The options for the program. */
   readonly client: ClientOptions
   /** The options for the operator: `admin` for the SDK, and `options` for the CLI. */
@@ -38,37 +38,37 @@ interface Way {
   readonly options: readonly string[]
 }
 
-interface Walk extends Scene {
-  readonly machines: readonly Machine[]
+interface Scenario extends RollingFixture {
+  readonly machines: readonly NodeSetup[]
   /** The blocks of settings in the guide, one per round. */
   readonly rounds: readonly string[]
   readonly report: (line: string) => void
 }
 
 /** Runs the scenario, and returns the number of records. Rejects at the first failure. */
-export async function walkLocking(report: (line: string) => void): Promise<number> {
+export async function runSecuring(report: (line: string) => void): Promise<number> {
   const blocks = (await readFile(page, 'utf8')).matchAll(/```properties\n(.*?)```/gs)
   const rounds = Array.from(blocks, ([, block = '']) => block)
   assert.equal(rounds.length, 3, 'the guide has three rounds')
-  return onCluster({ build: thisBuild, isSplit: false }, async (scene) => {
-    const walk = { ...scene, rounds, report, machines: await machinesOf(scene) }
-    const { open, locked } = await prepare(walk)
-    await work(walk, open)
-    await roll(walk, { round: 1, by: open })
-    await grant(walk, locked)
-    await roll(walk, { round: 2, by: locked, movesVoters: true })
-    await work(walk, locked)
-    await roll(walk, { round: 3, by: locked })
+  return onCluster({ build: thisBuild, isSplit: false }, async (fixture) => {
+    const scenario = { ...fixture, rounds, report, machines: await nodeSetupsOf(fixture) }
+    const { open, locked } = await prepare(scenario)
+    await restartProgram(scenario, open)
+    await roll(scenario, { round: 1, by: open })
+    await grant(scenario, locked)
+    await roll(scenario, { round: 2, by: locked, movesVoters: true })
+    await restartProgram(scenario, locked)
+    await roll(scenario, { round: 3, by: locked })
     await expectAccessDenied(open, locked)
-    await roll(walk, { round: 2, by: locked })
-    await work(walk, open)
-    await roll(walk, { round: 1, by: locked, movesVoters: true })
-    await roll(walk, { round: 0, by: open })
-    return scene.load.finish()
+    await roll(scenario, { round: 2, by: locked })
+    await restartProgram(scenario, open)
+    await roll(scenario, { round: 1, by: locked, movesVoters: true })
+    await roll(scenario, { round: 0, by: open })
+    return fixture.load.finish()
   })
 }
 
-async function machinesOf({ cluster }: Scene): Promise<readonly Machine[]> {
+async function nodeSetupsOf({ cluster }: RollingFixture): Promise<readonly NodeSetup[]> {
   const { nodes } = await cluster.status()
   const free = await planNodes({ nodeCount: nodes.length, isSplit: false, ports: 'auto' })
   const portOf = (address: string | null): number => Number(address?.split(':')[1])
@@ -87,7 +87,7 @@ async function prepare({
   machines,
   parent,
   client,
-}: Walk): Promise<{ readonly open: Way; readonly locked: Way }> {
+}: Scenario): Promise<{ readonly open: Access; readonly locked: Access }> {
   await commandOf(thisBuild, ['cert', 'authority', '--dir', parent])
   await commandOf(thisBuild, ['cert', 'issue', 'node', '--host', '127.0.0.1', '--dir', parent])
   await client.admin.createTopic(loadTopic, { partitions: 3 })
@@ -120,25 +120,25 @@ async function prepare({
  * Restarts the program with these connection options. It must resume where it stopped, whichever listener it used
  * before.
  */
-async function work({ load }: Walk, { client }: Way): Promise<void> {
+async function restartProgram({ load }: Scenario, { client }: Access): Promise<void> {
   await load.finish()
   await load.start({ name: program, root: thisBuild.root, client })
   load.begin(program, thisBuild.jobs)
-  await load.goesOn()
+  await load.waitForProgress()
 }
 
 /** Restarts the nodes one at a time with the settings of all rounds up to this one. */
 async function roll(
-  walk: Walk,
+  scenario: Scenario,
   {
     round,
     by,
     movesVoters,
-  }: { readonly round: number; readonly by: Way; readonly movesVoters?: true },
+  }: { readonly round: number; readonly by: Access; readonly movesVoters?: true },
 ): Promise<void> {
-  const { machines, rounds, parent, cluster, load, report } = walk
+  const { machines, rounds, parent, cluster, load, report } = scenario
   await using operator = quietClient(by.admin, 'operator')
-  for (const machine of machines) {
+  for (const node of machines) {
     const text = rounds
       .slice(0, round)
       .join('\n')
@@ -148,17 +148,17 @@ async function roll(
         /(\/\/)?(?:0\.0\.0\.0|10\.0\.0\.(\d)):(\d+)/g,
         (_, slashes = '', id: string, port: string) => {
           // A listener URL refers to the node itself. Any other address refers to the node whose ID it ends with.
-          const owner = slashes === '' ? machines[Number(id) - 1] : machine
+          const owner = slashes === '' ? machines[Number(id) - 1] : node
           return `${String(slashes)}127.0.0.1:${owner?.ports[port] ?? 0}`
         },
       )
-    await writeFile(machine.file, writeProperties({ ...machine.open, ...readProperties(text) }))
-    await cluster.stop(machine.id)
-    await cluster.start(machine.id)
-    await awaitWhole(cluster, operator)
+    await writeFile(node.file, writeProperties({ ...node.open, ...readProperties(text) }))
+    await cluster.stop(node.id)
+    await cluster.start(node.id)
+    await waitForHealthy(cluster, operator)
     for (const step of movesVoters === true ? ['remove-voter', 'add-voter'] : [])
-      await commandOf(thisBuild, ['quorum', step, String(machine.id), ...by.options])
-    await load.goesOn()
+      await commandOf(thisBuild, ['quorum', step, String(node.id), ...by.options])
+    await load.waitForProgress()
   }
   report(round === 0 ? 'the nodes are open again' : `the nodes have the settings of round ${round}`)
 }
@@ -166,7 +166,7 @@ async function roll(
 /**
  * Creates the program's user and its ACLs. The write ACL is the one that `sluice acl suggest` prints after a denial.
  */
-async function grant({ report }: Walk, locked: Way): Promise<void> {
+async function grant({ report }: Scenario, locked: Access): Promise<void> {
   await using operator = new Client(locked.admin)
   await operator.admin.users.set(program, password)
   const principal = `User:${program}`
@@ -192,25 +192,27 @@ async function grant({ report }: Walk, locked: Way): Promise<void> {
       undefined
     )
   })
-  const wanted = `acl add --principal ${principal} --operation write --topic ${loadTopic}`
+  const aclCommand = `acl add --principal ${principal} --operation write --topic ${loadTopic}`
   const suggested = async (): Promise<string> =>
     commandOf(thisBuild, ['acl', 'suggest', ...locked.options])
   await until(
     'the ACL is suggested',
     timeoutMs,
-    async () => (await suggested()).includes(`sluice ${wanted}\n`) || undefined,
+    async () => (await suggested()).includes(`sluice ${aclCommand}\n`) || undefined,
   )
-  await commandOf(thisBuild, [...wanted.split(' '), ...locked.options])
+  await commandOf(thisBuild, [...aclCommand.split(' '), ...locked.options])
   assert.doesNotMatch(await suggested(), /--operation write/)
-  report(`suggested and granted: sluice ${wanted}`)
+  report(`suggested and granted: sluice ${aclCommand}`)
 }
 
-async function expectAccessDenied(open: Way, locked: Way): Promise<void> {
+async function expectAccessDenied(open: Access, locked: Access): Promise<void> {
   const { sasl: _login, ...withoutCredentials } = locked.client
   await using plain = quietClient({ ...open.client, connectTimeoutMs: 1000 }, 'plain')
-  await using nameless = quietClient(withoutCredentials, 'nameless')
-  await using known = quietClient(locked.client, 'known')
+  await using anonymous = quietClient(withoutCredentials, 'nameless')
+  await using authenticated = quietClient(locked.client, 'known')
   await assert.rejects(plain.admin.listTopics(), { code: 'BROKER_UNREACHABLE' })
-  await assert.rejects(nameless.admin.listTopics(), { code: 'SASL_AUTHENTICATION_FAILED' })
-  await assert.rejects(known.admin.deleteTopic(loadTopic), { code: 'TOPIC_AUTHORIZATION_FAILED' })
+  await assert.rejects(anonymous.admin.listTopics(), { code: 'SASL_AUTHENTICATION_FAILED' })
+  await assert.rejects(authenticated.admin.deleteTopic(loadTopic), {
+    code: 'TOPIC_AUTHORIZATION_FAILED',
+  })
 }

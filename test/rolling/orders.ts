@@ -6,7 +6,7 @@
 import { type LocalNodeStatus } from '../../src/app/local-cluster/local-cluster.ts'
 
 /** All 63 orders: 3 for three combined nodes, and 60 for three brokers and three controllers. */
-export const allOrders: readonly string[] = [...arrangements('nnN'), ...arrangements('bbbccC')]
+export const allOrders: readonly string[] = [...permutations('nnN'), ...permutations('bbbccC')]
 
 /**
  * A small set of orders that covers every step of all 63. A step is the upgrade of one node after a given set of nodes,
@@ -46,9 +46,9 @@ function stepsOf(order: string): readonly string[] {
   return letters.map((letter, at) => `${letters.slice(0, at).toSorted().join('')} ${letter}`)
 }
 
-function arrangements(letters: string): readonly string[] {
+function permutations(letters: string): readonly string[] {
   if (letters === '') return ['']
   return [...new Set(letters)].flatMap((first) =>
-    arrangements(letters.replace(first, '')).map((rest) => first + rest),
+    permutations(letters.replace(first, '')).map((rest) => first + rest),
   )
 }

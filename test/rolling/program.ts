@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type * as Sdk from '../../src/app/sdk/index.ts'
 import type * as Streams from '../../src/app/streams/index.ts'
-import { type ProgramOrder, type ProgramStart, type Progress } from './load.ts'
+import { type ProgramCommand, type ProgramStart, type Progress } from './load.ts'
 import { type Job } from './releases.ts'
 
 const start = JSON.parse(process.argv[2] ?? '') as ProgramStart
@@ -27,8 +27,8 @@ const closers: (() => Promise<void>)[] = []
 
 const jobs: Readonly<Record<Job, () => Promise<void>>> = { write, read, commit, stream }
 
-process.on('message', (order: ProgramOrder) => {
-  obey(order).catch((cause: unknown) => {
+process.on('message', (order: ProgramCommand) => {
+  execute(order).catch((cause: unknown) => {
     console.error(cause)
     process.exit(1)
   })
@@ -36,7 +36,7 @@ process.on('message', (order: ProgramOrder) => {
 process.on('disconnect', () => process.exit(1))
 setInterval(() => process.send?.(progress), reportMs)
 
-async function obey(order: ProgramOrder): Promise<void> {
+async function execute(order: ProgramCommand): Promise<void> {
   if (order === 'stop-writing') stopWriting.abort()
   else if (order === 'close') {
     for (const close of closers) await close()
@@ -60,9 +60,9 @@ async function write(): Promise<void> {
 }
 
 async function read(): Promise<void> {
-  const follow = sequences('read')
+  const checkNext = sequenceChecker('read')
   for await (const record of client.consumer({ from: 'beginning' }).subscribe(numbers)) {
-    follow(record)
+    checkNext(record)
     progress.read += 1
   }
 }
@@ -72,11 +72,11 @@ async function read(): Promise<void> {
  * again.
  */
 async function commit(): Promise<void> {
-  const follow = sequences('commit')
+  const checkNext = sequenceChecker('commit')
   const consumer = client.consumer({ group: `${name}-group`, from: 'beginning' })
   for await (const batch of consumer.batches(numbers)) {
     const records = [...batch]
-    records.forEach(follow)
+    records.forEach(checkNext)
     if (!(await batch.commit())) throw new Error('commit: the member lost its partitions')
     progress.commit += records.length
   }
@@ -106,10 +106,10 @@ async function stream(): Promise<void> {
   closers.push(async () => app.close())
   await app.start()
   const check = async (): Promise<void> => {
-    const follow = sequences('stream')
+    const checkNext = sequenceChecker('stream')
     const consumer = client.consumer({ from: 'beginning', isolation: 'committed' })
     for await (const record of consumer.subscribe(client.topic(counts, texts))) {
-      follow(record)
+      checkNext(record)
       progress.stream += 1
     }
   }
@@ -117,7 +117,9 @@ async function stream(): Promise<void> {
 }
 
 /** Returns a function that throws unless the numbers of each key and incarnation arrive as 1, 2, 3 and so on. */
-function sequences(job: Job): (record: { readonly key?: unknown; readonly value: string }) => void {
+function sequenceChecker(
+  job: Job,
+): (record: { readonly key?: unknown; readonly value: string }) => void {
   const lasts = new Map<string, number>()
   return ({ key, value }) => {
     const [of = '', number = ''] = value.split(' ')

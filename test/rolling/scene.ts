@@ -9,7 +9,7 @@ import { until } from '../chaos/until.ts'
 import { Load } from './load.ts'
 import { type Build, commandOf } from './releases.ts'
 
-export interface Scene {
+export interface RollingFixture {
   /** A directory for the scenario's files. */
   readonly parent: string
   /** The directory of the cluster. */
@@ -19,7 +19,7 @@ export interface Scene {
   readonly load: Load
 }
 
-const wholeMsMax = 90_000
+const recoveryMsMax = 90_000
 
 /**
  * Creates a three-broker cluster with the given build, and runs a scenario on it. If the scenario fails, the node logs
@@ -27,7 +27,7 @@ const wholeMsMax = 90_000
  */
 export async function onCluster<T>(
   { build, isSplit }: { readonly build: Build; readonly isSplit: boolean },
-  walk: (scene: Scene) => Promise<T>,
+  scenario: (fixture: RollingFixture) => Promise<T>,
 ): Promise<T> {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-rolling-'))
   const dir = join(parent, 'cluster')
@@ -41,7 +41,7 @@ export async function onCluster<T>(
     ])
     await using client = quietClient({ bootstrap: (await cluster.status()).bootstrap }, 'operator')
     using load = new Load(parent)
-    result = await walk({ parent, dir, cluster, client, load })
+    result = await scenario({ parent, dir, cluster, client, load })
   } catch (cause) {
     await cluster.down().catch(() => undefined)
     throw new Error(`${String(cause)}\nThe logs of the nodes are in ${dir}`, { cause })
@@ -52,16 +52,16 @@ export async function onCluster<T>(
 }
 
 /** Waits until every broker is unfenced and every replica is in sync. Rejects immediately if a node has exited. */
-export async function awaitWhole(cluster: LocalCluster, { admin }: Client): Promise<void> {
-  await until('every broker is unfenced and every replica is in sync', wholeMsMax, async () => {
-    const ended = (await cluster.status()).nodes.find(({ state }) => state !== 'running')
-    if (ended !== undefined)
-      throw new Error(`node ${ended.id} has exited: see ${ended.dir}/node.log`)
+export async function waitForHealthy(cluster: LocalCluster, { admin }: Client): Promise<void> {
+  await until('every broker is unfenced and every replica is in sync', recoveryMsMax, async () => {
+    const exited = (await cluster.status()).nodes.find(({ state }) => state !== 'running')
+    if (exited !== undefined)
+      throw new Error(`node ${exited.id} has exited: see ${exited.dir}/node.log`)
     const { brokers, topics } = await admin.describeCluster({ topics: 'all', timeoutMs: 5000 })
     const partitions = topics.flatMap((topic) => topic.partitions)
-    const isWhole =
+    const isHealthy =
       brokers.every(({ isFenced }) => !isFenced) &&
       partitions.every(({ isr, replicas }) => isr.length === replicas.length)
-    return isWhole || undefined
+    return isHealthy || undefined
   })
 }

@@ -11,55 +11,55 @@ import { until } from '../chaos/until.ts'
 import { loadTopic } from './load.ts'
 import { nextNode } from './orders.ts'
 import { type Build, commandOf, thisBuild } from './releases.ts'
-import { awaitWhole, onCluster, type Scene } from './scene.ts'
+import { waitForHealthy, onCluster, type RollingFixture } from './scene.ts'
 
-export interface UpgradeWalk {
+export interface UpgradeScenario {
   readonly from: Build
   /** The order of the nodes. See `orders.ts`. */
   readonly order: string
   /** One program runs with the SDK of each of these builds. */
   readonly programs: readonly Build[]
   /** If false, the cluster is upgraded only once, and the programs are not upgraded. */
-  readonly isWhole: boolean
+  readonly isFull: boolean
   readonly report: (line: string) => void
 }
 
-type Walk = UpgradeWalk & Scene
+type Scenario = UpgradeScenario & RollingFixture
 
 const timeoutMs = 60_000
 const newest = { 'metadata.version': metadataVersionMax }
 
 /** Runs the scenario, and returns the number of records. */
-export async function walkUpgrade(walk: UpgradeWalk): Promise<number> {
-  const shape = { build: walk.from, isSplit: walk.order.includes('b') }
-  return onCluster(shape, async (scene) => steps({ ...walk, ...scene }))
+export async function runUpgrade(scenario: UpgradeScenario): Promise<number> {
+  const shape = { build: scenario.from, isSplit: scenario.order.includes('b') }
+  return onCluster(shape, async (fixture) => steps({ ...scenario, ...fixture }))
 }
 
-async function steps(walk: Walk): Promise<number> {
-  const { from, programs, isWhole, cluster, client, load, report } = walk
+async function steps(scenario: Scenario): Promise<number> {
+  const { from, programs, isFull, cluster, client, load, report } = scenario
   const { bootstrap } = await cluster.status()
-  const work = async (sdkOf: (build: Build) => Build): Promise<void> => {
+  const startPrograms = async (sdkOf: (build: Build) => Build): Promise<void> => {
     for (const build of programs)
       await load.start({ name: build.name, root: sdkOf(build).root, client: { bootstrap } })
   }
   /** Starts every job that both a program and the nodes of this build support. */
-  const begin = async (nodes: Build): Promise<void> => {
+  const startJobs = async (nodes: Build): Promise<void> => {
     for (const { name, jobs } of programs)
       load.begin(
         name,
         jobs.filter((job) => nodes.jobs.includes(job)),
       )
-    await load.goesOn()
+    await load.waitForProgress()
   }
   await client.admin.createTopic(loadTopic, { partitions: 3, replicationFactor: 3 })
-  await work((build) => build)
-  await begin(from)
+  await startPrograms((build) => build)
+  await startJobs(from)
   const hasNewLevel = from.level < metadataVersionMax
-  await roll(walk, { to: thisBuild, triesToRaise: hasNewLevel })
-  if (isWhole) {
-    await useWhatIsNew(client, hasNewLevel)
-    await roll(walk, { to: from, killsFirst: true })
-    await roll(walk, { to: thisBuild, killsFirst: true })
+  await roll(scenario, { to: thisBuild, triesToRaise: hasNewLevel })
+  if (isFull) {
+    await useNewFeatures(client, hasNewLevel)
+    await roll(scenario, { to: from, killsFirst: true })
+    await roll(scenario, { to: thisBuild, killsFirst: true })
   }
   const raised = await commandOf(thisBuild, [
     'features',
@@ -70,12 +70,12 @@ async function steps(walk: Walk): Promise<number> {
   ])
   assert.partialDeepStrictEqual(JSON.parse(raised), newest)
   report(`  metadata.version is ${metadataVersionMax}`)
-  await begin(thisBuild)
+  await startJobs(thisBuild)
   const recordCount = await load.finish()
-  if (!isWhole) return recordCount
+  if (!isFull) return recordCount
   // Programs of this version take over the groups, stores and changelogs of the old programs.
-  await work(() => thisBuild)
-  await begin(thisBuild)
+  await startPrograms(() => thisBuild)
+  await startJobs(thisBuild)
   return load.finish()
 }
 
@@ -84,30 +84,30 @@ async function steps(walk: Walk): Promise<number> {
  * recover its logs.
  */
 async function roll(
-  walk: Walk,
+  scenario: Scenario,
   how: {
     readonly to: Build
     readonly killsFirst?: true
     readonly triesToRaise?: boolean
   },
 ): Promise<void> {
-  const { order, dir, cluster, client, load, report } = walk
+  const { order, dir, cluster, client, load, report } = scenario
   let { nodes: left } = await cluster.status()
   const done: number[] = []
   for (const letter of order) {
     const node = nextNode(letter, left, await activeController(client))
     assert(node !== undefined, `no node is left for the letter ${letter}`)
     left = left.filter((other) => other !== node)
-    const isInTheWay = how.triesToRaise === true && left.length === 0
-    if (isInTheWay) await expectRaiseRejected(walk, node.id, await activeController(client))
-    if (isInTheWay) await expectCommandRejected(walk, node.id)
+    const isLastOldNode = how.triesToRaise === true && left.length === 0
+    if (isLastOldNode) await expectRaiseRejected(scenario, node.id, await activeController(client))
+    if (isLastOldNode) await expectCommandRejected(scenario, node.id)
     if (how.killsFirst === true && done.length === 0) await cluster.kill(node.id)
     else await cluster.stop(node.id)
-    if (isInTheWay)
-      await expectRaiseRejected(walk, node.id, await activeController(client, node.id))
+    if (isLastOldNode)
+      await expectRaiseRejected(scenario, node.id, await activeController(client, node.id))
     await commandOf(how.to, ['cluster', 'start', String(node.id), '--dir', dir])
-    await awaitWhole(cluster, client)
-    await load.goesOn()
+    await waitForHealthy(cluster, client)
+    await load.waitForProgress()
     done.push(node.id)
   }
   report(`  nodes ${done.join(', ')} run ${how.to.name}`)
@@ -121,7 +121,7 @@ async function activeController({ admin }: Client, stoppedId?: number): Promise<
 }
 
 /** The command must name the old node even when that node is the bootstrap server, and knows of no newer level. */
-async function expectCommandRejected({ cluster }: Walk, oldId: number): Promise<void> {
+async function expectCommandRejected({ cluster }: Scenario, oldId: number): Promise<void> {
   const { nodes, bootstrap } = await cluster.status()
   const address = nodes.find(({ id }) => id === oldId)?.grpc ?? bootstrap
   await assert.rejects(
@@ -135,7 +135,7 @@ async function expectCommandRejected({ cluster }: Walk, oldId: number): Promise<
  * names that node. An old controller does not know the level.
  */
 async function expectRaiseRejected(
-  { client, report }: Walk,
+  { client, report }: Scenario,
   oldId: number,
   activeId: number,
 ): Promise<void> {
@@ -149,7 +149,7 @@ async function expectRaiseRejected(
 }
 
 /** Before the feature upgrade, every new capability must either be rejected or be harmless to old nodes. */
-async function useWhatIsNew({ admin }: Client, hasNewLevel: boolean): Promise<void> {
+async function useNewFeatures({ admin }: Client, hasNewLevel: boolean): Promise<void> {
   await admin.createTopic('made-by-new', { config: { 'segment.jitter.ms': '5' } })
   await admin.createTopic('deleted-by-new')
   await admin.deleteTopic('deleted-by-new')

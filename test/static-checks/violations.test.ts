@@ -22,7 +22,7 @@ const copy = mkdtempSync(join(tmpdir(), 'sluice-violations-'))
 /** This is an error only under `noUncheckedIndexedAccess`, so it shows that the project's compiler options apply. */
 const wrongType = '/** Injected. */\n/** Injected. */\nexport const injected: number = [1][0]\n'
 
-const breaches: Readonly<Record<string, string>> = {
+const violations: Readonly<Record<string, string>> = {
   'src/core/replica/injected-host.ts':
     "/** Injected. */\nimport { readFileSync } from 'node:fs'\n/** Injected. */\nexport const injected = readFileSync\n",
   'src/core/replica/injected-clock.ts':
@@ -40,7 +40,7 @@ const breaches: Readonly<Record<string, string>> = {
 }
 
 /** Tests have their own lint configuration. The file has a type error and a floating promise. */
-const testBreach = {
+const testViolation = {
   path: 'test/unit/injected-test.ts',
   text: `${wrongType}Promise.resolve()\n`,
 }
@@ -58,22 +58,22 @@ beforeAll(async () => {
     cpSync(join(root, name), join(copy, name), { recursive: true })
   cpSync(join(root, '.gitignore'), join(copy, '.gitignore'))
   symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'))
-  for (const [path, text] of Object.entries(breaches)) {
+  for (const [path, text] of Object.entries(violations)) {
     mkdirSync(dirname(join(copy, path)), { recursive: true })
     writeFileSync(join(copy, path), text)
   }
-  writeFileSync(join(copy, testBreach.path), testBreach.text)
+  writeFileSync(join(copy, testViolation.path), testViolation.text)
   appendFileSync(join(copy, deadExport.path), deadExport.text)
   // Use the project's compiler options, but only on the injected files. The static checks cover all other files.
   const pure = { extends: './tsconfig.pure.json', include: ['../../src/core/replica/injected-*'] }
   writeFileSync(join(copy, 'scripts/lint/injected.json'), JSON.stringify(pure))
-  const injected = Object.keys(breaches)
+  const injected = Object.keys(violations)
   const lint = 'scripts/lint'
   await Promise.all([
     run('lint', ['oxlint/bin/oxlint', '-c', `${lint}/oxlint.json`, '-f', 'unix', ...injected]).then(
       async () => run('knip', ['knip/bin/knip.js', '--config', `${lint}/knip.json`]),
     ),
-    run('tests', ['oxlint/bin/oxlint', '-c', `${lint}/oxlint-tests.json`, testBreach.path]),
+    run('tests', ['oxlint/bin/oxlint', '-c', `${lint}/oxlint-tests.json`, testViolation.path]),
     run('layers', [
       'dependency-cruiser/bin/dependency-cruiser.mjs',
       ...['--config', `${lint}/layers.cjs`, ...injected],

@@ -12,16 +12,18 @@ const files = spawnSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd:
   .stdout.toString()
   .split('\n')
   .filter((file) => file !== '' && existsSync(join(root, file)))
-const ours = files.filter((file) => /\.(tsx?|js|cjs|sh|md|proto|properties|yaml|json)$/.test(file))
+const textFiles = files.filter((file) =>
+  /\.(tsx?|js|cjs|sh|md|proto|properties|yaml|json)$/.test(file),
+)
 const generated = 'src/edge/grpc/messages.ts'
-const sources = ours.filter((file) => /\.tsx?$/.test(file) && file !== generated)
+const sources = textFiles.filter((file) => /\.tsx?$/.test(file) && file !== generated)
 
 function textOf(file: string): string {
   return readFileSync(join(root, file), 'utf8')
 }
 
-function holding(pattern: RegExp, among: readonly string[]): readonly string[] {
-  return among.filter((file) => file !== self && pattern.test(textOf(file)))
+function filesMatching(pattern: RegExp, candidates: readonly string[]): readonly string[] {
+  return candidates.filter((file) => file !== self && pattern.test(textOf(file)))
 }
 
 test('the source files are found', () => {
@@ -57,12 +59,12 @@ test('every directory of core, engine and edge has a README of at most 90 lines,
 })
 
 test('no source file has a to-do marker or disables type checking', () => {
-  expect(holding(/\b(TODO|FIXME|XXX|HACK)\b|@ts-(ignore|nocheck)/, sources)).toEqual([])
+  expect(filesMatching(/\b(TODO|FIXME|XXX|HACK)\b|@ts-(ignore|nocheck)/, sources)).toEqual([])
 })
 
 test('no test is skipped or focused', () => {
   const tests = sources.filter((file) => file.startsWith('test/'))
-  expect(holding(/\b(it|test|describe)\.(skip|only|todo|fails)\b/, tests)).toEqual([])
+  expect(filesMatching(/\b(it|test|describe)\.(skip|only|todo|fails)\b/, tests)).toEqual([])
 })
 
 /** The files that the lint configuration allows more than 500 lines. */
@@ -91,35 +93,37 @@ test('a size exception has a reason, and its ceiling is lowered as the file shri
 })
 
 test('every source file opens with a header comment', () => {
-  const bare = sources.filter((file) => file.startsWith('src/') && !textOf(file).startsWith('/**'))
-  expect(bare).toEqual([])
+  const offending = sources.filter(
+    (file) => file.startsWith('src/') && !textOf(file).startsWith('/**'),
+  )
+  expect(offending).toEqual([])
 })
 
 test('a lint rule is disabled only with a reason on the same line', () => {
-  const bare = /eslint-disable(?!.* -- \S)/
-  expect(holding(bare, sources)).toEqual([])
+  const offending = /eslint-disable(?!.* -- \S)/
+  expect(filesMatching(offending, sources)).toEqual([])
 })
 
 test('no file contains a host-specific path or a registry host name', () => {
   const paths = new RegExp(['/wo', 'rk/|/ro', 'ot/|/ho', 'me/[a-z]|\\.lib', 'rary'].join(''))
   const lock = files.filter((file) => basename(file) === 'package-lock.json')
-  expect(holding(paths, ours)).toEqual([])
-  expect(holding(/"resolved": "http/, lock)).toEqual([])
-  expect(holding(/registry\.[a-z]+\.[a-z]+/, [...ours, ...lock, '.npmrc'])).toEqual([])
+  expect(filesMatching(paths, textFiles)).toEqual([])
+  expect(filesMatching(/"resolved": "http/, lock)).toEqual([])
+  expect(filesMatching(/registry\.[a-z]+\.[a-z]+/, [...textFiles, ...lock, '.npmrc'])).toEqual([])
 })
 
 test('every dependency is pinned to one exact version', () => {
-  const described = JSON.parse(textOf('package.json')) as Record<string, Record<string, string>>
+  const packageJson = JSON.parse(textOf('package.json')) as Record<string, Record<string, string>>
   const versions = Object.entries({
-    ...described['dependencies'],
-    ...described['devDependencies'],
+    ...packageJson['dependencies'],
+    ...packageJson['devDependencies'],
   })
   expect(versions.filter(([, version]) => !/^(npm:\w+@)?\d+\.\d+\.\d+$/.test(version))).toEqual([])
 })
 
 test('every script that package.json names exists', () => {
-  const described = JSON.parse(textOf('package.json')) as { scripts: Record<string, string> }
-  const named = Object.values(described.scripts).flatMap(
+  const packageJson = JSON.parse(textOf('package.json')) as { scripts: Record<string, string> }
+  const named = Object.values(packageJson.scripts).flatMap(
     (line) => line.match(/\S+\.(ts|js)\b/g) ?? [],
   )
   expect(named.filter((file) => !existsSync(join(root, file)))).toEqual([])

@@ -1,8 +1,8 @@
 /** Runs the standard cases on Sluice only, and compares each with its floor, measured in the same run. */
 import { median, type Row, type Suite } from '../row.ts'
-import { type Case, type Figure } from './cases.ts'
-import { lineOf, ownRow, perGigabyte, valueOf } from './figures.ts'
-import { floorShareOf, type HeldRun, measureFloor } from './floors.ts'
+import { type Case, type MetricName } from './cases.ts'
+import { formatResult, metricRow, cpuPerGigabyte, valueOf } from './figures.ts'
+import { floorShareOf, type RunWithFloor, measureFloor } from './floors.ts'
 import { type Timing } from './side.ts'
 import { startSluice } from './sluice-side.ts'
 
@@ -13,33 +13,34 @@ function timingOf(isQuick: boolean): Timing {
 }
 
 /** Creates a suite that measures each case three times after a warm-up and reports the medians. */
-export function aloneSuite(chosen: readonly Case[]): Suite {
+export function standaloneSuite(selected: readonly Case[]): Suite {
   return async ({ isQuick }) => {
     const rows: Row[] = []
     for (const nodeCount of [1, 3] as const) {
-      const here = chosen.filter((load) => load.nodeCount === nodeCount)
-      if (here.length > 0) rows.push(...(await onNodes(nodeCount, here, isQuick)))
+      const clusterCases = selected.filter((load) => load.nodeCount === nodeCount)
+      if (clusterCases.length > 0)
+        rows.push(...(await runOnCluster(nodeCount, clusterCases, isQuick)))
     }
     return rows
   }
 }
 
-async function onNodes(
+async function runOnCluster(
   nodeCount: number,
-  here: readonly Case[],
+  clusterCases: readonly Case[],
   isQuick: boolean,
 ): Promise<readonly Row[]> {
   const side = await startSluice(nodeCount)
   const timing = timingOf(isQuick)
   const rows: Row[] = []
   try {
-    for (const load of here) {
+    for (const load of clusterCases) {
       process.stderr.write(`${load.name}: ${load.title}\n`)
       if (!isQuick || load.work.type === 'consume') await side.prepare(load, timing)
-      const runs: HeldRun[] = []
-      for (let turn = 0; turn < (isQuick ? 1 : 3); turn++) {
+      const runs: RunWithFloor[] = []
+      for (let round = 0; round < (isQuick ? 1 : 3); round++) {
         const ours = await side.measure(load, timing)
-        process.stderr.write(`  ${lineOf(load, ours)}\n`)
+        process.stderr.write(`  ${formatResult(load, ours)}\n`)
         runs.push({ ours, floor: await measureFloor(load, isQuick ? 0.5 : 4) })
       }
       await side.finish(load)
@@ -51,26 +52,27 @@ async function onNodes(
   return rows
 }
 
-function rowsOf(load: Case, runs: readonly HeldRun[]): readonly Row[] {
+function rowsOf(load: Case, runs: readonly RunWithFloor[]): readonly Row[] {
   const results = runs.map(({ ours }) => ours)
-  const of = (figure: Figure): number => median(results.map((result) => valueOf(result, figure)))
+  const medianOf = (figure: MetricName): number =>
+    median(results.map((result) => valueOf(result, figure)))
   const isLatency = results.some(({ latency }) => latency !== undefined)
   if (isLatency) {
     const figures =
       load.work.type === 'rate'
         ? (['rate', 'p50', 'p99'] as const)
         : (['mean', 'p50', 'p99'] as const)
-    return figures.map((figure) => ownRow(load, figure, of(figure)))
+    return figures.map((figure) => metricRow(load, figure, medianOf(figure)))
   }
-  const cost = (who: 'client' | 'brokers'): Row => ({
-    name: `${load.title}, CPU of ${who}`,
-    value: median(results.map((result) => perGigabyte(load, result)[who])),
+  const cost = (component: 'client' | 'brokers'): Row => ({
+    name: `${load.title}, CPU of ${component}`,
+    value: median(results.map((result) => cpuPerGigabyte(load, result)[component])),
     unit: 's/GB',
-    ...(load.name === 'cache-1k' && who === 'brokers' && { atMost: 2 }),
+    ...(load.name === 'cache-1k' && component === 'brokers' && { atMost: 2 }),
   })
-  const rate = of('rate')
+  const rate = medianOf('rate')
   return [
-    { ...ownRow(load, 'rate', rate), ...floorShareOf(load, runs) },
+    { ...metricRow(load, 'rate', rate), ...floorShareOf(load, runs) },
     cost('client'),
     cost('brokers'),
   ]

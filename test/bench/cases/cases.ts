@@ -8,7 +8,7 @@ import { type transfers } from '../floor/transfers.ts'
 import { type Work } from '../load/spec.ts'
 
 /** A metric by which a case is compared. For latencies, lower is better. */
-export type Figure = 'rate' | 'mean' | 'p50' | 'p99'
+export type MetricName = 'rate' | 'mean' | 'p50' | 'p99'
 
 /** One workload. `--against COMMIT` passes it to the harness of an earlier release, so keep the field names. */
 export interface Case {
@@ -21,7 +21,7 @@ export interface Case {
   readonly work: Exclude<Work, { type: 'connect' | 'chunks' | 'queue' }>
   readonly isTuned?: boolean
   /** The metrics to compare, each with its target ratio. */
-  readonly goals: Partial<Readonly<Record<Figure, number>>>
+  readonly goals: Partial<Readonly<Record<MetricName, number>>>
   /** Absolute limits for Sluice, independent of the baseline's result. */
   readonly limits?: { readonly p99AtMostMs: number; readonly rateAtLeast: number }
   /** An initial estimate of Kafka's records per second. The warm-up replaces it with a measured rate. */
@@ -43,11 +43,11 @@ const produce = (recordBytes: number, call: 'send-many' | 'send' = 'send-many'):
   recordBytes,
   call,
 })
-const one = { suite: 'produce', nodeCount: 1, partitionCount: 6 } as const
-const three = { suite: 'produce', nodeCount: 3, partitionCount: 6 } as const
+const oneNode = { suite: 'produce', nodeCount: 1, partitionCount: 6 } as const
+const threeNodes = { suite: 'produce', nodeCount: 3, partitionCount: 6 } as const
 const latency = { suite: 'latency', flush: 'ack', nodeCount: 3, partitionCount: 6 } as const
 
-function consume(name: string, title: string, recordBytes: number, counted: Counted): Case {
+function consume(name: string, title: string, recordBytes: number, options: ConsumeOptions): Case {
   return {
     name,
     suite: 'consume',
@@ -55,13 +55,13 @@ function consume(name: string, title: string, recordBytes: number, counted: Coun
     nodeCount: 1,
     partitionCount: 6,
     flush: 'interval',
-    work: { type: 'consume', recordBytes, recordCount: counted.recordCount },
-    goals: { rate: counted.goal },
-    guess: counted.guess,
+    work: { type: 'consume', recordBytes, recordCount: options.recordCount },
+    goals: { rate: options.goal },
+    guess: options.guess,
   }
 }
 
-interface Counted {
+interface ConsumeOptions {
   readonly recordCount: number
   readonly goal: number
   readonly guess: number
@@ -72,12 +72,12 @@ function endToEnd(
   title: string,
   options: Pick<Case, 'nodeCount' | 'flush'> & { readonly goal: number },
 ): Case {
-  const { goal, ...where } = options
+  const { goal, ...cluster } = options
   return {
     name,
     suite: 'latency',
     title,
-    ...where,
+    ...cluster,
     partitionCount: 1,
     work: { type: 'end-to-end', recordBytes: kib, recordCount: 5000 },
     goals: { mean: goal },
@@ -88,7 +88,7 @@ function endToEnd(
 /** All cases, in execution order. */
 export const cases: readonly Case[] = [
   {
-    ...one,
+    ...oneNode,
     name: 'cache-100b',
     title: 'RF1, page cache, 100 B, tuned',
     flush: 'interval',
@@ -98,7 +98,7 @@ export const cases: readonly Case[] = [
     guess: 900_000,
   },
   {
-    ...one,
+    ...oneNode,
     name: 'cache-1k',
     title: 'RF1, page cache, 1 KiB, tuned',
     flush: 'interval',
@@ -108,7 +108,7 @@ export const cases: readonly Case[] = [
     guess: 180_000,
   },
   {
-    ...one,
+    ...oneNode,
     name: 'fsync-1k',
     title: 'RF1, fsync before ack, 1 KiB, tuned',
     flush: 'ack',
@@ -118,7 +118,7 @@ export const cases: readonly Case[] = [
     guess: 90_000,
   },
   {
-    ...one,
+    ...oneNode,
     name: 'fsync-1k-default',
     title: 'RF1, fsync before ack, 1 KiB, default',
     flush: 'ack',
@@ -127,7 +127,7 @@ export const cases: readonly Case[] = [
     guess: 14_000,
   },
   {
-    ...one,
+    ...oneNode,
     name: 'fsync-100b-default',
     title: 'RF1, fsync before ack, 100 B, default',
     flush: 'ack',
@@ -136,7 +136,7 @@ export const cases: readonly Case[] = [
     guess: 150_000,
   },
   {
-    ...one,
+    ...oneNode,
     name: 'cache-100b-send',
     title: 'RF1, page cache, 100 B, one promise a record',
     flush: 'interval',
@@ -161,7 +161,7 @@ export const cases: readonly Case[] = [
     goal: 2,
   }),
   {
-    ...three,
+    ...threeNodes,
     name: 'rf3-cache-1k',
     title: 'RF3, acks=all, page cache, 1 KiB, tuned',
     flush: 'interval',
@@ -171,7 +171,7 @@ export const cases: readonly Case[] = [
     guess: 80_000,
   },
   {
-    ...three,
+    ...threeNodes,
     name: 'rf3-cache-1k-default',
     title: 'RF3, acks=all, page cache, 1 KiB, default',
     flush: 'interval',
@@ -180,7 +180,7 @@ export const cases: readonly Case[] = [
     guess: 25_000,
   },
   {
-    ...three,
+    ...threeNodes,
     name: 'rf3-fsync-1k',
     title: 'RF3, acks=all, fsync before ack, 1 KiB, tuned',
     flush: 'ack',
@@ -233,7 +233,7 @@ function rate(nodeCount: 1 | 3, flush: 'ack' | 'interval', recordsPerSecond: num
 }
 
 /** Additional fixed-rate latency cases that are measured for Sluice only. */
-export const ownRates: readonly Case[] = [
+export const standaloneRates: readonly Case[] = [
   rate(1, 'interval', 1000),
   rate(1, 'interval', 20_000),
   rate(1, 'ack', 5000),

@@ -1,11 +1,11 @@
 /** Extracts metrics from a `LoadResult`, for a result row or a progress line. */
 import { type LoadResult } from '../load/spec.ts'
 import { type Row } from '../row.ts'
-import { type Case, type Figure } from './cases.ts'
+import { type Case, type MetricName } from './cases.ts'
 
-export function valueOf(result: LoadResult, figure: Figure): number {
+export function valueOf(result: LoadResult, metric: MetricName): number {
   const { latency } = result
-  switch (figure) {
+  switch (metric) {
     case 'rate':
       return result.recordsPerSecond
     case 'mean':
@@ -18,19 +18,19 @@ export function valueOf(result: LoadResult, figure: Figure): number {
 }
 
 /** Builds the row for one metric of a case, without a baseline. */
-export function ownRow(load: Case, figure: Figure, value: number): Row {
+export function metricRow(load: Case, metric: MetricName, value: number): Row {
   const { limits } = load
   return {
-    name: figure === 'rate' ? load.title : `${load.title}, ${figure}`,
+    name: metric === 'rate' ? load.title : `${load.title}, ${metric}`,
     value,
-    unit: figure === 'rate' ? 'rec/s' : 'ms',
-    ...(limits !== undefined && figure === 'rate' && { atLeast: limits.rateAtLeast }),
-    ...(limits !== undefined && figure === 'p99' && { atMost: limits.p99AtMostMs }),
+    unit: metric === 'rate' ? 'rec/s' : 'ms',
+    ...(limits !== undefined && metric === 'rate' && { atLeast: limits.rateAtLeast }),
+    ...(limits !== undefined && metric === 'p99' && { atMost: limits.p99AtMostMs }),
   }
 }
 
 /** CPU seconds per 10^9 bytes of record values. Kafka's figures include the warm-up, which its tools do not report. */
-export function perGigabyte(
+export function cpuPerGigabyte(
   load: Case,
   result: LoadResult,
 ): {
@@ -45,9 +45,9 @@ export function perGigabyte(
 }
 
 /** Formats the progress line that is printed after each run. */
-export function lineOf(load: Case, result: LoadResult): string {
+export function formatResult(load: Case, result: LoadResult): string {
   const { latency } = result
-  const { client, brokers } = perGigabyte(load, result)
+  const { client, brokers } = cpuPerGigabyte(load, result)
   const times =
     latency === undefined
       ? []

@@ -6,7 +6,7 @@ import { median, type Row } from '../row.ts'
 import { type Case, floorOf } from './cases.ts'
 
 /** A run of a case, and its floor in bytes per second. `floor` is undefined for cases without one. */
-export interface HeldRun {
+export interface RunWithFloor {
   readonly ours: LoadResult
   readonly floor: number | undefined
 }
@@ -22,7 +22,7 @@ export async function measureFloor(load: Case, seconds: number): Promise<number 
 }
 
 /** The median throughput of a case as a fraction of its floor. Only record values count as throughput. */
-export function floorShareOf(load: Case, runs: readonly HeldRun[]): Pick<Row, 'floorShare'> {
+export function floorShareOf(load: Case, runs: readonly RunWithFloor[]): Pick<Row, 'floorShare'> {
   const shares = runs.flatMap(({ ours, floor }) =>
     floor === undefined ? [] : [(ours.recordsPerSecond * load.work.recordBytes) / floor],
   )

@@ -12,19 +12,19 @@ import {
   producerPerformance,
 } from '../kafka/kafka-load.ts'
 import { type LoadResult } from '../load/spec.ts'
-import { createTopic, deleteTopic, type TopicShape, topicSettings } from '../kafka/topics.ts'
+import { createTopic, deleteTopic, type TopicSpec, topicSettings } from '../kafka/topics.ts'
 import { startSluiceServer } from '../rivals.ts'
 import { type Case } from './cases.ts'
-import { countOf, printed, type Side, type Timing } from './side.ts'
+import { scaledCount, formatSettings, type Side, type Timing } from './side.ts'
 
 const deletionMs = 1500
 /** Added to the timeout of a run, which is otherwise derived from the previous run's rate. */
-const startSeconds = 120
+const timeoutSlackSeconds = 120
 
 /** The topic of a case. Both sides remove deleted files within a second, so that the disk is idle for the next run. */
-function shapeOf({ flush, partitionCount, nodeCount }: Case): TopicShape {
-  const more = { 'file.delete.delay.ms': '1000' }
-  return { flush, partitions: partitionCount, replicas: nodeCount, more }
+function topicSpecOf({ flush, partitionCount, nodeCount }: Case): TopicSpec {
+  const extraConfig = { 'file.delete.delay.ms': '1000' }
+  return { flush, partitions: partitionCount, replicas: nodeCount, extraConfig }
 }
 
 /** Java producer settings that differ from the defaults. With one replica, `acks=1` is as safe as `acks=all`. */
@@ -36,7 +36,7 @@ function kafkaProducerProperties(load: Case): readonly string[] {
 }
 
 /** The result of a case's warm-up: the faster payload source, and the rate reached with it. */
-interface Known {
+interface Calibration {
   readonly rate: number
   readonly payload: PayloadSource
 }
@@ -53,15 +53,15 @@ export async function startSluiceForKafka(nodeCount: number): Promise<Side> {
 }
 
 function sideOf(name: string, kafka: KafkaServer, close: () => Promise<void>): Side {
-  const known = new Map<string, Known>()
+  const calibrations = new Map<string, Calibration>()
   let topicCount = 0
   const produce = async (
     load: Case,
     topic: string,
-    order: Known & { readonly warmUpCount: number; readonly recordCount: number },
+    options: Calibration & { readonly warmUpCount: number; readonly recordCount: number },
   ): Promise<LoadResult> => {
     const { work } = load
-    const { warmUpCount, recordCount, payload } = order
+    const { warmUpCount, recordCount, payload } = options
     return producerPerformance(kafka, {
       topic,
       recordBytes: work.recordBytes,
@@ -69,16 +69,16 @@ function sideOf(name: string, kafka: KafkaServer, close: () => Promise<void>): S
       recordCount,
       payload,
       properties: kafkaProducerProperties(load),
-      limitSeconds: startSeconds + (20 * (warmUpCount + recordCount)) / order.rate,
+      limitSeconds: timeoutSlackSeconds + (20 * (warmUpCount + recordCount)) / options.rate,
       ...(work.type === 'rate' && { recordsPerSecond: work.recordsPerSecond }),
     })
   }
-  const onTopic = async (
+  const withTopic = async (
     load: Case,
     work: (topic: string) => Promise<LoadResult>,
   ): Promise<LoadResult> => {
     const topic = `${load.name}-${(topicCount += 1)}`
-    await createTopic(kafka, topic, shapeOf(load))
+    await createTopic(kafka, topic, topicSpecOf(load))
     try {
       return await work(topic)
     } finally {
@@ -88,31 +88,31 @@ function sideOf(name: string, kafka: KafkaServer, close: () => Promise<void>): S
   }
   /** Tries both payload sources and keeps the faster one for the measurement. */
   const calibrate = async (load: Case, timing: Timing): Promise<void> => {
-    const tries: Known[] = []
+    const attempts: Calibration[] = []
     let rate = load.guess
     for (const payload of ['generator', 'file'] as const) {
       const warmUpCount = (rate * timing.warmUpSeconds) / 2
-      const order = { rate, payload, warmUpCount, recordCount: rate * timing.warmUpSeconds }
-      const result = await onTopic(load, async (topic) => produce(load, topic, order))
+      const options = { rate, payload, warmUpCount, recordCount: rate * timing.warmUpSeconds }
+      const result = await withTopic(load, async (topic) => produce(load, topic, options))
       rate = result.recordsPerSecond
-      tries.push({ rate, payload })
+      attempts.push({ rate, payload })
     }
-    const best = tries.reduce((one, other) => (other.rate > one.rate ? other : one))
-    known.set(load.name, best)
+    const best = attempts.reduce((one, other) => (other.rate > one.rate ? other : one))
+    calibrations.set(load.name, best)
   }
   return {
     name,
     pids: kafka.pids,
     settings: (load) =>
-      `topic ${printed(topicSettings(shapeOf(load)))} producer ${kafkaProducerProperties(load).join(' ')}`,
+      `topic ${formatSettings(topicSettings(topicSpecOf(load)))} producer ${kafkaProducerProperties(load).join(' ')}`,
     prepare: async (load, timing) => {
       const { work } = load
       const isRated = work.type === 'produce' || work.type === 'rate'
       if (isRated && timing.warmUpSeconds > 0) await calibrate(load, timing)
       if (work.type !== 'consume') return
-      await createTopic(kafka, load.name, shapeOf(load))
+      await createTopic(kafka, load.name, topicSpecOf(load))
       const filling = { rate: load.guess, payload: 'file', warmUpCount: 1 } as const
-      const recordCount = countOf(work.recordCount, timing)
+      const recordCount = scaledCount(work.recordCount, timing)
       await produce(load, load.name, { ...filling, recordCount })
     },
     measure: async (load, timing) => {
@@ -120,22 +120,25 @@ function sideOf(name: string, kafka: KafkaServer, close: () => Promise<void>): S
       switch (work.type) {
         case 'produce':
         case 'rate': {
-          const { rate, payload } = known.get(load.name) ?? { rate: load.guess, payload: 'file' }
+          const { rate, payload } = calibrations.get(load.name) ?? {
+            rate: load.guess,
+            payload: 'file',
+          }
           const perSecond = work.type === 'rate' ? work.recordsPerSecond : rate
-          const order = {
+          const options = {
             rate,
             payload,
             warmUpCount: perSecond * timing.warmUpSeconds,
             recordCount: perSecond * timing.seconds,
           }
-          return onTopic(load, async (topic) => produce(load, topic, order))
+          return withTopic(load, async (topic) => produce(load, topic, options))
         }
         case 'consume':
-          return consumerPerformance(kafka, load.name, countOf(work.recordCount, timing))
+          return consumerPerformance(kafka, load.name, scaledCount(work.recordCount, timing))
         case 'end-to-end': {
-          const recordCount = countOf(work.recordCount, timing)
+          const recordCount = scaledCount(work.recordCount, timing)
           const { recordBytes } = work
-          return onTopic(load, async (topic) =>
+          return withTopic(load, async (topic) =>
             endToEndLatency(kafka, { topic, recordBytes, recordCount }),
           )
         }

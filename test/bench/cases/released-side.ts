@@ -3,7 +3,7 @@
  */
 import { join } from 'node:path'
 import { buildOf, type Release } from '../../rolling/releases.ts'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { type Side } from './side.ts'
 
 /** Builds the release and starts a cluster. The imported paths and names are those of the release's source tree. */
@@ -17,5 +17,5 @@ export async function startReleased(release: Release, nodeCount: number): Promis
   }
   await setup()
   const side = await startSluice(nodeCount)
-  return { ...side, name: release.name, close: remember(side.close) }
+  return { ...side, name: release.name, close: registerCleanup(side.close) }
 }

@@ -29,12 +29,12 @@ export interface Side {
 }
 
 /** The record count of a case, scaled by `timing.countShare`. */
-export function countOf(recordCount: number, timing: Timing): number {
+export function scaledCount(recordCount: number, timing: Timing): number {
   return Math.ceil(recordCount * timing.countShare)
 }
 
 /** Formats settings for the report. */
-export function printed(settings: Readonly<Record<string, unknown>>): string {
+export function formatSettings(settings: Readonly<Record<string, unknown>>): string {
   const entries = Object.entries(settings)
   return entries.length === 0
     ? 'defaults'

@@ -3,15 +3,15 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { run } from '../child.ts'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { type LoadResult, type LoadSpec, type Work } from '../load/spec.ts'
 import { type Case } from './cases.ts'
-import { countOf, printed, type Side, type Timing } from './side.ts'
+import { scaledCount, formatSettings, type Side, type Timing } from './side.ts'
 
 const loadProgram = new URL('../load/main.ts', import.meta.url).pathname
 const drainSeconds = 120
 /** Both sides remove deleted files within a second, so that the disk is idle for the next run. */
-const deletion = { 'file.delete.delay.ms': '1000' } as const
+const fastDeletionConfig = { 'file.delete.delay.ms': '1000' } as const
 const deletionMs = 1500
 
 /** Runs a load generator to completion. */
@@ -28,7 +28,7 @@ function sluiceTopicConfig(load: Case): Readonly<Record<string, string>> {
   return {
     flush: load.flush,
     ...(load.nodeCount === 3 && { 'min.insync.replicas': '2' }),
-    ...deletion,
+    ...fastDeletionConfig,
   }
 }
 
@@ -42,11 +42,11 @@ function sluiceProducerOptions(load: Case): {
 
 export async function startSluice(nodeCount: number): Promise<Side> {
   const running = await startTemporaryCluster({ nodeCount })
-  const stop = remember(async () => running[Symbol.asyncDispose]())
+  const stop = registerCleanup(async () => running[Symbol.asyncDispose]())
   const client = new Client({ bootstrap: running.bootstrap, clientId: 'bench-admin' })
   const pids = running.status.nodes.flatMap(({ pid }) => pid ?? [])
   let topicCount = 0
-  const onTopic = async (load: Case, work: Work, timing: Timing): Promise<LoadResult> => {
+  const withTopic = async (load: Case, work: Work, timing: Timing): Promise<LoadResult> => {
     const topic = `${load.name}-${(topicCount += 1)}`
     await create(client, topic, load)
     try {
@@ -66,18 +66,18 @@ export async function startSluice(nodeCount: number): Promise<Side> {
     name: 'Sluice',
     pids,
     settings: (load) =>
-      `topic ${printed(sluiceTopicConfig(load))} producer ${printed(sluiceProducerOptions(load))}`,
+      `topic ${formatSettings(sluiceTopicConfig(load))} producer ${formatSettings(sluiceProducerOptions(load))}`,
     prepare: async (load, timing) => {
       if (load.work.type !== 'consume') {
-        await onTopic(load, workOf(load, timing), { ...timing, seconds: timing.warmUpSeconds })
+        await withTopic(load, workOf(load, timing), { ...timing, seconds: timing.warmUpSeconds })
         return
       }
       await create(client, load.name, load)
-      await fill(client, load.name, load.work, countOf(load.work.recordCount, timing))
+      await fill(client, load.name, load.work, scaledCount(load.work.recordCount, timing))
     },
     measure: async (load, timing) => {
       const work = workOf(load, timing)
-      if (load.work.type !== 'consume') return onTopic(load, work, timing)
+      if (load.work.type !== 'consume') return withTopic(load, work, timing)
       const { bootstrap } = running
       return runLoad({ bootstrap, topic: load.name, work, ...timing, brokerPids: pids })
     },
@@ -108,7 +108,7 @@ function workOf(load: Case, timing: Timing): Case['work'] {
       return work
     case 'consume':
     case 'end-to-end':
-      return { ...work, recordCount: countOf(work.recordCount, timing) }
+      return { ...work, recordCount: scaledCount(work.recordCount, timing) }
   }
 }
 

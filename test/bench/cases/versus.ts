@@ -12,9 +12,9 @@ import { KafkaCluster } from '../kafka/kafka-cluster.ts'
 import { type LoadResult } from '../load/spec.ts'
 import { cpuSeconds } from '../proc.ts'
 import { median, type Row } from '../row.ts'
-import { type Case, type Figure } from './cases.ts'
-import { lineOf, ownRow, valueOf } from './figures.ts'
-import { floorShareOf, type HeldRun, measureFloor } from './floors.ts'
+import { type Case, type MetricName } from './cases.ts'
+import { formatResult, metricRow, valueOf } from './figures.ts'
+import { floorShareOf, type RunWithFloor, measureFloor } from './floors.ts'
 import { startKafka } from './kafka-side.ts'
 import { type Side, type Timing } from './side.ts'
 import { startSluice } from './sluice-side.ts'
@@ -32,7 +32,7 @@ export interface VersusOptions {
   readonly startTheirs?: (nodeCount: number) => Promise<Side>
 }
 
-interface Pair extends HeldRun {
+interface Pair extends RunWithFloor {
   readonly theirs: LoadResult
 }
 
@@ -40,20 +40,20 @@ const quietMs = 500
 
 /** Runs the one-node cases and then the three-node cases, and returns their rows. */
 export async function versus(
-  chosen: readonly Case[],
+  selected: readonly Case[],
   options: VersusOptions,
 ): Promise<readonly Row[]> {
   const rows: Row[] = []
   for (const nodeCount of [1, 3] as const) {
-    const here = chosen.filter((load) => load.nodeCount === nodeCount)
-    if (here.length === 0) continue
-    if (options.startTheirs === undefined) describe(nodeCount)
+    const clusterCases = selected.filter((load) => load.nodeCount === nodeCount)
+    if (clusterCases.length === 0) continue
+    if (options.startTheirs === undefined) printSetup(nodeCount)
     const ours = await (options.startOurs ?? startSluice)(nodeCount)
     const theirs = await (options.startTheirs ?? startKafka)(nodeCount)
     try {
-      await warmUp([ours, theirs], here, options)
-      for (const load of here) {
-        rows.push(...(await compare(load, { ours, theirs }, options).catch(failed(load))))
+      await warmUp([ours, theirs], clusterCases, options)
+      for (const load of clusterCases) {
+        rows.push(...(await compare(load, { ours, theirs }, options).catch(reportFailure(load))))
       }
     } finally {
       await ours.close()
@@ -64,30 +64,30 @@ export async function versus(
 }
 
 /** Reports a failed case and sets the exit code, so that the remaining cases still run. */
-function failed(load: Case): (cause: unknown) => readonly Row[] {
+function reportFailure(load: Case): (cause: unknown) => readonly Row[] {
   return (cause) => {
-    note(`${load.name} failed: ${cause instanceof Error ? cause.message : String(cause)}`)
+    printLine(`${load.name} failed: ${cause instanceof Error ? cause.message : String(cause)}`)
     process.exitCode = 1
     return []
   }
 }
 
-function describe(nodeCount: number): void {
-  note(
+function printSetup(nodeCount: number): void {
+  printLine(
     `Sluice, ${nodeCount} node(s), node ${process.version}, default settings (sluice cluster up)`,
   )
-  for (const line of KafkaCluster.describe(nodeCount)) note(line)
+  for (const line of KafkaCluster.describe(nodeCount)) printLine(line)
 }
 
 async function warmUp(
   sides: readonly Side[],
-  here: readonly Case[],
+  clusterCases: readonly Case[],
   options: VersusOptions,
 ): Promise<void> {
-  const load = here.find(({ work }) => work.type === 'produce')
+  const load = clusterCases.find(({ work }) => work.type === 'produce')
   if (load === undefined || options.brokerWarmUpSeconds === 0) return
   const timing = { ...options.timing, warmUpSeconds: options.brokerWarmUpSeconds / 2 }
-  note(`warming up with ${load.name} for about ${options.brokerWarmUpSeconds} s per side`)
+  printLine(`warming up with ${load.name} for about ${options.brokerWarmUpSeconds} s per side`)
   for (const side of sides) await side.prepare(load, timing)
 }
 
@@ -96,8 +96,8 @@ async function compare(
   { ours, theirs }: { readonly ours: Side; readonly theirs: Side },
   options: VersusOptions,
 ): Promise<readonly Row[]> {
-  note(`${load.name}: ${load.title}`)
-  for (const side of [ours, theirs]) note(`  ${side.name} ${side.settings(load)}`)
+  printLine(`${load.name}: ${load.title}`)
+  for (const side of [ours, theirs]) printLine(`  ${side.name} ${side.settings(load)}`)
   const { timing, floorSeconds } = options
   const pairs: Pair[] = []
   try {
@@ -105,9 +105,10 @@ async function compare(
     await theirs.prepare(load, timing)
     for (let pair = 0; pair < options.pairs; pair++) {
       // The kernel frees the pages of deleted files with a delay, so a fixed order would favor one side.
-      const early = pair % 2 === 1 ? await alone(theirs, ours, { load, timing }) : undefined
-      const a = await alone(ours, theirs, { load, timing })
-      const b = early ?? (await alone(theirs, ours, { load, timing }))
+      const theirsFirst =
+        pair % 2 === 1 ? await measureSide(theirs, ours, { load, timing }) : undefined
+      const a = await measureSide(ours, theirs, { load, timing })
+      const b = theirsFirst ?? (await measureSide(theirs, ours, { load, timing }))
       const floor = floorSeconds === undefined ? undefined : await measureFloor(load, floorSeconds)
       pairs.push({ ours: a, theirs: b, floor })
     }
@@ -115,13 +116,13 @@ async function compare(
     await ours.finish(load).catch(() => undefined) // The topic may not have been created.
     await theirs.finish(load).catch(() => undefined)
   }
-  return Object.entries(load.goals).map(([figure, goal]) =>
-    rowOf(load, figure as Figure, { pairs, goal }),
+  return Object.entries(load.goals).map(([metric, goal]) =>
+    rowOf(load, metric as MetricName, { pairs, goal }),
   )
 }
 
 /** Syncs dirty pages, then measures one side while the other is idle. */
-async function alone(
+async function measureSide(
   side: Side,
   idle: Side,
   measure: { readonly load: Case; readonly timing: Timing },
@@ -135,33 +136,33 @@ async function alone(
   const idleSeconds = cpuSeconds(idle.pids) - before
   const seconds = (performance.now() - startedAtMs) / 1000
   const idleShare = `idle side ${((100 * idleSeconds) / seconds).toFixed(1)} % of a core`
-  note(`  ${side.name}: ${lineOf(load, result)}, ${idleShare}`)
+  printLine(`  ${side.name}: ${formatResult(load, result)}, ${idleShare}`)
   return result
 }
 
 function rowOf(
   load: Case,
-  figure: Figure,
+  metric: MetricName,
   { pairs, goal }: { readonly pairs: readonly Pair[]; readonly goal: number },
 ): Row {
   const ratios = pairs
     .map(({ ours, theirs }) => {
-      const [a, b] = [valueOf(ours, figure), valueOf(theirs, figure)]
-      return figure === 'rate' ? a / b : b / a
+      const [a, b] = [valueOf(ours, metric), valueOf(theirs, metric)]
+      return metric === 'rate' ? a / b : b / a
     })
     .sort((a, b) => a - b)
-  const value = median(pairs.map(({ ours }) => valueOf(ours, figure)))
+  const value = median(pairs.map(({ ours }) => valueOf(ours, metric)))
   return {
-    ...ownRow(load, figure, value),
-    baseline: median(pairs.map(({ theirs }) => valueOf(theirs, figure))),
+    ...metricRow(load, metric, value),
+    baseline: median(pairs.map(({ theirs }) => valueOf(theirs, metric))),
     ratio: median(ratios),
     ratioMin: ratios[0] ?? Number.NaN,
     ratioMax: ratios.at(-1) ?? Number.NaN,
     goal,
-    ...(figure === 'rate' && floorShareOf(load, pairs)),
+    ...(metric === 'rate' && floorShareOf(load, pairs)),
   }
 }
 
-function note(line: string): void {
+function printLine(line: string): void {
   process.stderr.write(`${line}\n`)
 }

@@ -39,24 +39,24 @@ const intervalCount = 10
 const warmUpMsMax = 10_000
 const retentionIntervalMs = 1000
 
-async function run(at: string, what: AppendLoad, ms: number): Promise<AppendResult> {
-  const { directory, logs } = await openLogs(at, what)
-  const loop = new ClosedLoop(what, logs)
-  const ending = new AbortController()
-  const retaining = retain(logs, ending.signal)
+async function run(dataPath: string, appendLoad: AppendLoad, ms: number): Promise<AppendResult> {
+  const { directory, logs } = await openLogs(dataPath, appendLoad)
+  const loop = new ClosedLoop(appendLoad, logs)
+  const stopRetention = new AbortController()
+  const retention = runRetention(logs, stopRetention.signal)
   try {
     await pause(Math.min(warmUpMsMax, ms / 5))
     return await measure(loop, ms)
   } finally {
     await loop.stop()
-    ending.abort()
-    await retaining
+    stopRetention.abort()
+    await retention
     await directory.close()
   }
 }
 
 /** Deletes old segments one log at a time, as a broker does. Keeps the active segment and the newest sealed one. */
-async function retain(logs: readonly PartitionLog[], signal: AbortSignal): Promise<void> {
+async function runRetention(logs: readonly PartitionLog[], signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     await pause(retentionIntervalMs)
     for (const log of logs) {
@@ -71,10 +71,10 @@ async function measure(loop: ClosedLoop, durationMs: number): Promise<AppendResu
   const startedAtMs = performance.now()
   loop.startMeasuring()
   const byTenth: number[] = []
-  for (let part = 0, before = 0; part < intervalCount; part++) {
-    const partAtMs = performance.now()
+  for (let interval = 0, before = 0; interval < intervalCount; interval++) {
+    const intervalStartMs = performance.now()
     await pause(durationMs / intervalCount)
-    byTenth.push((loop.bytes - before) / 1e3 / (performance.now() - partAtMs))
+    byTenth.push((loop.bytes - before) / 1e3 / (performance.now() - intervalStartMs))
     before = loop.bytes
   }
   const { user, system } = process.cpuUsage(cpu)

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type FlushMode } from '../../../src/engine/storage/log-policy.ts'
 import { run } from '../child.ts'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { type Percentiles } from '../load/histogram.ts'
 import { type LoadResult } from '../load/spec.ts'
 import { fillPageCache } from '../page-cache.ts'
@@ -30,19 +30,19 @@ export interface AppendResult {
 
 const program = new URL('./append-process.ts', import.meta.url).pathname
 /** Shorter runs are smoke tests and do not fill the page cache first. */
-const countingMs = 10_000
+const fullRunMsMin = 10_000
 /** The time allowed for creating 1,000 logs, warming up and closing. */
 const extraSeconds = 120
 
 /** Runs a workload after a warm-up of one fifth of its duration, at most 10 s. */
 export async function runAppends(load: AppendLoad, durationMs: number): Promise<AppendResult> {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-bench-'))
-  const remove = remember(async () => rm(parent, { recursive: true, force: true }))
+  const remove = registerCleanup(async () => rm(parent, { recursive: true, force: true }))
   try {
-    if (durationMs >= countingMs) await fillPageCache(join(parent, 'holes'))
-    const words = [program, join(parent, 'data'), JSON.stringify(load), String(durationMs)]
+    if (durationMs >= fullRunMsMin) await fillPageCache(join(parent, 'holes'))
+    const args = [program, join(parent, 'data'), JSON.stringify(load), String(durationMs)]
     const limitSeconds = durationMs / 1000 + extraSeconds
-    const { stdout, stderr } = await run(process.execPath, words, { limitSeconds, what: load.name })
+    const { stdout, stderr } = await run(process.execPath, args, { limitSeconds, what: load.name })
     process.stderr.write(stderr)
     return JSON.parse(stdout) as AppendResult
   } finally {

@@ -3,27 +3,31 @@
  * frame to a file, forwards it to the peers and responds when all of them have it. `get` reads a frame from the file.
  */
 import { prepareProcess } from '../../../src/app/server/prepare-process.ts'
-import { type FloorOrders } from './orders.ts'
+import { type FloorServerConfig } from './orders.ts'
 
 prepareProcess()
 const { connectBytes, FrameCaller, serveBytes } = await import('./bare-grpc.ts')
 const { FrameFile } = await import('./frame-file.ts')
 
-const orders = JSON.parse(process.argv[2] ?? '') as FloorOrders // decoder: trusted input from the parent process
-const { path, isDurable, frameBytes, fileBytes } = orders
+const config = JSON.parse(process.argv[2] ?? '') as FloorServerConfig // decoder: trusted input from the parent process
+const { path, isDurable, frameBytes, fileBytes } = config
 const file = path === undefined ? undefined : await FrameFile.open(path, isDurable)
-const isFollowed = Buffer.from('leader')
-const taken = Buffer.alloc(1)
+const leaderMarker = Buffer.from('leader')
+const ack = Buffer.alloc(1)
 let peers: readonly InstanceType<typeof FrameCaller>[] = []
 let readAt = 0
 
 const port = await serveBytes({
   put: async (frame) => {
-    const own = file?.append(frame)
+    const localWrite = file?.append(frame)
     // The first byte distinguishes a frame forwarded by a leader from a client's frame, which must be forwarded.
-    if (frame[0] === isFollowed[0]) await own
-    else await Promise.all([own, ...peers.map(async (peer) => peer.call(marked(frame)))])
-    return taken
+    if (frame[0] === leaderMarker[0]) await localWrite
+    else
+      await Promise.all([
+        localWrite,
+        ...peers.map(async (peer) => peer.call(markAsForwarded(frame))),
+      ])
+    return ack
   },
   get: async () => {
     readAt = readAt + 2 * frameBytes > fileBytes ? 0 : readAt + frameBytes
@@ -31,8 +35,8 @@ const port = await serveBytes({
   },
 })
 
-function marked(frame: Buffer): Buffer {
-  frame[0] = isFollowed[0] ?? 0
+function markAsForwarded(frame: Buffer): Buffer {
+  frame[0] = leaderMarker[0] ?? 0
   return frame
 }
 

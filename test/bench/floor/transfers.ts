@@ -8,9 +8,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { stopChild } from '../child.ts'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { type ByteConnection, connectBytes, FrameCaller } from './bare-grpc.ts'
-import { type FloorOrders } from './orders.ts'
+import { type FloorServerConfig } from './orders.ts'
 
 export interface Transfer {
   readonly nodeCount: 1 | 3
@@ -43,7 +43,7 @@ const program = new URL('./server.ts', import.meta.url).pathname
 export async function measureTransfer(transfer: Transfer, seconds: number): Promise<number> {
   const dir = await mkdtemp(join(tmpdir(), 'sluice-bench-floor-'))
   const children: ChildProcess[] = []
-  const end = remember(async () => {
+  const cleanUp = registerCleanup(async () => {
     await Promise.all(children.map(async (child) => stopChild(child)))
     await rm(dir, { recursive: true, force: true })
   })
@@ -51,13 +51,13 @@ export async function measureTransfer(transfer: Transfer, seconds: number): Prom
   try {
     const ports: number[] = []
     for (let node = 0; node < transfer.nodeCount; node++) {
-      const orders: FloorOrders = {
+      const config: FloorServerConfig = {
         isDurable: transfer.file === 'ack',
         frameBytes,
         fileBytes: readBytes,
         ...(transfer.file !== 'none' && { path: join(dir, String(node)) }),
       }
-      const child = fork(program, [JSON.stringify(orders)])
+      const child = fork(program, [JSON.stringify(config)])
       children.push(child)
       const [port] = (await once(child, 'message')) as [number]
       ports.push(port)
@@ -70,7 +70,7 @@ export async function measureTransfer(transfer: Transfer, seconds: number): Prom
     return await throughput(transfer, connections, seconds)
   } finally {
     for (const connection of connections) connection.close()
-    await end()
+    await cleanUp()
   }
 }
 

@@ -36,7 +36,7 @@ const dependencies = [
   ['org.apache.logging.log4j', 'log4j-slf4j-impl', log4jVersion],
 ] as const
 /** The marker's name includes the number of dependencies, so that adding one refreshes an existing cache. */
-const complete = join(dir, `.complete-${dependencies.length}`)
+const completeMarker = join(dir, `.complete-${dependencies.length}`)
 const jars: Jars = {
   classPath: join(dir, '*'),
   clientLogging: join(dir, 'client.properties'),
@@ -45,12 +45,12 @@ const jars: Jars = {
 
 /** Returns Kafka's jars from the cache, or undefined if they have not been downloaded. */
 export function fetchedKafka(): Jars | undefined {
-  return existsSync(complete) ? jars : undefined
+  return existsSync(completeMarker) ? jars : undefined
 }
 
 /** Returns Kafka's jars, and downloads them on first use. */
 export async function fetchKafka(): Promise<Jars> {
-  if (existsSync(complete)) return jars
+  if (existsSync(completeMarker)) return jars
   process.stderr.write(`fetching Kafka ${kafkaVersion} into ${dir} …\n`)
   await mkdir(dir, { recursive: true })
   const pom = join(dir, 'pom.xml')
@@ -65,7 +65,7 @@ export async function fetchKafka(): Promise<Jars> {
   await writeFile(jars.clientLogging, loggingText('WARN'))
   await writeFile(jars.serverLogging, loggingText('INFO'))
   const names = (await readdir(dir)).filter((name) => name.endsWith('.jar'))
-  await writeFile(complete, `${names.length} jars\n`)
+  await writeFile(completeMarker, `${names.length} jars\n`)
   return jars
 }
 

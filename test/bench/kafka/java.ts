@@ -2,7 +2,7 @@
  * Runs Java programs with Kafka's jars on the class path: Kafka's tools, and the single-file programs in this
  * directory.
  */
-import { run, type Ended } from '../child.ts'
+import { run, type ChildResult } from '../child.ts'
 import { fetchKafka } from './fetch.ts'
 import { jvmOptions } from './kafka-cluster.ts'
 
@@ -19,7 +19,7 @@ export async function kafkaTool(
   name: string,
   args: readonly string[],
   limitSeconds: number = limitSecondsDefault,
-): Promise<Ended> {
+): Promise<ChildResult> {
   return java([`org.apache.kafka.tools.${name}`, ...args], limitSeconds, `Kafka's ${name}`)
 }
 
@@ -28,12 +28,16 @@ export async function javaProgram(
   name: string,
   args: readonly string[],
   limitSeconds: number = limitSecondsDefault,
-): Promise<Ended> {
+): Promise<ChildResult> {
   const path = new URL(`./${name}.java`, import.meta.url).pathname
   return java([path, ...args], limitSeconds, name)
 }
 
-async function java(args: readonly string[], limitSeconds: number, what: string): Promise<Ended> {
+async function java(
+  args: readonly string[],
+  limitSeconds: number,
+  what: string,
+): Promise<ChildResult> {
   const { classPath, clientLogging } = await fetchKafka()
   return run(
     'java',

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { run, stopChild } from '../child.ts'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { fetchKafka, type Jars, kafkaVersion } from './fetch.ts'
 
 const heap = '1g'
@@ -62,13 +62,13 @@ export class KafkaCluster {
     const jars = await fetchKafka()
     const dir = await mkdtemp(join(tmpdir(), 'sluice-bench-kafka-'))
     const children: ChildProcess[] = []
-    const close = remember(async () => {
+    const close = registerCleanup(async () => {
       await Promise.all(children.map(async (child) => stopChild(child, stopTimeoutMs)))
       await rm(dir, { recursive: true, force: true })
     })
     try {
       const nodes = await planNodes(dir, nodeCount)
-      await Promise.all(nodes.map(async (own) => format(jars, own, nodes)))
+      await Promise.all(nodes.map(async (self) => format(jars, self, nodes)))
       for (const node of nodes) children.push(launch(jars, node))
       await Promise.all(nodes.map(async (node, index) => untilReady(node, children[index])))
       return new KafkaCluster(nodes, { jars, children, close })
@@ -98,10 +98,10 @@ export class KafkaCluster {
   /** Restarts the stopped nodes and waits until they are ready. */
   async resume(): Promise<void> {
     const { jars, children } = this.#running
-    const starting = this.#nodes.map(async (own, index) => {
+    const starting = this.#nodes.map(async (self, index) => {
       if (isRunning(children[index])) return
-      children[index] = launch(jars, own)
-      await untilReady(own, children[index])
+      children[index] = launch(jars, self)
+      await untilReady(self, children[index])
     })
     await Promise.all(starting)
   }
@@ -138,16 +138,16 @@ async function planNodes(dir: string, count: number): Promise<readonly Node[]> {
   )
 }
 
-function properties(own: Node, nodes: readonly Node[], count: number): readonly string[] {
+function properties(self: Node, nodes: readonly Node[], count: number): readonly string[] {
   const voters = nodes.map(({ id, controller }) => `${id}@127.0.0.1:${controller}`)
   const majority = Math.floor((count + 1) / 2)
   return [
     'process.roles=broker,controller',
-    `node.id=${own.id}`,
+    `node.id=${self.id}`,
     `controller.quorum.voters=${voters.join(',')}`,
     'controller.listener.names=CONTROLLER',
-    `listeners=PLAINTEXT://127.0.0.1:${own.client},CONTROLLER://127.0.0.1:${own.controller}`,
-    `log.dirs=${logDir(own)}`,
+    `listeners=PLAINTEXT://127.0.0.1:${self.client},CONTROLLER://127.0.0.1:${self.controller}`,
+    `log.dirs=${logDir(self)}`,
     `offsets.topic.replication.factor=${count}`,
     `transaction.state.log.replication.factor=${count}`,
     `transaction.state.log.min.isr=${majority}`,
@@ -164,14 +164,14 @@ function configFile({ dir }: Node): string {
   return join(dir, 'server.properties')
 }
 
-async function format(jars: Jars, own: Node, nodes: readonly Node[]): Promise<void> {
-  await mkdir(own.dir, { recursive: true })
-  await writeFile(configFile(own), properties(own, nodes, nodes.length).join('\n') + '\n')
+async function format(jars: Jars, self: Node, nodes: readonly Node[]): Promise<void> {
+  await mkdir(self.dir, { recursive: true })
+  await writeFile(configFile(self), properties(self, nodes, nodes.length).join('\n') + '\n')
   await run(
     'java',
     [`-Dlog4j2.configurationFile=${jars.clientLogging}`, '-cp', jars.classPath].concat(
       ['kafka.tools.StorageTool', 'format', '--cluster-id', clusterId],
-      ['--config', configFile(own)],
+      ['--config', configFile(self)],
     ),
     { limitSeconds: formatLimitSeconds, what: "Kafka's StorageTool" },
   )
@@ -181,13 +181,13 @@ function logFile({ dir }: Node): string {
   return join(dir, 'server.log')
 }
 
-function launch(jars: Jars, own: Node): ChildProcess {
-  const output = openSync(logFile(own), 'w')
+function launch(jars: Jars, self: Node): ChildProcess {
+  const output = openSync(logFile(self), 'w')
   const child = spawn(
     'java',
     [`-Xms${heap}`, `-Xmx${heap}`, ...jvmOptions].concat(
       [`-Dlog4j2.configurationFile=${jars.serverLogging}`, '-cp', jars.classPath],
-      ['kafka.Kafka', configFile(own)],
+      ['kafka.Kafka', configFile(self)],
     ),
     { stdio: ['ignore', output, output] },
   )
@@ -195,13 +195,13 @@ function launch(jars: Jars, own: Node): ChildProcess {
   return child
 }
 
-async function untilReady(own: Node, child: ChildProcess | undefined): Promise<void> {
+async function untilReady(self: Node, child: ChildProcess | undefined): Promise<void> {
   const limitAtMs = performance.now() + readyLimitMs
   for (;;) {
-    const log = readFileSync(logFile(own), 'utf8')
+    const log = readFileSync(logFile(self), 'utf8')
     if (log.includes('Kafka Server started')) return
     if (child?.exitCode !== null || performance.now() > limitAtMs)
-      throw new Error(`Kafka node ${own.id} did not start:\n${log.slice(-2000)}`)
+      throw new Error(`Kafka node ${self.id} did not start:\n${log.slice(-2000)}`)
     await pause(50)
   }
 }

@@ -2,8 +2,8 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Ended } from '../child.ts'
-import { remember } from '../leftovers.ts'
+import { type ChildResult } from '../child.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { type Percentiles } from '../load/histogram.ts'
 import { payloads } from '../load/payload.ts'
 import { type LoadResult } from '../load/spec.ts'
@@ -18,7 +18,7 @@ const consumeTimeoutMs = 30_000
 /** Runs `ProducerPerformance`. Without `recordsPerSecond` it is unthrottled. */
 export async function producerPerformance(
   kafka: KafkaServer,
-  order: {
+  options: {
     readonly topic: string
     readonly recordBytes: number
     readonly warmUpCount: number
@@ -30,33 +30,38 @@ export async function producerPerformance(
   },
 ): Promise<LoadResult> {
   const payload =
-    order.payload === 'file'
-      ? ['--payload-file', await payloadFile(order.recordBytes)]
-      : ['--record-size', String(order.recordBytes)]
-  const count = Math.ceil(order.warmUpCount + order.recordCount)
-  const ended = await measured(kafka, async () =>
+    options.payload === 'file'
+      ? ['--payload-file', await payloadFile(options.recordBytes)]
+      : ['--record-size', String(options.recordBytes)]
+  const count = Math.ceil(options.warmUpCount + options.recordCount)
+  const result = await measured(kafka, async () =>
     kafkaTool(
       'ProducerPerformance',
-      ['--bootstrap-server', kafka.bootstrap, '--topic', order.topic].concat(
-        ['--num-records', String(count), '--warmup-records', String(Math.ceil(order.warmUpCount))],
-        ['--throughput', String(order.recordsPerSecond ?? -1), ...payload],
-        ['--command-property', ...order.properties],
+      ['--bootstrap-server', kafka.bootstrap, '--topic', options.topic].concat(
+        [
+          '--num-records',
+          String(count),
+          '--warmup-records',
+          String(Math.ceil(options.warmUpCount)),
+        ],
+        ['--throughput', String(options.recordsPerSecond ?? -1), ...payload],
+        ['--command-property', ...options.properties],
       ),
-      order.limitSeconds,
+      options.limitSeconds,
     ),
   )
   // The last line reports the steady state, which excludes the warm-up records.
-  const line = ended.stdout.trimEnd().split('\n').at(-1) ?? ''
+  const line = result.stdout.trimEnd().split('\n').at(-1) ?? ''
   const numbers = [...line.matchAll(/([\d.]+) (records\/sec|ms (?:avg|max|\d+\w*))/g)]
   const value = (unit: string): number =>
     Number(numbers.find(([, , name]) => name === unit)?.[1] ?? Number.NaN)
   const recordsPerSecond = value('records/sec')
   if (!Number.isFinite(recordsPerSecond)) throw new Error(`ProducerPerformance printed ${line}`)
   return {
-    ...costs(ended, order.recordCount / recordsPerSecond),
+    ...costs(result, options.recordCount / recordsPerSecond),
     recordsPerSecond,
     latency: {
-      count: order.recordCount,
+      count: options.recordCount,
       meanMs: value('ms avg'),
       p50Ms: value('ms 50th'),
       p99Ms: value('ms 99th'),
@@ -72,7 +77,7 @@ export async function consumerPerformance(
   topic: string,
   recordCount: number,
 ): Promise<LoadResult> {
-  const ended = await measured(kafka, async () =>
+  const result = await measured(kafka, async () =>
     kafkaTool(
       'ConsumerPerformance',
       ['--bootstrap-server', kafka.bootstrap, '--topic', topic].concat(
@@ -82,7 +87,7 @@ export async function consumerPerformance(
       120,
     ),
   )
-  const line = ended.stdout.trimEnd().split('\n').at(-1) ?? ''
+  const line = result.stdout.trimEnd().split('\n').at(-1) ?? ''
   const fields = line.split(',').map((field) => Number(field.trim()))
   const [count, fetchMs, recordsPerSecond] = [fields[4], fields[7], fields[9]]
   if (
@@ -92,29 +97,29 @@ export async function consumerPerformance(
     recordsPerSecond === undefined
   )
     throw new Error(`ConsumerPerformance printed ${line}`)
-  return { ...costs(ended, fetchMs / 1000), recordsPerSecond }
+  return { ...costs(result, fetchMs / 1000), recordsPerSecond }
 }
 
 /** Runs `EndToEndLatency`, which sends one record at a time. */
 export async function endToEndLatency(
   kafka: KafkaServer,
-  order: { readonly topic: string; readonly recordBytes: number; readonly recordCount: number },
+  options: { readonly topic: string; readonly recordBytes: number; readonly recordCount: number },
 ): Promise<LoadResult> {
-  const { topic, recordBytes, recordCount } = order
-  const ended = await measured(kafka, async () =>
+  const { topic, recordBytes, recordCount } = options
+  const result = await measured(kafka, async () =>
     kafkaTool(
       'EndToEndLatency',
       [kafka.bootstrap, topic, String(recordCount), 'all', String(recordBytes)],
       120,
     ),
   )
-  const meanMs = Number(/Avg latency: ([\d.]+) ms/.exec(ended.stdout)?.[1] ?? Number.NaN)
+  const meanMs = Number(/Avg latency: ([\d.]+) ms/.exec(result.stdout)?.[1] ?? Number.NaN)
   const [p50Ms, p99Ms, p999Ms] = [
-    ...(/Percentiles: 50th = (\d+), 99th = (\d+), 99.9th = (\d+)/.exec(ended.stdout) ?? []),
+    ...(/Percentiles: 50th = (\d+), 99th = (\d+), 99.9th = (\d+)/.exec(result.stdout) ?? []),
   ]
     .slice(1)
     .map(Number)
-  if (!Number.isFinite(meanMs)) throw new Error(`EndToEndLatency printed ${ended.stdout}`)
+  if (!Number.isFinite(meanMs)) throw new Error(`EndToEndLatency printed ${result.stdout}`)
   const latency: Percentiles = {
     count: recordCount,
     meanMs,
@@ -124,25 +129,25 @@ export async function endToEndLatency(
     maxMs: Number.NaN,
   }
   return {
-    ...costs(ended, (meanMs * recordCount) / 1000),
+    ...costs(result, (meanMs * recordCount) / 1000),
     recordsPerSecond: 1000 / meanMs,
     latency,
   }
 }
 
-interface Measured extends Ended {
+interface Measured extends ChildResult {
   readonly brokerCpuSeconds: number
 }
 
 /** Measures broker CPU time over the tool's entire run, because the tool does not report when its warm-up ends. */
-async function measured(kafka: KafkaServer, work: () => Promise<Ended>): Promise<Measured> {
+async function measured(kafka: KafkaServer, work: () => Promise<ChildResult>): Promise<Measured> {
   const before = cpuSeconds(kafka.pids)
-  const ended = await work()
-  return { ...ended, brokerCpuSeconds: cpuSeconds(kafka.pids) - before }
+  const result = await work()
+  return { ...result, brokerCpuSeconds: cpuSeconds(kafka.pids) - before }
 }
 
-function costs(ended: Measured, seconds: number): Omit<LoadResult, 'recordsPerSecond'> {
-  const { brokerCpuSeconds, cpuSeconds: clientCpuSeconds } = ended
+function costs(result: Measured, seconds: number): Omit<LoadResult, 'recordsPerSecond'> {
+  const { brokerCpuSeconds, cpuSeconds: clientCpuSeconds } = result
   return {
     seconds,
     clientCpuSeconds,
@@ -156,10 +161,10 @@ const files = new Map<number, string>()
 
 /** Writes the same kind of values that Sluice's load generator sends, one per line. The file is removed on exit. */
 async function payloadFile(recordBytes: number): Promise<string> {
-  const known = files.get(recordBytes)
-  if (known !== undefined) return known
+  const cached = files.get(recordBytes)
+  if (cached !== undefined) return cached
   const path = join(tmpdir(), `sluice-bench-payload-${process.pid}-${recordBytes}`)
-  remember(async () => rm(path, { force: true }))
+  registerCleanup(async () => rm(path, { force: true }))
   await writeFile(path, Buffer.concat(payloads(recordBytes).flatMap((value) => [value, newline])))
   files.set(recordBytes, path)
   return path

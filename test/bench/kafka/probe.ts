@@ -23,7 +23,7 @@ export const topicPartitionCount = 100
 const topicsAtOnce = 10
 const groupsAtOnce = 500
 /** The connections per broker for offset commits. Kafka processes one request per connection at a time. */
-const committingCount = 25
+const commitConnectionCount = 25
 const retryMs = 100
 const limitMs = 600_000
 const timeoutMs = 20_000
@@ -41,7 +41,7 @@ const committedIndexes = Array.from({ length: 10 }, (_, index) => index)
 export class Probe {
   readonly #bootstrap: readonly string[]
   /** Keyed by `host:port`. Additional connections to the same broker have a numeric suffix. */
-  readonly #lines = new Map<string, Promise<Connection>>()
+  readonly #connections = new Map<string, Promise<Connection>>()
 
   constructor(bootstrap: string) {
     this.#bootstrap = bootstrap.split(',')
@@ -49,52 +49,52 @@ export class Probe {
 
   async createTopics(names: readonly string[]): Promise<void> {
     const settings = Object.entries(topicSettings({ flush: 'interval', replicas: 3 }))
-    const shape = {
+    const spec = {
       numPartitions: topicPartitionCount,
       replicationFactor: 3,
       assignments: [],
       configs: settings.map(([name, text]) => ({ name, value: text })),
     }
-    for (const some of chunks(names, topicsAtOnce))
-      await untilNoneLeft(some, async (left) => {
-        const topics = left.map((name) => ({ name, ...shape }))
-        const response = await this.#requestAny(async (line) =>
-          createTopicsV7.api.async(line, topics, timeoutMs, false),
+    for (const chunk of chunks(names, topicsAtOnce))
+      await retryUntilDone(chunk, async (remaining) => {
+        const topics = remaining.map((name) => ({ name, ...spec }))
+        const response = await this.#requestAny(async (connection) =>
+          createTopicsV7.api.async(connection, topics, timeoutMs, false),
         )
-        const made = response?.topics.filter(({ errorCode }) =>
+        const created = response?.topics.filter(({ errorCode }) =>
           [0, topicExists].includes(errorCode),
         )
-        return left.filter((name) => made?.some((topic) => topic.name === name) !== true)
+        return remaining.filter((name) => created?.some((topic) => topic.name === name) !== true)
       })
   }
 
   /** Writes one record to each partition with `acks=all`. */
   async writeTo(names: readonly string[]): Promise<void> {
-    for (const some of chunks(names, topicsAtOnce)) {
-      const records = some.flatMap((topic) =>
+    for (const chunk of chunks(names, topicsAtOnce)) {
+      const records = chunk.flatMap((topic) =>
         Array.from({ length: topicPartitionCount }, (_, partition) => ({
           topic,
           partition,
           value,
         })),
       )
-      await untilNoneLeft(records, async (left) => {
-        const { brokers = [], topics = [] } = (await this.#metadata(some)) ?? {}
+      await retryUntilDone(records, async (remaining) => {
+        const { brokers = [], topics = [] } = (await this.#metadata(chunk)) ?? {}
         const leaders = new Map<string, string | undefined>()
         for (const { name, partitions } of topics)
           for (const { partitionIndex, leaderId } of partitions) {
             const leader = brokers.find(({ nodeId }) => nodeId === leaderId)
             leaders.set(`${name ?? ''} ${partitionIndex}`, leader && addressOf(leader))
           }
-        const keyOf = (record: (typeof left)[number]): string =>
+        const keyOf = (record: (typeof remaining)[number]): string =>
           `${record.topic} ${record.partition}`
         const written = new Set<string>()
         await this.#requestEach(
-          left,
+          remaining,
           (record) => leaders.get(keyOf(record)),
-          async (address, own) => {
-            const response = await this.#request(address, async (line) =>
-              produceV11.api.async(line, -1, timeoutMs, [...own]),
+          async (address, brokerItems) => {
+            const response = await this.#request(address, async (connection) =>
+              produceV11.api.async(connection, -1, timeoutMs, [...brokerItems]),
             )
             const responses = typeof response === 'object' ? response.responses : []
             for (const { name, partitionResponses } of responses)
@@ -102,21 +102,21 @@ export class Probe {
                 if (errorCode === 0) written.add(`${name} ${index}`)
           },
         )
-        return left.filter((record) => !written.has(keyOf(record)))
+        return remaining.filter((record) => !written.has(keyOf(record)))
       })
     }
   }
 
   /** Waits until every partition has three in-sync replicas. */
   async untilInSync(names: readonly string[]): Promise<void> {
-    for (const some of chunks(names, topicsAtOnce))
-      await untilNoneLeft(some, async (left) => {
-        const { topics = [] } = (await this.#metadata(left)) ?? {}
-        const whole = topics.filter(
+    for (const chunk of chunks(names, topicsAtOnce))
+      await retryUntilDone(chunk, async (remaining) => {
+        const { topics = [] } = (await this.#metadata(remaining)) ?? {}
+        const inSync = topics.filter(
           ({ errorCode, partitions }) =>
             errorCode === 0 && partitions.every(({ isrNodes }) => isrNodes.length === 3),
         )
-        return left.filter((name) => !whole.some((topic) => topic.name === name))
+        return remaining.filter((name) => !inSync.some((topic) => topic.name === name))
       })
   }
 
@@ -127,30 +127,36 @@ export class Probe {
       committedOffset: 1n,
       committedLeaderEpoch: -1,
     }))
-    await this.#atCoordinators(groups, async (address, own) => {
-      const done = await mapBounded(groupsAtOnce, own, async ({ groupId, topic }, index) => {
-        const response = await this.#request(
-          `${address}:${index % committingCount}`,
-          async (line) =>
-            offsetCommitV9.api.async(line, groupId, -1, '', null, [{ name: topic, partitions }]),
-        )
-        const isDone = response?.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0)
-        return isDone === true ? [groupId] : []
-      })
+    await this.#atCoordinators(groups, async (address, brokerItems) => {
+      const done = await mapBounded(
+        groupsAtOnce,
+        brokerItems,
+        async ({ groupId, topic }, index) => {
+          const response = await this.#request(
+            `${address}:${index % commitConnectionCount}`,
+            async (connection) =>
+              offsetCommitV9.api.async(connection, groupId, -1, '', null, [
+                { name: topic, partitions },
+              ]),
+          )
+          const isDone = response?.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0)
+          return isDone === true ? [groupId] : []
+        },
+      )
       return done.flat()
     })
   }
 
   /** Fetches the committed offsets of each group. Throws if any were lost. */
   async readOffsets(groups: readonly ProbedGroup[]): Promise<void> {
-    await this.#atCoordinators(groups, async (address, own) => {
-      const requested = own.map(({ groupId, topic: name }) => ({
+    await this.#atCoordinators(groups, async (address, brokerItems) => {
+      const requested = brokerItems.map(({ groupId, topic: name }) => ({
         groupId,
         memberEpoch: -1,
         topics: [{ name, partitionIndexes: committedIndexes }],
       }))
-      const response = await this.#request(address, async (line) =>
-        offsetFetchV9.api.async(line, requested, false),
+      const response = await this.#request(address, async (connection) =>
+        offsetFetchV9.api.async(connection, requested, false),
       )
       return (response?.groups ?? []).flatMap(({ groupId, errorCode, topics }) => {
         const partitions = topics.flatMap((topic) => topic.partitions)
@@ -166,43 +172,45 @@ export class Probe {
   async controllerId(): Promise<number> {
     const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
     let leaderId = -1
-    await untilNoneLeft(['the controller'], async (left) => {
-      const response = await this.#requestAny(async (line) =>
-        describeQuorumV2.api.async(line, topics),
+    await retryUntilDone(['the controller'], async (remaining) => {
+      const response = await this.#requestAny(async (connection) =>
+        describeQuorumV2.api.async(connection, topics),
       )
       const quorum = response?.topics[0]?.partitions[0]
       if (quorum?.errorCode === 0) ({ leaderId } = quorum)
-      return leaderId < 0 ? left : []
+      return leaderId < 0 ? remaining : []
     })
     return leaderId
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.allSettled(Array.from(this.#lines.values(), async (line) => (await line).close()))
+    await Promise.allSettled(
+      Array.from(this.#connections.values(), async (connection) => (await connection).close()),
+    )
   }
 
   /** Calls the callback for each coordinator, and retries the groups whose IDs it does not return. */
   async #atCoordinators(
     groups: readonly ProbedGroup[],
-    send: (address: string, own: readonly ProbedGroup[]) => Promise<readonly string[]>,
+    send: (address: string, brokerItems: readonly ProbedGroup[]) => Promise<readonly string[]>,
   ): Promise<void> {
-    for (const some of chunks(groups, groupsAtOnce))
-      await untilNoneLeft(some, async (left) => {
-        const ids = left.map(({ groupId }) => groupId)
-        const found = await this.#requestAny(async (line) =>
-          findCoordinatorV6.api.async(line, 0, ids),
+    for (const chunk of chunks(groups, groupsAtOnce))
+      await retryUntilDone(chunk, async (remaining) => {
+        const ids = remaining.map(({ groupId }) => groupId)
+        const found = await this.#requestAny(async (connection) =>
+          findCoordinatorV6.api.async(connection, 0, ids),
         )
         const known = found?.coordinators.filter(({ errorCode }) => errorCode === 0)
         const addresses = new Map(known?.map((each) => [each.key, addressOf(each)]))
         const done = new Set<string>()
         await this.#requestEach(
-          left,
+          remaining,
           ({ groupId }) => addresses.get(groupId),
-          async (address, own) => {
-            for (const groupId of await send(address, own)) done.add(groupId)
+          async (address, brokerItems) => {
+            for (const groupId of await send(address, brokerItems)) done.add(groupId)
           },
         )
-        return left.filter(({ groupId }) => !done.has(groupId))
+        return remaining.filter(({ groupId }) => !done.has(groupId))
       })
   }
 
@@ -210,7 +218,7 @@ export class Probe {
   async #requestEach<T>(
     items: readonly T[],
     brokerOf: (item: T) => string | undefined,
-    send: (address: string, own: readonly T[]) => Promise<void>,
+    send: (address: string, brokerItems: readonly T[]) => Promise<void>,
   ): Promise<void> {
     const addresses = [...new Set(items.flatMap((item) => brokerOf(item) ?? []))]
     const ownOf = (address: string): readonly T[] =>
@@ -219,10 +227,12 @@ export class Probe {
   }
 
   async #metadata(names: readonly string[]): Promise<metadataV12.MetadataResponse | undefined> {
-    return this.#requestAny(async (line) => metadataV12.api.async(line, [...names], false))
+    return this.#requestAny(async (connection) =>
+      metadataV12.api.async(connection, [...names], false),
+    )
   }
 
-  async #requestAny<T>(send: (line: Connection) => Promise<T>): Promise<T | undefined> {
+  async #requestAny<T>(send: (connection: Connection) => Promise<T>): Promise<T | undefined> {
     for (const address of this.#bootstrap) {
       const response = await this.#request(address, send)
       if (response !== undefined) return response
@@ -233,16 +243,16 @@ export class Probe {
   /** Returns the response even if it contains errors, or undefined if the broker does not respond. */
   async #request<T>(
     address: string,
-    send: (line: Connection) => Promise<T>,
+    send: (connection: Connection) => Promise<T>,
   ): Promise<T | undefined> {
-    const opening = this.#lines.get(address) ?? connect(address)
-    this.#lines.set(address, opening)
+    const opening = this.#connections.get(address) ?? connect(address)
+    this.#connections.set(address, opening)
     try {
       return await send(await opening)
     } catch (cause) {
       if (cause instanceof ResponseError) return cause['response'] as T // decoder: parsed by the library
-      if (this.#lines.get(address) === opening) this.#lines.delete(address)
-      await opening.then(async (line) => line.close()).catch(() => undefined)
+      if (this.#connections.get(address) === opening) this.#connections.delete(address)
+      await opening.then(async (connection) => connection.close()).catch(() => undefined)
       return undefined
     }
   }
@@ -250,10 +260,10 @@ export class Probe {
 
 async function connect(address: string): Promise<Connection> {
   const [host = '', port] = address.split(':')
-  const line = new Connection('bench')
-  line.on('error', () => undefined) // Pending requests fail and are retried.
-  await line.connect(host, Number(port))
-  return line
+  const connection = new Connection('bench')
+  connection.on('error', () => undefined) // Pending requests fail and are retried.
+  await connection.connect(host, Number(port))
+  return connection
 }
 
 function addressOf({ host, port }: { readonly host: string; readonly port: number }): string {
@@ -261,14 +271,18 @@ function addressOf({ host, port }: { readonly host: string; readonly port: numbe
 }
 
 /** Calls `attempt` repeatedly with the items that its previous call returned, until it returns none. */
-async function untilNoneLeft<T>(
+async function retryUntilDone<T>(
   items: readonly T[],
-  attempt: (left: readonly T[]) => Promise<readonly T[]>,
+  attempt: (remaining: readonly T[]) => Promise<readonly T[]>,
 ): Promise<void> {
   const limitAtMs = performance.now() + limitMs
-  for (let left = await attempt(items); left.length > 0; left = await attempt(left)) {
+  for (
+    let remaining = await attempt(items);
+    remaining.length > 0;
+    remaining = await attempt(remaining)
+  ) {
     if (performance.now() > limitAtMs)
-      throw new Error(`timed out retrying ${JSON.stringify(left[0])}`)
+      throw new Error(`timed out retrying ${JSON.stringify(remaining[0])}`)
     await pause(retryMs)
   }
 }

@@ -2,50 +2,50 @@
 import { Admin } from '@platformatic/kafka'
 import { type KafkaServer } from './java.ts'
 
-export interface TopicShape {
+export interface TopicSpec {
   /** `ack` syncs every record before acknowledging it. `interval` leaves records in the page cache for a while. */
   readonly flush: 'ack' | 'interval'
   /** Default 6. */
   readonly partitions?: number
   /** Default 1. With three replicas, `min.insync.replicas` is 2. */
   readonly replicas?: 1 | 3
-  readonly more?: Readonly<Record<string, string>>
+  readonly extraConfig?: Readonly<Record<string, string>>
 }
 
 /** Kafka's default for `flush.messages`, which never forces an fsync. */
 const flushNever = '9223372036854775807'
 
-export function topicSettings(shape: TopicShape): Readonly<Record<string, string>> {
+export function topicSettings(spec: TopicSpec): Readonly<Record<string, string>> {
   return {
-    'flush.messages': shape.flush === 'ack' ? '1' : flushNever,
-    ...(shape.replicas === 3 && { 'min.insync.replicas': '2' }),
-    ...shape.more,
+    'flush.messages': spec.flush === 'ack' ? '1' : flushNever,
+    ...(spec.replicas === 3 && { 'min.insync.replicas': '2' }),
+    ...spec.extraConfig,
   }
 }
 
 export async function createTopic(
   server: KafkaServer,
   topic: string,
-  shape: TopicShape,
+  spec: TopicSpec,
 ): Promise<void> {
-  const { partitions = 6, replicas = 1 } = shape
-  const configs = Object.entries(topicSettings(shape)).map(([name, value]) => ({ name, value }))
-  await asAdmin(server, async (admin) =>
+  const { partitions = 6, replicas = 1 } = spec
+  const configs = Object.entries(topicSettings(spec)).map(([name, value]) => ({ name, value }))
+  await withAdmin(server, async (admin) =>
     admin.createTopics({ topics: [topic], partitions, replicas, configs }),
   )
 }
 
 export async function deleteTopic(server: KafkaServer, topic: string): Promise<void> {
-  await asAdmin(server, async (admin) => admin.deleteTopics({ topics: [topic] }))
+  await withAdmin(server, async (admin) => admin.deleteTopics({ topics: [topic] }))
 }
 
-async function asAdmin(
+async function withAdmin(
   { bootstrap }: KafkaServer,
-  work: (admin: Admin) => Promise<unknown>,
+  action: (admin: Admin) => Promise<unknown>,
 ): Promise<void> {
   const admin = new Admin({ clientId: 'bench', bootstrapBrokers: bootstrap.split(',') })
   try {
-    await work(admin)
+    await action(admin)
   } finally {
     await admin.close()
   }

@@ -8,7 +8,7 @@ import { Client, serde } from '../../../src/app/sdk/index.ts'
 import { type ClientResult, type ClientSpec } from './spec.ts'
 
 /** A client under test, used as its documentation recommends for throughput. */
-interface Tested {
+interface ClientAdapter {
   readonly send: (value: Buffer) => Promise<unknown>
   readonly sendBatch: (values: readonly Buffer[]) => Promise<unknown>
   /** Resolves when every record sent so far is acknowledged. */
@@ -22,7 +22,9 @@ const batchCount = 1000
 /** Concurrent calls: as many single sends as a busy server has requests, or a few batches. */
 const pendingCountMax = { send: 200, batch: 4 } as const
 
-const openClient: Readonly<Record<ClientSpec['client'], (spec: ClientSpec) => Promise<Tested>>> = {
+const openClient: Readonly<
+  Record<ClientSpec['client'], (spec: ClientSpec) => Promise<ClientAdapter>>
+> = {
   sluice: async ({ bootstrap, topic }) => {
     const client = new Client({ bootstrap })
     const producer = client.producer()
@@ -94,39 +96,43 @@ const openClient: Readonly<Record<ClientSpec['client'], (spec: ClientSpec) => Pr
 }
 
 /** Sends `recordCount` records with limited concurrency, and waits for all acknowledgements. */
-async function write(tested: Tested, work: 'send' | 'batch', recordCount: number): Promise<void> {
+async function write(
+  adapter: ClientAdapter,
+  work: 'send' | 'batch',
+  recordCount: number,
+): Promise<void> {
   const value = Buffer.alloc(valueBytes, 65)
   const values = Array.from({ length: batchCount }, () => value)
-  let left = work === 'send' ? recordCount : Math.ceil(recordCount / batchCount)
+  let remaining = work === 'send' ? recordCount : Math.ceil(recordCount / batchCount)
   const caller = async (): Promise<void> => {
-    while (left > 0) {
-      left -= 1
-      await (work === 'send' ? tested.send(value) : tested.sendBatch(values))
+    while (remaining > 0) {
+      remaining -= 1
+      await (work === 'send' ? adapter.send(value) : adapter.sendBatch(values))
     }
   }
   await Promise.all(Array.from({ length: pendingCountMax[work] }, caller))
-  await tested.flush()
+  await adapter.flush()
 }
 
 /** Measures elapsed time and CPU time since its construction. */
 class Stopwatch {
   readonly #startedAtMs = performance.now()
-  readonly #used = process.cpuUsage()
+  readonly #cpuAtStart = process.cpuUsage()
 
   end(recordCount: number): ClientResult {
-    const { user, system } = process.cpuUsage(this.#used)
+    const { user, system } = process.cpuUsage(this.#cpuAtStart)
     const seconds = (performance.now() - this.#startedAtMs) / 1000
     return { recordsPerSecond: recordCount / seconds, cpuMicros: (user + system) / recordCount }
   }
 }
 
 /** Measures from the first record, to exclude the time to join the group. */
-async function read(tested: Tested, recordCount: number): Promise<ClientResult> {
+async function read(adapter: ClientAdapter, recordCount: number): Promise<ClientResult> {
   let count = 0
   let stopwatch: Stopwatch | undefined
-  await tested.read(`bench-${process.pid}`, (more) => {
+  await adapter.read(`bench-${process.pid}`, (batchSize) => {
     stopwatch ??= new Stopwatch()
-    count += more
+    count += batchSize
     return count >= recordCount
   })
   return (stopwatch ?? new Stopwatch()).end(count)
@@ -134,11 +140,11 @@ async function read(tested: Tested, recordCount: number): Promise<ClientResult> 
 
 async function run(spec: ClientSpec): Promise<ClientResult> {
   const { work, warmUpCount, recordCount } = spec
-  const tested = await openClient[spec.client](spec)
-  if (work === 'consume') return read(tested, recordCount)
-  await write(tested, work, warmUpCount)
+  const adapter = await openClient[spec.client](spec)
+  if (work === 'consume') return read(adapter, recordCount)
+  await write(adapter, work, warmUpCount)
   const stopwatch = new Stopwatch()
-  await write(tested, work, recordCount)
+  await write(adapter, work, recordCount)
   return stopwatch.end(recordCount)
 }
 

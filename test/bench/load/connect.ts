@@ -6,16 +6,19 @@ import { Window } from './window.ts'
 
 type ConnectWork = Extract<Work, { type: 'connect' }>
 
-const atOnce = 50
+const concurrency = 50
 
 /** Connects the clients, waits for `spec.seconds`, and samples the broker while they are still connected. */
 export async function connect(spec: LoadSpec, work: ConnectWork): Promise<LoadResult> {
   const clients: Client[] = []
   const window = new Window(spec.brokerPids)
-  for (let count = 0; count < work.connectionCount; count += atOnce) {
-    const some = Array.from({ length: atOnce }, () => new Client({ bootstrap: spec.bootstrap }))
-    clients.push(...some)
-    await Promise.all(some.map(async (client) => client.admin.describeCluster()))
+  for (let count = 0; count < work.connectionCount; count += concurrency) {
+    const batch = Array.from(
+      { length: concurrency },
+      () => new Client({ bootstrap: spec.bootstrap }),
+    )
+    clients.push(...batch)
+    await Promise.all(batch.map(async (client) => client.admin.describeCluster()))
   }
   await pause(spec.seconds * 1000)
   const result = window.end(clients.length)

@@ -30,7 +30,7 @@ export async function endToEnd(
     const value = values[index % values.length] ?? new Uint8Array()
     const sentAtMs = performance.now()
     const { offset } = await producer.send(topic, { value })
-    await seen(records, offset)
+    await untilReceived(records, offset)
     latencies.record(performance.now() - sentAtMs)
   }
   return { ...window.end(work.recordCount), latency: latencies.percentiles() }
@@ -49,13 +49,13 @@ async function untilPositioned(
   }
 }
 
-async function seen(
+async function untilReceived(
   records: AsyncIterator<ConsumedRecord<Uint8Array, Uint8Array>>,
-  wanted: number,
+  offset: number,
 ): Promise<void> {
   for (;;) {
     const next = await records.next()
     if (next.done === true) throw new Error('the consumer ended')
-    if (next.value.offset === wanted) return
+    if (next.value.offset === offset) return
   }
 }

@@ -16,7 +16,7 @@ export interface Percentiles {
 }
 
 const bucketsPerOctave = 44
-const leastMs = 0.001
+const lowestMs = 0.001
 const bucketCount = bucketsPerOctave * 32
 
 export class Histogram {
@@ -27,7 +27,7 @@ export class Histogram {
 
   /** Records a latency `count` times. */
   record(ms: number, count = 1): void {
-    const octaves = Math.log2(Math.max(ms, leastMs) / leastMs)
+    const octaves = Math.log2(Math.max(ms, lowestMs) / lowestMs)
     const bucket = Math.min(bucketCount - 1, Math.floor(octaves * bucketsPerOctave))
     this.#counts[bucket] = (this.#counts[bucket] ?? 0) + count
     this.#count += count
@@ -43,13 +43,13 @@ export class Histogram {
   }
 
   /** Returns the latency at a quantile: `at(0.99)` is the 99th percentile. */
-  at(share: number): number {
-    const wanted = Math.ceil(this.#count * share)
+  at(quantile: number): number {
+    const rank = Math.ceil(this.#count * quantile)
     let seen = 0
     for (let bucket = 0; bucket < bucketCount; bucket++) {
       seen += this.#counts[bucket] ?? 0
-      if (seen >= wanted && seen > 0) {
-        return Math.min(this.#maxMs, leastMs * 2 ** ((bucket + 1) / bucketsPerOctave))
+      if (seen >= rank && seen > 0) {
+        return Math.min(this.#maxMs, lowestMs * 2 ** ((bucket + 1) / bucketsPerOctave))
       }
     }
     return 0
@@ -72,7 +72,7 @@ export class Histogram {
     for (let bucket = 0; bucket < bucketCount; bucket++) {
       const count = this.#counts[bucket] ?? 0
       if (count === 0) continue
-      const octave = Math.ceil(Math.log2(leastMs) + (bucket + 1) / bucketsPerOctave)
+      const octave = Math.ceil(Math.log2(lowestMs) + (bucket + 1) / bucketsPerOctave)
       octaves.set(octave, (octaves.get(octave) ?? 0) + count)
     }
     return Array.from(octaves, ([octave, count]) => ({ atMostMs: 2 ** octave, count }))

@@ -29,8 +29,8 @@ export async function produce(
   await using producer = client.producer(options)
   const step =
     work.call === 'send'
-      ? sending(client, producer, spec, work)
-      : handingOver(client, producer, spec, work)
+      ? sendStep(client, producer, spec, work)
+      : sendManyStep(client, producer, spec, work)
   await runFor(spec.warmUpSeconds, step)
   await producer.flush()
   const window = new Window(spec.brokerPids)
@@ -49,7 +49,7 @@ async function runFor(seconds: number, step: () => Promise<unknown>): Promise<nu
   return count
 }
 
-function handingOver(
+function sendManyStep(
   client: Client,
   producer: Producer,
   spec: LoadSpec,
@@ -57,9 +57,9 @@ function handingOver(
 ): () => Promise<unknown> {
   const topic = client.topic(spec.topic, { value: serde.bytes })
   const chunks = chunksOf(work.recordBytes)
-  let turn = 0
+  let chunkIndex = 0
   return async () => {
-    const values = chunks[turn++ % chunks.length] ?? []
+    const values = chunks[chunkIndex++ % chunks.length] ?? []
     await producer.sendMany(
       topic,
       values.map((value) => ({ value })),
@@ -67,7 +67,7 @@ function handingOver(
   }
 }
 
-function sending(
+function sendStep(
   client: Client,
   producer: Producer,
   spec: LoadSpec,
@@ -75,23 +75,23 @@ function sending(
 ): () => Promise<unknown> {
   const topic = client.topic(spec.topic, { value: serde.bytes })
   const chunks = chunksOf(work.recordBytes)
-  let turn = 0
+  let chunkIndex = 0
   let pendingCount = 0
   let failure: Error | undefined
   let resume: (() => void) | undefined
-  const acknowledged = (): void => {
+  const onAcknowledged = (): void => {
     pendingCount -= 1
     if (pendingCount > pendingCountMax || resume === undefined) return
     resume()
     resume = undefined
   }
-  const failed = (cause: unknown): void => {
+  const onFailed = (cause: unknown): void => {
     failure ??= cause instanceof Error ? cause : new Error(String(cause))
-    acknowledged()
+    onAcknowledged()
   }
   return async () => {
-    for (const value of chunks[turn++ % chunks.length] ?? []) {
-      producer.send(topic, { value }).then(acknowledged, failed)
+    for (const value of chunks[chunkIndex++ % chunks.length] ?? []) {
+      producer.send(topic, { value }).then(onAcknowledged, onFailed)
       pendingCount += 1
     }
     if (pendingCount > pendingCountMax)

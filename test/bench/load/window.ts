@@ -6,24 +6,24 @@ import { type LoadResult } from './spec.ts'
 export class Window {
   readonly #pids: readonly number[]
   readonly #startedAtMs = performance.now()
-  readonly #own = process.cpuUsage()
-  readonly #brokers: number
+  readonly #clientCpuAtStart = process.cpuUsage()
+  readonly #brokerCpuAtStart: number
 
   constructor(brokerPids: readonly number[]) {
     this.#pids = brokerPids
-    this.#brokers = cpuSeconds(brokerPids)
+    this.#brokerCpuAtStart = cpuSeconds(brokerPids)
   }
 
   /** Ends the window, in which `recordCount` records were processed. */
   end(recordCount: number): LoadResult {
     const seconds = (performance.now() - this.#startedAtMs) / 1000
     const [broker] = this.#pids
-    const { user, system } = process.cpuUsage(this.#own)
+    const { user, system } = process.cpuUsage(this.#clientCpuAtStart)
     return {
       recordsPerSecond: recordCount / seconds,
       seconds,
       clientCpuSeconds: (user + system) / 1e6,
-      brokerCpuSeconds: cpuSeconds(this.#pids) - this.#brokers,
+      brokerCpuSeconds: cpuSeconds(this.#pids) - this.#brokerCpuAtStart,
       clientRssMiB: residentMiB(process.pid),
       brokerRssMiB: broker === undefined ? Number.NaN : residentMiB(broker),
     }

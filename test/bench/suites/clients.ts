@@ -4,9 +4,9 @@
 import { run } from '../child.ts'
 import { type ClientResult, type ClientSpec } from '../load/spec.ts'
 import { createTopic } from '../kafka/topics.ts'
-import { startRivals } from '../rivals.ts'
+import { startClusterPair } from '../rivals.ts'
 import { type Row, type Suite } from '../row.ts'
-import { byTurns } from '../turns.ts'
+import { measureAlternating } from '../turns.ts'
 
 const program = new URL('../load/clients.ts', import.meta.url).pathname
 const limitSeconds = 300
@@ -20,8 +20,8 @@ const rounds = [
 
 /** Records of 1 KiB per second, on six partitions without fsync. The consume round reads what the batch round wrote. */
 export const clients: Suite = async ({ isQuick }) => {
-  await using rivals = await startRivals(1)
-  const { ours, theirs } = rivals
+  await using clusters = await startClusterPair(1)
+  const { ours, theirs } = clusters
   for (const server of [ours, theirs]) await createTopic(server, topic, { flush: 'interval' })
   const rows: Row[] = []
   for (const { work, name, goal, recordCount: full } of rounds) {
@@ -30,14 +30,14 @@ export const clients: Suite = async ({ isQuick }) => {
       const { bootstrap } = client === 'sluice' ? ours : theirs
       const warmUpCount = recordCount / 5
       const spec: ClientSpec = { client, bootstrap, topic, work, warmUpCount, recordCount }
-      const ended = await run(process.execPath, [program, JSON.stringify(spec)], {
+      const output = await run(process.execPath, [program, JSON.stringify(spec)], {
         limitSeconds,
         what: `the ${client} client`,
       })
-      const result = JSON.parse(ended.stdout) as ClientResult // decoder: trusted output of the child process
+      const result = JSON.parse(output.stdout) as ClientResult // decoder: trusted output of the child process
       const { recordsPerSecond, cpuMicros } = result
-      const figures = `${Math.round(recordsPerSecond)} rec/s, ${cpuMicros.toFixed(1)} µs CPU per record`
-      process.stderr.write(`  ${client}, ${work}: ${figures}\n`)
+      const summary = `${Math.round(recordsPerSecond)} rec/s, ${cpuMicros.toFixed(1)} µs CPU per record`
+      process.stderr.write(`  ${client}, ${work}: ${summary}\n`)
       return recordsPerSecond
     }
     const comparison = {
@@ -47,7 +47,7 @@ export const clients: Suite = async ({ isQuick }) => {
       ours: async () => rateOf('sluice'),
       theirs: async () => Math.max(await rateOf('kafkajs'), await rateOf('platformatic')),
     }
-    rows.push(await byTurns(comparison, isQuick ? 1 : 3))
+    rows.push(await measureAlternating(comparison, isQuick ? 1 : 3))
   }
   return rows
 }

@@ -60,9 +60,9 @@ export const codecs: Suite = async ({ isQuick }) => {
   const theirs = (): unknown =>
     metadataV12.parseResponse(0, metadataApi.key, version, Reader.from(bytes))
   const costs = { read: [] as number[], theirs: [] as number[], write: [] as number[] }
-  for (let turn = 0; turn < 12; turn++) {
+  for (let round = 0; round < 12; round++) {
     const cost = [costOf(read, runs), costOf(theirs, runs), costOf(write, runs)] as const
-    if (turn < 3) continue // The JIT compiler is still warming up.
+    if (round < 3) continue // The JIT compiler is still warming up.
     costs.read.push(cost[0])
     costs.theirs.push(cost[1])
     costs.write.push(cost[2])

@@ -27,7 +27,7 @@ import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
 import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../../src/engine/storage/partition-log.ts'
 import { dataStorageSettings } from '../../../src/engine/storage/storage-settings.ts'
-import { LoopSlices } from '../loop-slices.ts'
+import { EventLoopMonitor } from '../loop-slices.ts'
 import { type Row } from '../row.ts'
 
 const mib = 1024 * 1024
@@ -79,10 +79,10 @@ async function measure(directory: LogDirectory, recordCount: number): Promise<re
   })
   await fill(log, recordCount)
   const clock = systemClock()
-  const loop = new LoopSlices()
-  const memoryBefore = await collectedMemory()
+  const loop = new EventLoopMonitor()
+  const memoryBefore = await memoryAfterGc()
   let memoryMax = memoryBefore
-  const watch = setInterval(() => {
+  const sampler = setInterval(() => {
     memoryMax = Math.max(memoryMax, memoryInUse())
   }, 5)
   const cpu = process.cpuUsage()
@@ -104,7 +104,7 @@ async function measure(directory: LogDirectory, recordCount: number): Promise<re
   loop.stop()
   const seconds = (performance.now() - startedAt) / 1000
   const used = process.cpuUsage(cpu)
-  clearInterval(watch)
+  clearInterval(sampler)
   if (cleanedTo < recordCount * 0.6) throw new Error(`compacted only up to offset ${cleanedTo}`)
   const name = `compact: ${recordCount / 1e6} M records, ${keyCount / 1e3} k keys`
   return [
@@ -138,7 +138,7 @@ function memoryInUse(): number {
 }
 
 /** Collects garbage several times, because buffer memory is freed some time after a collection. */
-async function collectedMemory(): Promise<number> {
+async function memoryAfterGc(): Promise<number> {
   v8.setFlagsFromString('--expose-gc')
   const collect: unknown = runInNewContext('gc')
   for (let count = 0; count < 3; count++) {
@@ -154,11 +154,11 @@ async function fill(log: PartitionLog, recordCount: number): Promise<void> {
   const keys = Array.from({ length: keyCount }, (_, index) => Buffer.from(`key-${index}`))
   const value = Buffer.alloc(valueBytes, 'v')
   const waiting: Promise<unknown>[] = []
-  for (let left = recordCount; left > 0;) {
+  for (let remaining = recordCount; remaining > 0;) {
     const writer = new BatchWriter(new Uint8Array(batchBytes), 0, batchBytes)
-    while (left > 0 && writer.fits(valueBytes + 80)) {
+    while (remaining > 0 && writer.fits(valueBytes + 80)) {
       writer.append(keys[random.below(keyCount)], value, 1_700_000_000_000)
-      left -= 1
+      remaining -= 1
     }
     const length = writer.seal()
     stampBatch(writer.bytes, 0, { baseOffset: log.endOffset(), leaderEpoch: epoch(0) })

@@ -6,30 +6,34 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { type KafkaServer } from '../kafka/java.ts'
 import { residentMiB } from '../proc.ts'
-import { startRivals } from '../rivals.ts'
+import { startClusterPair } from '../rivals.ts'
 import { type Suite } from '../row.ts'
 import { rowOf } from '../turns.ts'
 
 /** Below Kafka's accept backlog (`socket.listen.backlog.size`), so that no connection attempt has to be retried. */
-const atOnce = 40
+const concurrency = 40
 /** An ApiVersions v0 request without a client ID: API key 18, version 0, correlation ID 1. */
 const apiVersions = Buffer.from([0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff])
 
 /** The time since the first connection and the broker's RSS, at the end of a step. */
-interface Connected {
+interface ConnectionCosts {
   readonly seconds: number
   readonly residentMiB: number
 }
 
 export const connections: Suite = async ({ isQuick }) => {
   const counts = isQuick ? [200, 1000] : [2000, 10_000]
-  await using rivals = await startRivals(1)
-  const ours = await connectAll(rivals.ours, counts)
-  const theirs = await connectAll(rivals.theirs, counts)
+  await using clusters = await startClusterPair(1)
+  const ours = await connectAll(clusters.ours, counts)
+  const theirs = await connectAll(clusters.theirs, counts)
   return counts.flatMap((count, step) => {
-    const row = (name: string, unit: string, figure: keyof Connected): ReturnType<typeof rowOf> =>
-      rowOf({ name, unit, goal: 1, isLessBetter: true }, [
-        { ours: ours[step]?.[figure] ?? Number.NaN, theirs: theirs[step]?.[figure] ?? Number.NaN },
+    const row = (
+      name: string,
+      unit: string,
+      metric: keyof ConnectionCosts,
+    ): ReturnType<typeof rowOf> =>
+      rowOf({ name, unit, goal: 1, isLowerBetter: true }, [
+        { ours: ours[step]?.[metric] ?? Number.NaN, theirs: theirs[step]?.[metric] ?? Number.NaN },
       ])
     return [
       row(`time to open ${count} connections`, 's', 'seconds'),
@@ -41,7 +45,7 @@ export const connections: Suite = async ({ isQuick }) => {
 async function connectAll(
   { bootstrap, pids: [pid = 0] }: KafkaServer,
   counts: readonly number[],
-): Promise<readonly Connected[]> {
+): Promise<readonly ConnectionCosts[]> {
   const [host = '', port] = bootstrap.split(':')
   const sockets: Socket[] = []
   const openUpTo = async (count: number): Promise<void> => {
@@ -52,11 +56,11 @@ async function connectAll(
       await once(socket, 'data')
     }
   }
-  const steps: Connected[] = []
+  const steps: ConnectionCosts[] = []
   const startedAtMs = performance.now()
   try {
     for (const count of counts) {
-      await Promise.all(Array.from({ length: atOnce }, async () => openUpTo(count)))
+      await Promise.all(Array.from({ length: concurrency }, async () => openUpTo(count)))
       const seconds = (performance.now() - startedAtMs) / 1000
       steps.push({ seconds, residentMiB: residentMiB(pid) })
     }

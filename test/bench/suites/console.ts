@@ -29,14 +29,16 @@ export const consoleSuite: Suite = async ({ isQuick }) => {
   const rows: Row[] = []
   for (const route of ['overview', 'topics', 'groups']) {
     const times: number[] = []
-    for (let turn = 0; turn < 3; turn++) {
+    for (let round = 0; round < 3; round++) {
       // Each new page starts with an empty cache.
       await using page = await browser.newPage({ bypassCSP: true })
       await page.goto(`http://${address}/#/${route}`)
-      const isThere =
+      const renderedAt =
         "document.querySelector('tbody tr') && !document.querySelector('.loading') && performance.now()"
       times.push(
-        Number(await (await page.waitForFunction(isThere, undefined, { polling: 20 })).jsonValue()),
+        Number(
+          await (await page.waitForFunction(renderedAt, undefined, { polling: 20 })).jsonValue(),
+        ),
       )
     }
     const name = `first view of ${route}, ${topicCount * partitionCount} partitions, ${groupCount} groups`

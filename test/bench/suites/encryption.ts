@@ -10,53 +10,66 @@ import { Client } from '../../../src/app/sdk/index.ts'
 import { createCa, issueCertificate } from '../../../src/edge/tls/issue.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { type LoadSpec, type Work } from '../load/spec.ts'
 import { type Row, type Suite } from '../row.ts'
-import { byTurns } from '../turns.ts'
+import { measureAlternating } from '../turns.ts'
 
 const recordBytes = 1024
 /** TLS may cost at most 1.25 times the CPU time of plaintext. */
 const goal = 0.8
 
-type Way = Pick<LoadSpec, 'bootstrap' | 'ca'>
+type ListenerOptions = Pick<LoadSpec, 'bootstrap' | 'ca'>
 
 export const encryption: Suite = async ({ isQuick }) => {
   const directory = await mkdtemp(join(tmpdir(), 'sluice-bench-'))
-  const remove = remember(async () => rm(directory, { recursive: true, force: true }))
+  const remove = registerCleanup(async () => rm(directory, { recursive: true, force: true }))
   const { set, plain, secure } = await twoListeners(directory)
   const running = await startTemporaryCluster({ nodeCount: 1, set })
-  const stop = remember(async () => running[Symbol.asyncDispose]())
+  const stop = registerCleanup(async () => running[Symbol.asyncDispose]())
   const brokerPids = running.status.nodes.flatMap(({ pid }) => pid ?? [])
   const [seconds, recordCount, pairCount] = isQuick ? [2, 500_000, 2] : [5, 2_000_000, 5]
   await using client = new Client(plain)
-  const costOf = async (way: Way, topic: string, work: Work): Promise<number> => {
-    const result = await runLoad({ ...way, topic, work, warmUpSeconds: 1, seconds, brokerPids })
+  const costOf = async (listener: ListenerOptions, topic: string, work: Work): Promise<number> => {
+    const result = await runLoad({
+      ...listener,
+      topic,
+      work,
+      warmUpSeconds: 1,
+      seconds,
+      brokerPids,
+    })
     const gigabytes = (result.recordsPerSecond * result.seconds * recordBytes) / 1e9
-    const [ofClient, ofBroker] = [
+    const [clientCost, brokerCost] = [
       result.clientCpuSeconds / gigabytes,
       result.brokerCpuSeconds / gigabytes,
     ]
-    process.stderr.write(`    client ${ofClient.toFixed(2)}, broker ${ofBroker.toFixed(2)}\n`)
-    return ofClient + ofBroker
+    process.stderr.write(`    client ${clientCost.toFixed(2)}, broker ${brokerCost.toFixed(2)}\n`)
+    return clientCost + brokerCost
   }
-  const compare = async (name: string, measure: (way: Way) => Promise<number>): Promise<Row> => {
+  const compare = async (
+    name: string,
+    measure: (listener: ListenerOptions) => Promise<number>,
+  ): Promise<Row> => {
     const sides = { ours: async () => measure(secure), theirs: async () => measure(plain) }
-    return byTurns({ name, unit: 'CPU s/GB', goal, isLessBetter: true, ...sides }, pairCount)
+    return measureAlternating(
+      { name, unit: 'CPU s/GB', goal, isLowerBetter: true, ...sides },
+      pairCount,
+    )
   }
-  const shape = { partitions: 6, config: { flush: 'interval', 'file.delete.delay.ms': '0' } }
+  const topicOptions = { partitions: 6, config: { flush: 'interval', 'file.delete.delay.ms': '0' } }
   let topicCount = 0
-  const written = await compare('produce 1 KiB, TLS vs plaintext', async (way) => {
+  const written = await compare('produce 1 KiB, TLS vs plaintext', async (listener) => {
     const topic = `written-${(topicCount += 1)}`
-    await client.admin.createTopic(topic, shape)
-    const cost = await costOf(way, topic, { type: 'produce', recordBytes, call: 'send-many' })
+    await client.admin.createTopic(topic, topicOptions)
+    const cost = await costOf(listener, topic, { type: 'produce', recordBytes, call: 'send-many' })
     await client.admin.deleteTopic(topic)
     return cost
   })
-  await client.admin.createTopic('read', shape)
+  await client.admin.createTopic('read', topicOptions)
   await fill(client, 'read', { recordBytes }, recordCount)
-  const read = await compare('consume 1 KiB, TLS vs plaintext', async (way) =>
-    costOf(way, 'read', { type: 'consume', recordBytes, recordCount }),
+  const read = await compare('consume 1 KiB, TLS vs plaintext', async (listener) =>
+    costOf(listener, 'read', { type: 'consume', recordBytes, recordCount }),
   )
   await stop()
   await remove()
@@ -65,10 +78,14 @@ export const encryption: Suite = async ({ isQuick }) => {
 
 async function twoListeners(
   directory: string,
-): Promise<{ readonly set: readonly string[]; readonly plain: Way; readonly secure: Way }> {
+): Promise<{
+  readonly set: readonly string[]
+  readonly plain: ListenerOptions
+  readonly secure: ListenerOptions
+}> {
   const times = { nowMs: Date.now(), validMs: 86_400_000 }
-  const authority = createCa({ name: 'bench', ...times })
-  const { certificate, key } = issueCertificate(authority, {
+  const ca = createCa({ name: 'bench', ...times })
+  const { certificate, key } = issueCertificate(ca, {
     name: 'node',
     hosts: ['127.0.0.1'],
     ...times,
@@ -87,6 +104,6 @@ async function twoListeners(
       `ssl.keystore.location=${file}`,
     ],
     plain: { bootstrap: plain },
-    secure: { bootstrap: secure, ca: authority.certificate },
+    secure: { bootstrap: secure, ca: ca.certificate },
   }
 }

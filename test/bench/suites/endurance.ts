@@ -14,7 +14,7 @@ import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { runLoad } from '../cases/sluice-side.ts'
 import { type AppendLoad, runAppends } from '../engine/append.ts'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { type LoadResult, type Work } from '../load/spec.ts'
 import { type Row, type Suite } from '../row.ts'
 
@@ -22,9 +22,9 @@ const quickMinutes = 0.05
 const mib = 1024 * 1024
 const probeBytes = 4096
 const probeIntervalMs = 20
-const calmMs = 5000
-const calmWriteMsMax = 50
-const calmTryCount = 24
+const quietMs = 5000
+const quietWriteMsMax = 50
+const quietAttemptsMax = 24
 const rate = { type: 'rate', recordBytes: 1024 } as const
 /** Both topics are loaded concurrently. Their segments are small, so there is always one to delete or compact. */
 const topics: readonly {
@@ -64,19 +64,19 @@ async function withProbe(
   mayWait: boolean,
 ): Promise<readonly Row[]> {
   const directory = await mkdtemp(join(tmpdir(), 'sluice-bench-'))
-  const remove = remember(async () => rm(directory, { recursive: true, force: true }))
+  const remove = registerCleanup(async () => rm(directory, { recursive: true, force: true }))
   const probe = join(directory, 'probe')
-  if (mayWait) await untilDiskIsCalm(probe)
-  const ending = new AbortController()
-  const probing = longestWriteMs(probe, ending.signal)
+  if (mayWait) await untilDiskIsQuiet(probe)
+  const stopProbe = new AbortController()
+  const probing = longestWriteMs(probe, stopProbe.signal)
   try {
     const rows = await part()
-    ending.abort()
+    stopProbe.abort()
     const baseline = await probing
     printLine(`longest synced write to a plain file during the run: ${Math.round(baseline)} ms`)
     return rows.map((row) => (row.unit === 'ms' ? { ...row, baseline } : row))
   } finally {
-    ending.abort()
+    stopProbe.abort()
     await probing
     await remove()
   }
@@ -86,9 +86,9 @@ async function withProbe(
  * Waits until the disk is quiet. It may stall for half a minute after gigabytes were written or deleted, which would
  * distort the next measurement.
  */
-async function untilDiskIsCalm(path: string): Promise<void> {
-  for (let left = calmTryCount; left > 0; left--)
-    if ((await longestWriteMs(path, AbortSignal.timeout(calmMs))) < calmWriteMsMax) return
+async function untilDiskIsQuiet(path: string): Promise<void> {
+  for (let left = quietAttemptsMax; left > 0; left--)
+    if ((await longestWriteMs(path, AbortSignal.timeout(quietMs))) < quietWriteMsMax) return
 }
 
 async function longestWriteMs(path: string, signal: AbortSignal): Promise<number> {

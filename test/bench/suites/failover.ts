@@ -19,11 +19,11 @@ export async function failover({
   readonly isQuick: boolean
 }): Promise<readonly Row[]> {
   const trials = isQuick ? 1 : 5
-  const combined = await onCluster(false, async (running) => ({
+  const combined = await withCluster(false, async (running) => ({
     broker: await repeat(trials, async () => pauseAfterKill(running, 'broker')),
     controller: await repeat(trials, async () => pauseAfterKill(running, 'controller')),
   }))
-  const split = await onCluster(true, async (running) =>
+  const split = await withCluster(true, async (running) =>
     repeat(trials, async () => pauseAfterKill(running, 'controller')),
   )
   return [
@@ -48,7 +48,7 @@ export async function failover({
   ]
 }
 
-async function onCluster<T>(
+async function withCluster<T>(
   isSplit: boolean,
   work: (running: TemporaryCluster) => Promise<T>,
 ): Promise<T> {
@@ -71,7 +71,7 @@ async function pauseAfterKill(
   role: 'broker' | 'controller',
 ): Promise<number> {
   await using client = new Client({ bootstrap: running.bootstrap })
-  await waitUntilWhole(client)
+  await waitUntilHealthy(client)
   const lastAckMs = new Array<number>(partitionCount).fill(Infinity)
   const longestMs = new Array<number>(partitionCount).fill(0)
   const abort = new AbortController()
@@ -104,16 +104,16 @@ async function pauseAfterKill(
   abort.abort()
   await writing
   await running.cluster.start(victim)
-  await waitUntilWhole(client)
+  await waitUntilHealthy(client)
   return Math.max(...longestMs)
 }
 
-async function waitUntilWhole(client: Client): Promise<void> {
+async function waitUntilHealthy(client: Client): Promise<void> {
   for (;;) {
     const { partitions } = await client.admin.describeTopic(topicName)
-    const isWhole = ({ isr, replicas, leader }: (typeof partitions)[number]): boolean =>
+    const isHealthy = ({ isr, replicas, leader }: (typeof partitions)[number]): boolean =>
       isr.length === replicas.length && leader === replicas[0]
-    if (partitions.every(isWhole)) return
+    if (partitions.every(isHealthy)) return
     await pause(100)
   }
 }

@@ -23,9 +23,9 @@ export const floor: Suite = async ({ isQuick }) => {
     unit: 'MB/s',
   })
   const rows = [
-    row('file, page cache', await writing(false, seconds)),
-    row('file, O_DSYNC', await writing(true, seconds)),
-    row('TCP', await streaming(seconds)),
+    row('file, page cache', await measureFileWrites(false, seconds)),
+    row('file, O_DSYNC', await measureFileWrites(true, seconds)),
+    row('TCP', await measureTcp(seconds)),
   ]
   for (const [name, transfer] of Object.entries(transfers)) {
     rows.push(row(name, await measureTransfer(transfer, seconds)))
@@ -33,7 +33,7 @@ export const floor: Suite = async ({ isQuick }) => {
   return rows
 }
 
-async function writing(isDurable: boolean, seconds: number): Promise<number> {
+async function measureFileWrites(isDurable: boolean, seconds: number): Promise<number> {
   const dir = await mkdtemp(join(tmpdir(), 'sluice-bench-floor-'))
   try {
     const file = await FrameFile.open(join(dir, 'file'), isDurable)
@@ -55,8 +55,8 @@ async function writing(isDurable: boolean, seconds: number): Promise<number> {
 }
 
 /** Measures one TCP connection to a reader on a separate thread. */
-async function streaming(seconds: number): Promise<number> {
-  const reader = new Worker(readerText, { eval: true })
+async function measureTcp(seconds: number): Promise<number> {
+  const reader = new Worker(readerSource, { eval: true })
   const [port] = (await once(reader, 'message')) as [number]
   const socket = connect(port, '127.0.0.1')
   await once(socket, 'connect')
@@ -73,7 +73,7 @@ async function streaming(seconds: number): Promise<number> {
   return value
 }
 
-const readerText = `
+const readerSource = `
   const { createServer } = require('node:net')
   const { parentPort } = require('node:worker_threads')
   const server = createServer((socket) => socket.resume().on('error', () => undefined))

@@ -12,7 +12,7 @@ import {
 import { type KafkaServer } from '../kafka/java.ts'
 import { createTopic } from '../kafka/topics.ts'
 import { cpuSeconds, residentMiB } from '../proc.ts'
-import { startRivals } from '../rivals.ts'
+import { startClusterPair } from '../rivals.ts'
 import { type Suite } from '../row.ts'
 import { rowOf } from '../turns.ts'
 
@@ -38,15 +38,15 @@ interface Costs {
  */
 export const groups: Suite = async ({ isQuick }) => {
   const groupCount = isQuick ? 50 : 1000
-  await using rivals = await startRivals(1)
-  const { ours, theirs } = rivals
+  await using clusters = await startClusterPair(1)
+  const { ours, theirs } = clusters
   const costs = {
     ours: await costsOf(ours, groupCount, isQuick ? 5 : 20),
     theirs: await costsOf(theirs, groupCount, isQuick ? 5 : 20),
   }
-  const row = (figure: keyof Costs, name: string, unit: string): ReturnType<typeof rowOf> =>
-    rowOf({ name: `${groupCount} groups of ${memberCount}: ${name}`, unit, goal: 1, isLessBetter: true }, [
-      { ours: costs.ours[figure], theirs: costs.theirs[figure] },
+  const row = (metric: keyof Costs, name: string, unit: string): ReturnType<typeof rowOf> =>
+    rowOf({ name: `${groupCount} groups of ${memberCount}: ${name}`, unit, goal: 1, isLowerBetter: true }, [
+      { ours: costs.ours[metric], theirs: costs.theirs[metric] },
     ]) // prettier-ignore
   return [
     row('joinSeconds', 'CPU of the broker until all have joined', 's'),
@@ -71,7 +71,7 @@ async function costsOf(server: KafkaServer, groupCount: number, seconds: number)
     const connection = connections[index % connectionCount] ?? new Connection('bench')
     return new Member(connection, `group-${index % groupCount}`, `member-${index}`)
   })
-  const heartbeats = Promise.all(members.map(async (member) => member.live(stop.signal)))
+  const heartbeats = Promise.all(members.map(async (member) => member.run(stop.signal)))
   try {
     await Promise.race([heartbeats, untilAssigned(members)])
     const joined = cpuSeconds(server.pids)
@@ -98,7 +98,7 @@ async function untilAssigned(members: readonly Member[]): Promise<void> {
 }
 
 /** Retries a request while it fails with a retriable error, as it does while the coordinator is loading. */
-async function patiently<T>(request: () => Promise<T>): Promise<T> {
+async function withRetries<T>(request: () => Promise<T>): Promise<T> {
   const limitAtMs = performance.now() + joinLimitMs
   for (;;) {
     try {
@@ -137,14 +137,14 @@ class Member {
    * Finds the coordinator as a real client does, then joins the group. Heartbeats at the interval that the broker
    * requests, and immediately when a new assignment must be confirmed.
    */
-  async live(signal: AbortSignal): Promise<void> {
+  async run(signal: AbortSignal): Promise<void> {
     let isConfirming = true
-    await patiently(async () =>
+    await withRetries(async () =>
       findCoordinatorV6.api.async(this.#connection, groupCoordinator, [this.#groupId]),
     )
     while (!signal.aborted) {
-      const { memberEpoch, assignment, heartbeatIntervalMs } = await patiently(async () =>
-        this.#beat(isConfirming),
+      const { memberEpoch, assignment, heartbeatIntervalMs } = await withRetries(async () =>
+        this.#heartbeat(isConfirming),
       )
       this.#epoch = memberEpoch
       isConfirming = assignment !== null
@@ -154,7 +154,7 @@ class Member {
     }
   }
 
-  async #beat(isConfirming: boolean): Promise<Heartbeat> {
+  async #heartbeat(isConfirming: boolean): Promise<Heartbeat> {
     const isFirst = this.#epoch === 0
     return consumerGroupHeartbeatV1.api.async(
       this.#connection,

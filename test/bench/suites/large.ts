@@ -8,7 +8,7 @@ import { sluice } from '../../processes/command.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { KafkaCluster } from '../kafka/kafka-cluster.ts'
 import { Probe, topicPartitionCount } from '../kafka/probe.ts'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { cpuSeconds, residentMiB } from '../proc.ts'
 import { type Row, type Suite } from '../row.ts'
 import { rowOf } from '../turns.ts'
@@ -19,7 +19,7 @@ interface Size {
 }
 
 /** A cluster whose nodes, with IDs 1 to 3, can be stopped and restarted. */
-interface Nodes {
+interface RestartableCluster {
   readonly bootstrap: string
   /** The process IDs of the running nodes. */
   readonly pids: readonly number[]
@@ -31,10 +31,10 @@ interface Nodes {
   readonly close: () => Promise<void>
 }
 
-type Figure = Pick<Row, 'name' | 'value' | 'unit'>
+type Measurement = Pick<Row, 'name' | 'value' | 'unit'>
 
 const upLimitMs = 200_000
-const restSeconds = 3
+const quietSeconds = 3
 const idleSeconds = 5
 /**
  * After a fault, only ten evenly spaced topics are written. Writing to all of them would take longer than the outage.
@@ -42,21 +42,23 @@ const idleSeconds = 5
 const sampleCount = 10
 
 /** Creates the suite for one size. With `withKafka`, Kafka then runs the same steps. */
-export function large(wanted: Size, hasRival: boolean): Suite {
+export function large(fullSize: Size, withKafka: boolean): Suite {
   return async ({ isQuick }) => {
-    const size = isQuick ? { partitionCount: 500, groupCount: 50 } : wanted
+    const size = isQuick ? { partitionCount: 500, groupCount: 50 } : fullSize
     const ours = await measure(await startSluice(), size)
-    const theirs = hasRival ? await measure(await KafkaCluster.start(3), size) : []
+    const theirs = withKafka ? await measure(await KafkaCluster.start(3), size) : []
     return ours.map(({ name: step, value, unit }, index) => {
       const name = `${size.partitionCount} partitions, ${size.groupCount} groups: ${step}`
-      const rival = theirs[index]?.value
-      if (rival === undefined) return { name, value, unit }
-      return rowOf({ name, unit, goal: 1, isLessBetter: true }, [{ ours: value, theirs: rival }])
+      const baseline = theirs[index]?.value
+      if (baseline === undefined) return { name, value, unit }
+      return rowOf({ name, unit, goal: 1, isLowerBetter: true }, [
+        { ours: value, theirs: baseline },
+      ])
     })
   }
 }
 
-async function measure(nodes: Nodes, size: Size): Promise<readonly Figure[]> {
+async function measure(nodes: RestartableCluster, size: Size): Promise<readonly Measurement[]> {
   await using _ = { [Symbol.asyncDispose]: nodes.close }
   await using probe = new Probe(nodes.bootstrap)
   const topicCount = Math.ceil(size.partitionCount / topicPartitionCount)
@@ -66,10 +68,10 @@ async function measure(nodes: Nodes, size: Size): Promise<readonly Figure[]> {
     groupId: `group-${index}`,
     topic: `topic-${index % topicCount}`,
   }))
-  const figures: Figure[] = []
-  const note = (name: string, value: number, unit: string): void => {
+  const measurements: Measurement[] = []
+  const record = (name: string, value: number, unit: string): void => {
     process.stderr.write(`  ${name}: ${value.toFixed(1)} ${unit}\n`)
-    figures.push({ name, value, unit })
+    measurements.push({ name, value, unit })
   }
   let sinceMs = performance.now()
   let usedBefore = new Map<number, number>()
@@ -80,8 +82,8 @@ async function measure(nodes: Nodes, size: Size): Promise<readonly Figure[]> {
   const used = (): number =>
     nodes.pids.reduce((sum, pid) => sum + cpuSeconds([pid]) - (usedBefore.get(pid) ?? 0), 0)
   const lap = (name: string): void => {
-    note(name, (performance.now() - sinceMs) / 1000, 's')
-    note(`${name}, CPU`, used(), 's')
+    record(name, (performance.now() - sinceMs) / 1000, 's')
+    record(`${name}, CPU`, used(), 's')
     begin()
   }
 
@@ -92,11 +94,11 @@ async function measure(nodes: Nodes, size: Size): Promise<readonly Figure[]> {
   await probe.commit(groups)
   lap('each group commits')
 
-  await pause(restSeconds * 1000)
+  await pause(quietSeconds * 1000)
   begin()
   await pause(idleSeconds * 1000)
-  note('idle CPU, all nodes', (100 * used()) / idleSeconds, '%')
-  note('memory, largest node', Math.max(...nodes.pids.map(residentMiB)), 'MiB')
+  record('idle CPU, all nodes', (100 * used()) / idleSeconds, '%')
+  record('memory, largest node', Math.max(...nodes.pids.map(residentMiB)), 'MiB')
 
   await probe.untilInSync(topics)
   const victim = await probe.controllerId()
@@ -111,17 +113,17 @@ async function measure(nodes: Nodes, size: Size): Promise<readonly Figure[]> {
   lap('its restart, until all replicas are in sync')
 
   await nodes.stop()
-  note('stop all nodes', (performance.now() - sinceMs) / 1000, 's')
+  record('stop all nodes', (performance.now() - sinceMs) / 1000, 's')
   begin()
   await nodes.resume()
   await probe.writeTo(sample)
   await probe.readOffsets(groups)
   await probe.untilInSync(topics)
   lap('start all, until all replicas are in sync')
-  return figures
+  return measurements
 }
 
-async function startSluice(): Promise<Nodes> {
+async function startSluice(): Promise<RestartableCluster> {
   const running = await startTemporaryCluster()
   const { cluster, bootstrap } = running
   let { status } = running
@@ -144,6 +146,6 @@ async function startSluice(): Promise<Nodes> {
       if (up.status !== 0) throw new Error(up.stderr)
       status = await cluster.status()
     },
-    close: remember(async () => running[Symbol.asyncDispose]()),
+    close: registerCleanup(async () => running[Symbol.asyncDispose]()),
   }
 }

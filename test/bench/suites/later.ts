@@ -15,7 +15,7 @@ const value = new Uint8Array(100)
 const chunkCount = 5000
 const probeCount = 300
 /** Four times as many pending records may use at most this factor more memory. */
-const flatFactor = 1.25
+const memoryGrowthMax = 1.25
 /** Each record's value is its due time. */
 const probes = topic('probes', { value: serde.json<number>() })
 
@@ -26,15 +26,17 @@ export const later: Suite = async ({ isQuick }) => {
   for (const name of ['waiting', 'plain', 'burst', probes.name])
     await client.admin.createTopic(name, { partitions: 6 })
   const inADayOrTwo = (): number => Date.now() + Math.round(dayMs * (1 + Math.random()))
-  const wait = async (part: number): Promise<void> =>
-    send(client, { name: 'waiting', count: part * count, deliverAtMs: inADayOrTwo })
-  await wait(0.25)
-  const first = await heldRow(running, `${count / 4} waiting`)
+  const schedulePending = async (fraction: number): Promise<void> =>
+    send(client, { name: 'waiting', count: fraction * count, deliverAtMs: inADayOrTwo })
+  await schedulePending(0.25)
+  const first = await heapRow(running, `${count / 4} waiting`)
   const rows = [
-    ...(await rateRows(running, { name: 'taken', count: 0.75 * count }, async () => wait(0.75))),
+    ...(await rateRows(running, { name: 'taken', count: 0.75 * count }, async () =>
+      schedulePending(0.75),
+    )),
     await residentRow(running, `${count} just scheduled`),
     first,
-    { ...(await heldRow(running, `${count} waiting`)), atMost: flatFactor * first.value },
+    { ...(await heapRow(running, `${count} waiting`)), atMost: memoryGrowthMax * first.value },
     ...(await latenessRows(client)),
     await restartRow(running, client),
     { ...(await residentRow(running, `${count} waiting, after the restart`)), atMost: 200 },
@@ -46,15 +48,15 @@ export const later: Suite = async ({ isQuick }) => {
 
 async function send(
   client: Client,
-  what: { readonly name: string; readonly count: number; readonly deliverAtMs: () => number },
+  options: { readonly name: string; readonly count: number; readonly deliverAtMs: () => number },
 ): Promise<void> {
   await using producer = client.producer()
-  for (let sentCount = 0; sentCount < what.count; sentCount += chunkCount) {
+  for (let sentCount = 0; sentCount < options.count; sentCount += chunkCount) {
     const chunk = Array.from({ length: chunkCount }, () => ({
       value,
-      deliverAtMs: what.deliverAtMs(),
+      deliverAtMs: options.deliverAtMs(),
     }))
-    await producer.sendMany(what.name, chunk)
+    await producer.sendMany(options.name, chunk)
   }
 }
 
@@ -151,7 +153,7 @@ async function residentRow(running: TemporaryCluster, name: string): Promise<Row
 }
 
 /** Measures live objects and buffers. Requesting a heap snapshot forces a full garbage collection first. */
-async function heldRow({ cluster }: TemporaryCluster, name: string): Promise<Row> {
+async function heapRow({ cluster }: TemporaryCluster, name: string): Promise<Row> {
   const address = `http://${(await cluster.status()).nodes[0]?.http ?? ''}`
   await (await fetch(`${address}/debug/heap`)).arrayBuffer()
   const metrics = await (await fetch(`${address}/metrics`)).text()

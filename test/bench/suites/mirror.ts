@@ -4,29 +4,29 @@ import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
 import { type Row, type Suite } from '../row.ts'
-import { byTurns } from '../turns.ts'
+import { measureAlternating } from '../turns.ts'
 
-const lookMs = 50
+const pollMs = 50
 
 /** Reports MB/s. The mirror is timed from its start until the last record is on the target cluster's disk. */
 export const mirror: Suite = async ({ isQuick }) => {
   await using source = await startTemporaryCluster({ nodeCount: 1 })
   await using target = await startTemporaryCluster({ nodeCount: 1 })
-  await using there = new Client({ bootstrap: source.bootstrap })
-  await using here = new Client({ bootstrap: target.bootstrap })
+  await using sourceClient = new Client({ bootstrap: source.bootstrap })
+  await using targetClient = new Client({ bootstrap: target.bootstrap })
   const rows: Row[] = []
   for (const recordBytes of [100, 1024]) {
     const topic = `mirror-${recordBytes}`
     const recordCount = Math.floor((isQuick ? 2e8 : 2e9) / recordBytes)
-    await there.admin.createTopic(topic, { partitions: 6 })
-    await fill(there, topic, { recordBytes }, recordCount)
+    await sourceClient.admin.createTopic(topic, { partitions: 6 })
+    await fill(sourceClient, topic, { recordBytes }, recordCount)
     const runMirror = async (): Promise<number> => {
       const startedAtMs = performance.now()
-      await here.admin.mirrors.start({ from: source.bootstrap, topics: topic })
-      while ((await countIn(here, topic)) < recordCount) await pause(lookMs)
+      await targetClient.admin.mirrors.start({ from: source.bootstrap, topics: topic })
+      while ((await countIn(targetClient, topic)) < recordCount) await pause(pollMs)
       const elapsedMs = performance.now() - startedAtMs
-      await here.admin.mirrors.stop()
-      await here.admin.deleteTopic(topic)
+      await targetClient.admin.mirrors.stop()
+      await targetClient.admin.deleteTopic(topic)
       return (recordCount * recordBytes) / 1000 / elapsedMs
     }
     const consume = async (): Promise<number> => {
@@ -37,12 +37,12 @@ export const mirror: Suite = async ({ isQuick }) => {
     }
     const name = `mirror vs consumer, ${recordBytes} B`
     rows.push(
-      await byTurns(
+      await measureAlternating(
         { name, unit: 'MB/s', goal: 1, ours: runMirror, theirs: consume },
         isQuick ? 1 : 3,
       ),
     )
-    await there.admin.deleteTopic(topic)
+    await sourceClient.admin.deleteTopic(topic)
   }
   return rows
 }

@@ -6,11 +6,11 @@
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { type LoadResult } from '../load/spec.ts'
 import { childrenOf, mainThreadSeconds } from '../proc.ts'
 import { type Row, type Suite } from '../row.ts'
-import { byTurns } from '../turns.ts'
+import { measureAlternating } from '../turns.ts'
 
 const brokerCountMax = 8
 const partitionCount = 24
@@ -21,7 +21,7 @@ const goal = 0.91
 export const processes: Suite = async ({ isQuick }) => {
   const set = [`broker.processes=${brokerCountMax}`, 'broker.processes.port.step=0']
   const running = await startTemporaryCluster({ nodeCount: 1, set })
-  const stop = remember(async () => running[Symbol.asyncDispose]())
+  const stop = registerCleanup(async () => running[Symbol.asyncDispose]())
   const { bootstrap, status } = running
   await using client = new Client({ bootstrap })
   // Both lists are in the order in which the node started its brokers.
@@ -29,7 +29,7 @@ export const processes: Suite = async ({ isQuick }) => {
   const { brokers } = await client.admin.describeCluster()
   const ids = brokers.map(({ id }) => id).toSorted((one, other) => one - other)
   let topicCount = 0
-  const onTopic = async <T>(count: number, work: (topic: string) => Promise<T>): Promise<T> => {
+  const withTopic = async <T>(count: number, work: (topic: string) => Promise<T>): Promise<T> => {
     const topic = `spread-${(topicCount += 1)}`
     const assignments = Array.from({ length: partitionCount }, (_, partition) =>
       ids.slice(partition % count, (partition % count) + 1),
@@ -38,7 +38,7 @@ export const processes: Suite = async ({ isQuick }) => {
     return work(topic)
   }
   const produceTo = async (count: number): Promise<LoadResult> =>
-    onTopic(count, async (topic) => {
+    withTopic(count, async (topic) => {
       const work = { type: 'produce', recordBytes, call: 'send-many' } as const
       const timing = { warmUpSeconds: 0.5, seconds: isQuick ? 1.5 : 3 }
       return runLoad({ bootstrap, topic, work, ...timing, brokerPids: pids.slice(0, count) })
@@ -49,13 +49,15 @@ export const processes: Suite = async ({ isQuick }) => {
   }
   // Each process has to warm up its own JIT compiler, and a cold broker takes twice as long.
   const warmUpCount = brokerCountMax * (isQuick ? 200_000 : 1_000_000)
-  await onTopic(brokerCountMax, async (topic) => fill(client, topic, { recordBytes }, warmUpCount))
+  await withTopic(brokerCountMax, async (topic) =>
+    fill(client, topic, { recordBytes }, warmUpCount),
+  )
   const rows: Row[] = []
   for (const count of [2, 4, brokerCountMax]) {
     const name = `produce 1 KiB to ${count} brokers of a node vs one`
     const sides = { ours: async () => costOn(count), theirs: async () => costOn(1) }
-    const compared = { name, unit: 'CPU s/GB', goal, isLessBetter: true }
-    rows.push(await byTurns({ ...compared, ...sides }, isQuick ? 1 : 3))
+    const compared = { name, unit: 'CPU s/GB', goal, isLowerBetter: true }
+    rows.push(await measureAlternating({ ...compared, ...sides }, isQuick ? 1 : 3))
   }
   const before = pids.map(mainThreadSeconds)
   await produceTo(brokerCountMax)
@@ -66,7 +68,7 @@ export const processes: Suite = async ({ isQuick }) => {
     unit: '×',
   })
   for (const count of [1, 2, 4, brokerCountMax]) {
-    const result = await heldBack(pids.slice(0, count), async () => produceTo(count))
+    const result = await withThrottledProcesses(pids.slice(0, count), async () => produceTo(count))
     const name = `produce 1 KiB to ${count} brokers that run a tenth of the time each`
     rows.push({ name, value: megabytesPerSecond(result), unit: 'MB/s' })
   }
@@ -79,14 +81,17 @@ function megabytesPerSecond({ recordsPerSecond }: LoadResult): number {
 }
 
 /** Lets each process run in one of ten 5 ms slots, so that two cores emulate a host with one slow core per broker. */
-async function heldBack<T>(pids: readonly number[], work: () => Promise<T>): Promise<T> {
-  let turn = 0
+async function withThrottledProcesses<T>(
+  pids: readonly number[],
+  work: () => Promise<T>,
+): Promise<T> {
+  let slot = 0
   const timer = setInterval(() => {
-    turn = (turn + 1) % 10
+    slot = (slot + 1) % 10
     for (const [index, pid] of pids.entries())
-      process.kill(pid, index === turn ? 'SIGCONT' : 'SIGSTOP')
+      process.kill(pid, index === slot ? 'SIGCONT' : 'SIGSTOP')
   }, 5)
-  const release = remember(async () => {
+  const release = registerCleanup(async () => {
     clearInterval(timer)
     for (const pid of pids) process.kill(pid, 'SIGCONT')
     return Promise.resolve()

@@ -6,9 +6,9 @@ import { runLoad } from '../cases/sluice-side.ts'
 import { javaProgram, type KafkaServer } from '../kafka/java.ts'
 import { producerPerformance } from '../kafka/kafka-load.ts'
 import { createTopic } from '../kafka/topics.ts'
-import { startRivals } from '../rivals.ts'
+import { startClusterPair } from '../rivals.ts'
 import { type Suite } from '../row.ts'
-import { byTurns } from '../turns.ts'
+import { measureAlternating } from '../turns.ts'
 
 const topic = 'jobs'
 const recordBytes = 100
@@ -20,8 +20,8 @@ const limitSeconds = 180
  */
 export const queues: Suite = async ({ isQuick }) => {
   const recordCount = isQuick ? 600_000 : 3_000_000
-  await using rivals = await startRivals(3)
-  const { ours, theirs } = rivals
+  await using clusters = await startClusterPair(3)
+  const { ours, theirs } = clusters
   const fill = async (server: KafkaServer): Promise<void> => {
     await createTopic(server, topic, { flush: 'interval', replicas: 3 })
     const filling = { topic, recordBytes, warmUpCount: 1, recordCount, limitSeconds }
@@ -39,6 +39,9 @@ export const queues: Suite = async ({ isQuick }) => {
   }
   const name = `${workerCount} queue workers on 6 partitions, ${recordBytes} B, vs Kafka's share consumer`
   return [
-    await byTurns({ name, unit: 'rec/s', goal: 2, ours: sluice, theirs: kafka }, isQuick ? 1 : 3),
+    await measureAlternating(
+      { name, unit: 'rec/s', goal: 2, ours: sluice, theirs: kafka },
+      isQuick ? 1 : 3,
+    ),
   ]
 }

@@ -8,18 +8,18 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { remember } from '../leftovers.ts'
+import { registerCleanup } from '../leftovers.ts'
 import { median, type Row, type Suite } from '../row.ts'
 
 const program = new URL('../recovery-process.ts', import.meta.url).pathname
 
-interface Filling {
+interface DataSet {
   readonly logCount: number
   readonly gigabytes: number
   readonly openMsMax: number
 }
 
-interface Opened {
+interface OpenResult {
   readonly openMs: number
   readonly cpuMs: number
   readonly lost: number
@@ -27,25 +27,25 @@ interface Opened {
 
 /** Reports the recovery time and the number of acknowledged records that were lost. */
 export const recovery: Suite = async ({ isQuick }) => {
-  if (isQuick) return reopened({ logCount: 1000, gigabytes: 0.2, openMsMax: 1000 }, 1)
+  if (isQuick) return measureRecovery({ logCount: 1000, gigabytes: 0.2, openMsMax: 1000 }, 1)
   return [
-    ...(await reopened({ logCount: 1000, gigabytes: 5, openMsMax: 1000 }, 5)),
-    ...(await reopened({ logCount: 10_000, gigabytes: 10, openMsMax: 5000 }, 3)),
+    ...(await measureRecovery({ logCount: 1000, gigabytes: 5, openMsMax: 1000 }, 5)),
+    ...(await measureRecovery({ logCount: 10_000, gigabytes: 10, openMsMax: 5000 }, 3)),
   ]
 }
 
-async function reopened(
-  { logCount, gigabytes, openMsMax }: Filling,
-  turns: number,
+async function measureRecovery(
+  { logCount, gigabytes, openMsMax }: DataSet,
+  rounds: number,
 ): Promise<readonly Row[]> {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-bench-'))
-  const remove = remember(async () => rm(parent, { recursive: true, force: true }))
-  const where = [join(parent, 'data'), join(parent, 'acks')]
+  const remove = registerCleanup(async () => rm(parent, { recursive: true, force: true }))
+  const paths = [join(parent, 'data'), join(parent, 'acks')]
   try {
-    await fill([...where, String(logCount), String(gigabytes * 1e9)])
-    const killed: Opened[] = []
-    for (let left = turns; left > 0; left--) killed.push(await open([...where, 'fill']))
-    const lostPower = await open([...where, 'another'])
+    await fill([...paths, String(logCount), String(gigabytes * 1e9)])
+    const killed: OpenResult[] = []
+    for (let left = rounds; left > 0; left--) killed.push(await open([...paths, 'fill']))
+    const lostPower = await open([...paths, 'another'])
     const name = `recovery: ${gigabytes} GB in ${logCount} logs`
     const lost = [...killed, lostPower].reduce((sum, opened) => sum + opened.lost, 0)
     const openMs = median(killed.map((opened) => opened.openMs))
@@ -67,21 +67,21 @@ async function reopened(
 }
 
 /** Appends until enough data is acknowledged, then kills the writer while it is still appending. */
-async function fill(words: readonly string[]): Promise<void> {
-  const child = spawn(process.execPath, [program, 'fill', ...words], {
+async function fill(args: readonly string[]): Promise<void> {
+  const child = spawn(process.execPath, [program, 'fill', ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
-  const ended = new Promise((resolve) => child.once('close', resolve))
+  const exited = new Promise((resolve) => child.once('close', resolve))
   child.stdout.once('data', () => {
     child.kill('SIGKILL')
   })
-  await ended
+  await exited
 }
 
-async function open(words: readonly string[]): Promise<Opened> {
+async function open(args: readonly string[]): Promise<OpenResult> {
   // The child exits through SIGKILL, so that the next open has the same recovery work to do.
-  const output = await promisify(execFile)(process.execPath, [program, 'open', ...words]).catch(
+  const output = await promisify(execFile)(process.execPath, [program, 'open', ...args]).catch(
     (cause: unknown) => cause as { readonly stdout: string },
   )
-  return JSON.parse(output.stdout) as Opened
+  return JSON.parse(output.stdout) as OpenResult
 }

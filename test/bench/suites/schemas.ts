@@ -62,15 +62,22 @@ export const schemas: Suite = async ({ isQuick }) => {
     linkedFile(descriptorOf({ text: proto, imports: [] }, 'order.proto'), []),
     'Order',
   )
-  const fits = new Ajv().compile(json)
-  const compared = (name: string, own: Serde<Order>, alone: (value: Order) => unknown): Row => {
+  const validate = new Ajv().compile(json)
+  const compared = (
+    name: string,
+    schemaSerde: Serde<Order>,
+    libraryOnly: (value: Order) => unknown,
+  ): Row => {
     // The serializer that a producer uses once the schema ID is known.
-    const { serialize } = present(bindingOf(own), 'its schema').bound(() => 7, [])
-    const turn = () => ({ ours: nanosecondsOf(serialize), theirs: nanosecondsOf(alone) })
-    turn()
-    const pairs = Array.from({ length: isQuick ? 21 : 101 }, turn)
+    const { serialize } = present(bindingOf(schemaSerde), 'its schema').bound(() => 7, [])
+    const measurePair = () => ({
+      ours: nanosecondsOf(serialize),
+      theirs: nanosecondsOf(libraryOnly),
+    })
+    measurePair()
+    const pairs = Array.from({ length: isQuick ? 21 : 101 }, measurePair)
     return rowOf(
-      { name: `write an order, ${name}`, unit: 'ns', goal: 0.91, isLessBetter: true },
+      { name: `write an order, ${name}`, unit: 'ns', goal: 0.91, isLowerBetter: true },
       pairs,
     )
   }
@@ -82,7 +89,7 @@ export const schemas: Suite = async ({ isQuick }) => {
     compared(
       'JSON Schema',
       serde.json<Order>(json, { registry: true }),
-      (value) => fits(value) && Buffer.from(JSON.stringify(value)),
+      (value) => validate(value) && Buffer.from(JSON.stringify(value)),
     ),
   ])
 }

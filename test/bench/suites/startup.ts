@@ -14,8 +14,8 @@ export async function startup({ isQuick }: { readonly isQuick: boolean }): Promi
     await running.cluster.up({ nodeCount: 3, isSplit: false, ports: 'auto', set: [] })
     ready.push(performance.now() - startedAtMs)
   }
-  const help = await times(trials, ['--help'])
-  const list = await times(trials, ['topic', 'list', '--bootstrap', running.bootstrap])
+  const help = await timeCommand(trials, ['--help'])
+  const list = await timeCommand(trials, ['topic', 'list', '--bootstrap', running.bootstrap])
   return [
     { name: 'startup: exec to ready, three nodes', value: median(ready), unit: 'ms', atMost: 2000 },
     { name: 'startup: sluice --help', value: median(help), unit: 'ms', atMost: 300 },
@@ -23,12 +23,12 @@ export async function startup({ isQuick }: { readonly isQuick: boolean }): Promi
   ]
 }
 
-async function times(trials: number, args: readonly string[]): Promise<readonly number[]> {
-  const taken: number[] = []
+async function timeCommand(trials: number, args: readonly string[]): Promise<readonly number[]> {
+  const durationsMs: number[] = []
   for (let trial = 0; trial < trials; trial += 1) {
     const { status, stderr, elapsedMs } = await sluiceProcess(args)
     if (status !== 0) throw new Error(`sluice ${args.join(' ')}: ${stderr}`)
-    taken.push(elapsedMs)
+    durationsMs.push(elapsedMs)
   }
-  return taken
+  return durationsMs
 }

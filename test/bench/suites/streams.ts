@@ -9,10 +9,10 @@ import { Producer, stringSerializers } from '@platformatic/kafka'
 import { run } from '../child.ts'
 import { javaProgram, type KafkaServer } from '../kafka/java.ts'
 import { createTopic } from '../kafka/topics.ts'
-import { remember } from '../leftovers.ts'
-import { startRivals } from '../rivals.ts'
+import { registerCleanup } from '../leftovers.ts'
+import { startClusterPair } from '../rivals.ts'
 import { type Row, type Suite } from '../row.ts'
-import { byTurns } from '../turns.ts'
+import { measureAlternating } from '../turns.ts'
 
 const program = new URL('../load/streams.ts', import.meta.url).pathname
 const limitSeconds = 300
@@ -29,32 +29,32 @@ const rounds = [
 export const streams: Suite = async ({ isQuick }) => {
   const lineCount = isQuick ? 20_000 : 300_000
   const stateDir = await mkdtemp(join(tmpdir(), 'sluice-bench-streams-'))
-  remember(async () => rm(stateDir, { recursive: true, force: true }))
-  await using rivals = await startRivals(1)
-  const { ours, theirs } = rivals
+  registerCleanup(async () => rm(stateDir, { recursive: true, force: true }))
+  await using clusters = await startClusterPair(1)
+  const { ours, theirs } = clusters
   for (const server of [ours, theirs]) await fill(server, lineCount)
   const rows: Row[] = []
   let runCount = 0
   for (const { work, theirWork = work, name } of rounds) {
-    const argsFor = ({ bootstrap }: KafkaServer, what: string): readonly string[] => [
-      ...[bootstrap, what, String(lineCount), `${what}-${(runCount += 1)}`, stateDir],
+    const argsFor = ({ bootstrap }: KafkaServer, topology: string): readonly string[] => [
+      ...[bootstrap, topology, String(lineCount), `${topology}-${(runCount += 1)}`, stateDir],
     ]
     const comparison = {
       name: `streams: ${name}`,
       unit: 'lines/s',
       goal: 1,
       ours: async () => {
-        const what = `streams, ${work}`
-        const ended = await run(process.execPath, [program, ...argsFor(ours, work)], {
+        const topology = `streams, ${work}`
+        const output = await run(process.execPath, [program, ...argsFor(ours, work)], {
           limitSeconds,
-          what,
+          what: topology,
         })
-        return Number(ended.stdout)
+        return Number(output.stdout)
       },
       theirs: async () =>
         Number((await javaProgram('Streams', argsFor(theirs, theirWork), limitSeconds)).stdout),
     }
-    rows.push(await byTurns(comparison, isQuick ? 1 : 3))
+    rows.push(await measureAlternating(comparison, isQuick ? 1 : 3))
   }
   return rows
 }

@@ -74,11 +74,11 @@ async function measure(
     })
   }
   const bench = { client, isQuick, load }
-  const rows = [...(await reading(bench)), ...(await producing(bench))]
+  const rows = [...(await measureReads(bench)), ...(await measureUploads(bench))]
   return rows.map((row) => ({ ...row, name: `tiered, ${store}: ${row.name}` }))
 }
 
-async function reading({ client, isQuick, load }: Bench): Promise<readonly Row[]> {
+async function measureReads({ client, isQuick, load }: Bench): Promise<readonly Row[]> {
   const { admin } = client
   const recordCount = isQuick ? 200_000 : 1_000_000
   await admin.createTopic('local', { partitions })
@@ -96,10 +96,14 @@ async function reading({ client, isQuick, load }: Bench): Promise<readonly Row[]
   await admin.alterConfig({ type: 'cluster', name: '' }, { [interval]: undefined })
   const read = async (topic: string) =>
     load(topic, { type: 'consume', recordBytes, recordCount }, 120)
-  return compared('reading remote records', await byTurns(isQuick, read, ['local', 'old']), 0.5)
+  return comparisonRows(
+    'reading remote records',
+    await measurePairs(isQuick, read, ['local', 'old']),
+    0.5,
+  )
 }
 
-async function producing({ client, isQuick, load }: Bench): Promise<readonly Row[]> {
+async function measureUploads({ client, isQuick, load }: Bench): Promise<readonly Row[]> {
   let count = 0
   const shares: number[] = []
   const produce = async (kind: string): Promise<LoadResult> => {
@@ -118,7 +122,11 @@ async function producing({ client, isQuick, load }: Bench): Promise<readonly Row
     return result
   }
   const name = 'producing with uploads'
-  const rows = compared(name, await byTurns(isQuick, produce, ['plain', 'uploaded']), 0.9)
+  const rows = comparisonRows(
+    name,
+    await measurePairs(isQuick, produce, ['plain', 'uploaded']),
+    0.9,
+  )
   // Uploads that lag behind slow the producer less, so the ratio is only meaningful with the uploaded share.
   return [
     ...rows,
@@ -135,7 +143,7 @@ async function uploadedShare({ admin }: Client, topic: string): Promise<number> 
 
 type Pair = readonly [without: LoadResult, withStore: LoadResult]
 
-async function byTurns(
+async function measurePairs(
   isQuick: boolean,
   run: (topic: string) => Promise<LoadResult>,
   [without, withStore]: readonly [string, string],
@@ -145,7 +153,7 @@ async function byTurns(
   return pairs
 }
 
-function compared(name: string, pairs: readonly Pair[], goal: number): readonly Row[] {
+function comparisonRows(name: string, pairs: readonly Pair[], goal: number): readonly Row[] {
   const rate = ({ recordsPerSecond }: LoadResult): number => (recordsPerSecond * recordBytes) / 1e6
   const cost = (result: LoadResult): number =>
     (1000 * result.brokerCpuSeconds) / (rate(result) * result.seconds)

@@ -5,31 +5,31 @@
 import { runLoad } from '../cases/sluice-side.ts'
 import { javaProgram } from '../kafka/java.ts'
 import { createTopic } from '../kafka/topics.ts'
-import { startRivals } from '../rivals.ts'
+import { startClusterPair } from '../rivals.ts'
 import { type Suite } from '../row.ts'
-import { byTurns } from '../turns.ts'
+import { measureAlternating } from '../turns.ts'
 
 const recordBytes = 1024
 const chunkCount = 100
 const producerCount = 16
 const topics = { transaction: 'transactions', flush: 'flushes' } as const
 
-type Ending = keyof typeof topics
+type CommitMode = keyof typeof topics
 
 /** Reports the records per second of 16 producers in one process, each running one transaction at a time. */
 export const transactions: Suite = async ({ isQuick }) => {
   const [warmUpSeconds, seconds] = isQuick ? [1, 2] : [5, 8]
   const pairCount = isQuick ? 1 : 3
-  await using rivals = await startRivals(3)
-  const { ours, theirs } = rivals
+  await using clusters = await startClusterPair(3)
+  const { ours, theirs } = clusters
   for (const server of [ours, theirs])
     for (const topic of Object.values(topics))
       await createTopic(server, topic, { flush: 'interval', replicas: 3 })
-  const sluice = (ending: Ending) => async () => {
-    const isTransactional = ending === 'transaction'
+  const sluice = (mode: CommitMode) => async () => {
+    const isTransactional = mode === 'transaction'
     const { recordsPerSecond } = await runLoad({
       bootstrap: ours.bootstrap,
-      topic: topics[ending],
+      topic: topics[mode],
       work: { type: 'chunks', recordBytes, chunkCount, producerCount, isTransactional },
       warmUpSeconds,
       seconds,
@@ -37,14 +37,14 @@ export const transactions: Suite = async ({ isQuick }) => {
     })
     return recordsPerSecond
   }
-  const kafka = (ending: Ending) => async () => {
+  const kafka = (mode: CommitMode) => async () => {
     const counts = [producerCount, chunkCount, recordBytes, warmUpSeconds, seconds].map(String)
-    const args = [theirs.bootstrap, topics[ending], ending, ...counts]
+    const args = [theirs.bootstrap, topics[mode], mode, ...counts]
     return Number((await javaProgram('Transactions', args)).stdout)
   }
   const title = `${chunkCount} × 1 KiB, three replicas`
   return [
-    await byTurns(
+    await measureAlternating(
       {
         name: `transactions of ${title}, vs Kafka`,
         unit: 'rec/s',
@@ -54,7 +54,7 @@ export const transactions: Suite = async ({ isQuick }) => {
       },
       pairCount,
     ),
-    await byTurns(
+    await measureAlternating(
       {
         name: `transactions of ${title}, vs plain flushes`,
         unit: 'rec/s',

@@ -17,13 +17,13 @@ import { readCommitted, type TextTopic } from './committed-read.ts'
 export type Outcome = 'committed' | 'aborted' | 'unknown'
 
 /** Two producers run concurrently, each with its own transactional ID. */
-const clerks = ['clerk-1', 'clerk-2']
+const transactionalIds = ['clerk-1', 'clerk-2']
 const pauseMsMax = 500
 const amountMax = 100
 const abortShare = 0.1
 const transactionTimeoutMs = 10_000
 
-class ChangeOfMind extends Error {}
+class IntentionalAbort extends Error {}
 
 /** Runs the transfers. Each partition of the topic is one account. */
 export class Accounts {
@@ -35,11 +35,11 @@ export class Accounts {
   #closing = new AbortController()
   #working: Promise<unknown> = Promise.resolve()
 
-  constructor(client: Client, topic: TextTopic, by: { random: Random; clock: Clock }) {
+  constructor(client: Client, topic: TextTopic, deps: { random: Random; clock: Clock }) {
     this.#client = client
     this.#topic = topic
-    this.#random = by.random
-    this.#clock = by.clock
+    this.#random = deps.random
+    this.#clock = deps.clock
   }
 
   /** The number of attempted transfers. */
@@ -50,7 +50,9 @@ export class Accounts {
   /** Starts the producers. */
   open(): void {
     this.#closing = new AbortController()
-    this.#working = Promise.all(clerks.map(async (clerk) => this.#work(clerk)))
+    this.#working = Promise.all(
+      transactionalIds.map(async (transactionalId) => this.#runProducer(transactionalId)),
+    )
     this.#working.catch(() => undefined) // `close` rethrows the error.
   }
 
@@ -68,8 +70,8 @@ export class Accounts {
     return checkAccounts(entries, this.#outcomes)
   }
 
-  async #work(clerk: string): Promise<void> {
-    const producer = this.#client.producer({ transactionalId: clerk, transactionTimeoutMs })
+  async #runProducer(transactionalId: string): Promise<void> {
+    const producer = this.#client.producer({ transactionalId, transactionTimeoutMs })
     const { signal } = this.#closing
     while (!signal.aborted) {
       await this.#transfer(producer)
@@ -89,12 +91,12 @@ export class Accounts {
       await producer.transaction(async (tx) => {
         await tx.send(name, { partition: from, value: utf8(`${id} ${-amount}`) })
         await tx.send(name, { partition: to, value: utf8(`${id} ${amount}`) })
-        if (isAborted) throw new ChangeOfMind()
+        if (isAborted) throw new IntentionalAbort()
       })
       this.#outcomes.set(id, 'committed')
     } catch (cause) {
-      if (!(cause instanceof SluiceError || cause instanceof ChangeOfMind)) throw cause
-      if (cause instanceof ChangeOfMind || cause.outcome === 'refused')
+      if (!(cause instanceof SluiceError || cause instanceof IntentionalAbort)) throw cause
+      if (cause instanceof IntentionalAbort || cause.outcome === 'refused')
         this.#outcomes.set(id, 'aborted')
     }
   }
@@ -105,14 +107,14 @@ export function checkAccounts(
   entries: readonly string[],
   outcomes: ReadonlyMap<string, Outcome>,
 ): readonly Violation[] {
-  const sidesOf = new Map<string, number[]>()
+  const amountsById = new Map<string, number[]>()
   for (const entry of entries) {
     const [id = '', amount = ''] = entry.split(' ')
-    sidesOf.set(id, [...(sidesOf.get(id) ?? []), Number(amount)])
+    amountsById.set(id, [...(amountsById.get(id) ?? []), Number(amount)])
   }
   const violations: Violation[] = []
-  for (const [id, sides] of sidesOf) {
-    const sum = sides.reduce((total, amount) => total + amount, 0)
+  for (const [id, amounts] of amountsById) {
+    const sum = amounts.reduce((total, amount) => total + amount, 0)
     if (outcomes.get(id) === 'aborted')
       violations.push({ rule: 'L9', message: `${id} was aborted but is visible` })
     else if (sum !== 0)
@@ -120,11 +122,11 @@ export function checkAccounts(
         rule: 'T1',
         message: `the total is off by ${sum}: ${id} is only partly visible`,
       })
-    else if (sides.length > 2)
-      violations.push({ rule: 'L6', message: `${id} appears ${sides.length / 2} times` })
+    else if (amounts.length > 2)
+      violations.push({ rule: 'L6', message: `${id} appears ${amounts.length / 2} times` })
   }
   for (const [id, outcome] of outcomes)
-    if (outcome === 'committed' && !sidesOf.has(id))
+    if (outcome === 'committed' && !amountsById.has(id))
       violations.push({ rule: 'L1', message: `${id} was committed but is missing` })
   return violations
 }

@@ -4,7 +4,7 @@ import { type Client } from '../../../src/app/sdk/client.ts'
 import { type Until } from '../until.ts'
 
 const readMsMax = 60_000
-const markStart = 'mark '
+const sentinelPrefix = 'mark '
 
 /** A topic whose values are short strings. */
 export interface TextTopic {
@@ -21,12 +21,12 @@ export async function readCommitted(
   { name, partitionCount }: TextTopic,
   until: Until,
 ): Promise<readonly string[]> {
-  const mark = `${markStart}${performance.now()}`
+  const sentinel = `${sentinelPrefix}${performance.now()}`
   const missing = new Set(Array.from({ length: partitionCount }, (_, partition) => partition))
   const producer = client.producer({ deliveryTimeoutMs: 10_000 })
   for (const partition of missing)
     await until(`${name} accepts a sentinel in partition ${partition}`, readMsMax, async () =>
-      producer.send(name, { partition, value: utf8(mark) }),
+      producer.send(name, { partition, value: utf8(sentinel) }),
     )
   await producer.close()
   const found: string[] = []
@@ -34,8 +34,8 @@ export async function readCommitted(
   const reading = (async () => {
     for await (const { partition, value } of consumer.subscribe(name)) {
       const text = textOf(value ?? new Uint8Array())
-      if (text === mark) missing.delete(partition)
-      else if (missing.has(partition) && !text.startsWith(markStart)) found.push(text)
+      if (text === sentinel) missing.delete(partition)
+      else if (missing.has(partition) && !text.startsWith(sentinelPrefix)) found.push(text)
       if (missing.size === 0) return
     }
   })()

@@ -12,7 +12,7 @@ import { type Until, untilDone } from '../until.ts'
 import { Accounts } from './accounts.ts'
 import { readCommitted, type TextTopic } from './committed-read.ts'
 import { checkGroup } from './judge-group.ts'
-import { Members } from './members.ts'
+import { MemberPool } from './members.ts'
 import { QueueWorkers } from './queue-workers.ts'
 import { quietClient } from './quiet-client.ts'
 import { WordCount, wordCounts } from './word-count.ts'
@@ -21,34 +21,34 @@ const accounts: TextTopic = { name: 'accounts', partitionCount: 3 }
 const copies: TextTopic = { name: 'copies', partitionCount: 3 }
 /** A killed member keeps its partitions for 45 s, and its replacement then needs time to start. */
 const finishMsMax = 120_000
-const lookOptions = { timeoutMs: 5000 }
+const describeOptions = { timeoutMs: 5000 }
 const failuresMax = 20
 /** A word count instance lives longer than other members, because it is more expensive to start. */
 const wordCountLifetimeFactor = 2
 
 /** The topics that these clients need. */
-export const guestTopics: readonly TextTopic[] = [accounts, copies, wordCounts]
+export const auxiliaryTopics: readonly TextTopic[] = [accounts, copies, wordCounts]
 
-export class Guests {
+export class AuxiliaryClients {
   readonly #client: Client
   readonly #accounts: Accounts
-  readonly #readers: Members
-  readonly #copiers: Members
+  readonly #readers: MemberPool
+  readonly #copiers: MemberPool
   readonly #wordCount: WordCount
   /** Undefined if the cluster stays at the `metadata.version` of an older release, which has no share groups. */
   readonly #queue: QueueWorkers | undefined
   #copyCount = 0
 
   constructor(
-    { memberCount, memberLifeMs, strikes }: ChaosPlan,
-    way: ClientOptions,
+    { memberCount, memberLifeMs, steps }: ChaosPlan,
+    clientOptions: ClientOptions,
     { random, clock }: { readonly random: Random; readonly clock: Clock },
   ) {
-    this.#client = quietClient(way, 'guests')
+    this.#client = quietClient(clientOptions, 'guests')
     this.#accounts = new Accounts(this.#client, accounts, { random: random.fork('money'), clock })
-    const members = (group: string, copyTo?: string): Members =>
-      new Members({
-        way,
+    const members = (group: string, copyTo?: string): MemberPool =>
+      new MemberPool({
+        clientOptions,
         group,
         topic: workTopic,
         count: memberCount,
@@ -60,14 +60,14 @@ export class Guests {
     this.#readers = members('readers')
     this.#copiers = members('copiers', copies.name)
     this.#wordCount = new WordCount(this.#client, {
-      way,
+      clientOptions,
       count: 2,
       killEveryMs: wordCountLifetimeFactor * memberLifeMs,
       random: random.fork('words'),
       clock,
     })
-    const workers = { way, topic: workTopic, count: 2, killEveryMs: memberLifeMs, clock }
-    this.#queue = strikes.flat().some(({ kind }) => kind === 'upgrade')
+    const workers = { clientOptions, topic: workTopic, count: 2, killEveryMs: memberLifeMs, clock }
+    this.#queue = steps.flat().some(({ kind }) => kind === 'upgrade')
       ? undefined
       : new QueueWorkers(this.#client, { ...workers, random: random.fork('workers') })
   }
@@ -90,18 +90,18 @@ export class Guests {
 
   /** Waits until the groups have reached the end of every partition, and returns all violations. */
   async finish(ends: ReadonlyMap<number, number>, until: Until): Promise<readonly Violation[]> {
-    this.#readers.stay()
-    this.#copiers.stay()
-    const endOfAll = [...ends.values()].reduce((sum, end) => sum + end, 0)
+    this.#readers.stopKilling()
+    this.#copiers.stopKilling()
+    const totalRecords = [...ends.values()].reduce((sum, end) => sum + end, 0)
     // Query the cluster, because a member may be killed after a commit and before it reports that commit.
     await untilDone(until, {
-      what: `all ${endOfAll} records are processed`,
-      stillMsMax: finishMsMax,
-      look: async () => {
+      what: `all ${totalRecords} records are processed`,
+      stallMsMax: finishMsMax,
+      poll: async () => {
         this.#readers.throwFailure()
-        const { partitions } = await this.#client.admin.groups.describe('readers', lookOptions)
+        const { partitions } = await this.#client.admin.groups.describe('readers', describeOptions)
         const done = partitions.reduce((sum, { committed = 0 }) => sum + committed, 0)
-        return { done, of: endOfAll, found: true }
+        return { done, of: totalRecords, found: true }
       },
     })
     const positions = [...ends].flatMap(([partition, end]) =>
@@ -109,8 +109,8 @@ export class Guests {
     )
     const copied = await untilDone(until, {
       what: `all ${positions.length} records are copied`,
-      stillMsMax: finishMsMax,
-      look: async () => {
+      stallMsMax: finishMsMax,
+      poll: async () => {
         const found = await readCommitted(this.#client, copies, until)
         return { done: new Set(found).size, of: positions.length, found }
       },
@@ -136,14 +136,14 @@ export class Guests {
   async describeState(): Promise<unknown> {
     const { groups, transactions } = this.#client.admin
     const textOf = (cause: unknown): string => String(cause)
-    const listed = await transactions.list({}, lookOptions).catch(textOf)
+    const listed = await transactions.list({}, describeOptions).catch(textOf)
     const failures = [...this.#readers.events, ...this.#copiers.events].filter(
       ({ type }) => type === 'failed',
     )
     return {
       groups: await Promise.all(
         ['readers', 'copiers', 'word-count', 'workers'].map(async (group) =>
-          groups.describe(group, lookOptions).catch(textOf),
+          groups.describe(group, describeOptions).catch(textOf),
         ),
       ),
       transactions:
@@ -151,7 +151,7 @@ export class Guests {
           ? listed
           : await Promise.all(
               listed.map(async ({ transactionalId }) =>
-                transactions.describe(transactionalId, lookOptions).catch(textOf),
+                transactions.describe(transactionalId, describeOptions).catch(textOf),
               ),
             ),
       failures: failures.slice(-failuresMax),

@@ -9,12 +9,12 @@ import { utf8 } from '../../../src/base/bytes.ts'
 import { SluiceError } from '../../../src/engine/client/errors.ts'
 import { type GroupConsumer } from '../../../src/engine/client/group/group-consumer.ts'
 import { type MemberEvent } from './judge-group.ts'
-import { type MemberStart } from './members.ts'
+import { type MemberConfig } from './members.ts'
 import { quietClient } from './quiet-client.ts'
 
-const { way, group, topic, name, copyTo } = workerData as MemberStart
+const { clientOptions, group, topic, name, copyTo } = workerData as MemberConfig
 const assignedAtMs = new Map<number, number>()
-const client = quietClient(way, name)
+const client = quietClient(clientOptions, name)
 const consumer = client.consumer({
   group,
   from: 'beginning',

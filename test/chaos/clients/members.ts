@@ -8,13 +8,13 @@ import { type Clock } from '../../../src/engine/ports/clock.ts'
 import { sleep } from '../../../src/engine/runtime/sleep.ts'
 import { type MemberEvent } from './judge-group.ts'
 
-const plainMember = new URL('member.ts', import.meta.url)
+const defaultProgram = new URL('member.ts', import.meta.url)
 /** The compile cache reduces a member's startup from 1.5 s to 0.6 s of CPU time. */
 const env = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env }
 
 /** Passed to a member as `workerData`. */
-export interface MemberStart {
-  readonly way: ClientOptions
+export interface MemberConfig {
+  readonly clientOptions: ClientOptions
   readonly group: string
   readonly topic: string
   /** The member's client ID and transactional ID. Its replacement uses the same name. */
@@ -22,7 +22,7 @@ export interface MemberStart {
   readonly copyTo?: string
 }
 
-export interface MembersOptions extends Omit<MemberStart, 'name'> {
+export interface MemberPoolOptions extends Omit<MemberConfig, 'name'> {
   /** The module that each member runs, with a `MemberConfig`. Default: `member.ts`. */
   readonly program?: URL
   readonly count: number
@@ -32,17 +32,17 @@ export interface MembersOptions extends Omit<MemberStart, 'name'> {
   readonly clock: Clock
 }
 
-export class Members {
+export class MemberPool {
   /** The events of all members, in order of arrival. */
   readonly events: MemberEvent[] = []
-  readonly #options: MembersOptions
+  readonly #options: MemberPoolOptions
   readonly #workers = new Map<number, Worker>()
   readonly #stopping = new AbortController()
   #killedCount = 0
   #isClosed = false
   #failure: { readonly cause: unknown } | undefined
 
-  constructor(options: MembersOptions) {
+  constructor(options: MemberPoolOptions) {
     this.#options = options
   }
 
@@ -66,7 +66,7 @@ export class Members {
   }
 
   /** Leaves the current members running. */
-  stay(): void {
+  stopKilling(): void {
     this.#stopping.abort()
   }
 
@@ -77,22 +77,22 @@ export class Members {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.stay()
+    this.stopKilling()
     await Promise.all([...this.#workers.values()].map(async (worker) => worker.terminate()))
   }
 
   #start(slot: number): void {
     if (this.#isClosed) return // The pool was closed while the previous member was being killed.
-    const { way, group, topic, copyTo, program = plainMember } = this.#options
+    const { clientOptions, group, topic, copyTo, program = defaultProgram } = this.#options
     const name = `${group}-${slot}`
-    const start: MemberStart = {
-      way,
+    const config: MemberConfig = {
+      clientOptions,
       group,
       topic,
       name,
       ...(copyTo !== undefined && { copyTo }),
     }
-    const worker = new Worker(program, { workerData: start, env })
+    const worker = new Worker(program, { workerData: config, env })
     worker.on('message', (event: MemberEvent) => this.events.push(event))
     worker.on('error', (cause) => {
       this.#failure ??= { cause }

@@ -5,26 +5,26 @@ import { describeRoles, workTopic } from '../roles.ts'
 import { type Until } from '../until.ts'
 
 const replicaCount = 3
-const beginMsMax = 60_000
+const startMsMax = 60_000
 const timeoutMs = 5000
 
 /** A reassignment in progress. */
-export interface Move {
+export interface Reassignment {
   readonly partition: number
   readonly replicas: readonly number[]
 }
 
 /** Reassigns a random partition to random brokers. Returns undefined if every broker already hosts every partition. */
-export async function beginMove(
+export async function startReassignment(
   { admin }: Client,
   until: Until,
-  by: {
+  options: {
     readonly brokers: readonly number[]
     readonly partitionCount: number
     readonly random: Random
   },
-): Promise<Move | undefined> {
-  const { brokers, partitionCount, random } = by
+): Promise<Reassignment | undefined> {
+  const { brokers, partitionCount, random } = options
   if (brokers.length <= replicaCount) return undefined
   const partition = random.below(partitionCount)
   const drawn = brokers.map((id) => ({ id, key: random.next() }))
@@ -32,18 +32,18 @@ export async function beginMove(
     .toSorted((left, right) => left.key - right.key)
     .slice(0, replicaCount)
     .map(({ id }) => id)
-  return until(`the reassignment of partition ${partition} starts`, beginMsMax, async () => {
+  return until(`the reassignment of partition ${partition} starts`, startMsMax, async () => {
     const request = { topic: workTopic, partition, replicas }
-    const [moved] = await admin.reassignments.start([request], { timeoutMs })
-    return moved?.error === undefined ? { partition, replicas } : undefined
+    const [result] = await admin.reassignments.start([request], { timeoutMs })
+    return result?.error === undefined ? { partition, replicas } : undefined
   })
 }
 
 /** Waits until the partition's replicas are exactly the target replicas. */
-export async function endMove(
+export async function awaitReassignment(
   client: Client,
   until: Until,
-  { partition, replicas, limitMs }: Move & { readonly limitMs: number },
+  { partition, replicas, limitMs }: Reassignment & { readonly limitMs: number },
 ): Promise<string> {
   const replicaList = replicas.join(', ')
   return until(`partition ${partition} is reassigned to ${replicaList}`, limitMs, async () => {

@@ -6,14 +6,14 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { setTimeout as pause } from 'node:timers/promises'
 import { SluiceError } from '../../../src/engine/client/errors.ts'
 import { type MemberEvent } from './judge-group.ts'
-import { type MemberStart } from './members.ts'
+import { type MemberConfig } from './members.ts'
 import { quietClient } from './quiet-client.ts'
 
 /** The first attempt fails for every offset that is a multiple of this number. */
 const failingEvery = 50
 
-const { way, group, topic, name } = workerData as MemberStart
-const queue = quietClient(way, name).queue(topic, { group })
+const { clientOptions, group, topic, name } = workerData as MemberConfig
+const queue = quietClient(clientOptions, name).queue(topic, { group })
 for (;;) {
   try {
     await queue.run(

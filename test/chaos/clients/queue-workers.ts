@@ -5,31 +5,31 @@ import { sleep } from '../../../src/engine/runtime/sleep.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
 import { type Until, untilDone } from '../until.ts'
 import { type MemberEvent } from './judge-group.ts'
-import { Members, type MembersOptions } from './members.ts'
+import { MemberPool, type MemberPoolOptions } from './members.ts'
 
 const group = 'workers'
 const program = new URL('queue-worker.ts', import.meta.url)
-const lookMs = 500
+const pollMs = 500
 const finishMsMax = 60_000
 
 /** One observation of a share partition's start offset: the cluster considers all earlier records complete. */
-export interface DoneTo {
+export interface StartOffset {
   readonly partition: number
   readonly offset: number
 }
 
 export class QueueWorkers {
   readonly #client: Client
-  readonly #members: Members
-  readonly #clock: MembersOptions['clock']
-  readonly #looks: DoneTo[] = []
-  readonly #staying = new AbortController()
+  readonly #members: MemberPool
+  readonly #clock: MemberPoolOptions['clock']
+  readonly #observations: StartOffset[] = []
+  readonly #stopping = new AbortController()
   #watching: Promise<void> = Promise.resolve()
 
-  constructor(client: Client, options: Omit<MembersOptions, 'group' | 'program'>) {
+  constructor(client: Client, options: Omit<MemberPoolOptions, 'group' | 'program'>) {
     this.#client = client
     this.#clock = options.clock
-    this.#members = new Members({ ...options, group, program })
+    this.#members = new MemberPool({ ...options, group, program })
   }
 
   get killedCount(): number {
@@ -49,46 +49,46 @@ export class QueueWorkers {
 
   /** Waits until the group has completed all partitions, and returns the violations. */
   async finish(ends: ReadonlyMap<number, number>, until: Until): Promise<readonly Violation[]> {
-    this.#members.stay()
-    this.#staying.abort()
+    this.#members.stopKilling()
+    this.#stopping.abort()
     await this.#watching
     const of = [...ends.values()].reduce((sum, end) => sum + end, 0)
     await untilDone(until, {
       what: `the queue workers have completed all ${of} records`,
-      stillMsMax: finishMsMax,
-      look: async () => {
+      stallMsMax: finishMsMax,
+      poll: async () => {
         this.#members.throwFailure()
-        const done = (await this.#look()).reduce((sum, { offset }) => sum + offset, 0)
+        const done = (await this.#pollStartOffsets()).reduce((sum, { offset }) => sum + offset, 0)
         return { done, of, found: true }
       },
     })
     // A terminated thread has delivered all its messages.
     await this.#members.close()
-    return checkQueue(this.#members.events, this.#looks)
+    return checkQueue(this.#members.events, this.#observations)
   }
 
   async close(): Promise<void> {
-    this.#staying.abort()
+    this.#stopping.abort()
     await Promise.all([this.#members.close(), this.#watching])
   }
 
   async #watch(): Promise<void> {
-    const { signal } = this.#staying
+    const { signal } = this.#stopping
     while (!signal.aborted) {
-      await this.#look().catch((cause: unknown) => {
+      await this.#pollStartOffsets().catch((cause: unknown) => {
         if (!(cause instanceof SluiceError)) throw cause
       })
-      await sleep(this.#clock, lookMs, signal)
+      await sleep(this.#clock, pollMs, signal)
     }
   }
 
-  async #look(): Promise<readonly DoneTo[]> {
+  async #pollStartOffsets(): Promise<readonly StartOffset[]> {
     const { partitions } = await this.#client.admin.groups.describe(group, { timeoutMs: 5000 })
     const seen = partitions.map(({ partition, committed = 0 }) => ({
       partition,
       offset: committed,
     }))
-    this.#looks.push(...seen)
+    this.#observations.push(...seen)
     return seen
   }
 }
@@ -96,20 +96,20 @@ export class QueueWorkers {
 /** Checks `Q1`, that a start offset never decreases, and `Q2`, that every record below it was processed. */
 export function checkQueue(
   events: readonly MemberEvent[],
-  looks: readonly DoneTo[],
+  observations: readonly StartOffset[],
 ): readonly Violation[] {
   const violations: Violation[] = []
-  const doneTo = new Map<number, number>()
-  for (const { partition, offset } of looks) {
-    const before = doneTo.get(partition) ?? 0
+  const startOffsets = new Map<number, number>()
+  for (const { partition, offset } of observations) {
+    const before = startOffsets.get(partition) ?? 0
     const message = `the start offset of partition ${partition} went back from ${before} to ${offset}`
     if (offset < before) violations.push({ rule: 'Q1', message })
-    else doneTo.set(partition, offset)
+    else startOffsets.set(partition, offset)
   }
   const handled = new Set(
     events.flatMap((event) => (event.type === 'handled' ? `${event.partition}@${event.from}` : [])),
   )
-  for (const [partition, end] of doneTo) {
+  for (const [partition, end] of startOffsets) {
     const positions = Array.from({ length: end }, (_, offset) => `${partition}@${offset}`)
     const lost = positions.find((position) => !handled.has(position))
     if (lost !== undefined) violations.push({ rule: 'Q2', message: `no worker handled ${lost}` })

@@ -5,9 +5,9 @@
 import { type Client } from '../../../src/app/sdk/client.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
 import { workTopic } from '../roles.ts'
-import { LateError, type Until, untilDone } from '../until.ts'
+import { DeadlineError, type Until, untilDone } from '../until.ts'
 import { readCommitted, type TextTopic } from './committed-read.ts'
-import { Members, type MembersOptions } from './members.ts'
+import { MemberPool, type MemberPoolOptions } from './members.ts'
 import { readToEnds } from './read-to-ends.ts'
 
 /** The output topic. It receives a value such as `p0 17` each time a count increases. */
@@ -26,12 +26,12 @@ export function wordsOf(value: string): readonly string[] {
 /** The application's instances, each in a worker thread that can be killed. */
 export class WordCount {
   readonly #client: Client
-  readonly #members: Members
+  readonly #members: MemberPool
   #wordCount = 0
 
-  constructor(client: Client, options: Omit<MembersOptions, 'group' | 'topic' | 'program'>) {
+  constructor(client: Client, options: Omit<MemberPoolOptions, 'group' | 'topic' | 'program'>) {
     this.#client = client
-    this.#members = new Members({ ...options, group: 'word-count', topic: workTopic, program })
+    this.#members = new MemberPool({ ...options, group: 'word-count', topic: workTopic, program })
   }
 
   get killedCount(): number {
@@ -50,10 +50,10 @@ export class WordCount {
 
   /** Waits until every word is counted, and checks the counts. The producers of the work topic must have stopped. */
   async finish(until: Until): Promise<readonly Violation[]> {
-    this.#members.stay()
+    this.#members.stopKilling()
     let counts: readonly string[] = []
     let words: readonly string[] = []
-    const look = async (): Promise<{
+    const poll = async (): Promise<{
       readonly done: number
       readonly of: number
       readonly found: true
@@ -65,14 +65,14 @@ export class WordCount {
       return { done: counts.length, of: words.length, found: true }
     }
     try {
-      await untilDone(until, { what: 'every word is counted', stillMsMax: finishMsMax, look })
+      await untilDone(until, { what: 'every word is counted', stallMsMax: finishMsMax, poll })
     } catch (cause) {
-      if (!(cause instanceof LateError)) throw cause
+      if (!(cause instanceof DeadlineError)) throw cause
       const message = `the word count made no progress for ${finishMsMax / 1000} s: ${counts.length} of ${words.length} words are counted`
-      return [{ rule: 'liveness', message }, ...checkCounts(counts, words, { isWhole: false })]
+      return [{ rule: 'liveness', message }, ...checkCounts(counts, words, { isComplete: false })]
     }
     this.#wordCount = words.length
-    return checkCounts(counts, words, { isWhole: true })
+    return checkCounts(counts, words, { isComplete: true })
   }
 
   async close(): Promise<void> {
@@ -97,10 +97,10 @@ export class WordCount {
 export function checkCounts(
   counts: readonly string[],
   words: readonly string[],
-  { isWhole }: { readonly isWhole: boolean },
+  { isComplete }: { readonly isComplete: boolean },
 ): readonly Violation[] {
   const violations: Violation[] = []
-  const broken = (message: string): void => {
+  const violate = (message: string): void => {
     violations.push({ rule: 'T4', message })
   }
   const counted = new Map<string, number>()
@@ -108,15 +108,15 @@ export function checkCounts(
     const [word = '', count = ''] = text.split(' ')
     const before = counted.get(word) ?? 0
     if (Number(count) !== before + 1)
-      broken(`the count of the word '${word}' went from ${before} to ${count}`)
+      violate(`the count of the word '${word}' went from ${before} to ${count}`)
     counted.set(word, Number(count))
   }
-  const there = new Map<string, number>()
-  for (const word of words) there.set(word, (there.get(word) ?? 0) + 1)
-  for (const word of new Set([...counted.keys(), ...there.keys()])) {
-    const [count, real] = [counted.get(word) ?? 0, there.get(word) ?? 0]
-    if (count > real || (isWhole && count < real))
-      broken(`the word '${word}' occurs ${real} times, but its committed count is ${count}`)
+  const occurrences = new Map<string, number>()
+  for (const word of words) occurrences.set(word, (occurrences.get(word) ?? 0) + 1)
+  for (const word of new Set([...counted.keys(), ...occurrences.keys()])) {
+    const [count, expected] = [counted.get(word) ?? 0, occurrences.get(word) ?? 0]
+    if (count > expected || (isComplete && count < expected))
+      violate(`the word '${word}' occurs ${expected} times, but its committed count is ${count}`)
   }
   return violations
 }

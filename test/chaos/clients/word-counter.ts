@@ -5,11 +5,11 @@ import { workerData } from 'node:worker_threads'
 import { setTimeout as pause } from 'node:timers/promises'
 import { serde, StreamsApp, StreamsBuilder, topic } from '../../../src/app/streams/index.ts'
 import { SluiceError } from '../../../src/engine/client/errors.ts'
-import { type MemberStart } from './members.ts'
+import { type MemberConfig } from './members.ts'
 import { quietClient } from './quiet-client.ts'
 import { wordCounts, wordsOf } from './word-count.ts'
 
-const { way, group, topic: input, name } = workerData as MemberStart
+const { clientOptions, group, topic: input, name } = workerData as MemberConfig
 const builder = new StreamsBuilder()
 builder
   .stream(topic(input, { value: serde.string }))
@@ -20,7 +20,7 @@ builder
   .mapValues((count, word) => `${word} ${count}`, { value: serde.string })
   .to(topic(wordCounts.name, { key: serde.string, value: serde.string }))
 const topology = builder.build()
-const client = quietClient(way, name)
+const client = quietClient(clientOptions, name)
 for (;;) {
   const app = new StreamsApp(client, topology, {
     applicationId: group,

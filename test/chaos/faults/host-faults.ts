@@ -1,5 +1,5 @@
 /** Faults of a node's host: a full disk and a jump of the wall clock. */
-import { type Stage } from '../stage/stage.ts'
+import { type ChaosCluster } from '../stage/stage.ts'
 import { until } from '../until.ts'
 import { type Fault } from './fault.ts'
 
@@ -10,35 +10,35 @@ const toleranceMs = 20_000
 const jumpSeenMsMax = 60_000
 
 /** Fills a broker's disk. */
-export const fullDisk: Fault = async (stage, { ids }) => {
-  const releases = await Promise.all(ids.map(async (id) => stage.fillDisk(id)))
+export const fullDisk: Fault = async (cluster, { ids }) => {
+  const releases = await Promise.all(ids.map(async (id) => cluster.fillDisk(id)))
   return {
-    isSilencing: false,
+    forcesFailover: false,
     heal: async () => {
-      await Promise.all(releases.map(async (giveBack) => giveBack()))
+      await Promise.all(releases.map(async (release) => release()))
       return `the disk of ${ids.join(', ')} was full`
     },
   }
 }
 
 /** Moves the wall clock forward or back by up to 50 minutes. No guarantee may depend on the wall clock. */
-export const clockJump: Fault = async (stage, { ids, choice }) => {
+export const clockJump: Fault = async (cluster, { ids, choice }) => {
   const aheadMs = Math.round((choice - 0.5) * 2 * jumpMsMax)
-  await Promise.all(ids.map(async (id) => jump(stage, id, aheadMs)))
+  await Promise.all(ids.map(async (id) => jump(cluster, id, aheadMs)))
   return {
-    isSilencing: false,
+    forcesFailover: false,
     heal: async () => {
-      await Promise.all(ids.map(async (id) => stage.setClock(id, 0)))
+      await Promise.all(ids.map(async (id) => cluster.setClock(id, 0)))
       return `the clock of ${ids.join(', ')} was ${Math.round(aheadMs / 1000)} s ahead`
     },
   }
 }
 
 /** Resolves when the node reports the new time. It rereads its clock file once per second. */
-async function jump(stage: Stage, id: number, aheadMs: number): Promise<void> {
-  await stage.setClock(id, aheadMs)
+async function jump(cluster: ChaosCluster, id: number, aheadMs: number): Promise<void> {
+  await cluster.setClock(id, aheadMs)
   await until(`the clock of ${id} jumps by ${aheadMs} ms`, jumpSeenMsMax, async () => {
-    const isAheadMs = (await stage.wallMs(id)) - Date.now()
-    return Math.abs(isAheadMs - aheadMs) < toleranceMs ? true : undefined
+    const actualAheadMs = (await cluster.wallMs(id)) - Date.now()
+    return Math.abs(actualAheadMs - aheadMs) < toleranceMs ? true : undefined
   })
 }

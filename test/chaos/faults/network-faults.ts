@@ -1,16 +1,16 @@
 /** Faults of the network between nodes. Clients can always reach every node. */
 import { type Impairment, type Link } from '../stage/network.ts'
-import { type Stage } from '../stage/stage.ts'
-import { type Fault, mustBe } from './fault.ts'
+import { type ChaosCluster } from '../stage/stage.ts'
+import { type Fault, assertEffect } from './fault.ts'
 
 const lossShare = 0.3
 const delayMsMax = 150
 const slowBytesPerS = 16_000
 
 /** Partitions the target nodes from the others in both directions. */
-export const cut: Fault = impaired({ type: 'drop' }, { isSilencing: true }, (stage, ids) => [
-  ...linksInto(stage, ids),
-  ...linksOutOf(stage, ids),
+export const cut: Fault = impaired({ type: 'drop' }, { isSilencing: true }, (cluster, ids) => [
+  ...linksInto(cluster, ids),
+  ...linksOutOf(cluster, ids),
 ])
 
 /** Drops only the packets sent to the target nodes. */
@@ -20,11 +20,11 @@ export const cutIn: Fault = impaired({ type: 'drop' }, { isSilencing: false }, l
 export const cutOut: Fault = impaired({ type: 'drop' }, { isSilencing: false }, linksOutOf)
 
 /** Lets each node reach only its two neighbors. With three nodes, the first and the last cannot reach each other. */
-export const ring: Fault = impaired({ type: 'drop' }, { isSilencing: false }, (stage) => {
-  const ids = stage.nodes.map(({ id }) => id)
+export const ring: Fault = impaired({ type: 'drop' }, { isSilencing: false }, (cluster) => {
+  const ids = cluster.nodes.map(({ id }) => id)
   const areNeighbours = (left: number, right: number): boolean => {
-    const apart = Math.abs(ids.indexOf(left) - ids.indexOf(right))
-    return apart === 1 || (ids.length > 3 && apart === ids.length - 1)
+    const distance = Math.abs(ids.indexOf(left) - ids.indexOf(right))
+    return distance === 1 || (ids.length > 3 && distance === ids.length - 1)
   }
   return linksBetween(ids, ids).filter(({ from, to }) => !areNeighbours(from, to))
 })
@@ -33,20 +33,20 @@ export const ring: Fault = impaired({ type: 'drop' }, { isSilencing: false }, (s
 export const loss: Fault = impaired(
   { type: 'loss', share: lossShare },
   { isSilencing: false },
-  (stage, ids) => [...linksInto(stage, ids), ...linksOutOf(stage, ids)],
+  (cluster, ids) => [...linksInto(cluster, ids), ...linksOutOf(cluster, ids)],
 )
 
 /** Resets existing and new connections. */
-export const reset: Fault = impaired({ type: 'reset' }, { isSilencing: false }, (stage, ids) => [
-  ...linksInto(stage, ids),
-  ...linksOutOf(stage, ids),
+export const reset: Fault = impaired({ type: 'reset' }, { isSilencing: false }, (cluster, ids) => [
+  ...linksInto(cluster, ids),
+  ...linksOutOf(cluster, ids),
 ])
 
 /** Delays each chunk of data by a random time. */
 export const delay: Fault = impaired(
   { type: 'delay', ms: delayMsMax / 2 },
   { isSilencing: false },
-  (stage, ids) => [...linksInto(stage, ids), ...linksOutOf(stage, ids)],
+  (cluster, ids) => [...linksInto(cluster, ids), ...linksOutOf(cluster, ids)],
 )
 
 /** Limits the outgoing bandwidth of the target nodes. */
@@ -57,34 +57,34 @@ export const slow: Fault = impaired(
 )
 
 function impaired(
-  how: Impairment,
-  { isSilencing }: { readonly isSilencing: boolean },
-  linksOf: (stage: Stage, ids: readonly number[]) => readonly Link[],
+  impairment: Impairment,
+  { isSilencing: forcesFailover }: { readonly isSilencing: boolean },
+  linksOf: (cluster: ChaosCluster, ids: readonly number[]) => readonly Link[],
 ): Fault {
-  return async (stage, { ids }) => {
-    const undo = await stage.network.impair(linksOf(stage, ids), how)
+  return async (cluster, { ids }) => {
+    const undo = await cluster.network.impair(linksOf(cluster, ids), impairment)
     return {
-      isSilencing,
+      forcesFailover,
       heal: async () => {
         const hitCount = await undo()
-        mustBe(hitCount > 0, `${how.type} affects at least one packet`)
-        return `${how.type} affected ${hitCount} packets`
+        assertEffect(hitCount > 0, `${impairment.type} affects at least one packet`)
+        return `${impairment.type} affected ${hitCount} packets`
       },
     }
   }
 }
 
 /** The links from all other nodes to these nodes. If all nodes are targets, the links between every pair. */
-function linksInto(stage: Stage, ids: readonly number[]): readonly Link[] {
-  return linksBetween(othersThan(stage, ids), ids)
+function linksInto(cluster: ChaosCluster, ids: readonly number[]): readonly Link[] {
+  return linksBetween(othersThan(cluster, ids), ids)
 }
 
-function linksOutOf(stage: Stage, ids: readonly number[]): readonly Link[] {
-  return linksBetween(ids, othersThan(stage, ids))
+function linksOutOf(cluster: ChaosCluster, ids: readonly number[]): readonly Link[] {
+  return linksBetween(ids, othersThan(cluster, ids))
 }
 
-function othersThan(stage: Stage, ids: readonly number[]): readonly number[] {
-  const all = stage.nodes.map(({ id }) => id)
+function othersThan(cluster: ChaosCluster, ids: readonly number[]): readonly number[] {
+  const all = cluster.nodes.map(({ id }) => id)
   return ids.length === all.length ? all : all.filter((id) => !ids.includes(id))
 }
 

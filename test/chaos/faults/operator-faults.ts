@@ -9,31 +9,31 @@ import { metadataVersionMax } from '../../../src/core/metadata/features.ts'
 import { quietClient } from '../clients/quiet-client.ts'
 import { reauthMsMax, password } from '../stage/lock.ts'
 import { type Until } from '../until.ts'
-import { type Fault, mustBe } from './fault.ts'
+import { type Fault, assertEffect } from './fault.ts'
 
-export interface Operator {
+export interface OperatorDeps {
   readonly client: Client
   readonly until: Until
-  readonly isWhole: () => Promise<unknown>
+  readonly untilHealthy: () => Promise<unknown>
 }
 
 const limitMs = 30_000
 const timeoutMs = 5000
 
 /** Rotates the certificate of all nodes, and kills one node to force new connections between it and the others. */
-export function renewal({ until }: Operator): Fault {
-  return async (stage, { ids, choice }) => {
-    const lock = present(stage.lock, 'the security configuration of a run with renewals')
+export function renewal({ until }: OperatorDeps): Fault {
+  return async (cluster, { ids, choice }) => {
+    const security = present(cluster.security, 'the security configuration of a run with renewals')
     const id = oneOf(ids, choice)
-    const fingerprint = await lock.renew()
-    await stage.kill(id)
+    const fingerprint = await security.renew()
+    await cluster.kill(id)
     return {
-      isSilencing: false,
+      forcesFailover: false,
       heal: async () => {
-        await stage.start(id)
-        for (const address of stage.bootstrap.split(','))
+        await cluster.start(id)
+        for (const address of cluster.bootstrap.split(','))
           await until(`${address} presents the new certificate`, limitMs, async () =>
-            (await shownAt(address, lock.trusted())) === fingerprint ? true : undefined,
+            (await fingerprintAt(address, security.caBundle())) === fingerprint ? true : undefined,
           )
         return `every broker presents the new certificate, and node ${id} restarted`
       },
@@ -45,19 +45,22 @@ export function renewal({ until }: Operator): Fault {
  * Removes an active user while one broker is down. After its restart, that broker must never authenticate the user,
  * even though its metadata is stale.
  */
-export function withdrawal({ client: { admin }, until }: Operator): Fault {
+export function withdrawal({ client: { admin }, until }: OperatorDeps): Fault {
   let count = 0
-  return async (stage, { choice }) => {
-    const lock = present(stage.lock, 'the security configuration of a run with withdrawals')
+  return async (cluster, { choice }) => {
+    const security = present(
+      cluster.security,
+      'the security configuration of a run with withdrawals',
+    )
     const name = `guest-${(count += 1)}`
-    const addresses = stage.bootstrap.split(',')
+    const addresses = cluster.bootstrap.split(',')
     const id = oneOf(
-      stage.nodes.filter(({ isBroker }) => isBroker),
+      cluster.nodes.filter(({ isBroker }) => isBroker),
       choice,
     ).id
-    const isLetIn = async (bootstrap: string): Promise<boolean> => {
-      await using client = quietClient(lock.wayOf(bootstrap, name), name)
-      return await isServed(client)
+    const canAuthenticate = async (bootstrap: string): Promise<boolean> => {
+      await using client = quietClient(security.clientOptions(bootstrap, name), name)
+      return await isAuthenticated(client)
     }
     await until(`${name} is created`, limitMs, async () =>
       admin.users.set(name, password).then(() => true),
@@ -66,30 +69,34 @@ export function withdrawal({ client: { admin }, until }: Operator): Fault {
       await until(
         `${address} authenticates ${name}`,
         limitMs,
-        async () => (await isLetIn(address)) || undefined,
+        async () => (await canAuthenticate(address)) || undefined,
       )
-    const guest = quietClient(lock.wayOf(stage.bootstrap, name), name)
-    await until(`${name} is connected`, limitMs, async () => (await isServed(guest)) || undefined)
-    await stage.kill(id)
+    const userClient = quietClient(security.clientOptions(cluster.bootstrap, name), name)
+    await until(
+      `${name} is connected`,
+      limitMs,
+      async () => (await isAuthenticated(userClient)) || undefined,
+    )
+    await cluster.kill(id)
     await until(`${name} is removed`, limitMs, async () => {
       if ((await admin.users.list({ timeoutMs })).every((user) => user.name !== name)) return true
       await admin.users.remove(name, { timeoutMs })
       return undefined
     })
     return {
-      isSilencing: false,
+      forcesFailover: false,
       heal: async () => {
-        await stage.start(id)
+        await cluster.start(id)
         try {
-          const first = await until(`broker ${id} responds to ${name}`, limitMs, async () =>
-            isLetIn(addresses[id - 1] ?? ''),
+          const isAccepted = await until(`broker ${id} responds to ${name}`, limitMs, async () =>
+            canAuthenticate(addresses[id - 1] ?? ''),
           )
-          mustBe(!first, `broker ${id} rejects ${name} after its restart`)
+          assertEffect(!isAccepted, `broker ${id} rejects ${name} after its restart`)
           await until(`the session of ${name} expires`, reauthMsMax + limitMs, async () =>
-            (await isServed(guest)) ? undefined : true,
+            (await isAuthenticated(userClient)) ? undefined : true,
           )
         } finally {
-          await guest.close()
+          await userClient.close()
         }
         return `${name} is rejected, also by broker ${id}, which was down during the removal`
       },
@@ -101,10 +108,10 @@ export function withdrawal({ client: { admin }, until }: Operator): Fault {
  * Downgrades a node to the last release, waits for a healthy cluster and stops the node. Healing starts it with the
  * current version.
  */
-export function upgrade({ client: { admin }, until, isWhole }: Operator): Fault {
-  return async (stage, { ids, choice }) => {
+export function upgrade({ client: { admin }, until, untilHealthy }: OperatorDeps): Fault {
+  return async (cluster, { ids, choice }) => {
     const id = oneOf(ids, choice)
-    const isBroker = stage.nodes.some((node) => node.id === id && node.isBroker)
+    const isBroker = cluster.nodes.some((node) => node.id === id && node.isBroker)
     /** The highest `metadata.version` that the node reports as supported, if any. */
     const reportedMaxVersion = async (): Promise<number | undefined> =>
       isBroker
@@ -113,19 +120,19 @@ export function upgrade({ client: { admin }, until, isWhole }: Operator): Fault 
           )?.max
         : (await admin.describeQuorum({ timeoutMs })).voters.find(({ nodeId }) => nodeId === id)
             ?.metadataVersionMax
-    await stage.stop(id)
-    await stage.setVersion(id, 'released')
-    await stage.start(id)
+    await cluster.stop(id)
+    await cluster.setVersion(id, 'released')
+    await cluster.start(id)
     await until(`node ${id} runs the last release`, limitMs, async () =>
       (await reportedMaxVersion()) === metadataVersionMax ? undefined : true,
     )
-    await isWhole()
-    await stage.stop(id)
-    await stage.setVersion(id, 'this')
+    await untilHealthy()
+    await cluster.stop(id)
+    await cluster.setVersion(id, 'this')
     return {
-      isSilencing: true,
+      forcesFailover: true,
       heal: async () => {
-        await stage.start(id)
+        await cluster.start(id)
         return `node ${id} ran the last release, and was upgraded`
       },
     }
@@ -137,7 +144,7 @@ function oneOf<T>(all: readonly T[], choice: number): T {
 }
 
 /** Returns false if authentication fails. Rethrows any other error. */
-async function isServed({ admin }: Client): Promise<boolean> {
+async function isAuthenticated({ admin }: Client): Promise<boolean> {
   try {
     await admin.describeFeatures({ timeoutMs })
     return true
@@ -148,7 +155,7 @@ async function isServed({ admin }: Client): Promise<boolean> {
 }
 
 /** Returns the fingerprint of the certificate at an address, or undefined if the TLS handshake fails. */
-async function shownAt(address: string, ca: string): Promise<string | undefined> {
+async function fingerprintAt(address: string, ca: string): Promise<string | undefined> {
   const [host = '', port] = address.split(':')
   const socket = connect({ host, port: Number(port), ca })
   try {

@@ -1,111 +1,122 @@
 /** Faults of node processes: kills, freezes, graceful restarts and wiped disks. */
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Stage } from '../stage/stage.ts'
-import { type Fault, mustBe, type Struck } from './fault.ts'
+import { type ChaosCluster } from '../stage/stage.ts'
+import { type Fault, assertEffect, type ActiveFault } from './fault.ts'
 
 /** Kills all target nodes at once with SIGKILL. */
-export const kill: Fault = async (stage, { ids }) => {
-  const before = await incarnationsOf(stage, ids)
-  await all(ids, async (id) => stage.kill(id))
-  for (const id of ids) mustBe((await stage.look(id)).state === 'gone', `node ${id} is killed`)
+export const kill: Fault = async (cluster, { ids }) => {
+  const before = await incarnationsOf(cluster, ids)
+  await forEachNode(ids, async (id) => cluster.kill(id))
+  for (const id of ids)
+    assertEffect((await cluster.status(id)).state === 'gone', `node ${id} is killed`)
   return {
-    isSilencing: true,
+    forcesFailover: true,
     heal: async () => {
-      await all(ids, async (id) => stage.start(id))
-      return expectRestarted(stage, ids, before)
+      await forEachNode(ids, async (id) => cluster.start(id))
+      return expectRestarted(cluster, ids, before)
     },
   }
 }
 
 /** Stops the target nodes with SIGTERM. Healing restarts them. */
-export const restart: Fault = async (stage, { ids }) => {
-  const before = await incarnationsOf(stage, ids)
-  await all(ids, async (id) => stage.stop(id))
+export const restart: Fault = async (cluster, { ids }) => {
+  const before = await incarnationsOf(cluster, ids)
+  await forEachNode(ids, async (id) => cluster.stop(id))
   return {
-    isSilencing: true,
+    forcesFailover: true,
     heal: async () => {
-      await all(ids, async (id) => stage.start(id))
-      return expectRestarted(stage, ids, before)
+      await forEachNode(ids, async (id) => cluster.start(id))
+      return expectRestarted(cluster, ids, before)
     },
   }
 }
 
 /** Restarts one node at a time, as in an upgrade, and waits for a healthy cluster after each. */
-export function rollingRestart(isWhole: () => Promise<unknown>): Fault {
-  return async (stage, { ids }) => {
-    const before = await incarnationsOf(stage, ids)
+export function rollingRestart(untilHealthy: () => Promise<unknown>): Fault {
+  return async (cluster, { ids }) => {
+    const before = await incarnationsOf(cluster, ids)
     for (const id of ids) {
-      await stage.stop(id)
-      await stage.start(id)
-      await isWhole()
+      await cluster.stop(id)
+      await cluster.start(id)
+      await untilHealthy()
     }
-    return { isSilencing: false, heal: async () => expectRestarted(stage, ids, before) }
+    return { forcesFailover: false, heal: async () => expectRestarted(cluster, ids, before) }
   }
 }
 
 /** Sends SIGSTOP. Connections stay open, but the node does not respond. */
-export const freeze: Fault = async (stage, { ids }) => standStill(stage, ids, 'signal')
+export const freeze: Fault = async (cluster, { ids }) => freezeNodes(cluster, ids, 'signal')
 
 /** Uses the cgroup freezer, like `docker pause`. */
-export const freezeAll: Fault = async (stage, { ids }) => standStill(stage, ids, 'freezer')
+export const freezeCgroup: Fault = async (cluster, { ids }) => freezeNodes(cluster, ids, 'freezer')
 
 /** Kills a broker and deletes its data directories. */
-export const wipedDisk: Fault = async (stage, { ids }) => {
-  const [id] = ids.filter((one) => stage.nodes.some((node) => node.id === one && node.isBroker))
-  mustBe(id !== undefined, 'a broker is among the targets of the disk wipe')
-  if (id === undefined) return { isSilencing: false, heal: async () => Promise.resolve('') }
-  await stage.kill(id)
-  await stage.wipe(id)
+export const wipedDisk: Fault = async (cluster, { ids }) => {
+  const [id] = ids.filter((one) => cluster.nodes.some((node) => node.id === one && node.isBroker))
+  assertEffect(id !== undefined, 'a broker is among the targets of the disk wipe')
+  if (id === undefined) return { forcesFailover: false, heal: async () => Promise.resolve('') }
+  await cluster.kill(id)
+  await cluster.wipe(id)
   return {
-    isSilencing: true,
+    forcesFailover: true,
     heal: async () => {
-      await stage.start(id)
+      await cluster.start(id)
       return `node ${id} started with empty directories`
     },
   }
 }
 
-async function standStill(
-  stage: Stage,
+async function freezeNodes(
+  cluster: ChaosCluster,
   ids: readonly number[],
-  how: 'signal' | 'freezer',
-): Promise<Struck> {
-  await all(ids, async (id) => stage.freeze(id, how))
+  method: 'signal' | 'freezer',
+): Promise<ActiveFault> {
+  await forEachNode(ids, async (id) => cluster.freeze(id, method))
   // The kernel takes a moment to stop all threads of a process.
   for (const id of ids) {
-    for (let tries = 0; tries < 50 && (await stage.look(id)).state !== 'frozen'; tries += 1)
+    for (
+      let attempts = 0;
+      attempts < 50 && (await cluster.status(id)).state !== 'frozen';
+      attempts += 1
+    )
       await pause(20)
-    mustBe((await stage.look(id)).state === 'frozen', `node ${id} is frozen`)
+    assertEffect((await cluster.status(id)).state === 'frozen', `node ${id} is frozen`)
   }
   return {
-    isSilencing: true,
+    forcesFailover: true,
     heal: async () => {
-      await all(ids, async (id) => stage.thaw(id))
-      return `froze ${nodes(ids)}`
+      await forEachNode(ids, async (id) => cluster.thaw(id))
+      return `froze ${formatNodes(ids)}`
     },
   }
 }
 
-async function incarnationsOf(stage: Stage, ids: readonly number[]): Promise<readonly string[]> {
-  return Promise.all(ids.map(async (id) => (await stage.look(id)).incarnation))
+async function incarnationsOf(
+  cluster: ChaosCluster,
+  ids: readonly number[],
+): Promise<readonly string[]> {
+  return Promise.all(ids.map(async (id) => (await cluster.status(id)).incarnation))
 }
 
 async function expectRestarted(
-  stage: Stage,
+  cluster: ChaosCluster,
   ids: readonly number[],
   before: readonly string[],
 ): Promise<string> {
-  const now = await incarnationsOf(stage, ids)
+  const now = await incarnationsOf(cluster, ids)
   for (const [index, id] of ids.entries())
-    mustBe(now[index] !== before[index] && before[index] !== '', `node ${id} restarted`)
-  return `${nodes(ids)} restarted`
+    assertEffect(now[index] !== before[index] && before[index] !== '', `node ${id} restarted`)
+  return `${formatNodes(ids)} restarted`
 }
 
-async function all(ids: readonly number[], act: (id: number) => Promise<void>): Promise<void> {
-  await Promise.all(ids.map(act))
+async function forEachNode(
+  ids: readonly number[],
+  action: (id: number) => Promise<void>,
+): Promise<void> {
+  await Promise.all(ids.map(action))
 }
 
 /** Formats IDs as `node 2` or `nodes 1, 2, 3`. */
-function nodes(ids: readonly number[]): string {
+function formatNodes(ids: readonly number[]): string {
   return `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`
 }

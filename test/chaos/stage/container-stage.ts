@@ -19,16 +19,16 @@ import {
 } from './disks.ts'
 import { type Janitor } from './janitor.ts'
 import { KernelNetwork, type Namespace } from './kernel-network.ts'
-import { Lock, needsLock } from './lock.ts'
+import { ClusterSecurity, needsSecurity } from './lock.ts'
 import { Proxies } from './proxies.ts'
 import { Starvation } from './starvation.ts'
 import {
   type NodeStatus,
   nodesOf,
-  type Stage,
-  type StageNode,
-  type StageOptions,
-  stageSettings,
+  type ChaosCluster,
+  type ClusterNode,
+  type ClusterOptions,
+  nodeSettings,
 } from './stage.ts'
 
 const run = promisify(execFile)
@@ -37,7 +37,7 @@ type Container = ReturnType<Dockerode['getContainer']>
 
 const startMsMax = 600_000
 const stopSecondsMax = 40
-const pauseTriesMax = 5
+const pauseAttemptsMax = 5
 const data = '/data'
 const clockDirectory = '/clock'
 const certificateDirectory = '/certificates'
@@ -57,23 +57,23 @@ export function containerFaults(): readonly FaultKind[] {
   })
 }
 
-interface Planned {
-  readonly node: StageNode
+interface PlannedContainer {
+  readonly node: ClusterNode
   readonly name: string
   /** Free ports on the host, for clients and for proxies. */
   readonly ports: NodePorts
   readonly proxied: NodePorts
 }
 
-interface ContainerStageOptions extends StageOptions {
+interface ContainerClusterOptions extends ClusterOptions {
   readonly image: string
 }
 
 /** Starts a cluster of containers. */
-export async function openContainerStage(
-  options: ContainerStageOptions,
+export async function openContainerCluster(
+  options: ContainerClusterOptions,
   janitor: Janitor,
-): Promise<Stage> {
+): Promise<ChaosCluster> {
   process.env['TESTCONTAINERS_RYUK_DISABLED'] = 'true' // The janitor replaces Ryuk, and needs no image.
   const { container } = await getContainerRuntimeClient()
   const docker = container.dockerode
@@ -95,7 +95,7 @@ export async function openContainerStage(
   await janitor.watch({ type: 'folder', path: parent })
   const gateway = IPAM.Config[0]?.Gateway ?? ''
   const names = nodesOf(options).map(({ id }) => `${network}-${id}`)
-  const stage = new ContainerStage(docker, {
+  const cluster = new ContainerCluster(docker, {
     options,
     labels,
     network,
@@ -103,40 +103,42 @@ export async function openContainerStage(
     janitor,
     gateway,
     storeSettings: await options.store?.openAt(gateway),
-    lock: needsLock(options.kinds) ? await Lock.open(parent, [gateway, ...names]) : undefined,
+    security: needsSecurity(options.kinds)
+      ? await ClusterSecurity.open(parent, [gateway, ...names])
+      : undefined,
   })
-  await stage.open()
-  return stage
+  await cluster.open()
+  return cluster
 }
 
-interface Surroundings {
-  readonly options: ContainerStageOptions
+interface ContainerClusterDeps {
+  readonly options: ContainerClusterOptions
   readonly labels: Readonly<Record<string, string>>
   readonly network: string
   readonly gateway: string
   readonly parent: string
   readonly janitor: Janitor
-  readonly lock: Lock | undefined
+  readonly security: ClusterSecurity | undefined
   readonly storeSettings: Readonly<Record<string, string>> | undefined
 }
 
-class ContainerStage implements Stage {
-  readonly nodes: readonly StageNode[]
+class ContainerCluster implements ChaosCluster {
+  readonly nodes: readonly ClusterNode[]
   readonly network: Proxies | KernelNetwork
-  readonly lock: Lock | undefined
+  readonly security: ClusterSecurity | undefined
   readonly #starvation = new Starvation()
   readonly #docker: Dockerode
-  readonly #around: Surroundings
+  readonly #deps: ContainerClusterDeps
   readonly #containers = new Map<number, Container>()
-  readonly #planned = new Map<number, Planned>()
+  readonly #planned = new Map<number, PlannedContainer>()
   readonly #namespaces = new Map<number, Namespace>()
 
-  constructor(docker: Dockerode, around: Surroundings) {
+  constructor(docker: Dockerode, deps: ContainerClusterDeps) {
     this.#docker = docker
-    this.#around = around
-    this.lock = around.lock
-    this.nodes = nodesOf(around.options)
-    this.network = around.options.hasProxies
+    this.#deps = deps
+    this.security = deps.security
+    this.nodes = nodesOf(deps.options)
+    this.network = deps.options.hasProxies
       ? new Proxies(({ remoteAddress }) => {
           const known = [...this.#namespaces].find(([, { address }]) => address === remoteAddress)
           return known?.[0]
@@ -151,20 +153,20 @@ class ContainerStage implements Stage {
 
   /** Creates and starts all containers. */
   async open(): Promise<void> {
-    const { brokerCount, isSplit } = this.#around.options
+    const { brokerCount, isSplit } = this.#deps.options
     const shape = { nodeCount: brokerCount, isSplit, ports: 'auto' } as const
     const [ports, proxied] = [await planNodes(shape), await planNodes(shape)]
     for (const [index, node] of this.nodes.entries()) {
       const [own, other] = [ports[index]?.ports, proxied[index]?.ports]
       if (own === undefined || other === undefined) throw new Error('too few ports')
-      const name = `${this.#around.network}-${node.id}`
+      const name = `${this.#deps.network}-${node.id}`
       this.#planned.set(node.id, { node, name, ports: own, proxied: other })
     }
     const quorum = this.#quorum()
     await Promise.all([...this.#planned.values()].map(async (one) => this.#create(one, quorum)))
   }
 
-  async look(id: number): Promise<NodeStatus> {
+  async status(id: number): Promise<NodeStatus> {
     const { State } = await this.#container(id).inspect()
     if (!State.Running) return { incarnation: '', state: 'gone' }
     const { stdout } = await run('ps', ['-o', 'state=', '-p', String(State.Pid)])
@@ -176,21 +178,21 @@ class ContainerStage implements Stage {
   }
 
   async kill(id: number): Promise<void> {
-    await this.#ending(id)
+    await this.#beforeStop(id)
     await this.#container(id).kill({ signal: 'SIGKILL' })
     await this.#container(id).wait()
-    await this.#ended(id)
+    await this.#afterStop(id)
   }
 
   async stop(id: number): Promise<void> {
-    await this.#ending(id)
+    await this.#beforeStop(id)
     await this.#container(id).stop({ t: stopSecondsMax })
-    await this.#ended(id)
+    await this.#afterStop(id)
   }
 
   async start(id: number): Promise<void> {
     await this.#container(id).start()
-    await this.#started(id)
+    await this.#afterStart(id)
   }
 
   async setVersion(id: number, version: 'released' | 'this'): Promise<void> {
@@ -198,9 +200,9 @@ class ContainerStage implements Stage {
     await writeFile(join(this.#versionOf(id), 'start.mjs'), text)
   }
 
-  async freeze(id: number, how: 'signal' | 'freezer'): Promise<void> {
-    if (how === 'signal') await this.#container(id).kill({ signal: 'SIGSTOP' })
-    else await this.#pause(id, pauseTriesMax)
+  async freeze(id: number, method: 'signal' | 'freezer'): Promise<void> {
+    if (method === 'signal') await this.#container(id).kill({ signal: 'SIGSTOP' })
+    else await this.#pause(id, pauseAttemptsMax)
   }
 
   async thaw(id: number): Promise<void> {
@@ -217,9 +219,9 @@ class ContainerStage implements Stage {
     const variables = Config.Env.filter((each) => /^(SLUICE|AWS)_/.test(each))
     const name = this.#planned.get(id)?.name ?? ''
     await run('docker', [
-      ...['run', '--rm', '--label', `sluice.chaos=${this.#around.options.name}`],
+      ...['run', '--rm', '--label', `sluice.chaos=${this.#deps.options.name}`],
       ...['--volumes-from', name, ...variables.flatMap((each) => ['--env', each])],
-      ...['--entrypoint', 'sh', this.#around.options.image, '-c', command],
+      ...['--entrypoint', 'sh', this.#deps.options.image, '-c', command],
     ])
   }
 
@@ -239,7 +241,7 @@ class ContainerStage implements Stage {
     return this.#starvation.totalMs([...this.#namespaces.values()].map(({ pid }) => pid))
   }
 
-  async keepLogs(directory: string): Promise<void> {
+  async saveLogs(directory: string): Promise<void> {
     for (const [id, { name }] of this.#planned) {
       const { stdout, stderr } = await run('docker', ['logs', '--tail', '20000', name], {
         maxBuffer: 1 << 28,
@@ -254,21 +256,21 @@ class ContainerStage implements Stage {
   }
 
   /** Retries, because the kernel cannot freeze a process that is being created, and Docker times out on a busy host. */
-  async #pause(id: number, triesMax: number): Promise<void> {
+  async #pause(id: number, attemptsMax: number): Promise<void> {
     try {
       await this.#container(id).pause()
     } catch (cause) {
       const isUnfrozen = cause instanceof Error && cause.message.includes('unable to freeze')
-      if (!isUnfrozen || triesMax <= 1) throw cause
-      await this.#pause(id, triesMax - 1)
+      if (!isUnfrozen || attemptsMax <= 1) throw cause
+      await this.#pause(id, attemptsMax - 1)
     }
   }
 
-  async #create({ node, name, ports, proxied }: Planned, quorum: Quorum): Promise<void> {
-    const { options, labels, network } = this.#around
+  async #create({ node, name, ports, proxied }: PlannedContainer, quorum: Quorum): Promise<void> {
+    const { options, labels, network } = this.#deps
     const advertise = (listener: string, port: number, proxy: number | undefined): string =>
       options.hasProxies
-        ? `${listener}://${this.#around.gateway}:${proxy ?? 0}`
+        ? `${listener}://${this.#deps.gateway}:${proxy ?? 0}`
         : `${listener}://${name}:${port}`
     const listeners = [
       ...(node.isBroker ? ['CLIENT://0.0.0.0:7092', 'HOST://0.0.0.0:17092'] : []),
@@ -284,9 +286,9 @@ class ContainerStage implements Stage {
       ...(node.isController ? ['controller'] : []),
     ]
     const settings: Readonly<Record<string, string>> = {
-      ...stageSettings,
-      ...this.#around.storeSettings,
-      ...this.lock?.settings(certificateDirectory),
+      ...nodeSettings,
+      ...this.#deps.storeSettings,
+      ...this.security?.settings(certificateDirectory),
       'node.id': String(node.id),
       'process.roles': roles.join(','),
       listeners: listeners.join(','),
@@ -322,17 +324,17 @@ class ContainerStage implements Stage {
         host: this.#namespaces.get(node.id)?.address ?? '',
         port,
       })
-      const proxy = { node: node.id, host: this.#around.gateway }
+      const proxy = { node: node.id, host: this.#deps.gateway }
       if (node.isBroker)
         this.network.add({ ...proxy, port: proxied.grpc ?? 0, target: target(7092) })
       if (node.isController)
         this.network.add({ ...proxy, port: proxied.quorum ?? 0, target: target(7093) })
     }
-    await this.#started(node.id)
+    await this.#afterStart(node.id)
   }
 
   #quorum(): Quorum {
-    const { options, gateway } = this.#around
+    const { options, gateway } = this.#deps
     const entropy = systemEntropy()
     const controllers = [...this.#planned.values()].filter(({ node }) => node.isController)
     const endpoints = controllers.map(({ node, name, proxied }) => ({
@@ -347,7 +349,7 @@ class ContainerStage implements Stage {
   }
 
   async #mounts(id: number): Promise<Mounts> {
-    const { options, janitor } = this.#around
+    const { options, janitor } = this.#deps
     const binds: { source: string; target: string; mode?: 'ro' }[] = []
     let variables: Readonly<Record<string, string>> = {}
     if (options.kinds.has('full-disk')) {
@@ -362,8 +364,8 @@ class ContainerStage implements Stage {
       binds.push({ source: this.#clockOf(id), target: clockDirectory })
       variables = clockVariables('/faketime.so', `${clockDirectory}/now`)
     }
-    if (this.lock !== undefined)
-      binds.push({ source: this.lock.directory, target: certificateDirectory, mode: 'ro' })
+    if (this.security !== undefined)
+      binds.push({ source: this.security.directory, target: certificateDirectory, mode: 'ro' })
     if (options.released !== undefined) {
       await mkdir(this.#versionOf(id), { mode: 0o755 })
       await this.setVersion(id, 'this')
@@ -373,22 +375,22 @@ class ContainerStage implements Stage {
     return { binds, variables }
   }
 
-  async #ending(id: number): Promise<void> {
-    if (this.network instanceof KernelNetwork) await this.network.ending(id)
+  async #beforeStop(id: number): Promise<void> {
+    if (this.network instanceof KernelNetwork) await this.network.beforeStop(id)
   }
 
   /** A stopped node keeps its address, because Docker assigns it again on restart. */
-  async #ended(id: number): Promise<void> {
+  async #afterStop(id: number): Promise<void> {
     this.#namespaces.set(id, { pid: 0, address: this.#namespace(id).address })
-    if (this.network instanceof Proxies) await this.network.shut(id)
+    if (this.network instanceof Proxies) await this.network.closeNode(id)
   }
 
-  async #started(id: number): Promise<void> {
+  async #afterStart(id: number): Promise<void> {
     const { State, NetworkSettings } = await this.#container(id).inspect()
-    const address = NetworkSettings.Networks[this.#around.network]?.IPAddress ?? ''
+    const address = NetworkSettings.Networks[this.#deps.network]?.IPAddress ?? ''
     this.#namespaces.set(id, { pid: State.Pid, address })
     if (this.network instanceof Proxies) await this.network.open(id)
-    else await this.network.started(id)
+    else await this.network.afterStart(id)
   }
 
   #namespace(id: number): Namespace {
@@ -402,15 +404,15 @@ class ContainerStage implements Stage {
   }
 
   #diskOf(id: number): string {
-    return join(this.#around.parent, `disk-${id}`)
+    return join(this.#deps.parent, `disk-${id}`)
   }
 
   #versionOf(id: number): string {
-    return join(this.#around.parent, `version-${id}`)
+    return join(this.#deps.parent, `version-${id}`)
   }
 
   #clockOf(id: number): string {
-    return join(this.#around.parent, `clock-${id}`)
+    return join(this.#deps.parent, `clock-${id}`)
   }
 }
 

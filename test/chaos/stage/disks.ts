@@ -36,7 +36,7 @@ export async function fill(path: string): Promise<() => Promise<void>> {
 }
 
 const clockLibrary = ['x86_64', 'aarch64']
-  .map((machine) => `/usr/lib/${machine}-linux-gnu/faketime/libfaketimeMT.so.1`)
+  .map((architecture) => `/usr/lib/${architecture}-linux-gnu/faketime/libfaketimeMT.so.1`)
   .find((path) => existsSync(path))
 
 /** The path of libfaketime (Debian package `faketime`), or undefined if it is not installed. */

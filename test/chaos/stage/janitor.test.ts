@@ -9,15 +9,15 @@ import { until } from '../until.ts'
 
 test('after a kill, a later janitor finishes before the janitor that was started first', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'sluice-janitor-'))
-  const [made, said] = [join(directory, 'made'), join(directory, 'said')]
+  const [marker, result] = [join(directory, 'made'), join(directory, 'said')]
   const program = (name: string, begin: string, end: string): string => {
     const path = join(directory, name)
     const script = `trap '${end}; exit' TERM\n${begin}\nwhile :; do sleep 0.1; done\n`
     writeFileSync(path, `#!/bin/sh\n${script}`, { mode: 0o755 })
     return JSON.stringify({ type: 'program', path })
   }
-  const engine = program('engine', ':', `test -e ${made}; echo $? > ${said}`)
-  const nodes = program('nodes', `mkdir ${made}`, `sleep 0.5; rmdir ${made}`)
+  const engine = program('engine', ':', `test -e ${marker}; echo $? > ${result}`)
+  const nodes = program('nodes', `mkdir ${marker}`, `sleep 0.5; rmdir ${marker}`)
   const module = fileURLToPath(new URL('janitor.ts', import.meta.url))
   const run = `
     const { startJanitor } = await import(${JSON.stringify(module)})
@@ -27,12 +27,12 @@ test('after a kill, a later janitor finishes before the janitor that was started
     setInterval(() => {}, 1000)`
   const killed = spawn(process.execPath, ['--input-type=module', '--eval', run])
   await until('both programs run', 30_000, async () =>
-    Promise.resolve(existsSync(made) || undefined),
+    Promise.resolve(existsSync(marker) || undefined),
   )
   killed.kill('SIGKILL')
   await until('the engine has stopped', 30_000, async () =>
-    Promise.resolve(existsSync(said) || undefined),
+    Promise.resolve(existsSync(result) || undefined),
   )
-  expect(readFileSync(said, 'utf8')).toBe('1\n')
+  expect(readFileSync(result, 'utf8')).toBe('1\n')
   rmSync(directory, { recursive: true })
 })

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { LocalCluster } from '../../../src/app/local-cluster/local-cluster.ts'
 
 /** A resource to clean up. */
-export type Trace =
+export type Resource =
   /** All Docker containers, networks and volumes with this label. */
   | { readonly type: 'label'; readonly label: string }
   /** The processes of the local cluster in this directory. */
@@ -24,7 +24,7 @@ export type Trace =
 /** A handle to a janitor process. */
 export interface Janitor {
   /** Registers a resource. Resolves once it is written to the janitor's pipe. */
-  readonly watch: (trace: Trace) => Promise<void>
+  readonly watch: (resource: Resource) => Promise<void>
   /** Removes all registered resources and waits for the janitor to exit. */
   readonly close: () => Promise<void>
   /** The janitor's standard input. Cleanup starts when every process that holds this pipe has closed it. */
@@ -32,23 +32,23 @@ export interface Janitor {
 }
 
 /** Starts a janitor. It inherits the pipe of `outer`, which therefore cleans up only after this janitor has exited. */
-export function startJanitor(before?: Janitor): Janitor {
+export function startJanitor(outer?: Janitor): Janitor {
   const child = spawn(process.execPath, [fileURLToPath(import.meta.url)], {
     detached: true,
-    stdio: ['pipe', 'ignore', 'inherit', ...(before === undefined ? [] : [before.input])],
+    stdio: ['pipe', 'ignore', 'inherit', ...(outer === undefined ? [] : [outer.input])],
   })
   const input = child.stdin
   if (input === null) throw new Error('the janitor has no standard input')
-  const ended = new Promise<void>((resolve) =>
+  const exited = new Promise<void>((resolve) =>
     child.once('close', () => {
       resolve()
     }),
   )
   child.unref()
   return {
-    watch: async (trace) =>
+    watch: async (resource) =>
       new Promise((resolve, reject) => {
-        input.write(`${JSON.stringify(trace)}\n`, (cause) => {
+        input.write(`${JSON.stringify(resource)}\n`, (cause) => {
           if (cause instanceof Error) reject(cause)
           else resolve()
         })
@@ -56,7 +56,7 @@ export function startJanitor(before?: Janitor): Janitor {
     close: async () => {
       child.ref()
       input.end()
-      await ended
+      await exited
     },
     input,
   }
@@ -67,24 +67,24 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const removals: (() => Promise<void>)[] = []
   // The input is trusted, because only `watch` writes it.
   for await (const line of createInterface(process.stdin))
-    removals.push(removalOf(JSON.parse(line) as Trace))
+    removals.push(removalOf(JSON.parse(line) as Resource))
   for (const remove of removals.reverse()) await remove().catch(() => undefined)
 }
 
-function removalOf(trace: Trace): () => Promise<void> {
-  if (trace.type !== 'program') return async () => remove(trace)
-  const child = spawn(trace.path, { stdio: 'ignore' })
-  const ended = new Promise<void>((resolve) => {
+function removalOf(resource: Resource): () => Promise<void> {
+  if (resource.type !== 'program') return async () => remove(resource)
+  const child = spawn(resource.path, { stdio: 'ignore' })
+  const exited = new Promise<void>((resolve) => {
     for (const event of ['error', 'exit']) child.once(event, resolve)
   })
   return async () => {
     child.kill('SIGTERM')
-    await ended
+    await exited
   }
 }
 
-async function remove(trace: Exclude<Trace, { readonly type: 'program' }>): Promise<void> {
-  switch (trace.type) {
+async function remove(resource: Exclude<Resource, { readonly type: 'program' }>): Promise<void> {
+  switch (resource.type) {
     case 'label':
       for (const [list, removal] of [
         [
@@ -100,19 +100,19 @@ async function remove(trace: Exclude<Trace, { readonly type: 'program' }>): Prom
           ['volume', 'rm', '--force'],
         ],
       ] as const) {
-        const ids = docker([...list, '--quiet', '--filter', `label=${trace.label}`]).split('\n')
+        const ids = docker([...list, '--quiet', '--filter', `label=${resource.label}`]).split('\n')
         const found = ids.filter((id) => id !== '')
         if (found.length > 0) docker([...removal, ...found])
       }
       return
     case 'cluster':
-      await new LocalCluster(trace.path).wipe()
+      await new LocalCluster(resource.path).wipe()
       return
     case 'mount':
-      execFileSync('umount', ['--lazy', trace.path], { stdio: 'ignore' })
+      execFileSync('umount', ['--lazy', resource.path], { stdio: 'ignore' })
       return
     case 'folder':
-      rmSync(trace.path, { recursive: true, force: true })
+      rmSync(resource.path, { recursive: true, force: true })
   }
 }
 

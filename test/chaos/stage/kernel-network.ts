@@ -17,7 +17,7 @@ export interface Namespace {
 
 interface Rule {
   readonly link: Link
-  readonly how: Impairment
+  readonly impairment: Impairment
   /** The packets that the rule has matched so far, saved because the kernel's counters vanish with a namespace. */
   hitCount: number
 }
@@ -33,8 +33,8 @@ export class KernelNetwork implements Network {
     this.#namespaceOf = namespaceOf
   }
 
-  async impair(links: readonly Link[], how: Impairment): Promise<() => Promise<number>> {
-    const rules = links.map((link): Rule => ({ link, how, hitCount: 0 }))
+  async impair(links: readonly Link[], impairment: Impairment): Promise<() => Promise<number>> {
+    const rules = links.map((link): Rule => ({ link, impairment, hitCount: 0 }))
     for (const rule of rules) {
       this.#rules.add(rule)
       await this.#add(rule)
@@ -52,55 +52,71 @@ export class KernelNetwork implements Network {
   }
 
   /** Call before a node stops. Saves the packet counters of its rules, which the kernel discards with the namespace. */
-  async ending(id: number): Promise<void> {
+  async beforeStop(id: number): Promise<void> {
     for (const rule of this.#rules) if (nodeOf(rule) === id) await this.#count(rule)
   }
 
   /** Call after a node starts. Reapplies its rules in the new namespace. */
-  async started(id: number): Promise<void> {
+  async afterStart(id: number): Promise<void> {
     for (const rule of this.#rules) if (nodeOf(rule) === id) await this.#add(rule)
   }
 
   async #add(rule: Rule): Promise<void> {
-    const { how } = rule
-    if (how.type === 'slow') {
-      const rate = ['rate', `${how.bytesPerS * 8}`, 'burst', String(burstBytes), 'latency', '500ms']
-      await this.#in(rule, ['tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', 'tbf', ...rate])
+    const { impairment } = rule
+    if (impairment.type === 'slow') {
+      const rate = [
+        'rate',
+        `${impairment.bytesPerS * 8}`,
+        'burst',
+        String(burstBytes),
+        'latency',
+        '500ms',
+      ]
+      await this.#runInNamespace(rule, [
+        'tc',
+        'qdisc',
+        'replace',
+        'dev',
+        'eth0',
+        'root',
+        'tbf',
+        ...rate,
+      ])
       return
     }
-    await this.#in(rule, ['iptables', '-w', '-I', 'INPUT', ...this.#match(rule)])
+    await this.#runInNamespace(rule, ['iptables', '-w', '-I', 'INPUT', ...this.#match(rule)])
   }
 
   async #remove(rule: Rule): Promise<void> {
     const command =
-      rule.how.type === 'slow'
+      rule.impairment.type === 'slow'
         ? ['tc', 'qdisc', 'del', 'dev', 'eth0', 'root']
         : ['iptables', '-w', '-D', 'INPUT', ...this.#match(rule)]
-    await this.#in(rule, command).catch(() => undefined) // The rule is gone if its namespace is gone.
+    await this.#runInNamespace(rule, command).catch(() => undefined) // The rule is gone if its namespace is gone.
   }
 
   async #count(rule: Rule): Promise<void> {
-    if (rule.how.type === 'slow') {
-      const output = await this.#in(rule, ['tc', '-s', 'qdisc', 'show', 'dev', 'eth0'])
+    if (rule.impairment.type === 'slow') {
+      const output = await this.#runInNamespace(rule, ['tc', '-s', 'qdisc', 'show', 'dev', 'eth0'])
       rule.hitCount += Number(/overlimits (\d+)/.exec(output)?.[1] ?? 0)
       return
     }
     const { address } = this.#namespaceOf(rule.link.from)
-    const output = await this.#in(rule, ['iptables', '-w', '-nvxL', 'INPUT'])
+    const output = await this.#runInNamespace(rule, ['iptables', '-w', '-nvxL', 'INPUT'])
     for (const line of output.split('\n')) {
       const columns = line.trim().split(/\s+/)
       if (columns.includes(address)) rule.hitCount += Number(columns[0])
     }
   }
 
-  #match({ link, how }: Rule): readonly string[] {
+  #match({ link, impairment }: Rule): readonly string[] {
     const { address } = this.#namespaceOf(link.from)
     const from = ['-s', address, '-p', 'tcp']
-    switch (how.type) {
+    switch (impairment.type) {
       case 'loss':
         return [
           ...from,
-          ...['-m', 'statistic', '--mode', 'random', '--probability', String(how.share)],
+          ...['-m', 'statistic', '--mode', 'random', '--probability', String(impairment.share)],
           ...['-j', 'DROP'],
         ]
       case 'reset':
@@ -109,12 +125,12 @@ export class KernelNetwork implements Network {
         return [...from, '-j', 'DROP']
       case 'delay':
       case 'slow':
-        throw new Error(`iptables does not support ${how.type}`)
+        throw new Error(`iptables does not support ${impairment.type}`)
     }
   }
 
   /** Runs a command in the rule's network namespace. Does nothing if that node is down. */
-  async #in(rule: Rule, command: readonly string[]): Promise<string> {
+  async #runInNamespace(rule: Rule, command: readonly string[]): Promise<string> {
     const { pid } = this.#namespaceOf(nodeOf(rule))
     if (pid === 0) return ''
     const { stdout } = await run('nsenter', ['--target', String(pid), '--net', ...command])
@@ -123,6 +139,6 @@ export class KernelNetwork implements Network {
 }
 
 /** The node that holds the rule. Packets are dropped at the receiver and rate-limited at the sender. */
-function nodeOf({ link, how }: Rule): number {
-  return how.type === 'slow' ? link.from : link.to
+function nodeOf({ link, impairment }: Rule): number {
+  return impairment.type === 'slow' ? link.from : link.to
 }

@@ -18,17 +18,17 @@ export const reauthMsMax = 5000
 const dayMs = 86_400_000
 
 /** Whether a run with these faults needs a secured cluster. */
-export function needsLock(kinds: ReadonlySet<FaultKind>): boolean {
+export function needsSecurity(kinds: ReadonlySet<FaultKind>): boolean {
   return kinds.has('renewal') || kinds.has('withdrawal')
 }
 
-export class Lock {
+export class ClusterSecurity {
   /** The directory with the nodes' certificate and CA files. */
   readonly directory: string
   readonly #hosts: readonly string[]
   /** The validity period is wider than any clock jump. */
-  readonly #times = { nowMs: Date.now() - 100 * dayMs, validMs: 200 * dayMs }
-  #authorities = ['first', 'second'].map((name) => createCa({ name, ...this.#times }))
+  readonly #validity = { nowMs: Date.now() - 100 * dayMs, validMs: 200 * dayMs }
+  #authorities = ['first', 'second'].map((name) => createCa({ name, ...this.#validity }))
 
   private constructor(directory: string, hosts: readonly string[]) {
     this.directory = directory
@@ -36,16 +36,16 @@ export class Lock {
   }
 
   /** `hosts` are the names and addresses at which nodes connect to each other. */
-  static async open(parent: string, hosts: readonly string[]): Promise<Lock> {
-    const lock = new Lock(join(parent, 'certificates'), hosts)
-    await mkdir(lock.directory, { mode: 0o755 })
-    await writeFile(join(lock.directory, 'ca.pem'), lock.trusted())
-    await lock.renew()
-    return lock
+  static async open(parent: string, hosts: readonly string[]): Promise<ClusterSecurity> {
+    const security = new ClusterSecurity(join(parent, 'certificates'), hosts)
+    await mkdir(security.directory, { mode: 0o755 })
+    await writeFile(join(security.directory, 'ca.pem'), security.caBundle())
+    await security.renew()
+    return security
   }
 
   /** Both CA certificates, as PEM. */
-  trusted(): string {
+  caBundle(): string {
     return this.#authorities.map(({ certificate }) => certificate).join('')
   }
 
@@ -62,18 +62,18 @@ export class Lock {
     }
   }
 
-  wayOf(bootstrap: string, username: string): ClientOptions {
-    return { bootstrap, tls: { ca: this.trusted() }, sasl: { username, password } }
+  clientOptions(bootstrap: string, username: string): ClientOptions {
+    return { bootstrap, tls: { ca: this.caBundle() }, sasl: { username, password } }
   }
 
   /** Replaces the nodes' certificate with one signed by the other CA, and returns its fingerprint. */
   async renew(): Promise<string> {
     this.#authorities = this.#authorities.toReversed()
-    const by = present(this.#authorities[0], 'a CA')
-    const { certificate, key } = issueCertificate(by, {
+    const issuer = present(this.#authorities[0], 'a CA')
+    const { certificate, key } = issueCertificate(issuer, {
       name: 'node',
       hosts: this.#hosts,
-      ...this.#times,
+      ...this.#validity,
     })
     const file = join(this.directory, 'node.pem')
     await writeFile(`${file}.new`, certificate + key)

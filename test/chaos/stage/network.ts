@@ -24,5 +24,8 @@ export interface Link {
 
 export interface Network {
   /** Applies an impairment. Resolves with a function that removes it and returns the number of affected packets. */
-  readonly impair: (links: readonly Link[], how: Impairment) => Promise<() => Promise<number>>
+  readonly impair: (
+    links: readonly Link[],
+    impairment: Impairment,
+  ) => Promise<() => Promise<number>>
 }

@@ -29,11 +29,11 @@ export async function openChaosStore(seed: string): Promise<ChaosStore> {
   const server = await startS3Server()
   const random = seededRandom(`store/${seed}`)
   const counts = { uploads: 0, ranges: 0, faults: 0 }
-  const beganAtMs = performance.now()
+  const startedAtMs = performance.now()
   server.faults = ({ method, url = '', headers }) => {
-    const isOut = (performance.now() - beganAtMs) % outageEveryMs > outageEveryMs - outageMs
+    const isOutage = (performance.now() - startedAtMs) % outageEveryMs > outageEveryMs - outageMs
     const fault =
-      isOut || random.chance(faultShare) ? faults[random.below(faults.length)] : undefined
+      isOutage || random.chance(faultShare) ? faults[random.below(faults.length)] : undefined
     if (fault !== undefined) counts.faults += 1
     else if (method === 'PUT' && url.includes('.records')) counts.uploads += 1
     // Count only an object's first range, which holds records. The index is also read for other reasons.

@@ -31,23 +31,23 @@ import {
   setClockFile,
 } from './disks.ts'
 import { type Janitor } from './janitor.ts'
-import { Lock, needsLock } from './lock.ts'
+import { ClusterSecurity, needsSecurity } from './lock.ts'
 import { Starvation } from './starvation.ts'
 import { Proxies } from './proxies.ts'
 import {
   type NodeStatus,
   nodesOf,
-  type Stage,
-  type StageNode,
-  type StageOptions,
-  stageSettings,
+  type ChaosCluster,
+  type ClusterNode,
+  type ClusterOptions,
+  nodeSettings,
 } from './stage.ts'
 
 const run = promisify(execFile)
 const host = '127.0.0.1'
 const sluice = fileURLToPath(new URL('../../../scripts/entry/sluice.js', import.meta.url))
 const preload = new URL('source-address.ts', import.meta.url).href
-const endMsMax = 40_000
+const exitMsMax = 40_000
 
 /** The faults that this host supports with processes. */
 export function processFaults(): readonly FaultKind[] {
@@ -59,37 +59,40 @@ export function processFaults(): readonly FaultKind[] {
 }
 
 /** Formats and starts a cluster of processes. */
-export async function openProcessStage(options: StageOptions, janitor: Janitor): Promise<Stage> {
+export async function openProcessCluster(
+  options: ClusterOptions,
+  janitor: Janitor,
+): Promise<ChaosCluster> {
   const parent = await mkdtemp(join(tmpdir(), `sluice-chaos-${options.name}-`))
   await janitor.watch({ type: 'folder', path: parent })
   const dir = join(parent, 'cluster')
   await janitor.watch({ type: 'cluster', path: dir })
   const shape = { nodeCount: options.brokerCount, isSplit: options.isSplit, ports: 'auto' } as const
   const advertised = await planNodes(shape)
-  const lock = needsLock(options.kinds) ? await Lock.open(parent, []) : undefined
+  const security = needsSecurity(options.kinds) ? await ClusterSecurity.open(parent, []) : undefined
   const set = Object.entries({
-    ...stageSettings,
+    ...nodeSettings,
     ...(await options.store?.openAt(host)),
-    ...lock?.settings(lock.directory),
+    ...security?.settings(security.directory),
   }).map(([key, value]) => `${key}=${value}`)
   const state = await formatCluster({ dir, nodes: advertised, set })
   await writeState(dir, state)
-  const stage = new ProcessStage(parent, dir, { state, options, lock })
-  const real = await planNodes(shape)
+  const cluster = new ProcessCluster(parent, dir, { state, options, lock: security })
+  const listening = await planNodes(shape)
   for (const [index, node] of advertised.entries()) {
-    const bound = real[index]?.ports
-    if (bound !== undefined) await stage.prepare(node, bound, { options, janitor })
+    const listenPorts = listening[index]?.ports
+    if (listenPorts !== undefined) await cluster.prepare(node, listenPorts, { options, janitor })
   }
-  await Promise.all(stage.nodes.map(async ({ id }) => stage.start(id)))
-  return stage
+  await Promise.all(cluster.nodes.map(async ({ id }) => cluster.start(id)))
+  return cluster
 }
 
-class ProcessStage implements Stage {
-  readonly nodes: readonly StageNode[]
+class ProcessCluster implements ChaosCluster {
+  readonly nodes: readonly ClusterNode[]
   readonly bootstrap: string
-  readonly lock: Lock | undefined
+  readonly security: ClusterSecurity | undefined
   readonly network = new Proxies(({ remoteAddress }) => {
-    const caller = this.nodes.find(({ id }) => sourceOf(id) === remoteAddress)
+    const caller = this.nodes.find(({ id }) => sourceAddressOf(id) === remoteAddress)
     return caller?.id
   })
   readonly #starvation = new Starvation()
@@ -98,7 +101,7 @@ class ProcessStage implements Stage {
   readonly #processes = new Map<number, ProcessIdentity>()
   readonly #http = new Map<number, string>()
   readonly #disks = new Map<number, string>()
-  readonly #released: StageOptions['released']
+  readonly #released: ClusterOptions['released']
   /** The spawn function of each node that runs the last release instead of this checkout. */
   readonly #spawners = new Map<number, typeof spawnNode>()
   readonly #hasClocks = new Set<number>()
@@ -108,19 +111,19 @@ class ProcessStage implements Stage {
   constructor(
     parent: string,
     dir: string,
-    of: {
+    options: {
       readonly state: LocalClusterState
-      readonly options: StageOptions
-      readonly lock: Lock | undefined
+      readonly options: ClusterOptions
+      readonly lock: ClusterSecurity | undefined
     },
   ) {
     this.#parent = parent
     this.#dir = dir
-    this.#state = of.state
-    this.nodes = nodesOf(of.options)
-    this.lock = of.lock
-    this.#released = of.options.released
-    this.bootstrap = of.state.nodes
+    this.#state = options.state
+    this.nodes = nodesOf(options.options)
+    this.security = options.lock
+    this.#released = options.options.released
+    this.bootstrap = options.state.nodes
       .flatMap(({ ports }) => (ports.grpc === undefined ? [] : `${host}:${ports.grpc}`))
       .join(',')
   }
@@ -128,16 +131,16 @@ class ProcessStage implements Stage {
   /** Puts proxies on a node's advertised ports, and configures the node to listen on other ports behind them. */
   async prepare(
     { id, ports }: PlannedNode,
-    bound: NodePorts,
-    { options, janitor }: { readonly options: StageOptions; readonly janitor: Janitor },
+    listenPorts: NodePorts,
+    { options, janitor }: { readonly options: ClusterOptions; readonly janitor: Janitor },
   ): Promise<void> {
     const file = configFileOf(this.#nodeDir(id))
     const config = { ...readProperties(await readFile(file, 'utf8')) }
     config['advertised.listeners'] = config['listeners'] ?? ''
     const listeners: string[] = []
     for (const [name, at, port] of [
-      ['CLIENT', ports.grpc, bound.grpc],
-      ['CONTROLLER', ports.quorum, bound.quorum],
+      ['CLIENT', ports.grpc, listenPorts.grpc],
+      ['CONTROLLER', ports.quorum, listenPorts.quorum],
     ] as const) {
       if (at === undefined || port === undefined) continue
       listeners.push(`${name}://${host}:${port}`)
@@ -160,7 +163,7 @@ class ProcessStage implements Stage {
     await writeFile(file, writeProperties(config))
   }
 
-  async look(id: number): Promise<NodeStatus> {
+  async status(id: number): Promise<NodeStatus> {
     const identity = this.#processes.get(id)
     const seen = identity === undefined ? 'gone' : stateOf(identity)
     if (identity === undefined || seen === 'gone')
@@ -170,11 +173,11 @@ class ProcessStage implements Stage {
   }
 
   async kill(id: number): Promise<void> {
-    await this.#end(id, 'SIGKILL')
+    await this.#terminate(id, 'SIGKILL')
   }
 
   async stop(id: number): Promise<void> {
-    await this.#end(id, 'SIGTERM')
+    await this.#terminate(id, 'SIGTERM')
   }
 
   async start(id: number): Promise<void> {
@@ -182,10 +185,10 @@ class ProcessStage implements Stage {
     const { identity } = (this.#spawners.get(id) ?? spawnNode)(this.#nodeDir(id), {
       ...(library !== undefined && clockVariables(library, this.#clockFile(id))),
       NODE_OPTIONS: `--import ${preload}`,
-      CHAOS_SOURCE_ADDRESS: sourceOf(id),
+      CHAOS_SOURCE_ADDRESS: sourceAddressOf(id),
     })
     this.#processes.set(id, identity)
-    await this.#remember()
+    await this.#saveState()
     await this.network.open(id)
   }
 
@@ -230,7 +233,7 @@ class ProcessStage implements Stage {
     return this.#starvation.totalMs([...this.#processes.values()].map(({ pid }) => pid))
   }
 
-  async keepLogs(directory: string): Promise<void> {
+  async saveLogs(directory: string): Promise<void> {
     for (const { id } of this.nodes)
       await cp(logFileOf(this.#nodeDir(id)), join(directory, `node-${id}.log`))
   }
@@ -240,13 +243,13 @@ class ProcessStage implements Stage {
     await this.network.close()
   }
 
-  async #end(id: number, name: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+  async #terminate(id: number, name: 'SIGKILL' | 'SIGTERM'): Promise<void> {
     const identity = this.#processes.get(id)
     if (identity === undefined) return
     signal(identity, name)
-    const isGone = await waitForExit(identity, endMsMax)
-    await this.network.shut(id)
-    if (!isGone) throw new Error(`node ${id} did not exit within ${endMsMax} ms of ${name}`)
+    const isGone = await waitForExit(identity, exitMsMax)
+    await this.network.closeNode(id)
+    if (!isGone) throw new Error(`node ${id} did not exit within ${exitMsMax} ms of ${name}`)
   }
 
   #signal(id: number, name: NodeJS.Signals): void {
@@ -255,7 +258,7 @@ class ProcessStage implements Stage {
   }
 
   /** Saves the process identities, so that the janitor can kill the nodes after this process has died. */
-  async #remember(): Promise<void> {
+  async #saveState(): Promise<void> {
     this.#state = {
       ...this.#state,
       nodes: this.#state.nodes.map((node) => {
@@ -278,6 +281,6 @@ class ProcessStage implements Stage {
 }
 
 /** The source address of a node's outgoing connections. */
-function sourceOf(id: number): string {
+function sourceAddressOf(id: number): string {
   return `127.0.1.${id}`
 }

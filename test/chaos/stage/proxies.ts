@@ -17,7 +17,7 @@ interface ProxyEndpoint {
 }
 
 interface Rule {
-  readonly how: Impairment
+  readonly impairment: Impairment
   /** Resolves when the rule is removed. */
   readonly ended: Promise<void>
   hitCount: number
@@ -25,14 +25,17 @@ interface Rule {
 
 /** The approximate TCP retransmission timeout, used to emulate packet loss. */
 const retransmissionMs = 200
-const pieceBytes = 16 << 10
+const chunkBytes = 16 << 10
 
 export class Proxies implements Network {
   readonly #sourceOf: (socket: Socket) => number | undefined
   readonly #endpoints: ProxyEndpoint[] = []
   readonly #servers = new Map<ProxyEndpoint, Server>()
   readonly #rules = new Map<string, Set<Rule>>()
-  readonly #open = new Map<Socket, { readonly from: number | undefined; readonly to: number }>()
+  readonly #connections = new Map<
+    Socket,
+    { readonly from: number | undefined; readonly to: number }
+  >()
 
   /** `sourceOf` returns the node that a connection comes from, or undefined for a client. */
   constructor(sourceOf: (socket: Socket) => number | undefined) {
@@ -61,27 +64,27 @@ export class Proxies implements Network {
   }
 
   /** Resets a stopped node's connections and refuses new ones, as the kernel would. */
-  async shut(node: number): Promise<void> {
+  async closeNode(node: number): Promise<void> {
     for (const [endpoint, server] of this.#servers) {
       if (endpoint.node !== node) continue
       this.#servers.delete(endpoint)
       const closed = new Promise((resolve) => server.close(resolve))
-      for (const [socket, { to }] of this.#open) if (to === node) socket.resetAndDestroy()
+      for (const [socket, { to }] of this.#connections) if (to === node) socket.resetAndDestroy()
       await closed
     }
   }
 
   async close(): Promise<void> {
-    for (const { node } of this.#endpoints) await this.shut(node)
+    for (const { node } of this.#endpoints) await this.closeNode(node)
   }
 
-  async impair(links: readonly Link[], how: Impairment): Promise<() => Promise<number>> {
+  async impair(links: readonly Link[], impairment: Impairment): Promise<() => Promise<number>> {
     let end = (): void => undefined
     const ended = new Promise<void>((resolve) => (end = resolve))
-    const rule: Rule = { how, ended, hitCount: 0 }
+    const rule: Rule = { impairment, ended, hitCount: 0 }
     const keys = links.map(keyOf)
     for (const key of keys) this.#rules.set(key, new Set([...(this.#rules.get(key) ?? []), rule]))
-    if (how.type === 'reset') this.#resetOpen(new Set(keys), rule)
+    if (impairment.type === 'reset') this.#resetOpen(new Set(keys), rule)
     return Promise.resolve(async () => {
       for (const key of keys) this.#rules.get(key)?.delete(rule)
       end()
@@ -90,7 +93,7 @@ export class Proxies implements Network {
   }
 
   #resetOpen(keys: ReadonlySet<string>, rule: Rule): void {
-    for (const [socket, { from, to }] of this.#open) {
+    for (const [socket, { from, to }] of this.#connections) {
       if (from === undefined) continue
       if (!keys.has(keyOf({ from, to })) && !keys.has(keyOf({ from: to, to: from }))) continue
       rule.hitCount += 1
@@ -98,44 +101,44 @@ export class Proxies implements Network {
     }
   }
 
-  async #accept(endpoint: ProxyEndpoint, caller: Socket): Promise<void> {
-    const from = this.#sourceOf(caller)
+  async #accept(endpoint: ProxyEndpoint, inbound: Socket): Promise<void> {
+    const from = this.#sourceOf(inbound)
     const to = endpoint.node
     for (const rule of this.#rulesOf(from, to)) {
-      if (rule.how.type !== 'reset') continue
+      if (rule.impairment.type !== 'reset') continue
       rule.hitCount += 1
-      caller.resetAndDestroy()
+      inbound.resetAndDestroy()
       return
     }
-    const callee = dial({ ...endpoint.target(), noDelay: true })
-    callee.on('error', () => undefined)
-    this.#open.set(caller, { from, to })
+    const outbound = dial({ ...endpoint.target(), noDelay: true })
+    outbound.on('error', () => undefined)
+    this.#connections.set(inbound, { from, to })
     const end = (): void => {
-      this.#open.delete(caller)
-      if (!caller.destroyed) caller.resetAndDestroy()
+      this.#connections.delete(inbound)
+      if (!inbound.destroyed) inbound.resetAndDestroy()
       // Resetting a connecting socket waits for the connection first, which can keep the process alive for minutes.
-      if (callee.connecting) callee.destroy()
-      else if (!callee.destroyed) callee.resetAndDestroy()
+      if (outbound.connecting) outbound.destroy()
+      else if (!outbound.destroyed) outbound.resetAndDestroy()
     }
-    caller.once('close', end)
-    callee.once('close', end)
+    inbound.once('close', end)
+    outbound.once('close', end)
     await Promise.all([
-      this.#pass(caller, callee, [from, to]),
-      this.#pass(callee, caller, [to, from]),
+      this.#forward(inbound, outbound, [from, to]),
+      this.#forward(outbound, inbound, [to, from]),
     ])
   }
 
   /** Forwards data from `source` to `sink` chunk by chunk, and applies the rules of that direction. */
-  async #pass(
+  async #forward(
     source: Socket,
     sink: Socket,
     [from, to]: readonly [number | undefined, number | undefined],
   ): Promise<void> {
     try {
-      for await (const piece of source as AsyncIterable<Buffer>) {
-        for (const rule of this.#rulesOf(from, to)) await obey(rule, piece.length)
+      for await (const chunk of source as AsyncIterable<Buffer>) {
+        for (const rule of this.#rulesOf(from, to)) await applyRule(rule, chunk.length)
         if (sink.destroyed) return
-        if (!sink.write(piece))
+        if (!sink.write(chunk))
           await new Promise<void>((resolve) => {
             sink.once('drain', resolve)
             sink.once('close', resolve)
@@ -153,8 +156,8 @@ export class Proxies implements Network {
   }
 }
 
-async function obey(rule: Rule, bytes: number): Promise<void> {
-  const { how, ended } = rule
+async function applyRule(rule: Rule, bytes: number): Promise<void> {
+  const { impairment, ended } = rule
   const wait = async (ms: number): Promise<void> => {
     rule.hitCount += 1
     const stop = new AbortController()
@@ -164,22 +167,22 @@ async function obey(rule: Rule, bytes: number): Promise<void> {
     ])
     stop.abort()
   }
-  switch (how.type) {
+  switch (impairment.type) {
     case 'drop':
       rule.hitCount += 1
       await ended
       return
     case 'loss': {
-      const packetCount = Math.ceil(bytes / pieceBytes)
+      const packetCount = Math.ceil(bytes / chunkBytes)
       for (let ms = retransmissionMs, packet = 0; packet < packetCount; packet += 1)
-        for (; Math.random() < how.share; ms *= 2) await wait(ms)
+        for (; Math.random() < impairment.share; ms *= 2) await wait(ms)
       return
     }
     case 'delay':
-      await wait(how.ms * 2 * Math.random())
+      await wait(impairment.ms * 2 * Math.random())
       return
     case 'slow':
-      await wait((1000 * bytes) / how.bytesPerS)
+      await wait((1000 * bytes) / impairment.bytesPerS)
       return
     case 'reset':
       return

@@ -4,11 +4,11 @@
  */
 import { type Build } from '../../rolling/releases.ts'
 import { type FaultKind } from '../plan.ts'
-import { type Lock } from './lock.ts'
+import { type ClusterSecurity } from './lock.ts'
 import { type Network } from './network.ts'
 import { type ChaosStore } from './object-store.ts'
 
-export interface StageNode {
+export interface ClusterNode {
   readonly id: number
   readonly isBroker: boolean
   readonly isController: boolean
@@ -20,14 +20,14 @@ export interface NodeStatus {
   readonly state: 'running' | 'frozen' | 'gone'
 }
 
-export interface Stage {
-  readonly nodes: readonly StageNode[]
+export interface ChaosCluster {
+  readonly nodes: readonly ClusterNode[]
   /** The bootstrap addresses for clients in this process. */
   readonly bootstrap: string
   readonly network: Network
   /** Undefined if the cluster runs without TLS, authentication and ACLs. */
-  readonly lock: Lock | undefined
-  readonly look: (id: number) => Promise<NodeStatus>
+  readonly security: ClusterSecurity | undefined
+  readonly status: (id: number) => Promise<NodeStatus>
   /** Sends SIGKILL. */
   readonly kill: (id: number) => Promise<void>
   /** Sends SIGTERM and waits for the process to exit. */
@@ -37,7 +37,7 @@ export interface Stage {
   /** Selects the version for the node's next start: the last release or this checkout. */
   readonly setVersion: (id: number, version: 'released' | 'this') => Promise<void>
   /** Suspends a node with SIGSTOP or with the cgroup freezer. */
-  readonly freeze: (id: number, how: 'signal' | 'freezer') => Promise<void>
+  readonly freeze: (id: number, method: 'signal' | 'freezer') => Promise<void>
   readonly thaw: (id: number) => Promise<void>
   /** Deletes the data directories of a stopped broker and formats new ones. */
   readonly wipe: (id: number) => Promise<void>
@@ -50,12 +50,12 @@ export interface Stage {
   /** The total time that the cluster has waited for a CPU, which is significant on a busy host. */
   readonly starvedMs: () => Promise<number>
   /** Saves the recent logs of all nodes to a directory, after a failure. */
-  readonly keepLogs: (directory: string) => Promise<void>
+  readonly saveLogs: (directory: string) => Promise<void>
   /** Closes the proxies. The janitor removes everything else. */
   readonly close: () => Promise<void>
 }
 
-export interface StageOptions {
+export interface ClusterOptions {
   /** A name that is unique among all runs. */
   readonly name: string
   readonly brokerCount: number
@@ -76,7 +76,7 @@ export interface StageOptions {
 export function nodesOf({
   brokerCount,
   isSplit,
-}: Pick<StageOptions, 'brokerCount' | 'isSplit'>): readonly StageNode[] {
+}: Pick<ClusterOptions, 'brokerCount' | 'isSplit'>): readonly ClusterNode[] {
   const controllerCount = 3
   const nodeCount = brokerCount + (isSplit ? controllerCount : 0)
   return Array.from({ length: nodeCount }, (_, index) => ({
@@ -87,7 +87,7 @@ export function nodesOf({
 }
 
 /** Settings of every node, scaled down for a test. All others keep their defaults. */
-export const stageSettings: Readonly<Record<string, string>> = {
+export const nodeSettings: Readonly<Record<string, string>> = {
   'log.dir.reserve.bytes': String(16 << 20),
   'log.dir.ballast.bytes': String(4 << 20),
   'log.segment.bytes': String(8 << 20),

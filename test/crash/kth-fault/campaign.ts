@@ -15,12 +15,12 @@ export interface FaultEnvironment {
   /** Opens the directory with or without fault injection. */
   readonly open: (isFaulty: boolean) => Promise<LogDirectory>
   /** Waits until the table and the checkpointer are idle. */
-  readonly rest: () => Promise<void>
+  readonly untilIdle: () => Promise<void>
   /** Cuts the simulated power, or closes the real directory. */
   readonly end: (directory: LogDirectory | undefined) => Promise<void>
 }
 
-interface Tracked {
+interface TrackedLog {
   readonly index: number
   readonly mode: 'ack' | 'interval'
   batches: { readonly next: number; readonly bytes: Uint8Array }[]
@@ -35,38 +35,38 @@ const segmentBytes = 24 * 1024
 
 /** Runs the workload and returns the violations. */
 export async function runWithFault(environment: FaultEnvironment): Promise<readonly string[]> {
-  const logs: Tracked[] = [0, 1, 2, 3].map((index) => ({
+  const logs: TrackedLog[] = [0, 1, 2, 3].map((index) => ({
     index,
     mode: index === 3 ? 'interval' : 'ack',
     batches: [],
     acked: 0,
     former: [],
   }))
-  const wrong: string[] = []
+  const violations: string[] = []
   let directory: LogDirectory | undefined
   try {
     directory = await environment.open(true)
-    await work(directory, logs, environment)
+    await runWorkload(directory, logs, environment)
     await directory.close()
   } catch (cause) {
-    if (!(cause instanceof StorageFault)) wrong.push(`not a storage fault: ${String(cause)}`)
+    if (!(cause instanceof StorageFault)) violations.push(`not a storage fault: ${String(cause)}`)
     else if (directory !== undefined && directory.state() === 'online' && cause.code === 'poisoned')
-      wrong.push(`the directory is poisoned but online: ${cause.message}`)
-    else if (cause.message.length === 0) wrong.push('a storage fault has no message')
+      violations.push(`the directory is poisoned but online: ${cause.message}`)
+    else if (cause.message.length === 0) violations.push('a storage fault has no message')
   }
   const wasNoSpace = directory?.state() !== 'offline'
   await environment.end(directory)
-  const again = await environment.open(false)
+  const reopened = await environment.open(false)
   for (const log of logs)
-    wrong.push(...(await compare(again, log, wasNoSpace && log.mode === 'ack')))
-  await again.close()
+    violations.push(...(await compare(reopened, log, wasNoSpace && log.mode === 'ack')))
+  await reopened.close()
   await environment.end(undefined)
-  return wrong
+  return violations
 }
 
-async function work(
+async function runWorkload(
   directory: LogDirectory,
-  logs: readonly Tracked[],
+  logs: readonly TrackedLog[],
   environment: FaultEnvironment,
 ): Promise<void> {
   const open = await Promise.all(
@@ -77,14 +77,14 @@ async function work(
       logs.map(async (tracked, at) => append(tracked, open[at], round)),
     )
     for (const result of results) if (result.status === 'rejected') throw result.reason
-    if (round % 3 === 2) await environment.rest()
+    if (round % 3 === 2) await environment.untilIdle()
     const log = logs[round % 2]
     if (log !== undefined && round % 5 === 4) await truncate(log, open[log.index])
   }
 }
 
 async function append(
-  tracked: Tracked,
+  tracked: TrackedLog,
   log: PartitionLog | undefined,
   round: number,
 ): Promise<void> {
@@ -101,7 +101,7 @@ async function append(
   }
 }
 
-async function truncate(tracked: Tracked, log: PartitionLog | undefined): Promise<void> {
+async function truncate(tracked: TrackedLog, log: PartitionLog | undefined): Promise<void> {
   if (log === undefined) return
   const to = log.endOffset() - 4
   tracked.acked = Math.min(tracked.acked, to)
@@ -112,20 +112,20 @@ async function truncate(tracked: Tracked, log: PartitionLog | undefined): Promis
 
 async function compare(
   directory: LogDirectory,
-  { index, batches, acked, former }: Tracked,
-  mustBeWhole: boolean,
+  { index, batches, acked, former }: TrackedLog,
+  mustBeComplete: boolean,
 ): Promise<readonly string[]> {
   const log = directory.logs().find(({ topicId }) => topicId === topicOf(index))
   if (log === undefined)
     return acked > 0 ? [`log ${index} is missing, but was acknowledged up to ${acked}`] : []
   const found = concatBytes(await readAll(log))
-  const isExcused = directory.report.uncleanLogs.some(({ topicId }) => topicId === topicOf(index))
-  const wrong: string[] = []
-  if (![batches, ...(isExcused ? former : [])].some((each) => isPrefix(found, each)))
-    wrong.push(`log ${index} contains bytes that were not appended`)
-  if (log.endOffset() < acked && (mustBeWhole || !isExcused))
-    wrong.push(`log ${index} ends at ${log.endOffset()}, but was acknowledged up to ${acked}`)
-  return wrong
+  const isUnclean = directory.report.uncleanLogs.some(({ topicId }) => topicId === topicOf(index))
+  const violations: string[] = []
+  if (![batches, ...(isUnclean ? former : [])].some((each) => isPrefix(found, each)))
+    violations.push(`log ${index} contains bytes that were not appended`)
+  if (log.endOffset() < acked && (mustBeComplete || !isUnclean))
+    violations.push(`log ${index} ends at ${log.endOffset()}, but was acknowledged up to ${acked}`)
+  return violations
 }
 
 function isPrefix(found: Uint8Array, batches: readonly { readonly bytes: Uint8Array }[]): boolean {

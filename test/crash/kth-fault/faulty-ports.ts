@@ -20,19 +20,20 @@ export class FaultyPorts {
   readonly files: FileStore
   readonly stores: KeyValueStores
   readonly #kind: FaultKind
-  #left: number
+  #untilFault: number
   #hasFailed = false
-  #actCount = 0
+  #operationCount = 0
 
   constructor(
-    under: { readonly files: FileStore; readonly stores: KeyValueStores },
+    inner: { readonly files: FileStore; readonly stores: KeyValueStores },
     fault: { readonly kind: FaultKind; readonly k: number },
   ) {
     this.#kind = fault.kind
-    this.#left = fault.k
-    this.files = this.#filesOver(under.files)
+    this.#untilFault = fault.k
+    this.files = this.#wrapFileStore(inner.files)
     this.stores = {
-      open: async (path, how) => this.#storeOver(await under.stores.open(path, how), path),
+      open: async (path, openOptions) =>
+        this.#wrapStore(await inner.stores.open(path, openOptions), path),
     }
   }
 
@@ -42,46 +43,50 @@ export class FaultyPorts {
   }
 
   /** The number of writes, syncs, creations and renames so far, including the failed one and those after it. */
-  get actCount(): number {
-    return this.#actCount
+  get operationCount(): number {
+    return this.#operationCount
   }
 
-  #filesOver(files: FileStore): FileStore {
+  #wrapFileStore(files: FileStore): FileStore {
     return {
       ...files,
-      open: async (path, how) => {
-        if (how.mode === 'create') this.#meet('name', path)
-        return this.#fileOver(await files.open(path, how), path, how.durable ?? false)
+      open: async (path, openOptions) => {
+        if (openOptions.mode === 'create') this.#maybeFail('name', path)
+        return this.#wrapFile(
+          await files.open(path, openOptions),
+          path,
+          openOptions.durable ?? false,
+        )
       },
       makeDirectory: async (path) => files.makeDirectory(path),
       rename: async (from, to) => {
-        this.#meet('name', from)
+        this.#maybeFail('name', from)
         await files.rename(from, to)
       },
       syncDirectory: async (path) => {
-        this.#meet('sync', path)
+        this.#maybeFail('sync', path)
         await files.syncDirectory(path)
       },
     }
   }
 
-  #fileOver(file: File, path: string, isDurable: boolean): File {
+  #wrapFile(file: File, path: string, isDurable: boolean): File {
     return {
       ...file,
       read: async (position, length) => file.read(position, length),
       size: async () => file.size(),
       close: async () => file.close(),
       allocate: async (length) => {
-        this.#meet('write', path)
+        this.#maybeFail('write', path)
         await file.allocate(length)
       },
       sync: async () => {
-        this.#meet('sync', path)
+        this.#maybeFail('sync', path)
         await file.sync()
       },
       write: async (position, slices) => {
         try {
-          this.#meet('write', path)
+          this.#maybeFail('write', path)
         } catch (cause) {
           const bytes = concatBytes(slices)
           if (this.#kind === 'torn')
@@ -89,12 +94,12 @@ export class FaultyPorts {
           throw cause
         }
         await file.write(position, slices)
-        if (isDurable) this.#meet('sync', path)
+        if (isDurable) this.#maybeFail('sync', path)
       },
     }
   }
 
-  #storeOver(store: KeyValueStore, path: string): KeyValueStore {
+  #wrapStore(store: KeyValueStore, path: string): KeyValueStore {
     return {
       get: async (key) => store.get(key),
       getNow: (key) => store.getNow(key),
@@ -102,22 +107,22 @@ export class FaultyPorts {
       cursor: (range) => store.cursor(range),
       close: async () => store.close(),
       batch: async (operations, options) => {
-        this.#meet('write', path)
+        this.#maybeFail('write', path)
         await store.batch(operations, options)
-        if (options.sync) this.#meet('sync', path)
+        if (options.sync) this.#maybeFail('sync', path)
       },
     }
   }
 
-  #meet(act: 'write' | 'sync' | 'name', path: string): void {
-    this.#actCount += 1
+  #maybeFail(operation: 'write' | 'sync' | 'name', path: string): void {
+    this.#operationCount += 1
     if (this.#hasFailed) return
-    const counts = this.#kind === 'sync' ? act === 'sync' : act !== 'sync'
-    if (!counts) return
-    this.#left -= 1
-    if (this.#left > 0) return
+    const isEligible = this.#kind === 'sync' ? operation === 'sync' : operation !== 'sync'
+    if (!isEligible) return
+    this.#untilFault -= 1
+    if (this.#untilFault > 0) return
     this.#hasFailed = true
     const code = this.#kind === 'no-space' ? 'no-space' : 'io'
-    throw new StorageFault(code, `${this.#kind} at ${act} of ${path}`)
+    throw new StorageFault(code, `${this.#kind} at ${operation} of ${path}`)
   }
 }

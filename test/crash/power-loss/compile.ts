@@ -13,11 +13,11 @@ export const compiler: string | undefined = ['cc', 'gcc', 'clang'].find((name) =
 })
 
 /** Compiles `shim.c` to a shared library or `probe.c` to an executable, and returns the output path. */
-export function compile(source: 'shim.c' | 'probe.c', into: string): string {
+export function compile(source: 'shim.c' | 'probe.c', directory: string): string {
   if (compiler === undefined) throw new Error('no C compiler found')
   const isLibrary = source === 'shim.c'
-  const made = path.join(into, isLibrary ? 'shim.so' : 'probe')
-  const flags = ['-Wall', '-Wextra', '-Werror', '-O1', '-o', made]
+  const output = path.join(directory, isLibrary ? 'shim.so' : 'probe')
+  const flags = ['-Wall', '-Wextra', '-Werror', '-O1', '-o', output]
   const from = path.join(import.meta.dirname, source)
   execFileSync(compiler, [
     ...flags,
@@ -26,5 +26,5 @@ export function compile(source: 'shim.c' | 'probe.c', into: string): string {
     '-ldl',
     '-lpthread',
   ])
-  return made
+  return output
 }

@@ -26,7 +26,7 @@ import {
 } from 'node:fs'
 import path from 'node:path'
 import { type Random } from '../../../src/base/random.ts'
-import { type BytesChange, type NameChange, type Notes, readNotes, type Sync } from './notes.ts'
+import { type BytesChange, type NameChange, type UndoLog, readUndoLog, type Sync } from './notes.ts'
 
 /** The fate of unsynced writes. With `some`, each write independently survives or is lost. */
 export type Survival = 'all' | 'none' | 'some' | 'sectors' | 'pages'
@@ -55,22 +55,22 @@ export interface Lost {
 export function losePower(loss: PowerLoss): Lost {
   // The process was killed before its first call, so nothing changed.
   if (!existsSync(path.join(loss.notes, 'undo'))) return { writes: 0, names: 0, tailBytes: 0 }
-  const notes = readNotes(path.join(loss.notes, 'undo'))
-  const inodes = presentInodes(loss)
-  const tailBytes = truncateStdioFiles(notes, loss, inodes)
-  const writes = loseBytes(notes, loss, inodes)
-  const names = loseNames(notes, loss)
+  const undoLog = readUndoLog(path.join(loss.notes, 'undo'))
+  const inodes = pathsByInode(loss)
+  const tailBytes = truncateStdioFiles(undoLog, loss, inodes)
+  const writes = loseBytes(undoLog, loss, inodes)
+  const names = loseNames(undoLog, loss)
   rmSync(path.join(loss.notes, 'undo'))
   for (const kept of readdirSync(keptIn(loss))) rmSync(path.join(keptIn(loss), kept))
   return { writes, names, tailBytes }
 }
 
-function keptIn({ notes }: PowerLoss): string {
-  return path.join(notes, 'kept')
+function keptIn({ notes: undoLog }: PowerLoss): string {
+  return path.join(undoLog, 'kept')
 }
 
 /** Maps each inode to a path, including the inodes of files that were unlinked or replaced. */
-function presentInodes(loss: PowerLoss): ReadonlyMap<number, string> {
+function pathsByInode(loss: PowerLoss): ReadonlyMap<number, string> {
   const found = new Map<number, string>()
   const directories = [loss.root, keptIn(loss)]
   for (const directory of directories)
@@ -98,7 +98,7 @@ function isCovered(
 }
 
 function truncateStdioFiles(
-  { stdio, syncs, names }: Notes,
+  { stdio, syncs, names }: UndoLog,
   { random, bytes }: PowerLoss,
   inodes: ReadonlyMap<number, string>,
 ): number {
@@ -121,10 +121,10 @@ function truncateStdioFiles(
   return lost
 }
 
-function loseBytes(notes: Notes, loss: PowerLoss, inodes: ReadonlyMap<number, string>): number {
-  const streams = new Set(notes.stdio.map(({ inode }) => inode))
+function loseBytes(undoLog: UndoLog, loss: PowerLoss, inodes: ReadonlyMap<number, string>): number {
+  const streams = new Set(undoLog.stdio.map(({ inode }) => inode))
   const byInode = new Map<number, BytesChange[]>()
-  for (const change of notes.bytes) {
+  for (const change of undoLog.bytes) {
     if (streams.has(change.inode)) continue
     const changes = byInode.get(change.inode)
     if (changes === undefined) byInode.set(change.inode, [change])
@@ -133,7 +133,7 @@ function loseBytes(notes: Notes, loss: PowerLoss, inodes: ReadonlyMap<number, st
   let lost = 0
   for (const [inode, changes] of byInode) {
     const at = inodes.get(inode)
-    const isKept = (change: BytesChange): boolean => isCovered(change, inode, notes.syncs)
+    const isKept = (change: BytesChange): boolean => isCovered(change, inode, undoLog.syncs)
     const first = changes.findIndex((change) => !isKept(change))
     if (at === undefined || first < 0) continue
     lost += rewrite(at, changes.slice(first), isKept, loss)
@@ -188,12 +188,12 @@ interface Range {
 /** Returns the byte ranges of a write that reached the disk, relative to the start of the write. */
 function survivingParts(
   { position, bytes }: BytesChange,
-  { bytes: how, random }: PowerLoss,
+  { bytes: survival, random }: PowerLoss,
 ): 'whole' | readonly Range[] {
-  if (how === 'all') return 'whole'
-  if (how === 'none') return []
-  if (how === 'some') return random.chance(0.5) ? 'whole' : []
-  const unit = how === 'sectors' ? 512 : 4096
+  if (survival === 'all') return 'whole'
+  if (survival === 'none') return []
+  if (survival === 'some') return random.chance(0.5) ? 'whole' : []
+  const unit = survival === 'sectors' ? 512 : 4096
   const ranges: Range[] = []
   for (let from = 0; from < bytes;) {
     const to = Math.min(bytes, (Math.floor((position + from) / unit) + 1) * unit - position)
@@ -203,9 +203,9 @@ function survivingParts(
   return ranges
 }
 
-function loseNames(notes: Notes, loss: PowerLoss): number {
+function loseNames(undoLog: UndoLog, loss: PowerLoss): number {
   const byDirectory = new Map<string, NameChange[]>()
-  for (const change of notes.names) {
+  for (const change of undoLog.names) {
     const directory = path.dirname(change.path)
     const changes = byDirectory.get(directory)
     if (changes === undefined) byDirectory.set(directory, [change])
@@ -213,11 +213,11 @@ function loseNames(notes: Notes, loss: PowerLoss): number {
   }
   let lost = 0
   for (const [directory, changes] of byDirectory) {
-    const isHere = ({ hasFailed }: NameChange): boolean => !hasFailed
-    lost += renameIn(
+    const hasSucceeded = ({ hasFailed }: NameChange): boolean => !hasFailed
+    lost += rewriteEntries(
       directory,
-      changes.filter(isHere),
-      survivingNames(directory, notes, loss),
+      changes.filter(hasSucceeded),
+      survivingNames(directory, undoLog, loss),
       loss,
     )
   }
@@ -227,8 +227,8 @@ function loseNames(notes: Notes, loss: PowerLoss): number {
 /** Returns a predicate that decides which changes of a directory's entries reached the disk. */
 function survivingNames(
   directory: string,
-  { syncs, names }: Notes,
-  { root, journaled, names: how, random }: PowerLoss,
+  { syncs, names }: UndoLog,
+  { root, journaled, names: survival, random }: PowerLoss,
 ): (change: NameChange) => boolean {
   const { ino } = statSync(directory)
   const isJournaled = journaled.includes(path.relative(root, directory))
@@ -236,34 +236,34 @@ function survivingNames(
     isCovered(change, ino, syncs) ||
     (isJournaled && change.inode !== undefined && isCovered(change, change.inode, syncs))
   const surviving = (change: NameChange): boolean =>
-    how === 'all' || isDurable(change) || (how === 'some' && random.chance(0.5))
+    survival === 'all' || isDurable(change) || (survival === 'some' && random.chance(0.5))
   if (!isJournaled) return surviving
-  const mine = names.filter((change) => path.dirname(change.path) === directory)
-  const lastDurable = mine.findLastIndex(isDurable)
-  const firstLost = mine.findIndex((change, index) => index > lastDurable && !surviving(change))
-  return (change) => firstLost < 0 || mine.indexOf(change) < firstLost
+  const changes = names.filter((change) => path.dirname(change.path) === directory)
+  const lastDurable = changes.findLastIndex(isDurable)
+  const firstLost = changes.findIndex((change, index) => index > lastDurable && !surviving(change))
+  return (change) => firstLost < 0 || changes.indexOf(change) < firstLost
 }
 
 /** Undoes all changes of a directory's entries, redoes the surviving ones, and relinks the files accordingly. */
-function renameIn(
+function rewriteEntries(
   directory: string,
   changes: readonly NameChange[],
   survives: (change: NameChange) => boolean,
   loss: PowerLoss,
 ): number {
-  const present = namesIn(directory)
-  const wanted = new Map(present)
+  const current = namesIn(directory)
+  const target = new Map(current)
   const created = new Map<NameChange, number>()
   for (const change of [...changes].reverse()) {
     if (change.kind === 'create') {
-      const inode = wanted.get(change.path)
+      const inode = target.get(change.path)
       if (inode !== undefined) created.set(change, inode)
-      wanted.delete(change.path)
-    } else if (change.kind === 'unlink') wanted.set(change.path, change.inode)
-    else if (wanted.get(change.to) === change.inode) {
-      wanted.set(change.path, change.inode)
-      if (change.replaced === undefined) wanted.delete(change.to)
-      else wanted.set(change.to, change.replaced)
+      target.delete(change.path)
+    } else if (change.kind === 'unlink') target.set(change.path, change.inode)
+    else if (target.get(change.to) === change.inode) {
+      target.set(change.path, change.inode)
+      if (change.replaced === undefined) target.delete(change.to)
+      else target.set(change.to, change.replaced)
     }
   }
   let lost = 0
@@ -271,14 +271,14 @@ function renameIn(
     if (!survives(change)) lost += 1
     else if (change.kind === 'create') {
       const inode = change.inode ?? created.get(change)
-      if (inode !== undefined) wanted.set(change.path, inode)
-    } else if (change.kind === 'unlink') wanted.delete(change.path)
-    else if (wanted.get(change.path) === change.inode) {
-      wanted.delete(change.path)
-      wanted.set(change.to, change.inode)
+      if (inode !== undefined) target.set(change.path, inode)
+    } else if (change.kind === 'unlink') target.delete(change.path)
+    else if (target.get(change.path) === change.inode) {
+      target.delete(change.path)
+      target.set(change.to, change.inode)
     }
   }
-  relink(present, wanted, keptIn(loss))
+  relink(current, target, keptIn(loss))
   return lost
 }
 
@@ -294,15 +294,15 @@ function namesIn(directory: string): ReadonlyMap<string, number> {
 
 /** Relinks files from their current names to their target names, by way of the `kept` directory. */
 function relink(
-  present: ReadonlyMap<string, number>,
-  wanted: ReadonlyMap<string, number>,
+  current: ReadonlyMap<string, number>,
+  target: ReadonlyMap<string, number>,
   kept: string,
 ): void {
-  const aside = (inode: number): string => path.join(kept, String(inode))
-  for (const [at, inode] of present) {
-    if (wanted.get(at) === inode) continue
-    if (!existsSync(aside(inode))) linkSync(at, aside(inode))
+  const keptPath = (inode: number): string => path.join(kept, String(inode))
+  for (const [at, inode] of current) {
+    if (target.get(at) === inode) continue
+    if (!existsSync(keptPath(inode))) linkSync(at, keptPath(inode))
     unlinkSync(at)
   }
-  for (const [at, inode] of wanted) if (present.get(at) !== inode) linkSync(aside(inode), at)
+  for (const [at, inode] of target) if (current.get(at) !== inode) linkSync(keptPath(inode), at)
 }

@@ -4,7 +4,7 @@
  */
 import { readFileSync, truncateSync } from 'node:fs'
 
-interface Noted {
+interface RecordedCall {
   /** The record's position in the undo log, which orders all records in time. */
   readonly at: number
   /** Undefined if the process died during the call and no other has started since. The call may have taken effect. */
@@ -15,7 +15,7 @@ interface Noted {
 }
 
 /** A write or a resize. `before` holds the previous bytes at `position`. */
-export interface BytesChange extends Noted {
+export interface BytesChange extends RecordedCall {
   readonly kind: 'write' | 'resize'
   readonly inode: number
   readonly position: number
@@ -25,7 +25,7 @@ export interface BytesChange extends Noted {
 }
 
 /** A change of the entries of one directory. */
-export type NameChange = Noted &
+export type NameChange = RecordedCall &
   (
     | { readonly kind: 'create'; readonly path: string; inode: number | undefined }
     | { readonly kind: 'unlink'; readonly path: string; readonly inode: number }
@@ -39,7 +39,7 @@ export type NameChange = Noted &
   )
 
 /** A sync of a file or directory. `size` is the file's size when the sync started. */
-export interface Sync extends Noted {
+export interface Sync extends RecordedCall {
   readonly kind: 'sync'
   readonly inode: number
   readonly size: number
@@ -53,7 +53,7 @@ interface StdioOpen {
   readonly size: number
 }
 
-export interface Notes {
+export interface UndoLog {
   readonly bytes: readonly BytesChange[]
   readonly names: readonly NameChange[]
   readonly syncs: readonly Sync[]
@@ -63,7 +63,7 @@ export interface Notes {
 const headerBytes = 56
 
 /** Reads the undo log. Truncates an incomplete last record, whose call never started. */
-export function readNotes(path: string): Notes {
+export function readUndoLog(path: string): UndoLog {
   const all = readFileSync(path)
   const started = new Map<number, BytesChange | NameChange | Sync>()
   const stdio: StdioOpen[] = []
@@ -73,10 +73,11 @@ export function readNotes(path: string): Notes {
     if (at + length > all.length) break
     const record = all.subarray(at, at + length)
     const kind = record.readUInt32LE(4)
-    if (kind === 7) stdio.push({ at, kind: 'stdio', inode: at8(record), size: at32(record) })
-    else if (kind === 8) finish(record, at, started)
-    else if (kind === 9) leave(at, started)
-    else if (kind === 3 && record.readUInt32LE(52) === 1) name(record, started)
+    if (kind === 7)
+      stdio.push({ at, kind: 'stdio', inode: inodeField(record), size: sizeField(record) })
+    else if (kind === 8) finishCall(record, at, started)
+    else if (kind === 9) finishInterrupted(at, started)
+    else if (kind === 3 && record.readUInt32LE(52) === 1) setCreatedInode(record, started)
     else started.set(at, change(record, at, kind))
     at += length
   }
@@ -98,15 +99,15 @@ function change(record: Buffer, at: number, kind: number): BytesChange | NameCha
   const pathEnd = headerBytes + record.readUInt32LE(40)
   const otherEnd = pathEnd + record.readUInt32LE(44)
   const path = record.toString('utf8', headerBytes, pathEnd)
-  const noted = { at, doneAt: undefined, hasFailed: false, isDurable: false }
-  const inode = at8(record)
+  const call = { at, doneAt: undefined, hasFailed: false, isDurable: false }
+  const inode = inodeField(record)
   const position = Number(record.readBigUInt64LE(16))
-  const sizeBefore = at32(record)
+  const sizeBefore = sizeField(record)
   const before = Uint8Array.from(record.subarray(otherEnd))
   switch (kind) {
     case 1:
       return {
-        ...noted,
+        ...call,
         kind: 'write',
         inode,
         position,
@@ -115,54 +116,60 @@ function change(record: Buffer, at: number, kind: number): BytesChange | NameCha
         before,
       }
     case 2:
-      return { ...noted, kind: 'resize', inode, position, bytes: 0, sizeBefore, before }
+      return { ...call, kind: 'resize', inode, position, bytes: 0, sizeBefore, before }
     case 3:
-      return { ...noted, kind: 'create', path, inode: undefined }
+      return { ...call, kind: 'create', path, inode: undefined }
     case 4:
-      return { ...noted, kind: 'unlink', path, inode }
+      return { ...call, kind: 'unlink', path, inode }
     case 5: {
       const to = record.toString('utf8', pathEnd, otherEnd)
       const replaced = position === 0 ? undefined : position
-      return { ...noted, kind: 'rename', path, to, inode, replaced }
+      return { ...call, kind: 'rename', path, to, inode, replaced }
     }
     case 6:
-      return { ...noted, kind: 'sync', inode, size: sizeBefore }
+      return { ...call, kind: 'sync', inode, size: sizeBefore }
     default:
       throw new Error(`unknown record kind ${kind}`)
   }
 }
 
-function finish(
+function finishCall(
   record: Buffer,
   at: number,
   started: ReadonlyMap<number, BytesChange | NameChange | Sync>,
 ): void {
-  const ended = started.get(Number(record.readBigUInt64LE(16)))
-  if (ended === undefined) return
-  ended.doneAt = at
-  ended.hasFailed = at32(record) !== 0
-  ended.isDurable = record.readUInt32LE(52) !== 0
+  const finished = started.get(Number(record.readBigUInt64LE(16)))
+  if (finished === undefined) return
+  finished.doneAt = at
+  finished.hasFailed = sizeField(record) !== 0
+  finished.isDurable = record.readUInt32LE(52) !== 0
 }
 
 /** Handles the start of a new process: the previous one's unfinished changes are complete, and its syncs failed. */
-function leave(at: number, started: ReadonlyMap<number, BytesChange | NameChange | Sync>): void {
-  for (const left of started.values()) {
-    if (left.doneAt !== undefined) continue
-    left.doneAt = at
-    left.hasFailed = left.kind === 'sync'
+function finishInterrupted(
+  at: number,
+  started: ReadonlyMap<number, BytesChange | NameChange | Sync>,
+): void {
+  for (const interrupted of started.values()) {
+    if (interrupted.doneAt !== undefined) continue
+    interrupted.doneAt = at
+    interrupted.hasFailed = interrupted.kind === 'sync'
   }
 }
 
 /** Records the inode of a created file, which is known only after the call. */
-function name(record: Buffer, started: ReadonlyMap<number, BytesChange | NameChange | Sync>): void {
+function setCreatedInode(
+  record: Buffer,
+  started: ReadonlyMap<number, BytesChange | NameChange | Sync>,
+): void {
   const created = started.get(Number(record.readBigUInt64LE(16)))
-  if (created?.kind === 'create') created.inode = at8(record)
+  if (created?.kind === 'create') created.inode = inodeField(record)
 }
 
-function at8(record: Buffer): number {
+function inodeField(record: Buffer): number {
   return Number(record.readBigUInt64LE(8))
 }
 
-function at32(record: Buffer): number {
+function sizeField(record: Buffer): number {
   return Number(record.readBigUInt64LE(32))
 }

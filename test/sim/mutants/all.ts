@@ -12,7 +12,7 @@ import { raftMutants } from './raft.ts'
 import { recoveryMutants } from './recovery.ts'
 import { replicaMutants } from './replica.ts'
 import { scenarioMutants } from './scenarios.ts'
-import { serviceMutants } from './service.ts'
+import { clusterMutants } from './service.ts'
 import { snapshotMutants } from './snapshots.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
   ...controllerMutants,
   ...recoveryMutants,
   ...replicaMutants,
-  ...serviceMutants,
+  ...clusterMutants,
   ...logLifecycleMutants,
   ...idempotenceMutants,
   ...mirrorMutants,

@@ -44,12 +44,12 @@ export async function findMutants(
   } = {},
 ): Promise<readonly Finding[]> {
   const { onFinding, hasControl = true } = options
-  const clean = new Map<string, Promise<Run>>()
-  const runClean = async (args: readonly string[]): Promise<Run> => {
+  const controlRuns = new Map<string, Promise<Run>>()
+  const runControl = async (args: readonly string[]): Promise<Run> => {
     const name = args.join(' ')
-    const known = clean.get(name) ?? run(args)
-    clean.set(name, known)
-    return known
+    const cached = controlRuns.get(name) ?? run(args)
+    controlRuns.set(name, cached)
+    return cached
   }
   return mapBounded(childrenMax, mutants, async (mutant) => {
     const { stagedIn } = mutant
@@ -57,9 +57,9 @@ export async function findMutants(
     const { status, lastLine: evidence } = await run(args, mutant)
     const seed = /seed (\d+) violates/.exec(evidence)?.[1]
     const isFound = status === 1 && (seed !== undefined || /^Tests +\d+ failed/.test(evidence))
-    const again =
+    const controlArgs =
       seed === undefined ? args : seedsOf({ ...mutant, firstSeed: Number(seed), seedCountMax: 1 })
-    const control = isFound && hasControl ? await runClean(again) : undefined
+    const control = isFound && hasControl ? await runControl(controlArgs) : undefined
     const finding: Finding =
       control !== undefined && control.status !== 0
         ? { mutant, verdict: 'unfounded', evidence: `unmodified source: ${control.lastLine}` }

@@ -3,12 +3,12 @@ import { type Mutant } from './mutant.ts'
 
 const group = 'src/core/coordinator/group'
 const shardService = 'src/engine/coordinator/group-desk.ts'
-const found = { scenario: 'groups', seedCountMax: 40 } as const
+const defaults = { scenario: 'groups', seedCountMax: 40 } as const
 
 /** Edits of the coordinator's state machine, the engine that runs it, and the SDK. */
 export const groupMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     seedCountMax: 3,
     name: 'a partition is assigned while another member still owns it',
     inGate: true,
@@ -17,21 +17,21 @@ export const groupMutants: readonly Mutant[] = [
     replacement: `isFree: (topic, partition) => ownerOf(group, topic, partition) !== ''`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'partitions can be added to the offsets topic',
     file: 'src/core/controller/topics/change.ts',
     find: 'const topic = isInternalTopic(growth.name)',
     replacement: `const topic = growth.name === ''`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a partition is reassigned before its owner has confirmed the revocation',
     file: `${group}/reconcile.ts`,
     find: 'if (revoking.size > 0 && holdsAny(owned, revoking)) {',
     replacement: 'if (revoking.size > 0 && target.size < 0) {',
   },
   {
-    ...found,
+    ...defaults,
     seedCountMax: 1,
     stagedIn: 'test/unit/core/coordinator/refusals.test.ts',
     name: 'an offset commit is accepted without checking membership or ownership',
@@ -51,7 +51,7 @@ export const groupMutants: readonly Mutant[] = [
     const error = refuseItem(view, item, topic?.partitions.length)`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new coordinator serves offsets before it has replayed its entire log',
     file: 'src/engine/term/machine-replica.ts',
     find: '      if (this.#end >= upTo) {',
@@ -59,7 +59,7 @@ export const groupMutants: readonly Mutant[] = [
       if (this.#end >= upTo) {`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'offsets expire while the group has members',
     file: `${group}/offsets.ts`,
     find: 'if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })',
@@ -68,14 +68,14 @@ export const groupMutants: readonly Mutant[] = [
     seedCountMax: 10,
   },
   {
-    ...found,
+    ...defaults,
     name: "a member's session expires after a tenth of its timeout",
     file: shardService,
     find: 'classic?.sessionTimeoutMs ?? sessionMsOfGroup',
     replacement: '(classic?.sessionTimeoutMs ?? sessionMsOfGroup) / 10',
   },
   {
-    ...found,
+    ...defaults,
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/coordinator/silent-member.test.ts',
     name: 'a timed-out member is removed although it has sent a heartbeat since',
@@ -84,21 +84,21 @@ export const groupMutants: readonly Mutant[] = [
     replacement: `why === undefined && !this.#sessions`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new coordinator starts no session timers for loaded members, so dead members keep their partitions',
     file: shardService,
     find: 'for (const groupId of loaded.value.ids()) desk.#watch(groupId)',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a removed member keeps ownership of its partitions',
     file: `${group}/consumer-group.ts`,
     find: 'if (owners.get(key) === memberId) owners = owners.delete(key)',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     firstSeed: 29,
     seedCountMax: 5,
     name: 'the assignment is not resent to a member whose heartbeat response was lost',
@@ -108,7 +108,7 @@ export const groupMutants: readonly Mutant[] = [
       'return rebalanceTimeoutMs === -1 && topicNames !== undefined && owned !== undefined',
   },
   {
-    ...found,
+    ...defaults,
     firstSeed: 29,
     seedCountMax: 5,
     name: 'a former coordinator never loads its shard again',
@@ -117,7 +117,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/mirror/promotion.test.ts',
     name: "a late forward-only commit rewinds the group's offset",
     file: `${group}/offsets.ts`,
@@ -125,7 +125,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/client/commits.test.ts',
     name: 'the SDK commits records that were delivered but not yet processed',
     file: 'src/engine/client/group/group-partition.ts',
@@ -133,7 +133,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'return this.reader.position',
   },
   {
-    ...found,
+    ...defaults,
     name: 'queued records of a lost partition are still passed to the handler',
     file: 'src/engine/client/group/run.ts',
     find: 'return reader.isPaused || isGivenUp() ? undefined',
@@ -186,7 +186,7 @@ export const groupMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the process exits while its member waits for a coordinator response',
     stagedIn: 'test/unit/engine/client/membership.test.ts',
     file: 'src/engine/client/group/membership.ts',
@@ -194,7 +194,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'undefined',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a record overtakes records that are waiting for membership confirmation',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/reading.ts',
@@ -202,7 +202,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a member that stalled for a session timeout resumes without confirming its membership',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/reading.ts',
@@ -210,7 +210,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction commits offsets of unprocessed records when their partition is revoked',
     stagedIn: 'test/unit/engine/client/transactional-run.test.ts',
     file: 'src/engine/client/group/transactional-run.ts',
@@ -218,7 +218,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: "if (partition.phase === 'reading') partition.takeBack(record.offset)",
   },
   {
-    ...found,
+    ...defaults,
     name: 'a stale join is accepted while a newer one waits for its commit',
     stagedIn: 'test/unit/engine/coordinator/sessions.test.ts',
     file: 'src/engine/coordinator/sessions.ts',
@@ -226,7 +226,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'reportNumber)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a member that changes its subscription keeps fetching lost partitions forever',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/group/group-session.ts',
@@ -234,7 +234,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: '// including those',
   },
   {
-    ...found,
+    ...defaults,
     name: 'handlers that yielded together resume without checking how long the previous one ran',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/group/run.ts',

@@ -3,12 +3,12 @@ import { type Mutant } from './mutant.ts'
 
 const state = 'src/core/replica/producer-state.ts'
 const producers = 'src/engine/partitions/partition-producers.ts'
-const found = { scenario: 'cluster', seedCountMax: 60 } as const
+const defaults = { scenario: 'cluster', seedCountMax: 60 } as const
 
 /** Edits of the broker's producer state. */
 export const idempotenceMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     name: 'a follower does not track the producers of replicated batches, so failover loses their state',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: `    const durable = this.log.appendFetched(bytes)
@@ -22,7 +22,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/idempotence.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a duplicate batch is appended again',
     firstSeed: 8,
     file: 'src/engine/broker/handlers/produce.ts',
@@ -30,14 +30,14 @@ export const idempotenceMutants: readonly Mutant[] = [
     replacement: `if (verdict.type !== 'refuse') return 'new'`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new producer epoch is treated as the old one',
     file: state,
     find: 'if (claim.producerEpoch > known.epoch)',
     replacement: 'if (claim.producerEpoch > known.epoch + 99)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'an out-of-order sequence number is accepted',
     file: state,
     find: '?? outOfOrder(claim, next)',
@@ -46,7 +46,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     seedCountMax: 10,
   },
   {
-    ...found,
+    ...defaults,
     name: 'producer state is not rebuilt after a truncation',
     file: producers,
     find: `    this.#generation += 1
@@ -56,7 +56,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     seedCountMax: 10,
   },
   {
-    ...found,
+    ...defaults,
     name: 'producer state is not loaded when a log is opened',
     file: producers,
     find: '      const state = this.#newestState()\n',

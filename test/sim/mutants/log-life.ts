@@ -1,12 +1,12 @@
 /** Mutants of a log's lifecycle: retention, deletion, log directory moves and corruption on disk. */
 import { type Mutant } from './mutant.ts'
 
-const found = { scenario: 'cluster', seedCountMax: 20 } as const
+const defaults = { scenario: 'cluster', seedCountMax: 20 } as const
 
 /** Edits of the broker, its storage engine and mirror partitions. */
 export const logLifecycleMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     name: 'a follower advances its log start offset past the committed records',
     firstSeed: 2,
     file: 'src/engine/broker/replica-stream.ts',
@@ -14,14 +14,14 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: 'const start = fetched.logStartOffset > log.startOffset() ? log.endOffset() : 0',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a follower keeps records that its leader deleted, so failover restores them',
     file: 'src/engine/broker/replica-stream.ts',
     find: 'if (start > log.startOffset()) await hosted.startAt(offset(start))',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a timestamp in the future is not treated as the current time',
     firstSeed: 12,
     seedCountMax: 3,
@@ -30,7 +30,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: 'return Math.min(this.#startMsMax * 1000, wallMs - storedAtMs)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'retention is delayed by a clock that was ahead when the records arrived',
     firstSeed: 12,
     seedCountMax: 3,
@@ -39,14 +39,14 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: 'const ageOf: AgeOf = (_, storedAtMs) => parts.ports.clock.wallMs() - storedAtMs',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a log switches directories while appends are in progress',
     file: 'src/engine/partitions/log-move.ts',
     find: 'await hosted.hold(async () => handOver(move, copy)).finally(move.released)',
     replacement: 'await handOver(move, copy)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a future log replaces the current log before it is durable',
     file: 'src/engine/partitions/log-move.ts',
     find: 'await Promise.all(planned.runs.map(async (run) => copy.appendFetched(run)))',
@@ -55,7 +55,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     seedCountMax: 10,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a leader with corrupt records does not resign',
     file: 'src/engine/partitions/storage-failures.ts',
     find: '      this.failed(hosted, cause)\n',
@@ -64,14 +64,14 @@ export const logLifecycleMutants: readonly Mutant[] = [
     seedCountMax: 10,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a replica reports records that it knows are corrupt as durable',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'const damagedFrom = log.damagedFrom()',
     replacement: 'const damagedFrom: Offset | undefined = undefined',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/partitions/log-move.test.ts',
     name: 'a log directory move completes although the partition has left the broker',
     file: 'src/engine/partitions/hosted-partition.ts',
@@ -79,7 +79,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'an empty log is created in place of one in an offline directory',
     file: 'src/engine/broker/absent-logs.ts',
@@ -87,7 +87,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: 'if (directories.find(id.topicId, id.partition) === undefined) return false',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'the old log of a move is deleted before the controller has recorded the new directory',
     file: 'src/engine/partitions/log-moves.ts',
@@ -95,7 +95,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: 'await',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'startup deletes the old log of a move that the controller does not know about',
     file: 'src/engine/storage/log-directories.ts',
@@ -103,7 +103,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'an empty log replaces the old log of a move while the partition has no leader',
     file: 'src/engine/broker/absent-logs.ts',
@@ -111,7 +111,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
     name: "a log's unclean flag is cleared although the log was never reported",
     file: 'src/engine/storage/log-directory.ts',
@@ -119,7 +119,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '() => true',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/reopen.test.ts',
     name: 'a waiting append fails without reporting that the disk is merely full',
     file: 'src/engine/storage/log/open-log.ts',
@@ -145,7 +145,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/partitions/log-move.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/old-images.test.ts',
     name: 'a log takes its flush mode from a stale metadata image',
     file: 'src/engine/partitions/hosted-partition.ts',
@@ -153,7 +153,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/old-images.test.ts',
     name: 'producers are expired according to a stale metadata image',
     file: 'src/engine/partitions/producer-upkeep.ts',
@@ -161,7 +161,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/damage.test.ts',
     name: 'a move retries corrupt records forever without reporting them',
     file: 'src/engine/partitions/log-move.ts',
@@ -169,7 +169,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/unclean-election.test.ts',
     name: 'an empty log keeps the producer state of records lost in an unclean election',
     file: 'src/engine/broker/replica-stream.ts',
@@ -177,7 +177,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'the future log of a move is never deleted after its partition is gone',
     file: 'src/engine/broker/replicas.ts',
@@ -185,7 +185,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: ']',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a log whose creation failed on a full disk appears once space is free',
     file: 'src/engine/storage/log-directory.ts',
     find: 'await this.#dropNeverMade(life)',
@@ -193,7 +193,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/reopen.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new log does not get a higher copy number than the one in a failed directory',
     file: 'src/engine/storage/log-directories.ts',
     find: 'home.createLog({ ...what, copy })',
@@ -201,7 +201,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'startup chooses between two logs of a partition by copy number, ignoring missing records',
     file: 'src/engine/storage/log-directories.ts',
     find: '[first, ...rivals].toSorted(byRecords)[0] ?? first',
@@ -209,7 +209,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new log reuses the future log of an earlier move',
     file: 'src/engine/storage/log-directory.ts',
     find: "opened.state.row.role !== 'current' && this.find(topicId, partition) === undefined",
@@ -217,7 +217,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a failed directory still lists a dropped log, which is then dropped again forever',
     file: 'src/engine/storage/log-directories.ts',
     find: 'directory.forgetLog({ topicId, partition })',
@@ -225,7 +225,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/reassignments.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a returning replica keeps its log although the topic became compacted in its absence',
     file: 'src/engine/broker/replicas.ts',
     find: ' || isCompacted(config)',
@@ -233,7 +233,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/reassignments.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a returning replica keeps its log in a failed directory',
     file: 'src/engine/broker/replicas.ts',
     find: "log.home().state() === 'offline' || (isCleaned",
@@ -241,7 +241,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/reassignments.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'records far apart in time are checkpointed into one segment, which is never compacted',
     file: 'src/engine/storage/upkeep/settler.ts',
     find: 'log.takeHeld(log.policy.segmentMs)',
@@ -314,7 +314,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/forgotten-moves.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/move-back.test.ts',
     name: 'a move back starts before the controller knows about the first move',
     file: 'src/engine/partitions/log-moves.ts',
@@ -322,7 +322,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'the old log of a move is never deleted, because deletion is tried before the broker is serving',
     file: 'src/engine/broker/broker.ts',
@@ -330,7 +330,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: 'this.#parts.moves.run(signal))',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'a repeated move request cancels the deletion of the old log after a restart',
     file: 'src/engine/partitions/log-moves.ts',

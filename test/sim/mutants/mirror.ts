@@ -1,53 +1,53 @@
 /** Mutants of mirroring. The mirror scenario must detect a divergence from the source, or a loss after promotion. */
 import { type Mutant } from './mutant.ts'
 
-const found = { scenario: 'mirror', seedCountMax: 40 } as const
+const defaults = { scenario: 'mirror', seedCountMax: 40 } as const
 
 export const mirrorMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     name: 'a promoted partition keeps the producer state of the source',
     file: 'src/core/replica/producer-state.ts',
     find: 'this.#producers.clear()',
     replacement: 'this.#producers.has(0)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a mirror continues although the source has lost the end of its log',
     file: 'src/core/mirror/history.ts',
     find: 'if (agreedTo < next) {',
     replacement: 'if (agreedTo < 0) {',
   },
   {
-    ...found,
+    ...defaults,
     name: "a promotion leaves the source's transactions open",
     file: 'src/engine/partitions/appender.ts',
     find: '[...aborts, encodeProducerReset',
     replacement: '[...aborts.slice(0, 0), encodeProducerReset',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a mirrored batch is appended although its CRC is wrong',
     file: 'src/core/record/copied-batches.ts',
     find: 'if (unsound !== undefined) return',
     replacement: "if (unsound !== undefined && unsound !== 'wrong CRC') return",
   },
   {
-    ...found,
+    ...defaults,
     name: 'a promotion ignores the topic configuration from the final source scan',
     file: 'src/core/controller/mirrors/final-survey.ts',
     find: 'syncConfigs(draft, topic, surveyed)',
     replacement: '[syncConfigs.name].slice(1)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a mirrored offset is not rewound with the source',
     file: 'src/core/coordinator/group/mirror-offsets.ts',
     find: 'local.offset === local.mirroredOffset || ',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a coordinator accepts a late commit of a mirror',
     file: 'src/engine/coordinator/group-desk.ts',
     find: 'mirror !== undefined && mirror.fence !==',

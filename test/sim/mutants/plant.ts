@@ -6,11 +6,11 @@ import { registerHooks } from 'node:module'
 import { type Mutant } from './mutant.ts'
 
 const root = new URL('../../../', import.meta.url).href
-const planted = process.env['SLUICE_SIM_MUTANT']
-if (planted !== undefined) plant(JSON.parse(planted) as Mutant)
+const mutantJson = process.env['SLUICE_SIM_MUTANT']
+if (mutantJson !== undefined) inject(JSON.parse(mutantJson) as Mutant)
 
-function plant(mutant: Mutant): void {
-  let isPlanted = false
+function inject(mutant: Mutant): void {
+  let isInjected = false
   registerHooks({
     load: (url, context, next) => {
       const loaded = next(url, context)
@@ -18,13 +18,13 @@ function plant(mutant: Mutant): void {
       const source = textOf(loaded.source)
       const count = source.split(mutant.find).length - 1
       if (count !== 1) fail(`the edit of ${mutant.file} matches ${count} times`)
-      isPlanted = true
+      isInjected = true
       return { ...loaded, source: source.replace(mutant.find, () => mutant.replacement) }
     },
   })
   process.on('exit', () => {
     // In a test run only the worker processes load the sources, so this check does not apply.
-    if (!isPlanted && mutant.stagedIn === undefined) fail(`${mutant.file} was never loaded`)
+    if (!isInjected && mutant.stagedIn === undefined) fail(`${mutant.file} was never loaded`)
   })
 }
 
@@ -32,7 +32,7 @@ function textOf(source: unknown): string {
   return source instanceof Uint8Array ? new TextDecoder().decode(source) : String(source)
 }
 
-function fail(why: string): never {
-  console.log(why)
+function fail(reason: string): never {
+  console.log(reason)
   process.exit(3)
 }

@@ -5,12 +5,12 @@ const partition = 'src/core/replica/share/share-partition.ts'
 const states = 'src/core/coordinator/share/share-states.ts'
 const leader = 'src/engine/broker/share'
 const worker = 'src/engine/client/queue'
-const found = { scenario: 'queues', seedCountMax: 20 } as const
+const defaults = { scenario: 'queues', seedCountMax: 20 } as const
 
 /** Edits of the share partition leader, the share coordinator and the SDK's queue worker. */
 export const queueMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     seedCountMax: 3,
     inGate: true,
     name: 'the delivery count is not incremented',
@@ -19,70 +19,70 @@ export const queueMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a released record is treated as accepted',
     file: partition,
     find: `      case 'accept':\n`,
     replacement: `      case 'accept':\n      case 'release':\n`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'an acquisition lock expires after a tenth of its duration',
     file: partition,
     find: 'untilMs: rules.nowMs + holder.lockMs } as const',
     replacement: 'untilMs: rules.nowMs + holder.lockMs / 10 } as const',
   },
   {
-    ...found,
+    ...defaults,
     name: 'renewing an acquisition lock does not extend it',
     file: partition,
     find: 'stretch.untilMs = rules.nowMs + holder.lockMs',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a record whose acquisition lock expires is treated as complete',
     file: partition,
     find: 'return !isOver || this.#fail(stretch, 0, rules)',
     replacement: 'return !isOver',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a leaving member releases the records of all other members',
     file: partition,
     find: 'if (stretch.holder?.memberId !== memberId) return true',
     replacement: 'if (stretch.holder === undefined) return true',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new leader forgets the records that were in flight',
     file: partition,
     find: '.filter(({ first }) => first < this.#cursor)',
     replacement: `.filter(({ phase }) => phase !== 'held')`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new leader resets the delivery counts',
     file: partition,
     find: 'last: Math.min(last, this.#cursor - 1), deliveryCount }',
     replacement: 'last, deliveryCount: 0 }',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new leader ignores the stored share state and starts from the beginning',
     file: states,
     find: 'stored ?? initialState(asked, firstCountOf(asked.topicId))',
     replacement: 'initialState(asked, firstCountOf(asked.topicId))',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a share state write is acknowledged but not stored',
     file: states,
     find: 'if (sequence > stored.sequence)',
     replacement: 'if (sequence > stored.sequence + 10)',
   },
   {
-    ...found,
+    ...defaults,
     seedCountMax: 60,
     name: 'a failed share state write is treated as successful',
     file: `${leader}/led-share.ts`,
@@ -90,28 +90,28 @@ export const queueMutants: readonly Mutant[] = [
     replacement: 'if (version <= this.#savedVersion || this.#failure) return undefined',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a member gets its response before the share state is stored',
     file: `${leader}/led-share.ts`,
     find: 'if (version <= this.#savedVersion) return undefined',
     replacement: 'if (version >= 0) return undefined',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a worker accepts the records that it should return',
     file: `${worker}/job-work.ts`,
     find: `export const handBack: Verdict = { type: 'return' }`,
     replacement: `export const handBack: Verdict = { type: 'accept' }`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a worker rejects a record without dead-lettering it',
     file: `${worker}/job-work.ts`,
     find: 'await this.#failures.giveUp(read, failure, this.#parts.producer())',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'an offset reset is applied again when its first attempt arrives late',
     file: `${leader}/share-keeper.ts`,
     find: 'this.#changes.get(changeId) === true',
@@ -119,7 +119,7 @@ export const queueMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/share/share-keeper.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a former leader truncates share state to the end of its dropped log when its fencing write completes',
     stagedIn: 'test/unit/engine/broker/share/led-group.test.ts',
     file: 'src/engine/broker/share/led-group.ts',

@@ -2,11 +2,11 @@
 import { type Mutant } from './mutant.ts'
 
 const core = 'src/core/raft'
-const found = { scenario: 'raft', seedCountMax: 200 } as const
+const defaults = { scenario: 'raft', seedCountMax: 200 } as const
 
 export const raftMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     name: 'a voter votes twice in one epoch',
     inGate: true,
     file: `${core}/requests.ts`,
@@ -15,14 +15,14 @@ export const raftMutants: readonly Mutant[] = [
       'if (votedFor !== undefined) Object.assign(state.election(), { votedFor: undefined })',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the epoch is persisted but the vote is not',
     file: `${core}/quorum-state.ts`,
     find: '...(save && { save: this.#election })',
     replacement: '...(save && { save: { epoch: this.#election.epoch } })',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new epoch is not persisted',
     file: `${core}/quorum-state.ts`,
     find: `this.#election = { epoch }
@@ -30,14 +30,14 @@ export const raftMutants: readonly Mutant[] = [
     replacement: 'this.#election = { epoch }',
   },
   {
-    ...found,
+    ...defaults,
     name: "a voter does not check that the candidate's log is up to date",
     file: `${core}/requests.ts`,
     find: 'const isUpToDate = state.isUpToDate(request.lastEpoch, request.lastOffset)',
     replacement: 'const isUpToDate = true',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the longer log wins an election regardless of its last epoch',
     file: `${core}/quorum-state.ts`,
     find: 'return lastEpoch > own || (lastEpoch === own && lastOffset >= this.#logEnd)',
@@ -45,42 +45,42 @@ export const raftMutants: readonly Mutant[] = [
       'return lastOffset > this.#logEnd || (lastOffset === this.#logEnd && lastEpoch >= own)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'an entry of an older epoch is committed by counting replicas',
     file: `${core}/high-watermark.ts`,
     find: 'held === undefined || held <= facts.epochStartOffset',
     replacement: 'held === undefined',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the high watermark treats half of the voters as a majority',
     file: `${core}/high-watermark.ts`,
     find: 'ends[Math.floor(ends.length / 2)]',
     replacement: 'ends[Math.max(0, Math.floor(ends.length / 2) - 1)]',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the leader counts its own unsynced entries toward the high watermark',
     file: `${core}/roles/leader.ts`,
     find: 'endOffset: this.#state.durableEnd() }',
     replacement: 'endOffset: this.#state.logEnd() }',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a follower fetches from a log end offset that is not synced',
     file: `${core}/roles/follower.ts`,
     find: 'if (this.#requestId === undefined && nowMs >= this.#fetchAtMs && this.#state.isSynced()) {',
     replacement: 'if (this.#requestId === undefined && nowMs >= this.#fetchAtMs) {',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the leader does not check the last fetched epoch',
     file: `${core}/quorum-state.ts`,
     find: 'if (end.epoch === lastFetchedEpoch && fetchOffset <= end.endOffset) return undefined',
     replacement: 'if (fetchOffset <= this.#logEnd) return undefined',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a follower adopts the high watermark from a response with a diverging epoch',
     file: `${core}/roles/follower.ts`,
     find: 'this.#state.truncateTo(response.diverging)',
@@ -88,42 +88,42 @@ export const raftMutants: readonly Mutant[] = [
       this.#state.truncateTo(response.diverging)`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a voter that lost synced entries votes before it has recovered them',
     file: `${core}/quorum-state.ts`,
     find: 'return !this.#isHalted && !this.isShortOfMark()',
     replacement: 'return !this.#isHalted',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a candidate becomes leader before it has won a majority',
     file: `${core}/roles/candidate.ts`,
     find: `if (outcome === 'won') return`,
     replacement: `if (outcome !== 'lost') return`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a diverging follower truncates to its high watermark',
     file: `${core}/quorum-state.ts`,
     find: 'const endOffset = offset(agreed)',
     replacement: 'const endOffset = offset(Math.min(agreed, this.#highWatermark))',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a follower never times out on an unresponsive leader',
     file: `${core}/roles/follower.ts`,
     find: 'if (nowMs >= this.#silentAtMs) {',
     replacement: 'if (nowMs >= this.#silentAtMs && this.#failureCount < 0) {',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a prospective voter returns to its unresponsive leader because another voter still follows it',
     file: `${core}/raft.ts`,
     find: 'if (role instanceof Prospective && role.gaveUp(leaderId)) return false',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a leader of an older epoch keeps its role after EndQuorumEpoch for a newer epoch',
     file: `${core}/requests.ts`,
     find: 'const isConcerned = isNewer || role instanceof Follower || role instanceof Unattached',
@@ -131,7 +131,7 @@ export const raftMutants: readonly Mutant[] = [
     stagedIn: 'test/golden/raft.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a voter that rejected a pre-vote because it had a leader is not asked again after losing that leader',
     file: `${core}/roles/prospective.ts`,
     find: 'this.#round.reopen(voter)',

@@ -1,9 +1,9 @@
 /** Mutants of leader elections after disk loss, and of `sluice quorum recover`. */
 import { type Mutant } from './mutant.ts'
 
-const staged = { scenario: 'recovery', seedCountMax: 1 } as const
-const inOutage = { ...staged, stagedIn: 'test/unit/engine/node/disk-loss.test.ts' }
-const inMove = { ...staged, stagedIn: 'test/unit/engine/broker/unreported-directory.test.ts' }
+const scripted = { scenario: 'recovery', seedCountMax: 1 } as const
+const inOutage = { ...scripted, stagedIn: 'test/unit/engine/node/disk-loss.test.ts' }
+const inMove = { ...scripted, stagedIn: 'test/unit/engine/broker/unreported-directory.test.ts' }
 
 export const recoveryMutants: readonly Mutant[] = [
   {

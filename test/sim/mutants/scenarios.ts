@@ -1,19 +1,19 @@
 /** Mutants of the simulator's own faults, checkers and waits. Each makes a scenario report a false violation. */
 import { type Mutant } from './mutant.ts'
 
-const ofStreams = {
+const streamsDefaults = {
   scenario: 'streams',
   seedCountMax: 1,
   stagedIn: 'test/unit/sim/streams/streams-work.test.ts',
   file: 'src/sim/streams/streams-work.ts',
 } as const
-const ofMoves = {
+const reassignmentDefaults = {
   scenario: 'cluster',
   seedCountMax: 1,
   stagedIn: 'test/unit/sim/reassignments.test.ts',
   file: 'src/sim/cluster/reassignments.ts',
 } as const
-const ofRaft = {
+const raftDefaults = {
   scenario: 'raft',
   seedCountMax: 1,
   stagedIn: 'test/sim/raft-seeds.test.ts',
@@ -22,25 +22,25 @@ const ofRaft = {
 /** All edit the simulator, except one that prolongs a transaction beyond the scenario's timeout. */
 export const scenarioMutants: readonly Mutant[] = [
   {
-    ...ofStreams,
+    ...streamsDefaults,
     name: 'the scenario stops the application before its input is read',
     find: 'this.#unread(input) ??',
     replacement: '',
   },
   {
-    ...ofStreams,
+    ...streamsDefaults,
     name: 'the scenario does not end the input with acknowledged records',
     find: 'for (const topic of [lefts, rights])',
     replacement: 'for (const topic of [])',
   },
   {
-    ...ofMoves,
+    ...reassignmentDefaults,
     name: 'the scenario leaves the replication throttles on after healing',
     find: 'async close(): Promise<void> {',
     replacement: 'async close(): Promise<void> { return;',
   },
   {
-    ...ofMoves,
+    ...reassignmentDefaults,
     name: 'the scenario tries only once to remove the replication throttles',
     find: 'if (!(cause instanceof SluiceError)) throw cause',
     replacement: 'throw cause',
@@ -67,21 +67,21 @@ export const scenarioMutants: readonly Mutant[] = [
       this.isRotFound = () => scheduler.nowMs() > foundAtMs`,
   },
   {
-    ...ofRaft,
+    ...raftDefaults,
     name: 'the scenario corrupts both snapshots of a Raft node',
     file: 'src/sim/raft/raft-damage.ts',
     find: ' && disk.snapshots().at(-2)?.isDamaged !== true',
     replacement: '',
   },
   {
-    ...ofRaft,
+    ...raftDefaults,
     name: 'the scenario corrupts the only snapshot of a Raft node that is installing it',
     file: 'src/sim/raft/raft-damage.ts',
     find: 'victim.raft()?.status().logStartOffset ?? 0',
     replacement: '0',
   },
   {
-    ...ofRaft,
+    ...raftDefaults,
     name: 'the checker blames a Raft node for following a deposed leader although no commit counted that node',
     file: 'src/sim/raft/raft-checker.ts',
     find: 'if (epoch < (this.#committedIn.get(lost) ?? 0)) return',

@@ -2,11 +2,11 @@
 import { type Mutant } from './mutant.ts'
 
 const storage = 'src/engine/storage'
-const found = { scenario: 'storage', seedCountMax: 60 } as const
+const defaults = { scenario: 'storage', seedCountMax: 60 } as const
 
 export const storageMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     name: 'a journal group is acknowledged before it is durable',
     inGate: true,
     file: `${storage}/journal/journal-ring.ts`,
@@ -14,63 +14,63 @@ export const storageMutants: readonly Mutant[] = [
     replacement: 'durable: false',
   },
   {
-    ...found,
+    ...defaults,
     name: 'segment files are written without waiting for durability',
     file: `${storage}/files/segment-files.ts`,
     find: "{ mode: 'create', durable: isDurable }",
     replacement: "{ mode: 'create', durable: false }",
   },
   {
-    ...found,
+    ...defaults,
     name: 'table rows reference checkpointed bytes before those bytes are synced',
     file: `${storage}/files/shared-writer.ts`,
     find: 'if (isDurable) await handle.file.sync()',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a shared file is deleted while its bytes are waiting for their table rows',
     file: `${storage}/files/shared-space.ts`,
     find: 'file.live > 0 || file.pending > 0 || file.isOpen',
     replacement: 'file.live > 0 || file.isOpen',
   },
   {
-    ...found,
+    ...defaults,
     name: 'relocated bytes are recorded although their log was truncated meanwhile',
     file: `${storage}/table/log-table.ts`,
     find: 'const isTaken = mayTake && version === this.version',
     replacement: 'const isTaken = version >= 0',
   },
   {
-    ...found,
+    ...defaults,
     name: 'recovery treats journal data that may be only in the page cache as durable',
     file: `${storage}/recovery/recovery.ts`,
     find: 'await mapBounded(syncsAtOnce, lives, async ({ file }) => file.file.sync())',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a journal file is reused before its entries are in the table',
     file: `${storage}/journal/journal-ring.ts`,
     find: 'if (life.heldCount > 0 || index === this.#lives.length - 1) break',
     replacement: 'if (index === this.#lives.length - 1) break',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a recovery restores journal groups that the previous recovery discarded',
     file: `${storage}/recovery/read-journal.ts`,
     find: 'if (group.number > limit) continue',
     replacement: 'if (limit < 0) continue',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a checkpoint claims one more journal group than it covered',
     file: `${storage}/upkeep/settler.ts`,
     find: "present(held.at(-1), 'what was settled').group",
     replacement: "present(held.at(-1), 'what was settled').group + 1",
   },
   {
-    ...found,
+    ...defaults,
     name: 'the directory entry of a new segment file is not synced',
     file: `${storage}/files/segment-files.ts`,
     find: `      await this.#names.run()
@@ -82,63 +82,63 @@ export const storageMutants: readonly Mutant[] = [
     const handle`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'journal replay repeats entries that are already in the table',
     file: `${storage}/recovery/replay.ts`,
     find: 'group.number > state.table.settledThrough',
     replacement: 'group.number > 0',
   },
   {
-    ...found,
+    ...defaults,
     name: 'writes continue after a failed write',
     file: `${storage}/directory/guard.ts`,
     find: 'if (this.#failure !== undefined) throw this.#failure',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the numbers of discarded journal groups are reused',
     file: `${storage}/recovery/read-journal.ts`,
     find: 'nextGroup: Math.max(lastGroup, lastFound, judge.lastSettled) + 1',
     replacement: 'nextGroup: lastGroup + 1',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a truncation leaves the table rows unchanged',
     file: `${storage}/table/log-table.ts`,
     find: 'if (extent !== undefined && extent.next <= offset) {',
     replacement: 'if (extent !== undefined) {',
   },
   {
-    ...found,
+    ...defaults,
     name: 'compaction drops a tombstone too early',
     file: 'src/core/replica/compaction.ts',
     find: 'horizonMs !== undefined && rules.nowMs >= horizonMs &&',
     replacement: 'horizonMs !== undefined &&',
   },
   {
-    ...found,
+    ...defaults,
     name: 'compaction drops the newest record of a key',
     file: 'src/core/replica/compaction.ts',
     find: 'return cursor.offset >= rules.keys.find(',
     replacement: 'return cursor.offset > rules.keys.find(',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the active segment is compacted',
     file: 'src/engine/storage/upkeep/cleaner.ts',
     find: 'this.#log.table.segments.slice(0, -1).filter(',
     replacement: 'this.#log.table.segments.filter(',
   },
   {
-    ...found,
+    ...defaults,
     name: 'table rows reference relocated bytes before those bytes are synced',
     file: 'src/engine/storage/upkeep/mover.ts',
     find: 'for (const { file } of this.#handles) await guard.run(async () => file.sync())',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
     name: 'a read reports corruption in a truncated range as a loss of the preceding records',
     file: 'src/engine/storage/log/log-reader.ts',
@@ -146,7 +146,7 @@ export const storageMutants: readonly Mutant[] = [
     replacement: 'return extents',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
     name: 'loading producer state skips the entire log after a failed read',
     file: 'src/engine/partitions/partition-producers.ts',
@@ -154,7 +154,7 @@ export const storageMutants: readonly Mutant[] = [
     replacement: 'if (range === undefined) return (state.skipTo(this.#log.endOffset()), true)',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/reopen.test.ts',
     name: 'truncated records are checkpointed without their truncation',
     file: 'src/engine/storage/log/log-state.ts',
@@ -162,7 +162,7 @@ export const storageMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/shared-files.test.ts',
     name: 'on a full disk, an evacuation that moved nothing restarts immediately',
     file: 'src/engine/storage/files/shared-space.ts',
@@ -170,7 +170,7 @@ export const storageMutants: readonly Mutant[] = [
     replacement: 'isDiskFull || this.#mayWaste',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/scrubber.test.ts',
     name: 'truncating a corrupt range marks a log clean even if it was unclean for another reason',
     file: 'src/engine/storage/log/log-state.ts',
@@ -178,7 +178,7 @@ export const storageMutants: readonly Mutant[] = [
     replacement: ') this.change',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
     name: 'a broken log is truncated in the table before it is marked unclean',
     file: 'src/engine/storage/recovery/replay.ts',
@@ -187,7 +187,7 @@ export const storageMutants: readonly Mutant[] = [
       '  for (const state of broken) await leaveBehind(state, image, parts)\n  if (broken.size > 0) await parts',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
     name: 'an in-place recovery detects a loss only if the log was not already unclean',
     file: 'src/engine/storage/log-directory.ts',
@@ -195,7 +195,7 @@ export const storageMutants: readonly Mutant[] = [
     replacement: '(now?.state.row.unclean !== undefined && before.state.row.unclean === undefined)',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
     name: 'a replayed truncation extends a log',
     file: 'src/engine/storage/recovery/replay.ts',
@@ -203,7 +203,7 @@ export const storageMutants: readonly Mutant[] = [
     replacement: 'false',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
     name: 'a partly truncated append is checkpointed without its truncations',
     file: 'src/engine/storage/log/log-state.ts',
@@ -211,7 +211,7 @@ export const storageMutants: readonly Mutant[] = [
     replacement: 'entry?.isGone === true)',
   },
   {
-    ...found,
+    ...defaults,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
     name: 'a gap in the journal remains after the recovery that reported it',
     file: 'src/engine/storage/recovery/recovery.ts',

@@ -2,12 +2,12 @@
 import { type Mutant } from './mutant.ts'
 
 const worker = 'src/engine/streams/streams-worker.ts'
-const found = { scenario: 'streams', seedCountMax: 20 } as const
+const defaults = { scenario: 'streams', seedCountMax: 20 } as const
 
 /** Edits of task commits, task restarts, state restoration and the state stores. */
 export const streamsMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     firstSeed: 9,
     seedCountMax: 2,
     name: 'stores are restored with the writes of aborted transactions',
@@ -17,21 +17,21 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: `const isolation = isExact ? 'uncommitted' : 'committed'`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a task starts before its stores are restored',
     file: 'src/engine/streams/store-copy.ts',
     find: 'return (reader.position ?? -1) < (ends.get(store) ?? 0)',
     replacement: 'return (reader.position ?? 0) < (ends.get(store) ?? 0) * 0',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction omits the offsets of the records that it processed',
     file: 'src/engine/streams/transactional-writer.ts',
     find: 'open.transaction.commitOffsets(offsets)',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the partitions of a closed task are never released',
     file: worker,
     find: `this.#positions.forget(index)
@@ -39,7 +39,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'this.#positions.forget(index)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'sessions that end after the stream time accept no records',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/sessions.ts',
@@ -47,7 +47,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'const lastMs = store.rows.newestMs',
   },
   {
-    ...found,
+    ...defaults,
     name: 'suppress keeps a session that was extended just before a crash',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',
@@ -55,7 +55,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'suppress closes windows by the timestamp of a row that survived a crash',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',
@@ -63,7 +63,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'record.timestampMs',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a split page is written before the page that received its entries',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
@@ -71,7 +71,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'this.#dirty.shift(); page !== undefined; page = this.#dirty.shift()',
   },
   {
-    ...found,
+    ...defaults,
     name: 'entries that a crash left in two rows are counted twice',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
@@ -79,7 +79,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'end: undefined',
   },
   {
-    ...found,
+    ...defaults,
     name: 'entries that a crash left in two rows reappear when their page is deleted',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
@@ -87,7 +87,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the rows of emptied pages are deleted in reverse order',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
@@ -95,7 +95,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'this.#emptied.sort().reverse()',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a page that was split off loses its entries when one entry is rejected',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
@@ -103,7 +103,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'page.content = undefined',
   },
   {
-    ...found,
+    ...defaults,
     name: 'rows reach the changelog before their output records are acknowledged',
     stagedIn: 'test/unit/engine/streams/kept-state.test.ts',
     file: 'src/engine/streams/logged-rows.ts',
@@ -111,7 +111,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'outputs.add(row)',
   },
   {
-    ...found,
+    ...defaults,
     name: "an idle fenced instance checkpoints past the new owner's changelog records",
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: worker,
@@ -119,7 +119,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'known[at]',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a fenced instance without remaining tasks leaves its transaction open',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: worker,
@@ -127,7 +127,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'if (isLost) await (leaving.length > 0 && this.#transactions?.abort())',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction that consumed nothing commits without being fenced by the group',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/streams/task-group.ts',
@@ -135,7 +135,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a standby resumes from a position that is a day old',
     stagedIn: 'test/unit/engine/streams/kept-state.test.ts',
     file: 'src/core/client/catch-up.ts',
@@ -143,7 +143,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'false',
   },
   {
-    ...found,
+    ...defaults,
     name: 'suppress counts a change twice if a crash lost its index entry',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',
@@ -151,7 +151,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a commit forgets a transaction that failed to begin',
     stagedIn: 'test/unit/engine/streams/transactional-writer.test.ts',
     file: 'src/engine/streams/transactional-writer.ts',
@@ -159,7 +159,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'this.#open ?? (await this.#begin())',
   },
   {
-    ...found,
+    ...defaults,
     name: 'an instance retries a produce with unknown outcome before confirming its membership',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/client/produce-sender.ts',
@@ -167,7 +167,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a producer closed with an expired deadline still sends its pending records',
     stagedIn: 'test/unit/engine/client/producer.test.ts',
     file: 'src/engine/client/producer.ts',
@@ -175,7 +175,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'const hasTime = true',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the commit of a fenced instance continues with the next producer',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/streams/plain-writer.ts',
@@ -183,7 +183,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'pending records are sent while the instance may have been fenced',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/client/produce-sender.ts',
@@ -191,7 +191,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a closing instance stops its heartbeats before its last records are sent',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: worker,
@@ -199,7 +199,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'stopMember.abort(); await this.#plain?.close()',
   },
   {
-    ...found,
+    ...defaults,
     name: "a commit writes a window's row before its open-window entry",
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/stores/window-store.ts',
@@ -209,7 +209,7 @@ export const streamsMutants: readonly Mutant[] = [
     this.#open?.flush()`,
   },
   {
-    ...found,
+    ...defaults,
     name: "a window's row is evicted from the cache before its open-window entry is written",
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/stores/window-store.ts',
@@ -217,7 +217,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: "a backward clock jump gets a task's output rejected as too far in the future",
     stagedIn: 'test/unit/engine/streams/streams-app.test.ts',
     file: 'src/engine/streams/running-task.ts',
@@ -225,7 +225,7 @@ export const streamsMutants: readonly Mutant[] = [
     replacement: 'nowMs',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a closing instance sends its last records although it has been fenced',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/streams/plain-writer.ts',

@@ -1,12 +1,12 @@
 /** Mutants of tiered storage, and of restoring from a backup. */
 import { type Mutant } from './mutant.ts'
 
-const found = { scenario: 'tiered', seedCountMax: 20 } as const
+const defaults = { scenario: 'tiered', seedCountMax: 20 } as const
 
 /** Edits of `engine/tiered`, `engine/backup` and the handlers that distinguish the local from the remote log start. */
 export const tieredMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     name: 'brokers delete local records that are not uploaded yet',
     inGate: true,
     file: 'src/engine/tiered/tier-upkeep.ts',
@@ -14,28 +14,28 @@ export const tieredMutants: readonly Mutant[] = [
     replacement: 'const highWatermark = leader.highWatermark()',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the manifest references an object whose upload failed',
     file: 'src/engine/tiered/uploader.ts',
     find: '[...runs, index])',
     replacement: '[...runs, index]).catch(() => undefined)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'records of open transactions are uploaded',
     file: 'src/engine/tiered/uploader.ts',
     find: 'const upTo = hosted.lastSureOffset()',
     replacement: 'const upTo = hosted.state.highWatermark()',
   },
   {
-    ...found,
+    ...defaults,
     name: 'remote reads use the aborted transactions of the local log',
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'aborted && isOld ? read.aborted : aborted',
     replacement: 'aborted',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a manifest is overwritten without checking its version',
     file: 'src/engine/tiered/stored-partition.ts',
     find: 'const next = await bucket.swap(prefix + manifestName, encodeManifest(manifest), version)',
@@ -43,42 +43,42 @@ export const tieredMutants: readonly Mutant[] = [
       "await bucket.put(prefix + manifestName, [encodeManifest(manifest)]); const next = 'any' as string | undefined",
   },
   {
-    ...found,
+    ...defaults,
     name: 'a leader trusts its cached manifest after a write with unknown outcome',
     file: 'src/engine/tiered/manifest-keeper.ts',
     find: 'this.#written = undefined // the outcome of the write may remain unknown',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a leader that has not read the manifest reports the local start as the log start offset',
     file: 'src/engine/tiered/partition-tier.ts',
     find: 'return lesser(this.#keeper.copy()?.start ?? offset(0), this.#hosted.log.startOffset())',
     replacement: 'return this.#hosted.log.startOffset()',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the objects of failed uploads are never swept',
     file: 'src/engine/tiered/sweeper.ts',
     find: 'if (this.#turnsLeft-- <= 0) {',
     replacement: 'if (false) {',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the CRC of a remote block is not checked',
     file: 'src/core/tiered/object-index.ts',
     find: ' && crc32c(bytes) === block.crc',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'DeleteRecords does not update the manifest',
     file: 'src/engine/broker/handlers/delete-records.ts',
     find: 'const why = await old.deleteBefore(start, until.deadlineAtMs)',
     replacement: 'const why = undefined as string | undefined',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a deletion from a lost log history also deletes records of later epochs',
     file: 'src/core/tiered/manifest.ts',
     find: 'later?.startOffset ?? epochStart',
@@ -86,7 +86,7 @@ export const tieredMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/tiered/leaders.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a follower loads producer state from a manifest that it read before a truncation',
     file: 'src/engine/tiered/tier-upkeep.ts',
     find: 'const cutCount = partition.producers.cutCount()',
@@ -94,7 +94,7 @@ export const tieredMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/tiered/leaders.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'records deleted while tiered storage was disabled reappear when it is enabled',
     file: 'src/engine/tiered/manifest-keeper.ts',
     find: 'plan(this.#inGeneration(manifest))',
@@ -102,7 +102,7 @@ export const tieredMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/tiered/topics.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a restore looks for an abort marker only in the object before the gap',
     file: 'src/engine/backup/backups.ts',
     find: '{ ...known, open, aborted }',
@@ -110,21 +110,21 @@ export const tieredMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/backup/restore.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a restore drops the metadata of committed offsets',
     file: 'src/engine/backup/restore.ts',
     find: 'offset: at, metadata }',
     replacement: "offset: at, metadata: '' }",
   },
   {
-    ...found,
+    ...defaults,
     name: 'a restore keeps an offset beyond the end of the backup',
     file: 'src/engine/backup/restore.ts',
     find: 'Math.min(committed, range.end)',
     replacement: 'committed',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a broker without a store reports remote records as deleted',
     file: 'src/engine/tiered/missing-store.ts',
     find: 'if (!isStoreRequired(image)) return undefined',

@@ -3,15 +3,15 @@
  */
 import { type Mutant } from './mutant.ts'
 
-const machine = 'src/core/coordinator/transaction/transactions.ts'
-const ofPartition = 'src/core/replica/transactions.ts'
+const stateMachine = 'src/core/coordinator/transaction/transactions.ts'
+const partitionTransactions = 'src/core/replica/transactions.ts'
 const offsets = 'src/core/coordinator/group/offsets.ts'
-const found = { scenario: 'transactions', seedCountMax: 20 } as const
+const defaults = { scenario: 'transactions', seedCountMax: 20 } as const
 
 /** Edits of the transaction coordinator, partitions, transactional offset commits and the SDK. */
 export const transactionMutants: readonly Mutant[] = [
   {
-    ...found,
+    ...defaults,
     seedCountMax: 3,
     name: 'read_committed consumers receive records of aborted transactions',
     inGate: true,
@@ -20,78 +20,78 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: 'return aborted.length >= 0 ? slices',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the last stable offset equals the high watermark',
-    file: ofPartition,
+    file: partitionTransactions,
     find: 'return offset(stable)',
     replacement: 'return offset(Math.max(stable, highWatermark))',
   },
   {
-    ...found,
+    ...defaults,
     name: 'aborted transactions are forgotten on restart',
-    file: ofPartition,
+    file: partitionTransactions,
     find: 'transactions.#aborted = [...aborted]',
     replacement: 'transactions.#aborted = aborted.slice(0, 0)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a partition accepts records of a transaction that the coordinator has not verified',
     file: 'src/engine/partitions/transaction-entrance.ts',
     find: 'return outcome.ok ? undefined : outcome',
     replacement: 'return outcome === undefined ? outcome : undefined',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new coordinator does not complete the commits and aborts that its predecessor prepared',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'for (const each of ending.ok ? ending.value : []) this.#end(seat, each)',
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction timeout does not bump the producer epoch',
-    file: machine,
+    file: stateMachine,
     find: `(epoch === 'same' ? 0 : 1)`,
     replacement: `(epoch === 'next' ? 1 : 0)`,
   },
   {
-    ...found,
+    ...defaults,
     name: "a new producer for a transactional ID gets its predecessor's epoch",
-    file: machine,
+    file: stateMachine,
     find: 'producerEpoch: known.producerEpoch + 1 })',
     replacement: 'producerEpoch: known.producerEpoch })',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a fenced producer takes its transactional ID back',
     file: 'src/core/coordinator/transaction/transactions.ts',
     find: 'if (current !== undefined && !isCurrentInstance(current, known))',
     replacement: 'if (current !== undefined && current.producerId !== known.producerId)',
   },
   {
-    ...found,
+    ...defaults,
     name: 'an open transaction never times out',
-    file: machine,
+    file: stateMachine,
     find: 'ageOf(id, known.startedAtMs) >= known.timeoutMs',
     replacement: 'ageOf(id, known.startedAtMs) >= known.timeoutMs * 1000',
     stagedIn: 'test/unit/engine/client/clocks.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'transactional offsets take effect before the transaction commits',
     file: offsets,
     find: `if (transaction === undefined) records.push({ type: 'offset', ...placed })`,
     replacement: `if (transaction !== null) records.push({ type: 'offset', ...placed })`,
   },
   {
-    ...found,
+    ...defaults,
     name: 'the offsets of an aborted transaction take effect',
     file: offsets,
     find: 'if (!isCommit || value === undefined) return [forgotten]',
     replacement: 'if (value === undefined) return [forgotten]',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a marker is acknowledged before it is replicated',
     file: 'src/engine/broker/handlers/write-transaction-markers.ts',
     find: `until: 'committed'`,
@@ -100,7 +100,7 @@ export const transactionMutants: readonly Mutant[] = [
     seedCountMax: 60,
   },
   {
-    ...found,
+    ...defaults,
     name: 'a marker that the log rejected is acknowledged as written',
     file: 'src/engine/broker/handlers/write-transaction-markers.ts',
     find: 'endOffset = appender.append(hosted, leader, bytes).endOffset',
@@ -108,7 +108,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/refused-appends.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the new owner of a partition does not wait for pending transactional offsets',
     file: 'src/engine/client/group/stable-offsets.ts',
     find: 'if (outcome.ok && refusals.length === 0) return',
@@ -116,7 +116,7 @@ export const transactionMutants: readonly Mutant[] = [
     firstSeed: 22,
   },
   {
-    ...found,
+    ...defaults,
     firstSeed: 22,
     seedCountMax: 5,
     name: 'a consumer does not rewind to the records of a failed transaction',
@@ -125,7 +125,7 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...found,
+    ...defaults,
     name: 'any state change sends the markers of a decision that is not committed',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'value !== undefined && isEnding(value)',
@@ -133,7 +133,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a coordinator whose lease has expired lets the next transaction begin',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'ports.clock.nowMs() < atMs + leaseMs',
@@ -141,7 +141,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction commits although `sendMany` rejected a record',
     file: 'src/engine/client/transaction.ts',
     find: 'this.#sent.push(sent)\n    await sent',
@@ -149,7 +149,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/transactions.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'an empty transaction sends a commit request',
     file: 'src/engine/client/transaction.ts',
     find: 'isCommitAsked = hasSent() ||',
@@ -157,7 +157,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/transactions.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a new coordinator resends a marker for a producer that keeps its epoch',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'if (ending.hasNewEpoch !== true) return',
@@ -165,7 +165,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a marker from a stale coordinator epoch is written',
     file: 'src/core/api/stale-marker.ts',
     find: 'coordinatorEpoch >= seen.coordinatorEpoch',
@@ -173,7 +173,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a late retry of a plain offset commit overwrites a transactional one',
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'partitions, ...numbered }',
@@ -181,7 +181,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction includes the offset of a revoked partition',
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'new Set(this.#parts.partitions())',
@@ -189,7 +189,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/transaction-given-away.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction commits records of a revoked partition',
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: '|| !leftClean(each)',
@@ -197,7 +197,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/transaction-given-away.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction stays open when all its partitions were revoked',
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'this.#isTried = true',
@@ -205,7 +205,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/transaction-given-away.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction overtakes a plain offset commit that is being retried',
     file: 'src/engine/client/group/commits.ts',
     find: 'if (this.#due().some(isInTheWay)) await this.flush()',
@@ -213,7 +213,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'the plain offset commit of a seek also rewinds other partitions',
     file: 'src/engine/client/group/commits.ts',
     find: 'goesBack ? all.filter(isBack) : all',
@@ -221,7 +221,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'producer state is loaded from a corrupt marker',
     file: 'src/engine/partitions/partition-producers.ts',
     find: 'if (!slices.some(hasRottenMarker)) return slices',
@@ -229,7 +229,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a corrupt leader serves committed records whose marker it skipped',
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'parts.storage.considerDamage(hosted)',
@@ -237,7 +237,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'skipped marker: a re-elected leader serves the records of its transaction',
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'hosted.producers.unsureFrom(entry.fetchOffset)',
@@ -245,7 +245,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'skipped marker: the producer snapshot forgets the skipped range',
     file: 'src/core/replica/producer-state.ts',
     find: 'state.#skipped = at.skipped ?? []',
@@ -253,7 +253,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'skipped marker: producer state is kept after the corrupt range is cleared',
     file: 'src/engine/partitions/partition-producers.ts',
     find: 'first < skip.next && skip.next <= next)',
@@ -261,7 +261,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'skipped marker: its transaction stays open',
     file: 'src/core/replica/transactions.ts',
     find: 'this.#open.clear()',
@@ -269,7 +269,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a transaction timeout is delayed by a clock that was ahead when the transaction began',
     file: 'src/core/coordinator/transaction/transactions.ts',
     find: 'ageOf(id, known.startedAtMs) >=',
@@ -277,7 +277,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/clocks.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'skipped marker: compaction and uploads proceed past its transaction',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'return unsure !== undefined && unsure < stable ? unsure : stable',
@@ -285,7 +285,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a fetch lists an aborted transaction whose marker was removed by compaction',
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'aborted: withMarkers(records, aborted)',
@@ -293,7 +293,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a retried InitProducerId bumps the epoch again',
     file: 'src/core/coordinator/transaction/transactions.ts',
     find: 'if (isRetry) return decided([], identityOf(known))',
@@ -301,7 +301,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/coordinator/transactions.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a producer without a transactional ID gets whichever producer ID it claims',
     file: 'src/engine/broker/handlers/answer.ts',
     find: '? initProducerId(parts, context)',
@@ -310,7 +310,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/property/producer-ids.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'a follower never forgets completed transactions',
     file: 'src/engine/partitions/producer-upkeep.ts',
     find: 'hosted.lastStableOffset()',
@@ -318,7 +318,7 @@ export const transactionMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/replica-transactions.test.ts',
   },
   {
-    ...found,
+    ...defaults,
     name: 'skipped marker: the records of its transaction are uploaded',
     file: 'src/engine/tiered/uploader.ts',
     find: 'hosted.lastSureOffset()',

@@ -108,18 +108,18 @@ test('a flipped bit in a segment is located, and affects only that log', async (
 })
 
 test('nested directories of additional brokers are verified too, and named in findings', async () => {
-  const [copy, further] = [join(path, '..', 'copy'), join(path, 'broker-1001')]
+  const [copy, additional] = [join(path, '..', 'copy'), join(path, 'broker-1001')]
   cpSync(path, copy, { recursive: true })
-  renameSync(copy, further)
+  renameSync(copy, additional)
   expect(await verify()).toMatchObject({ findings: [], logCount: 4 })
 
   const [file = ''] = segments()
-  truncateSync(file.replace(path, further), 10_000)
-  const unmarked = join(path, 'broker-2001')
-  mkdirSync(unmarked)
+  truncateSync(file.replace(path, additional), 10_000)
+  const unformatted = join(path, 'broker-2001')
+  mkdirSync(unformatted)
   const { findings } = await verify()
   expect(findings[0]?.name).toMatch(/^(a{22}|b{22})-0 offsets .* in .*broker-1001$/)
-  expect(findings.at(-1)).toMatchObject({ what: 'directory', name: unmarked })
+  expect(findings.at(-1)).toMatchObject({ what: 'directory', name: unformatted })
 })
 
 test('a truncated segment is detected, and reads of its log fail', async () => {

@@ -48,7 +48,7 @@ afterEach(() => {
  * Creates a directory as a crash would leave it, plus a copy of its journal taken halfway. `nonce` goes into the
  * payload of every batch.
  */
-async function killed(name: string, nonce = ''): Promise<{ path: string; stale: string }> {
+async function crashImage(name: string, nonce = ''): Promise<{ path: string; stale: string }> {
   const path = join(root, `${name}-running`)
   await LogDirectory.format({ ...ports, ...owner, path })
   const directory = await LogDirectory.open({ ports, path, ...owner, settings })
@@ -119,10 +119,10 @@ async function findings(path: string): Promise<string> {
 }
 
 const missing = 'journal: acknowledged groups are missing'
-const nobodyVouches = ['a corrupt', 'b corrupt']
+const allUnclean = ['a corrupt', 'b corrupt']
 
 test('the journal of a killed node is intact, and all records are recovered', async () => {
-  const { path } = await killed('whole')
+  const { path } = await crashImage('whole')
   expect(await findings(path)).toBe('')
   const { journalGroupCount } = await verifyLogDirectory(path, () => undefined)
   expect(journalGroupCount).toBeGreaterThan(0)
@@ -130,14 +130,14 @@ test('the journal of a killed node is intact, and all records are recovered', as
 })
 
 test('a truncated journal is detected, and every log is reported unclean', async () => {
-  const { path } = await killed('cut')
+  const { path } = await crashImage('cut')
   for (const file of journals(path)) truncateSync(file, 8192)
   expect(await findings(path)).toBe(missing)
-  expect((await openAndRead(path)).unclean).toEqual(nobodyVouches)
+  expect((await openAndRead(path)).unclean).toEqual(allUnclean)
 })
 
 test('a truncated journal is not taken for intact when the commit mark is empty or missing', async () => {
-  const { path } = await killed('unmarked')
+  const { path } = await crashImage('unmarked')
   for (const file of journals(path)) truncateSync(file, 8192)
   const mark = join(path, 'mark')
   truncateSync(mark, 0)
@@ -148,7 +148,7 @@ test('a truncated journal is not taken for intact when the commit mark is empty 
 })
 
 test('swapping the names of journal files does not affect recovery', async () => {
-  const { path } = await killed('swapped')
+  const { path } = await crashImage('swapped')
   const [one = '', two = ''] = journals(path)
   renameSync(one, join(root, 'aside'))
   renameSync(two, one)
@@ -158,26 +158,26 @@ test('swapping the names of journal files does not affect recovery', async () =>
 })
 
 test('a stale copy of the journal is detected, and every log is reported unclean', async () => {
-  const { path, stale } = await killed('stale')
+  const { path, stale } = await crashImage('stale')
   for (const file of journals(path)) rmSync(file)
   cpSync(stale, join(path, 'journal'), { recursive: true })
   expect(await findings(path)).toBe(missing)
-  expect((await openAndRead(path)).unclean).toEqual(nobodyVouches)
+  expect((await openAndRead(path)).unclean).toEqual(allUnclean)
 })
 
 test('records from the journal of another node are never served', async () => {
-  const { path } = await killed('ours')
-  const other = await killed('theirs', ' of another')
+  const { path } = await crashImage('ours')
+  const other = await crashImage('theirs', ' of another')
   for (const file of journals(path)) rmSync(file)
   cpSync(join(other.path, 'journal'), join(path, 'journal'), { recursive: true })
   expect(await findings(path)).toBe(missing)
-  expect((await openAndRead(path)).unclean).toEqual(nobodyVouches)
+  expect((await openAndRead(path)).unclean).toEqual(allUnclean)
 })
 
 test('records from the segments of another node are never served', async () => {
-  const { path } = await killed('mine')
+  const { path } = await crashImage('mine')
   await openAndRead(path)
-  const other = await killed('foreign', ' of another')
+  const other = await crashImage('foreign', ' of another')
   await LogDirectory.open({ ports, path: other.path, ...owner, settings }).then(async (directory) =>
     directory.close(),
   )

@@ -34,18 +34,21 @@ const kubernetes = JSON.parse(
 const manifest = readFileSync('cluster/kubernetes/sluice.yaml', 'utf8')
 
 test('the Kubernetes manifest conforms to the schema', () => {
-  expect(complaints(manifest)).toEqual([])
-  expect(complaints(manifest.replace('serviceName:', 'service:'))).toEqual([
+  expect(schemaErrors(manifest)).toEqual([])
+  expect(schemaErrors(manifest.replace('serviceName:', 'service:'))).toEqual([
     'apps/v1 StatefulSet.spec: there is no service',
   ])
-  expect(complaints(manifest.replace('replicas: 3', 'replicas: three'))).toHaveLength(1)
+  expect(schemaErrors(manifest.replace('replicas: 3', 'replicas: three'))).toHaveLength(1)
 })
 
 test('the compose files and the Kubernetes manifest use only existing settings and flags', () => {
   const program = new Command()
   addCommand(program)
   const flags = new Set(program.commands[0]?.options.map(({ long }) => long))
-  const containers = [...composed('compose.yaml'), ...composed('compose.split-roles.yaml')]
+  const containers = [
+    ...composeContainers('compose.yaml'),
+    ...composeContainers('compose.split-roles.yaml'),
+  ]
   expect(containers).toHaveLength(9)
   for (const { command, environment } of [...containers, pod()]) {
     const given = command.slice(1).map((argument) => argument.split('=')[0])
@@ -94,13 +97,13 @@ interface Container {
   readonly environment: Readonly<Record<string, string>>
 }
 
-function composed(file: string): readonly Container[] {
+function composeContainers(file: string): readonly Container[] {
   const { services } = parse(readFileSync(`cluster/${file}`, 'utf8'), { merge: true }) as {
     readonly services: Readonly<Record<string, Container>>
   }
   return Object.values(services).map(({ command, environment }) => ({
     command,
-    environment: texts(environment),
+    environment: stringValues(environment),
   }))
 }
 
@@ -116,11 +119,11 @@ function pod(): Container {
     SLUICE_NODE_ID: '0',
     CONTROLLERS: config?.data?.['controllers'] ?? '',
   }
-  const filled = (text: string): string =>
+  const expand = (text: string): string =>
     text.replaceAll(/\$\((\w+)\)/g, (whole, name: string) => known[name] ?? whole)
-  for (const { name, value } of container?.env ?? []) known[name] ??= filled(value ?? '')
+  for (const { name, value } of container?.env ?? []) known[name] ??= expand(value ?? '')
   return {
-    command: container?.args.map(filled) ?? [],
+    command: container?.args.map(expand) ?? [],
     environment: Object.fromEntries(
       Object.entries(known).filter(([name]) => name.startsWith('SLUICE_')),
     ),
@@ -138,11 +141,11 @@ interface Pod {
   readonly env: readonly { readonly name: string; readonly value?: string }[]
 }
 
-function texts(values: Readonly<Record<string, unknown>>): Readonly<Record<string, string>> {
+function stringValues(values: Readonly<Record<string, unknown>>): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, String(value)]))
 }
 
-function complaints(text: string): readonly string[] {
+function schemaErrors(text: string): readonly string[] {
   return parseAllDocuments(text).flatMap((document) => {
     const resource = document.toJS() as Readonly<Record<string, unknown>>
     const kind = `${String(resource['apiVersion'])} ${String(resource['kind'])}`

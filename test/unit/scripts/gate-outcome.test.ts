@@ -34,7 +34,7 @@ test('the summary names each failed test, and each file that failed outside a te
 test('long reasons do not push the first names out of the last hundred lines', () => {
   const failures = Array.from({ length: 20 }, (_, at) => ({
     name: `${at}`,
-    why: 'why\n'.repeat(500),
+    reason: 'why\n'.repeat(500),
   }))
   expect(describeOutcome({ passed: 0, failures }).split('\n').length).toBeLessThan(100)
 })

@@ -1,8 +1,8 @@
 /** Tests `Pace`, which sends records at a steady rate and holds them back until each planned kill has happened. */
 import { expect, test } from 'vitest'
-import { Pace } from '../../../scripts/main-job/pace.ts'
+import { Pacer } from '../../../scripts/main-job/pace.ts'
 
-const newPace = (): Pace => new Pace({ recordCount: 1000, recordsPerSecond: 100, nowMs: 50 })
+const newPace = (): Pacer => new Pacer({ recordCount: 1000, recordsPerSecond: 100, nowMs: 50 })
 
 test('records are sent at a steady rate, and wait for a kill that is late', () => {
   const pace = newPace()

@@ -20,8 +20,10 @@ function textOf(node: ts.Expression): string | undefined {
   if (ts.isTemplateExpression(node))
     return node.head.text + node.templateSpans.map(({ literal }) => `1${literal.text}`).join('')
   if (!ts.isBinaryExpression(node) || node.operatorToken.kind !== ts.SyntaxKind.PlusToken) return
-  const [left, right] = [textOf(node.left), textOf(node.right)]
-  return left === undefined && right === undefined ? undefined : (left ?? '1') + (right ?? '1')
+  const [remaining, right] = [textOf(node.left), textOf(node.right)]
+  return remaining === undefined && right === undefined
+    ? undefined
+    : (remaining ?? '1') + (right ?? '1')
 }
 
 /**
@@ -29,35 +31,35 @@ function textOf(node: ts.Expression): string | undefined {
  */
 function messagesIn(path: string): readonly string[] {
   const found: string[] = []
-  const look = (node: ts.Node): void => {
+  const visit = (node: ts.Node): void => {
     if (ts.isPropertyAssignment(node) && node.name.getText(source) === 'what') return
     const text = ts.isExpression(node) ? textOf(node) : undefined
-    if (text === undefined) ts.forEachChild(node, look)
+    if (text === undefined) ts.forEachChild(node, visit)
     else if (!/\nExamples?:|\nTo replace/.test(text)) found.push(text)
   }
   const source = ts.createSourceFile(path, readFileSync(path, 'utf8'), ts.ScriptTarget.Latest, true)
-  look(source)
+  visit(source)
   return found
 }
 
 /** Returns why the command line is invalid, or undefined if it is valid. */
-function wrongWith(words: readonly string[]): string | undefined {
+function usageError(words: readonly string[]): string | undefined {
   let command = program
-  const left = [...words]
+  const remaining = [...words]
   for (;;) {
-    const next = command.commands.find((one) => one.name() === left[0])
+    const next = command.commands.find((one) => one.name() === remaining[0])
     if (next === undefined) break
     command = next
-    left.shift()
+    remaining.shift()
   }
   const values: string[] = []
-  for (let word = left.shift(); word !== undefined; word = left.shift()) {
+  for (let word = remaining.shift(); word !== undefined; word = remaining.shift()) {
     if (word === '--help') return undefined
     const option = command.options.find(({ long, short }) => [long, short].includes(word))
     if (word.startsWith('-') && word !== '-' && option === undefined)
       return `${word} is not an option`
     if (option === undefined) values.push(word)
-    else if (option.required) left.shift()
+    else if (option.required) remaining.shift()
   }
   const { registeredArguments: known } = command
   const isVariadic = known.some(({ variadic }) => variadic)
@@ -68,20 +70,20 @@ function wrongWith(words: readonly string[]): string | undefined {
 }
 
 /** Returns the invalid commands in a text, each with the reason. */
-function wrongIn(text: string): readonly string[] {
+function usageErrorsIn(text: string): readonly string[] {
   const found = text.matchAll(new RegExp(`\\bsluice ((?:${names})\\b.*)`, 'g'))
   return [...found].flatMap(([, words = '']) => {
-    const why = /[.,:;)]$/.test(words) ? 'trailing punctuation' : wrongWith(words.split(' '))
-    return why === undefined ? [] : [`${words}: ${why}`]
+    const problem = /[.,:;)]$/.test(words) ? 'trailing punctuation' : usageError(words.split(' '))
+    return problem === undefined ? [] : [`${words}: ${problem}`]
   })
 }
 
 test('every command in a message extends to the end of its line and is valid', () => {
   const exclude = ['src/**/*settings.ts', 'src/edge/grpc/protos.ts']
-  const wrong = globSync('src/**/*.ts', { exclude }).flatMap((path) =>
-    messagesIn(path).flatMap((text) => wrongIn(text).map((what) => `${path}: ${what}`)),
+  const problems = globSync('src/**/*.ts', { exclude }).flatMap((path) =>
+    messagesIn(path).flatMap((text) => usageErrorsIn(text).map((what) => `${path}: ${what}`)),
   )
-  expect(wrong).toEqual([])
+  expect(problems).toEqual([])
 })
 
 const pages = globSync(['*.md', '{cluster,docs,proto,src,test}/**/*.md'])
@@ -95,7 +97,7 @@ function linesIn(page: string, language: string): readonly (readonly string[])[]
 }
 
 /** Global options of `sluice`, which may appear before or after any command. */
-const ofAll =
+const globalOptions =
   /\s--(json|quiet|tls|(bootstrap|timeout|user|tls-\w+|password-file|token-file) \S+)(?=\s|$)/g
 
 test('every command in a shell block of the docs is valid', () => {
@@ -104,16 +106,18 @@ test('every command in a shell block of the docs is valid', () => {
       .flat()
       .flatMap((line) => {
         const plain = line.replaceAll(/'[^']*'|"[^"]*"/g, 'text').replace(/(^|\s)#.*/, '')
-        const found = plain.replaceAll(ofAll, '').matchAll(/(?:^|[\s/(])sluice +([a-z][^|&;<>)]*)/g)
+        const found = plain
+          .replaceAll(globalOptions, '')
+          .matchAll(/(?:^|[\s/(])sluice +([a-z][^|&;<>)]*)/g)
         return [...found].map(([, words = '']) => ({ page, words: words.trim().split(/ +/) }))
       })
       .filter(({ words: [name = ''] }) => name !== 'completion' && name !== 'sluice'),
   )
-  const wrong = calls.flatMap(({ page, words }) => {
-    const why = wrongWith(words)
-    return why === undefined ? [] : [`${page}: ${words.join(' ')}: ${why}`]
+  const problems = calls.flatMap(({ page, words }) => {
+    const problem = usageError(words)
+    return problem === undefined ? [] : [`${page}: ${words.join(' ')}: ${problem}`]
   })
-  expect(wrong).toEqual([])
+  expect(problems).toEqual([])
   expect(calls.length).toBeGreaterThan(30)
 })
 
@@ -121,7 +125,7 @@ test('every setting in a properties block of the docs is known and takes effect'
   const blocks = pages.flatMap((page) =>
     linesIn(page, 'properties').map((lines) => ({ page, lines })),
   )
-  const wrong = blocks.flatMap(({ page, lines }) => {
+  const problems = blocks.flatMap(({ page, lines }) => {
     const pairs = lines.map((line) => /^\s*([^#=]+)=(.*)$/.exec(line)?.slice(1) ?? [])
     const values = Object.fromEntries(pairs.filter(({ length }) => length > 0)) as Record<
       string,
@@ -130,6 +134,6 @@ test('every setting in a properties block of the docs is known and takes effect'
     const parsed = parseSettings([{ source: 'file', where: page, values }])
     return parsed.ok ? parsed.warnings : [parsed.message]
   })
-  expect(wrong).toEqual([])
+  expect(problems).toEqual([])
   expect(blocks.length).toBeGreaterThan(4)
 })

@@ -4,12 +4,12 @@ import { partitionsToRead } from '../../../../src/app/cli/records/leaderless-par
 import { type Client } from '../../../../src/app/sdk/client.ts'
 
 test('waiting for a leader stops when the signal aborts, as on a timeout or Ctrl-C', async () => {
-  const over = new AbortController()
+  const abort = new AbortController()
   const describeTopic = async (): Promise<object> => {
-    over.abort()
+    abort.abort()
     return Promise.resolve({ partitions: [{ leader: undefined }] })
   }
   const client = { admin: { describeTopic } } as unknown as Client
-  const reading = { text: undefined, timeoutMs: Infinity, signal: over.signal }
+  const reading = { text: undefined, timeoutMs: Infinity, signal: abort.signal }
   await expect(partitionsToRead(client, 'solo', reading)).rejects.toThrow('aborted')
 })

@@ -27,13 +27,13 @@ async function linesOf(...chunks: Chunks): Promise<readonly string[]> {
 
 async function split(
   chunks: Chunks,
-  how: Parameters<typeof splitLines>[1],
+  options: Parameters<typeof splitLines>[1],
 ): Promise<readonly string[]> {
   async function* input(): AsyncGenerator<Uint8Array> {
     for (const chunk of chunks) yield await Promise.resolve(Buffer.from(chunk))
   }
   const lines: string[] = []
-  for await (const line of splitLines(toUtf8(input(), 'the test'), how))
+  for await (const line of splitLines(toUtf8(input(), 'the test'), options))
     lines.push(line === undefined ? 'too long' : Buffer.from(line).toString('latin1'))
   return lines
 }
@@ -47,9 +47,9 @@ test('a line ends at a line feed, with or without a carriage return before it, a
 })
 
 test('an oversized line is reported without being buffered, and the next line is read', async () => {
-  const how = { keepCr: false, bytesMax: 4 }
-  expect(await split(['abcd\nab', 'cd', 'ef\nx'], how)).toEqual(['abcd', 'too long', 'x'])
-  expect(await split(['abcde'], how)).toEqual(['too long'])
+  const options = { keepCr: false, bytesMax: 4 }
+  expect(await split(['abcd\nab', 'cd', 'ef\nx'], options)).toEqual(['abcd', 'too long', 'x'])
+  expect(await split(['abcde'], options)).toEqual(['too long'])
 })
 
 test('a byte-order mark is stripped, wherever the chunk boundaries fall', async () => {
@@ -129,14 +129,14 @@ async function recordsOf(
 test('a key separator may be an escape sequence, and one that never occurs causes a warning', async () => {
   const file = join(scratch, 'tabs')
   writeFileSync(file, 'ann\ttea\n')
-  for (const [keySeparator, remark] of [
+  for (const [keySeparator, warning] of [
     ['\\t', []],
     [';', ['No line contains the key separator ";", so no record has a key.']],
   ] as const) {
     const input = new RecordInput({ format: 'lines', keySeparator })
     for await (const { record } of input.read([file], new AbortController().signal))
       expect(record).toMatchObject({ value: expect.any(Uint8Array) as unknown })
-    expect(input.warnings()).toEqual(remark)
+    expect(input.warnings()).toEqual(warning)
   }
   expect(() => new RecordInput({ format: 'lines', keySeparator: '' })).toThrow('at least one')
   expect(() => new RecordInput({ format: 'json', keySeparator: ':' })).toThrow('--format lines')

@@ -60,8 +60,8 @@ test.each([
   [`${head}sasl.mechanism=PLAIN\nsasl.username=\nsasl.password=p`, /Neither may be empty/],
   [`${head}sasl.mechanism=AWS_MSK_IAM`, /cannot authenticate with AWS_MSK_IAM/],
   ['security.protocol=SSL', /Specify the source/],
-])('properties that would not connect as intended are rejected', (content, why) => {
-  expect(() => accessOf(content)).toThrow(why)
+])('properties that would not connect as intended are rejected', (content, expected) => {
+  expect(() => accessOf(content)).toThrow(expected)
 })
 
 test('quotes are part of the password in a file that is valid for Kafka clients', () => {

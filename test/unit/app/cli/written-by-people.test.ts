@@ -24,8 +24,8 @@ function fileWith(content: string | Uint8Array): string {
 }
 
 const planIn = async (content: string | Uint8Array) => readPlan(fileWith(content), () => undefined)
-const move = { topic: 'orders', partition: 0, replicas: [1, 2] }
-const planWith = (other: unknown): string => JSON.stringify({ partitions: [move, other] })
+const reassignment = { topic: 'orders', partition: 0, replicas: [1, 2] }
+const planWith = (other: unknown): string => JSON.stringify({ partitions: [reassignment, other] })
 
 test.each<[string, (text: string) => string | Uint8Array]>([
   ['Notepad', (text) => `\uFEFF${text}\r\n`],
@@ -34,7 +34,7 @@ test.each<[string, (text: string) => string | Uint8Array]>([
 ])('a file saved by %s has the same meaning', async (_, saved) => {
   const credentials = credentialsOf({ tokenFile: fileWith(saved('token')) }, () => undefined)
   expect(credentials && 'token' in credentials && credentials.token()).toBe('token')
-  expect(await planIn(saved(planWith(move)))).toEqual([move, move])
+  expect(await planIn(saved(planWith(reassignment)))).toEqual([reassignment, reassignment])
   const pem = '-----BEGIN CERTIFICATE-----'
   expect(clientTls({ ca: fileWith(saved(pem)) })?.ca).toMatch(/^-----BEGIN CERTIFICATE/)
 })
@@ -45,15 +45,15 @@ test.each<[string | Uint8Array, string, string?]>([
   [Buffer.from('sé\n', 'latin1'), 's\uFFFD', 'bytes that are not UTF-8'],
   [Buffer.from('\uFEFFab\r\n', 'utf16le'), '\uFFFD\uFFFDa\0b\0\r\0', 'as in UTF-16'],
   ['ab\r', 'ab\r', 'a carriage return'],
-])('a password keeps invisible characters, with a warning: %#', (content, password, words) => {
+])('a password keeps invisible characters, with a warning: %#', (content, password, expected) => {
   const notes: string[] = []
   expect(readPassword(fileWith(content), (note) => notes.push(note))).toBe(password)
-  expect(notes).toEqual(words === undefined ? [] : [expect.stringContaining(words)])
+  expect(notes).toEqual(expected === undefined ? [] : [expect.stringContaining(expected)])
 })
 
 test('a plan may have a comment that is not UTF-8, and PKCS12 is distinguished from PEM', async () => {
-  const plan = JSON.stringify({ by: 'René', partitions: [move] })
-  expect(await planIn(Buffer.from(plan, 'latin1'))).toEqual([move])
+  const plan = JSON.stringify({ by: 'René', partitions: [reassignment] })
+  expect(await planIn(Buffer.from(plan, 'latin1'))).toEqual([reassignment])
   expect(() => clientTls({ ca: fileWith(Buffer.from('3082ff00', 'hex')) })).toThrow('is not PEM')
 })
 
@@ -62,14 +62,14 @@ test.each([
   ['{"partitions": [\n],}', /It is not JSON: .*position 19/],
   ['{"topics": []}', 'It has no "partitions" array.'],
   [planWith(null), 'Entry 2 of "partitions" is not an object.'],
-  [planWith({ ...move, topic: undefined }), 'Entry 2 of "partitions" has no "topic".'],
+  [planWith({ ...reassignment, topic: undefined }), 'Entry 2 of "partitions" has no "topic".'],
   [
-    planWith({ ...move, partition: '1' }),
+    planWith({ ...reassignment, partition: '1' }),
     'has "partition": "1", which is not a non-negative integer',
   ],
-  [planWith({ ...move, replicas: '1,2' }), 'has "replicas": "1,2", which is not a list of'],
-])('an invalid plan is rejected with the location of the error: %s', async (content, words) => {
-  await expect(planIn(content)).rejects.toThrow(words)
+  [planWith({ ...reassignment, replicas: '1,2' }), 'has "replicas": "1,2", which is not a list of'],
+])('an invalid plan is rejected with the location of the error: %s', async (content, expected) => {
+  await expect(planIn(content)).rejects.toThrow(expected)
 })
 
 test.each([

@@ -17,7 +17,7 @@ async function read(content: string | Uint8Array, name = 'node.properties'): Pro
   return readConfig({ file })
 }
 
-const wanted = { 'node.id': 7, 'broker.rack': 'zürich', 'log.dirs': ['/data/a', '/data/b'] }
+const expected = { 'node.id': 7, 'broker.rack': 'zürich', 'log.dirs': ['/data/a', '/data/b'] }
 
 test('byte-order marks, line endings and quotes do not change the settings', async () => {
   const lines = ['node.id=7', 'broker.rack=zürich', 'log.dirs=/data/a,/data/b', '']
@@ -30,7 +30,7 @@ test('byte-order marks, line endings and quotes do not change the settings', asy
     wide,
     Buffer.from(wide).swap16(),
   ])
-    expect((await read(content)).settings).toMatchObject(wanted)
+    expect((await read(content)).settings).toMatchObject(expected)
   await expect(read(wide.subarray(2))).rejects.toThrow('is UTF-16 without a byte-order mark')
   await expect(read(Buffer.from(lines.join('\n'), 'latin1'))).rejects.toThrow('is not UTF-8')
 })
@@ -52,7 +52,7 @@ test('YAML keeps values as they are written', async () => {
   for (const name of ['node.yaml', 'node.YML'])
     for (const end of ['\n', '\r\n', '\r'])
       expect((await read(`# A node\n${yaml}`.replaceAll('\n', end), name)).settings).toMatchObject(
-        wanted,
+        expected,
       )
   const racks = { '007': '007', '1e3': '1e3', on: 'on', '"12"': '12', '': '' }
   for (const [written, rack] of Object.entries(racks))

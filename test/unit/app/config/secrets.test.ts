@@ -12,28 +12,28 @@ import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { openNodeTls } from '../../../../src/edge/tls/node-tls.ts'
 import { nodeSecurity } from '../../../../src/engine/node/node-security.ts'
 import { MetadataPublisher } from '../../../../src/engine/quorum/metadata-publisher.ts'
-import { Authority } from '../../../processes/certificates.ts'
+import { TestCa } from '../../../processes/certificates.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-secrets-'))
-const authority = new Authority()
-const own = authority.issue('node', { subject: '/CN=node-1' })
+const authority = new TestCa()
+const keystore = authority.issue('node', { subject: '/CN=node-1' })
 
 afterAll(() => {
   rmSync(scratch, { recursive: true, force: true })
   authority[Symbol.dispose]()
 })
 
-const mark = 'hUnTeR2x'
+const secret = 'hUnTeR2x'
 const jaasPrefix =
   'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin"'
 const values = [
-  mark,
-  `"${mark}`,
-  `${mark}=${mark}`,
-  `a\n${mark}\n${mark}.${mark}/${mark}`,
-  `-----BEGIN PRIVATE KEY-----\n${mark}\n-----END PRIVATE KEY-----`,
-  `${jaasPrefix} password="${mark}";`,
-  `${jaasPrefix} password="${mark}"${mark}";`,
+  secret,
+  `"${secret}`,
+  `${secret}=${secret}`,
+  `a\n${secret}\n${secret}.${secret}/${secret}`,
+  `-----BEGIN PRIVATE KEY-----\n${secret}\n-----END PRIVATE KEY-----`,
+  `${jaasPrefix} password="${secret}";`,
+  `${jaasPrefix} password="${secret}"${secret}";`,
 ]
 const secured = {
   'listener.security.protocol.map': 'CLIENT:SASL_SSL,CONTROLLER:SASL_SSL',
@@ -44,17 +44,17 @@ const keys = Object.keys(settings).filter(
 )
 
 /** Returns all user-visible output of a startup with these settings. */
-async function shownAt(input: {
+async function startupOutput(input: {
   readonly file?: string
   readonly set?: readonly string[]
 }): Promise<string> {
-  const shown: string[] = []
-  const telemetry = { log: (...words: readonly unknown[]) => shown.push(JSON.stringify(words)) }
+  const output: string[] = []
+  const telemetry = { log: (...words: readonly unknown[]) => output.push(JSON.stringify(words)) }
   const clock = systemClock()
   try {
     const read = await readConfig(input)
-    shown.push(...read.remarks)
-    shown.push(
+    output.push(...read.remarks)
+    output.push(
       ...read.sourced.map(({ key, value }) => displaySettingValue(declarationOf(key), value)),
     )
     const images = new MetadataPublisher()
@@ -66,22 +66,22 @@ async function shownAt(input: {
       try {
         start()
       } catch (cause) {
-        shown.push(String(cause))
+        output.push(String(cause))
       }
     }
   } catch (cause) {
-    shown.push(String(cause))
+    output.push(String(cause))
   }
-  return shown.join('\n')
+  return output.join('\n')
 }
 
 test.each(keys)('%s', async (key) => {
-  const others = { ...secured, 'ssl.keystore.location': own }
+  const others = { ...secured, 'ssl.keystore.location': keystore }
   const set = Object.entries(others).map((pair) => pair.join('='))
   for (const value of values) {
-    expect(await shownAt({ set: [...set, `${key}=${value}`] })).not.toContain(mark)
+    expect(await startupOutput({ set: [...set, `${key}=${value}`] })).not.toContain(secret)
     // A value without a key, as after a quoting mistake in a shell.
-    expect(await shownAt({ set: [...set, value] })).not.toContain(mark)
+    expect(await startupOutput({ set: [...set, value] })).not.toContain(secret)
     for (const [name, text] of [
       ['a.properties', `${key}=${value}`],
       ['a.yaml', `${key}: ${value}`],
@@ -89,7 +89,7 @@ test.each(keys)('%s', async (key) => {
     ] as const) {
       const file = join(scratch, name)
       writeFileSync(file, text)
-      expect(await shownAt({ file, set })).not.toContain(mark)
+      expect(await startupOutput({ file, set })).not.toContain(secret)
     }
   }
 })
@@ -98,8 +98,10 @@ test('no setting reveals a password embedded in a URL', async () => {
   const addresses = Object.keys(settings).filter((key) => /url|endpoint|listener|servers/.test(key))
   expect(addresses).toContain('remote.log.storage.url')
   for (const key of addresses)
-    for (const address of [`https://ann:${mark}@example.com/keys`, `s3://KEY:a/${mark}@bucket`])
-      expect(await shownAt({ set: [`${key}=${address}`] })).not.toContain(mark)
+    for (const address of [`https://ann:${secret}@example.com/keys`, `s3://KEY:a/${secret}@bucket`])
+      expect(await startupOutput({ set: [`${key}=${address}`] })).not.toContain(secret)
   const plain = 'https://example.com:8443/keys@v1'
-  expect(await shownAt({ set: [`sasl.oauthbearer.jwks.endpoint.url=${plain}`] })).toContain(plain)
+  expect(await startupOutput({ set: [`sasl.oauthbearer.jwks.endpoint.url=${plain}`] })).toContain(
+    plain,
+  )
 })

@@ -67,8 +67,8 @@ test('a healthy cluster passes every check', () => {
 test('a super user that no principal can match is reported once, with the affected brokers', () => {
   const settings = ['User:admin;User:*', 'User:admin', 'User:*']
   const superUsers = new Map(settings.map((setting, index) => [index + 1, setting]))
-  const wrong = checkCluster(cluster([], { superUsers })).filter(({ isOk }) => !isOk)
-  expect(wrong.map(({ message }) => message)).toEqual([
+  const failed = checkCluster(cluster([], { superUsers })).filter(({ isOk }) => !isOk)
+  expect(failed.map(({ message }) => message)).toEqual([
     expect.stringMatching(/^No principal can match User:\* in super.users.* on broker 1, 3.$/),
   ])
 })
@@ -77,28 +77,28 @@ test('two replicas on one host are reported, unless one is being removed', () =>
   const shared = brokers().map((one) => (one.id === 3 ? { ...one, machine: nodeId(2) } : one))
   const partitions = [partition(0), partition(1, { removingReplicas: [nodeId(3)] })]
   const metadata = { brokers: shared, topics: [{ name: 'orders', partitions }] }
-  const wrong = checkCluster(cluster([], { metadata })).filter(({ isOk }) => !isOk)
-  expect(wrong.map(({ message }) => message)).toEqual([
+  const failed = checkCluster(cluster([], { metadata })).filter(({ isOk }) => !isOk)
+  expect(failed.map(({ message }) => message)).toEqual([
     expect.stringMatching(/^Two replicas of orders-0 are on the same host.*sluice reassign apply$/),
   ])
 })
 
 test('without an active controller, no check that depends on metadata passes', () => {
   const found = checkCluster(cluster([partition(0)], { quorum: undefined }))
-  const wellKnown = found.filter(({ isOk }) => isOk).map(({ check }) => check)
-  expect(wellKnown).toEqual(['disks', 'transactions'])
+  const passed = found.filter(({ isOk }) => isOk).map(({ check }) => check)
+  expect(passed).toEqual(['disks', 'transactions'])
   expect(found[1]?.message).toMatch(/^No controller is active/)
   expect(found[0]?.message).toMatch(
     /^Unknown while no controller is active\. .*: All 3 brokers are up\.$/,
   )
 })
 
-const sound = cluster([partition(0)])
+const healthy = cluster([partition(0)])
 
 test.each<[string, ClusterInfo, RegExp]>([
   [
     'a broker that is down',
-    { ...sound, metadata: { ...sound.metadata, brokers: brokers(2) } },
+    { ...healthy, metadata: { ...healthy.metadata, brokers: brokers(2) } },
     /Broker 2 is fenced: start it if it is down, or see why: sluice why broker 2$/,
   ],
   [
@@ -108,20 +108,20 @@ test.each<[string, ClusterInfo, RegExp]>([
   ],
   [
     'a full disk',
-    { ...sound, directories: [{ broker: 3, path: '/data', state: 'full' }] },
+    { ...healthy, directories: [{ broker: 3, path: '/data', state: 'full' }] },
     /^\/data of broker 3 is full: free disk space/,
   ],
   [
     'a broker that is unreachable from this host',
-    { ...sound, directories: [], unresponsive: [2] },
+    { ...healthy, directories: [], unresponsive: [2] },
     /^Broker 2 is up but does not respond to this host, .*: sluice doctor connect$/,
   ],
   [
     'a hanging transaction',
-    { ...sound, hanging: ['transfers'] },
+    { ...healthy, hanging: ['transfers'] },
     /sluice transaction abort transfers$/,
   ],
-])('%s fails exactly one check, with advice', (_, facts, says) => {
-  const failed = checkCluster(facts).filter(({ isOk }) => !isOk)
-  expect(failed.map(({ message }) => message)).toEqual([expect.stringMatching(says)])
+])('%s fails exactly one check, with advice', (_, state, expected) => {
+  const failed = checkCluster(state).filter(({ isOk }) => !isOk)
+  expect(failed.map(({ message }) => message)).toEqual([expect.stringMatching(expected)])
 })

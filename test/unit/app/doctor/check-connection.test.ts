@@ -68,12 +68,12 @@ test.each<[string, AdvertisedBroker, ProbeResult | undefined, RegExp]>([
     { type: 'cluster', clusterId: 'another', brokers: [] },
     /belongs to another cluster \(another\): set advertised\.listeners/,
   ],
-])('%s: the finding says what to change', async (_, broker, found, says) => {
+])('%s: the finding says what to change', async (_, broker, found, expected) => {
   const others = found === undefined ? {} : { [addressText(broker)]: found }
   const [bootstrap, finding] = await findingsOf([broker], others)
   expect(bootstrap?.isOk).toBe(true)
   expect(finding).toMatchObject({ isOk: false, check: 'broker-2' })
-  expect(finding?.message).toMatch(says)
+  expect(finding?.message).toMatch(expected)
 })
 
 test('two brokers that advertise the same address are reported', async () => {

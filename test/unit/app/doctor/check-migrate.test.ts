@@ -80,7 +80,7 @@ const cases: readonly (readonly [string, Partial<SourceInfo>, Partial<TargetInfo
   ['quotas', { quotaProblems: ['Quotas are not copied: 2, the first of user ann.'] }, {}],
 ]
 
-test.each(cases)('exactly the check “%s” fails', (check, there, here) => {
-  const findings = checkMigrate({ ...source, ...there }, { ...target, ...here })
+test.each(cases)('exactly the check “%s” fails', (check, sourceChanges, targetChanges) => {
+  const findings = checkMigrate({ ...source, ...sourceChanges }, { ...target, ...targetChanges })
   expect(findings.flatMap((one) => (one.isOk ? [] : one.check)).join()).toBe(check)
 })

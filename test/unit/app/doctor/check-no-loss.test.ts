@@ -22,7 +22,7 @@ const group = {
   offsetsRetentionMs: 7 * dayMs,
 }
 
-const sound: NoLossInfo = {
+const safe: NoLossInfo = {
   topic: 'orders',
   replicaCount: 3,
   outOfSync: [],
@@ -32,15 +32,15 @@ const sound: NoLossInfo = {
 }
 
 const withSetting = (key: string, value: string): NoLossInfo => {
-  return { ...sound, config: new Map(Object.entries({ ...settings, [key]: value })) }
+  return { ...safe, config: new Map(Object.entries({ ...settings, [key]: value })) }
 }
 
 const withGroup = (changes: Partial<NonNullable<NoLossInfo['group']>>): NoLossInfo => {
-  return { ...sound, group: { ...group, ...changes } }
+  return { ...safe, group: { ...group, ...changes } }
 }
 
 test('the defaults of a three-node cluster pass', () => {
-  expect(checkNoLoss(sound).filter(({ isOk }) => !isOk)).toEqual([])
+  expect(checkNoLoss(safe).filter(({ isOk }) => !isOk)).toEqual([])
 })
 
 test.each<[string, NoLossInfo, string, RegExp]>([
@@ -52,7 +52,7 @@ test.each<[string, NoLossInfo, string, RegExp]>([
   ],
   [
     'an out-of-sync replica',
-    { ...sound, outOfSync: [1, 4], brokersOutOfSync: [3] },
+    { ...safe, outOfSync: [1, 4], brokersOutOfSync: [3] },
     'in-sync',
     /orders-1,4 are out of sync: start broker 3 /,
   ],
@@ -105,7 +105,9 @@ test.each<[string, NoLossInfo, string, RegExp]>([
     'offsets.topic.replication.factor',
     /only 1 replica: start more brokers/,
   ],
-])('%s fails exactly one check, which says what to change', (_, facts, check, says) => {
-  const failed = checkNoLoss(facts).filter(({ isOk }) => !isOk)
-  expect(failed).toEqual([{ isOk: false, check, message: expect.stringMatching(says) as unknown }])
+])('%s fails exactly one check, which says what to change', (_, state, check, expected) => {
+  const failed = checkNoLoss(state).filter(({ isOk }) => !isOk)
+  expect(failed).toEqual([
+    { isOk: false, check, message: expect.stringMatching(expected) as unknown },
+  ])
 })

@@ -12,7 +12,7 @@ import {
 
 const all = [1, 2, 3].map(nodeId)
 
-function facts(
+function stateWith(
   isr: readonly number[],
   change: { readonly minIsr?: string; readonly lagMs?: number } = {},
 ): StopInfo {
@@ -43,43 +43,47 @@ function facts(
 }
 
 test.each<[string, StopInfo, readonly string[]]>([
-  ['all are in sync', facts([1, 2, 3]), []],
-  ['it is not in sync', facts([2, 3]), []],
-  ['two are in sync, and two are required', facts([1, 2]), ['writes']],
-  ['two are in sync, and one is enough', facts([1, 2], { minIsr: '1' }), []],
+  ['all are in sync', stateWith([1, 2, 3]), []],
+  ['it is not in sync', stateWith([2, 3]), []],
+  ['two are in sync, and two are required', stateWith([1, 2]), ['writes']],
+  ['two are in sync, and one is enough', stateWith([1, 2], { minIsr: '1' }), []],
   [
     'another broker hangs and is still in the ISR',
-    { ...facts([1, 2, 3]), unresponsive: [2] },
+    { ...stateWith([1, 2, 3]), unresponsive: [2] },
     ['writes'],
   ],
-  ['another voter hangs', { ...facts([1, 2, 3]), unresponsiveVoters: [2] }, ['controller']],
+  ['another voter hangs', { ...stateWith([1, 2, 3]), unresponsiveVoters: [2] }, ['controller']],
   [
     'the broker itself hangs',
-    { ...facts([1, 2, 3]), unresponsive: [1], unresponsiveVoters: [1] },
+    { ...stateWith([1, 2, 3]), unresponsive: [1], unresponsiveVoters: [1] },
     [],
   ],
-  ['it is the only in-sync replica', facts([1]), ['partitions']],
+  ['it is the only in-sync replica', stateWith([1]), ['partitions']],
   [
     'its host has a second replica and a second voter',
-    { ...facts([1, 2, 3]), brokers: [{ id: 2, machine: 1 }] },
+    { ...stateWith([1, 2, 3]), brokers: [{ id: 2, machine: 1 }] },
     ['writes', 'controller'],
   ],
   [
     'its host has all in-sync replicas',
-    { ...facts([2]), brokers: [{ id: 2, machine: 1 }] },
+    { ...stateWith([2]), brokers: [{ id: 2, machine: 1 }] },
     ['partitions', 'controller'],
   ],
-  ['it is an additional broker on a host', { ...facts([2]), brokers: [{ id: 1, machine: 2 }] }, []],
-  ['another controller is down', facts([1, 2, 3], { lagMs: 60_000 }), ['controller']],
-])('stopping a broker fails the expected checks when %s', (_, known, wrong) => {
-  const findings = checkStop(1, known)
-  expect(findings.flatMap(({ check, isOk }) => (isOk ? [] : check))).toEqual(wrong)
+  [
+    'it is an additional broker on a host',
+    { ...stateWith([2]), brokers: [{ id: 1, machine: 2 }] },
+    [],
+  ],
+  ['another controller is down', stateWith([1, 2, 3], { lagMs: 60_000 }), ['controller']],
+])('stopping a broker fails the expected checks when %s', (_, state, failed) => {
+  const findings = checkStop(1, state)
+  expect(findings.flatMap(({ check, isOk }) => (isOk ? [] : check))).toEqual(failed)
 })
 
 test('each reason not to stop names the node that is missing', () => {
-  const firstFailure = (known: StopInfo): string =>
-    checkStop(1, known).find(({ isOk }) => !isOk)?.message ?? ''
-  expect(firstFailure(facts([1]))).toContain('wait for broker 2, 3')
-  expect(firstFailure(facts([1, 2]))).toContain('wait until broker 3 is in sync')
-  expect(firstFailure(facts([1, 2, 3], { lagMs: 60_000 }))).toContain('Controller 2 is down')
+  const firstFailure = (state: StopInfo): string =>
+    checkStop(1, state).find(({ isOk }) => !isOk)?.message ?? ''
+  expect(firstFailure(stateWith([1]))).toContain('wait for broker 2, 3')
+  expect(firstFailure(stateWith([1, 2]))).toContain('wait until broker 3 is in sync')
+  expect(firstFailure(stateWith([1, 2, 3], { lagMs: 60_000 }))).toContain('Controller 2 is down')
 })

@@ -18,8 +18,16 @@ test('a timestamp without a zone is UTC, with or without a time of day', () => {
 })
 
 test('a nonexistent date or time is rejected, not rolled over', () => {
-  const wrong = ['2026-02-31', '2026-02-29', '2026-13-01', '2026-01-01T24:00', '2026-01-01T08:60']
-  for (const text of [...wrong, '2026-01-01T08:00+99:00', '2026-1-1', '26-01-01', 'soon', '@', ''])
+  const invalid = ['2026-02-31', '2026-02-29', '2026-13-01', '2026-01-01T24:00', '2026-01-01T08:60']
+  for (const text of [
+    ...invalid,
+    '2026-01-01T08:00+99:00',
+    '2026-1-1',
+    '26-01-01',
+    'soon',
+    '@',
+    '',
+  ])
     expect(() => parsePosition(text, '--before')).toThrow('--before takes')
   expect(parsePosition('2028-02-29', '--before')).toEqual({ timestampMs: Date.UTC(2028, 1, 29) })
 })

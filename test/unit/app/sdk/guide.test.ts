@@ -31,7 +31,7 @@ function programsOf(page: string): readonly string[] {
 }
 
 /** Returns the expected output of a program: the comments after a `console.log`, and those on the lines below it. */
-function promisedBy(program: string): readonly string[] {
+function expectedOutput(program: string): readonly string[] {
   const lines = program.split('\n')
   return lines.flatMap((line, index) => {
     if (line.includes('console.log')) return /\) \/\/ (.*)$/.exec(line)?.[1] ?? []
@@ -70,17 +70,17 @@ describe.each(programPages)('%s', (page) => {
     vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
     unsubscribeAfterTest()
     const signals = process.listeners('SIGTERM')
-    const whole = program.replaceAll('127.0.0.1:7092', cluster.bootstrap)
-    const running = asFiles([whole], async ([path = '']) => import(path) as Promise<unknown>)
+    const source = program.replaceAll('127.0.0.1:7092', cluster.bootstrap)
+    const running = asFiles([source], async ([path = '']) => import(path) as Promise<unknown>)
     if (program.includes('SIGTERM')) {
       await vi.waitFor(() => {
-        expect(printed).toHaveLength(promisedBy(program).length)
+        expect(printed).toHaveLength(expectedOutput(program).length)
       }, 25_000)
       const own = process.listeners('SIGTERM').find((listener) => !signals.includes(listener))
       own?.('SIGTERM')
     }
     await running
-    expect(printed).toEqual(promisedBy(program))
+    expect(printed).toEqual(expectedOutput(program))
   })
 })
 

@@ -18,7 +18,7 @@ import {
 } from '../../../../src/app/streams/index.ts'
 import { recordOf, type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
-import { clientBehind, startCluster, warningsTo } from '../../engine/client/start-cluster.ts'
+import { interceptedClient, startCluster, warningsTo } from '../../engine/client/start-cluster.ts'
 import { withId } from '../../engine/schemas/stage.ts'
 
 const item = { name: 'item', type: 'string' } as const
@@ -40,7 +40,7 @@ const second = {
 const orders = topic('orders', { key: serde.string, value: serde.avro(first) })
 const newOrders = topic('orders', { key: serde.string, value: serde.avro(second) })
 
-async function started(...topics: string[]): Promise<TestCluster> {
+async function startWithTopics(...topics: string[]): Promise<TestCluster> {
   const cluster = await startCluster(1)
   const { admin } = cluster.client()
   await admin.schemas.takeOver()
@@ -106,9 +106,9 @@ test('TypeScript types are inferred from the schema', () => {
 })
 
 test('every consumer API reads old records with a newer schema, and each schema ID is fetched once', async () => {
-  await using cluster = await started()
+  await using cluster = await startWithTopics()
   const schemaRequests: string[] = []
-  await using client = clientBehind(
+  await using client = interceptedClient(
     cluster,
     async (api, forward) => (api.includes('schema') && schemaRequests.push(api), forward()),
   )
@@ -168,7 +168,7 @@ test('every consumer API reads old records with a newer schema, and each schema 
 })
 
 test('a key that waited for its schema ID goes to the same partition as in later sends', async () => {
-  await using cluster = await started()
+  await using cluster = await startWithTopics()
   await using client = cluster.client()
   await client.admin.createTopic('keyed', { partitions: 16 })
   const keyed = topic('keyed', {
@@ -186,7 +186,7 @@ test('a key that waited for its schema ID goes to the same partition as in later
 })
 
 test('an invalid value is rejected with the field name, and with register: false a send works once the schema is registered', async () => {
-  await using cluster = await started()
+  await using cluster = await startWithTopics()
   await using client = cluster.client()
   const producer = client.producer()
   const strict = topic('orders', { value: serde.avro(second, { registry: { register: false } }) })
@@ -211,13 +211,13 @@ test('an invalid value is rejected with the field name, and with register: false
 })
 
 test('a temporary registry outage loses no record', async () => {
-  await using cluster = await started()
+  await using cluster = await startWithTopics()
   await cluster
     .client()
     .producer()
     .send(orders, { value: { item: 'tea', count: 1 } })
   const backAtMs = cluster.nowMs() + 40_000
-  await using client = clientBehind(
+  await using client = interceptedClient(
     cluster,
     async (api, forward) =>
       api === 'get-schema' && cluster.nowMs() < backAtMs
@@ -229,7 +229,7 @@ test('a temporary registry outage loses no record', async () => {
 })
 
 test('a long beyond 2^53 is read as a bigint or rejected, never rounded', async () => {
-  await using cluster = await started()
+  await using cluster = await startWithTopics()
   await using client = cluster.client()
   const big = topic('orders', { value: serde.avro('long', { longs: 'bigint' }) })
   await client.producer().send(big, { value: 2n ** 62n + 1n })
@@ -240,7 +240,7 @@ test('a long beyond 2^53 is read as a bigint or rejected, never rounded', async 
 })
 
 test('Protobuf encodes the message index, registers imports, and is readable as JSON', async () => {
-  await using cluster = await started('times')
+  await using cluster = await startWithTopics('times')
   await using client = cluster.client()
   const imports = {
     'shop/money.proto': 'syntax = "proto3"; package shop; message Money { int64 cents = 1; }',
@@ -278,7 +278,7 @@ test('Protobuf encodes the message index, registers imports, and is readable as 
 })
 
 test('JSON is validated by its schema or validator, and old records get the defaults of the reader schema', async () => {
-  await using cluster = await started('checked')
+  await using cluster = await startWithTopics('checked')
   await using client = cluster.client()
   const before = {
     type: 'object',
@@ -334,7 +334,7 @@ function summing<T extends { item: string; count: number }>(
 }
 
 test('a changelog uses schemas: a new version reads the old rows, or fails at startup', async () => {
-  await using cluster = await started('sums')
+  await using cluster = await startWithTopics('sums')
   await using client = cluster.client()
   const sums = topic('sums', { value: serde.avro(first) })
   const runWith = async (topology: ReturnType<typeof summing>, count: number): Promise<unknown> => {
@@ -381,20 +381,20 @@ test('records with a schema from another registry are read despite invalid defau
   await producer.send('_schemas', { key, value: JSON.stringify({ id: 1, schema }) })
   await producer.send('orders', { value: Uint8Array.of(0, 0, 0, 0, 1, 2, 2, 2, 0x61) })
   await client.admin.schemas.takeOver()
-  const mended = [
+  const fixed = [
     'null',
     { ...first, fields: [{ name: 'item', type: ['null', 'string'], default: null }] },
   ] as const
-  expect(await valuesOf(client, topic('orders', { value: serde.avro(mended) }), 1)).toEqual([
+  expect(await valuesOf(client, topic('orders', { value: serde.avro(fixed) }), 1)).toEqual([
     { item: 'a' },
   ])
   expect(
-    await client.admin.schemas.register('orders-value', { text: JSON.stringify(mended) }),
+    await client.admin.schemas.register('orders-value', { text: JSON.stringify(fixed) }),
   ).toMatchObject({ version: 2 })
 })
 
 test('keys and values with schemas pass through a foreign-key join, a global table and a grouped table', async () => {
-  await using cluster = await started('prices', 'labels', 'totals')
+  await using cluster = await startWithTopics('prices', 'labels', 'totals')
   await using client = cluster.client()
   const [text, price] = [serde.avro('string'), serde.avro('double')]
   const prices = topic('prices', { key: text, value: price })

@@ -32,6 +32,6 @@ test.each([
   ['listeners=CLIENT://127.0.0.1:65400', /the port 65600/],
   ['node.id=2147483000', /choose a smaller node.id/],
   ['broker.machine=1', /first node of a host/],
-])('%s is rejected together with broker.processes', async (setting, why) => {
-  await expect(plan(setting)).rejects.toThrow(why)
+])('%s is rejected together with broker.processes', async (setting, expected) => {
+  await expect(plan(setting)).rejects.toThrow(expected)
 })

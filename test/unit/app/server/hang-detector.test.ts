@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { HangDetector, heartbeatMs } from '../../../../src/app/server/hang-detector.ts'
 
-function after(silentMs: number, detector: HangDetector): string {
+function livenessAfter(silentMs: number, detector: HangDetector): string {
   for (let ms = 0; ms < silentMs; ms += heartbeatMs) detector.tick()
   return detector.liveness()
 }
@@ -17,17 +17,17 @@ test.each([
 ])('a broker (started: %s) that is silent for %d ms is %s', (hasStarted, silentMs, liveness) => {
   const detector = new HangDetector(30_000)
   detector.onMessage(hasStarted)
-  expect(after(silentMs, detector)).toBe(liveness)
+  expect(livenessAfter(silentMs, detector)).toBe(liveness)
 })
 
 test('a busy broker that reports every few seconds stays responsive, and a late one recovers', () => {
   const detector = new HangDetector(30_000)
   detector.onMessage(true)
   for (let turn = 0; turn < 100; turn++) {
-    expect(after(8000, detector)).toBe('responsive')
+    expect(livenessAfter(8000, detector)).toBe('responsive')
     detector.onMessage(false)
   }
-  expect(after(20_000, detector)).toBe('unresponsive')
+  expect(livenessAfter(20_000, detector)).toBe('unresponsive')
   detector.onMessage(false)
   expect(detector.liveness()).toBe('responsive')
 })

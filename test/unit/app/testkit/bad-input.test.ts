@@ -51,13 +51,13 @@ test('pause rejects a paused broker, and resume rejects a running one', async ()
 })
 
 test('a network partition requires at least two disjoint groups', async () => {
-  const way = 'partition requires disjoint groups of brokers, such as partition([1], [2, 3])'
+  const hint = 'partition requires disjoint groups of brokers, such as partition([1], [2, 3])'
   const bad: unknown = 2 // plain JavaScript can pass anything
   for (const groups of [[[1], [1, 2]], [[1]], [], [[1], bad as number[]]]) {
     const partition = (): void => {
       cluster.partition(...groups)
     }
-    expect(await errorOf(partition)).toBe(`INVALID_ARGUMENT: ${way}`)
+    expect(await errorOf(partition)).toBe(`INVALID_ARGUMENT: ${hint}`)
   }
 })
 
@@ -91,14 +91,14 @@ test('invalid options are rejected by name before anything starts', async () => 
   expect(await errorOf(async () => TestCluster.start(misspelt))).toContain(
     'did you mean log.retention.ms?',
   )
-  const taken = { settings: { 'node.id': 1 } }
-  expect(await errorOf(async () => TestCluster.start(taken))).toContain('the testkit sets it')
+  const reserved = { settings: { 'node.id': 1 } }
+  expect(await errorOf(async () => TestCluster.start(reserved))).toContain('the testkit sets it')
 })
 
 test('a timeout of waitForIsr says what is missing', async () => {
-  const way = 'there is no topic orders: create it with client.admin.createTopic'
+  const hint = 'there is no topic orders: create it with client.admin.createTopic'
   const none = async (): Promise<void> => cluster.waitForIsr('orders', 1, { timeoutMs: 10 })
-  expect(await errorOf(none)).toBe(`TIMED_OUT: after 10 ms ${way}`)
+  expect(await errorOf(none)).toBe(`TIMED_OUT: after 10 ms ${hint}`)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 1 })
   const more = async (): Promise<void> => cluster.waitForIsr('orders', 3, { timeoutMs: 10 })
@@ -141,9 +141,11 @@ test('recordOf round-trips a record through its serdes, and rejects one that can
     value: { item: 'tea' },
   })
   expect(await record.commit()).toBe(true)
-  const circle: { item?: string; self?: unknown } = {}
-  circle.self = circle
-  expect(await errorOf(() => recordOf(orders, { value: circle }))).toContain('SERIALIZATION_FAILED')
+  const circular: { item?: string; self?: unknown } = {}
+  circular.self = circular
+  expect(await errorOf(() => recordOf(orders, { value: circular }))).toContain(
+    'SERIALIZATION_FAILED',
+  )
   expect(await errorOf(() => recordOf(orders, { value: {}, offset: -1 }))).toContain(
     'must be non-negative integers',
   )

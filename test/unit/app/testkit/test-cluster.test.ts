@@ -103,20 +103,20 @@ test('external clients, including Kafka clients, connect through local ports', a
 })
 
 /** Runs a short failover scenario and returns its events, with timestamps from the cluster's clock. */
-async function story(seed: number): Promise<readonly unknown[]> {
+async function runScenario(seed: number): Promise<readonly unknown[]> {
   await using cluster = await TestCluster.start({ seed })
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 1 })
   const producer = client.producer()
-  const facts: unknown[] = []
+  const events: unknown[] = []
   const consumer = client.consumer({ from: 'earliest' })
   const records = consumer.subscribe(orders)
   for (const item of ['tea', 'milk']) {
     await producer.send(orders, { key: 'k', value: { item } })
     const next = await records.next()
-    if (next.done !== true) facts.push(next.value.toJSON())
+    if (next.done !== true) events.push(next.value.toJSON())
     const { partitions } = await client.admin.describeTopic('orders')
-    facts.push(partitions)
+    events.push(partitions)
     cluster.partition(
       [partitions[0]?.leader ?? 1],
       [1, 2, 3].filter((id) => id !== partitions[0]?.leader),
@@ -125,11 +125,11 @@ async function story(seed: number): Promise<readonly unknown[]> {
     cluster.heal()
     await cluster.waitForIsr('orders', 3)
   }
-  return facts
+  return events
 }
 
 test('on the virtual clock, the same seed gives the same run to the millisecond', async () => {
-  const first = await story(7)
-  expect(await story(7)).toEqual(first)
-  expect(await story(8)).not.toEqual(first)
+  const first = await runScenario(7)
+  expect(await runScenario(7)).toEqual(first)
+  expect(await runScenario(8)).not.toEqual(first)
 })

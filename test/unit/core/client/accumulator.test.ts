@@ -43,8 +43,8 @@ function put(
   return target.append({ topic, partition }, input, () => nowMs, 'token')
 }
 
-function drained(target: Accumulator<string>, nowMs = 0, isPressed = false): Frame<string> {
-  const frame = target.drain(leader, nowMs, isPressed)
+function drained(target: Accumulator<string>, nowMs = 0, isUrgent = false): Frame<string> {
+  const frame = target.drain(leader, nowMs, isUrgent)
   if (frame === undefined) throw new Error('nothing to send')
   return frame
 }
@@ -256,9 +256,9 @@ test('a run that is too large for the broker is split, preserving order and toke
   const target = accumulator({ batchBytesMax: 4000 })
   target.setTopic('t', leaders(1))
   for (let index = 0; index < 4; index++) put(target, 0, new Uint8Array([index]))
-  const whole = drained(target)
-  target.finishFrame(whole)
-  for (const run of whole.runs)
+  const original = drained(target)
+  target.finishFrame(original)
+  for (const run of original.runs)
     expect(target.splitRejected(run, { isTooLarge: true, nowMs: 0 })).toBe(true)
   const values: number[] = []
   for (let piece = 0; piece < 2; piece++) {
@@ -315,9 +315,9 @@ test('if the new leader has only the first batch of a run, the run is resent bat
   target.setProducerId(7)
   target.setTopic('t', leaders(1))
   for (let index = 0; index < 3; index++) put(target, 0, new Uint8Array(800))
-  const unheard = drained(target)
-  target.finishFrame(unheard)
-  for (const run of unheard.runs) target.reenqueue(run, { atMs: 0, mayHaveHappened: true })
+  const unacknowledged = drained(target)
+  target.finishFrame(unacknowledged)
+  for (const run of unacknowledged.runs) target.reenqueue(run, { atMs: 0, mayHaveHappened: true })
   const rejected = drained(target)
   expect(rejected.runs.map(({ batches }) => batches.length)).toEqual([3])
   target.finishFrame(rejected)

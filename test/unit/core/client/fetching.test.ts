@@ -20,9 +20,9 @@ function batch(from: number, count: number, isControl = false): Uint8Array {
 }
 
 function reader(partition = 0, at = 0): PartitionReader {
-  const made = new PartitionReader('t', partitionIndex(partition))
-  made.seek(offset(at))
-  return made
+  const created = new PartitionReader('t', partitionIndex(partition))
+  created.seek(offset(at))
+  return created
 }
 
 test('a fetch from the middle of a batch delivers records from that offset', () => {
@@ -144,12 +144,12 @@ test('partitions that share requests are served fairly, even if a response only 
 test('a partition that is paused, in flight, full or not started is not fetched', () => {
   const paused = reader(0)
   paused.isPaused = true
-  const flying = reader(2)
-  flying.isInFlight = true
+  const fetching = reader(2)
+  fetching.isInFlight = true
   const full = reader(4)
   full.accept(batch(0, 200))
   const unstarted = new PartitionReader('t', partitionIndex(6))
-  expect(plan([paused, flying, full, unstarted]).groups).toEqual([])
+  expect(plan([paused, fetching, full, unstarted]).groups).toEqual([])
 })
 
 test('the buffer size limits concurrent fetches, but one fetch is always allowed', () => {
@@ -170,9 +170,9 @@ test('nothing more is fetched while a response awaits delivery, unless its parti
 test('separate long polls to one broker are cancelled so that they can be merged', () => {
   const target = reader(0)
   target.isBehind = false
-  const parked = Array.from({ length: 4 }, () => ({ broker: nodeId(0), isHot: false }))
-  expect(plan([target], parked).cancels).toEqual([0])
-  expect(plan([target], parked.slice(1)).cancels).toEqual([])
+  const delayed = Array.from({ length: 4 }, () => ({ broker: nodeId(0), isHot: false }))
+  expect(plan([target], delayed).cancels).toEqual([0])
+  expect(plan([target], delayed.slice(1)).cancels).toEqual([])
 })
 
 test('a partition that failed is not fetched until its backoff ends', () => {

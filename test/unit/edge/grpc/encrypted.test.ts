@@ -12,12 +12,12 @@ import { type ClientTls } from '../../../../src/edge/tls/caller.ts'
 import { Certificates, type CertificateSource } from '../../../../src/edge/tls/certificates.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { type Listener } from '../../../../src/engine/ports/transport.ts'
-import { Authority } from '../../../processes/certificates.ts'
+import { TestCa } from '../../../processes/certificates.ts'
 import { TestKafkaClient } from '../kafka/kafka-peer.ts'
 import { connect, producedAt, produceOf, serve, hostDeps, topic } from './fixture.ts'
 
-const ca = new Authority()
-const untrustedCa = new Authority('somebody else')
+const ca = new TestCa()
+const untrustedCa = new TestCa('somebody else')
 const node = ca.issue('node', { subject: '/CN=node-1' })
 const alice = ca.issue('alice', { subject: '/O=Example/CN=alice' })
 const mallory = untrustedCa.issue('mallory', { subject: '/CN=mallory' })

@@ -17,7 +17,7 @@ import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { Certificates } from '../../../../src/edge/tls/certificates.ts'
 import { type ServerTls } from '../../../../src/edge/tls/entrance.ts'
 import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
-import { Authority } from '../../../processes/certificates.ts'
+import { TestCa } from '../../../processes/certificates.ts'
 
 interface TestRequest {
   readonly method?: string
@@ -212,7 +212,7 @@ test('the printed key works once, and its session lasts until it is ended', asyn
 })
 
 test('with authentication, API routes require credentials, remote clients require TLS, and a password change ends a session', async () => {
-  using ca = new Authority()
+  using ca = new TestCa()
   const overrides = [{ path: ca.issue('node', { subject: '/CN=node' }), password: '' }]
   const certificates = new Certificates({ own: overrides }, deps)
   const tls = { certificates, clientAuth: 'none', mapPrincipal: (name: string) => name } as const

@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { Certificates, type CertificateOptions } from '../../../../src/edge/tls/certificates.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
-import { Authority } from '../../../processes/certificates.ts'
+import { TestCa } from '../../../processes/certificates.ts'
 
-const ca = new Authority()
+const ca = new TestCa()
 const deps = { clock: systemClock(), telemetry: { log: () => undefined } }
 const node = ca.issue('node', { subject: '/CN=node-1' })
 

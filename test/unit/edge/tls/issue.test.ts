@@ -8,9 +8,9 @@ import {
   createCa,
   issueCertificate,
 } from '../../../../src/edge/tls/issue.ts'
-import { Authority } from '../../../processes/certificates.ts'
+import { TestCa } from '../../../processes/certificates.ts'
 
-const workspace = new Authority()
+const workspace = new TestCa()
 const spec = { name: 'nöde 1', nowMs: Date.now(), validMs: 86_400_000 }
 const sluiceCa = createCa({ ...spec, name: 'ours', validMs: 100 * 365 * 86_400_000 })
 

@@ -5,9 +5,9 @@ import { present } from '../../../../src/base/assert.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { type NodeTls, openNodeTls } from '../../../../src/edge/tls/node-tls.ts'
-import { Authority } from '../../../processes/certificates.ts'
+import { TestCa } from '../../../processes/certificates.ts'
 
-const ca = new Authority()
+const ca = new TestCa()
 const node = ca.issue('node', { subject: '/CN=node-1' })
 
 afterAll(() => {

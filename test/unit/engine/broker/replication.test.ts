@@ -4,7 +4,7 @@ import { type Endpoint } from '../../../../src/core/api/endpoint.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { type Offset } from '../../../../src/base/id.ts'
 import { type HostedPartition } from '../../../../src/engine/partitions/hosted-partition.ts'
-import { type Between, transportBehind } from '../client/start-cluster.ts'
+import { type Interceptor, interceptedTransport } from '../client/start-cluster.ts'
 import { alter, offsetsOf, withBrokers, type BrokerFixture } from './stage.ts'
 
 async function bytesOf(hosted: HostedPartition | undefined): Promise<Uint8Array> {
@@ -223,7 +223,7 @@ test.each([
 ])(
   'a follower finds a leader that spells the inter-broker listener %s',
   async (_name, advertised) => {
-    const between: Between = async (api, ask, request) => {
+    const between: Interceptor = async (api, ask, request) => {
       const { endpoints = [] } = request as { readonly endpoints?: readonly Endpoint[] }
       if (api === 'register-broker')
         Object.assign(request as object, { endpoints: endpoints.flatMap(advertised) })
@@ -236,7 +236,7 @@ test.each([
         expect(fixture.replica(2, 't')?.log.endOffset()).toBe(1)
       },
       {},
-      (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
+      (_, __, ports) => ({ ...ports, transport: interceptedTransport(ports.transport, between) }),
     )
   },
 )

@@ -15,7 +15,7 @@ import { type NamedTopic, topic } from '../../../../src/engine/client/topic-hand
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { simKafkaAddress } from '../../../../src/sim/mirror/sim-kafka.ts'
 import { withKafkaSource, type MirrorFixture } from '../mirror/stage.ts'
-import { clientBehind, startCluster, transportBehind } from './start-cluster.ts'
+import { interceptedClient, startCluster, interceptedTransport } from './start-cluster.ts'
 
 type Admin = Client['admin']
 
@@ -29,8 +29,8 @@ const text = { text: '"string"' }
 interface Change {
   readonly api: ApiName
   /** `name` names a topic with one partition on broker 1, a group with an offset in that topic, and a user. */
-  readonly make: (admin: Admin, name: string) => Promise<unknown>
-  readonly isMade: (admin: Admin, name: string) => Promise<boolean>
+  readonly perform: (admin: Admin, name: string) => Promise<unknown>
+  readonly isApplied: (admin: Admin, name: string) => Promise<boolean>
   /** The error code of the retry, for calls that cannot know that the first attempt succeeded. */
   readonly unsure?: string
 }
@@ -43,94 +43,96 @@ const isVoter = async (admin: Admin): Promise<boolean> =>
 const changes: Readonly<Record<string, Change>> = {
   createTopic: {
     api: 'create-topics',
-    make: async (admin, name) => admin.createTopic(`${name}-2`),
-    isMade: async (admin, name) => hasTopic(admin, `${name}-2`),
+    perform: async (admin, name) => admin.createTopic(`${name}-2`),
+    isApplied: async (admin, name) => hasTopic(admin, `${name}-2`),
     unsure: 'TOPIC_ALREADY_EXISTS',
   },
   ifNotExists: {
     api: 'create-topics',
-    make: async (admin, name) => admin.createTopic(`${name}-2`, { ifNotExists: true }),
-    isMade: async (admin, name) => hasTopic(admin, `${name}-2`),
+    perform: async (admin, name) => admin.createTopic(`${name}-2`, { ifNotExists: true }),
+    isApplied: async (admin, name) => hasTopic(admin, `${name}-2`),
   },
   createPartitions: {
     api: 'create-partitions',
-    make: async (admin, name) => admin.createPartitions(name, 2),
-    isMade: async (admin, name) => (await admin.describeTopic(name)).partitions.length === 2,
+    perform: async (admin, name) => admin.createPartitions(name, 2),
+    isApplied: async (admin, name) => (await admin.describeTopic(name)).partitions.length === 2,
     unsure: 'INVALID_PARTITIONS',
   },
   alterConfig: {
     api: 'alter-configs',
-    make: async (admin, name) =>
+    perform: async (admin, name) =>
       admin.alterConfig({ type: 'topic', name }, { 'segment.ms': '9999' }),
-    isMade: async (admin, name) => 'segment.ms' in (await admin.describeTopic(name)).config,
+    isApplied: async (admin, name) => 'segment.ms' in (await admin.describeTopic(name)).config,
   },
   start: {
     api: 'alter-reassignments',
-    make: async (admin, name) =>
+    perform: async (admin, name) =>
       admin.reassignments.start([{ topic: name, partition: 0, replicas: [2] }]),
-    isMade: async (admin, name) => (await admin.describeTopic(name)).partitions[0]?.leader === 2,
+    isApplied: async (admin, name) => (await admin.describeTopic(name)).partitions[0]?.leader === 2,
   },
   electLeaders: {
     api: 'elect-leaders',
-    make: async (admin, name) => admin.electLeaders([{ topic: name, partition: 0 }]),
-    isMade: async (admin, name) => (await admin.describeTopic(name)).partitions[0]?.leader === 1,
+    perform: async (admin, name) => admin.electLeaders([{ topic: name, partition: 0 }]),
+    isApplied: async (admin, name) => (await admin.describeTopic(name)).partitions[0]?.leader === 1,
   },
   updateFeatures: {
     api: 'update-features',
-    make: async (admin) => admin.updateFeatures({ 'transaction.version': 1 }, { mayLower: true }),
-    isMade: async (admin) => (await admin.describeFeatures()).some(({ level }) => level === 1),
+    perform: async (admin) =>
+      admin.updateFeatures({ 'transaction.version': 1 }, { mayLower: true }),
+    isApplied: async (admin) => (await admin.describeFeatures()).some(({ level }) => level === 1),
   },
   addAcl: {
     api: 'create-acls',
-    make: async (admin, name) => admin.acls.add([{ ...entry, name }]),
-    isMade: async (admin, name) => (await admin.acls.list({ name })).length === 1,
+    perform: async (admin, name) => admin.acls.add([{ ...entry, name }]),
+    isApplied: async (admin, name) => (await admin.acls.list({ name })).length === 1,
   },
   removeUser: {
     api: 'alter-users',
-    make: async (admin, name) => admin.users.remove(name),
-    isMade: async (admin, name) => (await admin.users.list()).every((one) => one.name !== name),
+    perform: async (admin, name) => admin.users.remove(name),
+    isApplied: async (admin, name) => (await admin.users.list()).every((one) => one.name !== name),
   },
   deleteGroup: {
     api: 'delete-groups',
-    make: async (admin, name) => admin.groups.delete(name),
-    isMade: async (admin, name) => (await admin.groups.list()).every((one) => one.groupId !== name),
+    perform: async (admin, name) => admin.groups.delete(name),
+    isApplied: async (admin, name) =>
+      (await admin.groups.list()).every((one) => one.groupId !== name),
   },
   setQuota: {
     api: 'alter-configs',
-    make: async (admin, user) => admin.quotas.set({ user }, { producer_byte_rate: 9999 }),
-    isMade: async (admin, name) => (await admin.quotas.list()).some(({ user }) => user === name),
+    perform: async (admin, user) => admin.quotas.set({ user }, { producer_byte_rate: 9999 }),
+    isApplied: async (admin, name) => (await admin.quotas.list()).some(({ user }) => user === name),
   },
   takeOver: {
     api: 'take-over-schemas',
-    make: async (admin) => admin.schemas.takeOver(),
-    isMade: async (admin) => (await admin.schemas.list()).length === 0,
+    perform: async (admin) => admin.schemas.takeOver(),
+    isApplied: async (admin) => (await admin.schemas.list()).length === 0,
   },
   registerSchema: {
     api: 'register-schema',
-    make: async (admin, name) => admin.schemas.register(name, text),
-    isMade: async (admin, subject) => (await admin.schemas.list({ subject })).length === 1,
+    perform: async (admin, name) => admin.schemas.register(name, text),
+    isApplied: async (admin, subject) => (await admin.schemas.list({ subject })).length === 1,
   },
   configureSchemas: {
     api: 'configure-schemas',
-    make: async (admin) => admin.schemas.configure({ compatibility: 'FULL' }),
-    isMade: async (admin) => (await admin.schemas.describe()).own.compatibility === 'FULL',
+    perform: async (admin) => admin.schemas.configure({ compatibility: 'FULL' }),
+    isApplied: async (admin) => (await admin.schemas.describe()).own.compatibility === 'FULL',
   },
   removeVoter: {
     api: 'remove-voter',
-    make: async (admin) => admin.removeVoter(3),
-    isMade: async (admin) => !(await isVoter(admin)),
+    perform: async (admin) => admin.removeVoter(3),
+    isApplied: async (admin) => !(await isVoter(admin)),
     unsure: 'INVALID_REQUEST',
   },
   addVoter: {
     api: 'add-voter',
-    make: async (admin) => admin.addVoter(3),
-    isMade: isVoter,
+    perform: async (admin) => admin.addVoter(3),
+    isApplied: isVoter,
     unsure: 'INVALID_REQUEST',
   },
   unregisterBroker: {
     api: 'unregister-broker',
-    make: async (admin) => admin.unregisterBroker(4),
-    isMade: async (admin) => (await admin.describeCluster()).brokers.length === 3,
+    perform: async (admin) => admin.unregisterBroker(4),
+    isApplied: async (admin) => (await admin.describeCluster()).brokers.length === 3,
   },
 }
 
@@ -154,21 +156,25 @@ test.each(['before it happened', 'after it happened'] as const)(
     for (const [index, [name, change]] of Object.entries(changes).entries()) {
       await prepare(cluster, change, name)
       let isLost = false
-      await using client = clientBehind(cluster, async (api, forward) => {
+      await using client = interceptedClient(cluster, async (api, forward) => {
         if (api !== change.api || isLost) return forward()
         if (when === 'after it happened') await forward()
         isLost = true
         if (index % 2 === 0) return reject('UNKNOWN_OUTCOME', 'The controller is another one.')
         throw new TransportFault('disconnected', 'the broker is gone')
       })
-      const end = await change.make(client.admin, name).then(
+      const result = await change.perform(client.admin, name).then(
         () => 'resolves',
         (cause: unknown) =>
           cause instanceof SluiceError && cause.outcome === 'unknown' ? cause.code : String(cause),
       )
       await cluster.advance(1000)
       const expected = when === 'after it happened' ? (change.unsure ?? 'resolves') : 'resolves'
-      expect([name, end, await change.isMade(client.admin, name)]).toEqual([name, expected, true])
+      expect([name, result, await change.isApplied(client.admin, name)]).toEqual([
+        name,
+        expected,
+        true,
+      ])
     }
   },
 )
@@ -193,37 +199,39 @@ const mirrorChanges: readonly (readonly [(mirrors: Mirrors) => Promise<unknown>,
 test.each(['before it happened', 'after it happened'] as const)(
   'a mirror change whose response is lost %s is applied, and only a restart is not retried',
   async (when) => {
-    await withKafkaSource(1, async (stage) => {
-      for (const name of ['a', 'b', 'c']) stage.fill(stage.log(name), 1)
+    await withKafkaSource(1, async (fixture) => {
+      for (const name of ['a', 'b', 'c']) fixture.fill(fixture.log(name), 1)
       let isLost = false
-      const ports = stage.brokers.cluster.clientPorts()
-      const transport = transportBehind(ports.transport, async (api, forward) => {
+      const ports = fixture.brokers.cluster.clientPorts()
+      const transport = interceptedTransport(ports.transport, async (api, forward) => {
         if (isLost || (api !== 'start-mirror' && api !== 'alter-mirror')) return forward()
         isLost = true
         if (when === 'after it happened') await forward()
         throw new TransportFault('disconnected', 'the broker is gone')
       })
-      const bootstrap = stage.brokers.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+      const bootstrap = fixture.brokers.cluster
+        .bootstrap()
+        .map(({ host, port }) => `${host}:${port}`)
       await using client = new ClusterClient({ ...ports, transport }, { bootstrap })
       const { mirrors } = client.admin
       const phases = async (): Promise<string> =>
         (await mirrors.list())
           .map(({ phase, topics }) => `${phase}: ${topics.map((one) => one.phase).join()}`)
           .join()
-      const losing = async (call: () => Promise<unknown>): Promise<void> => {
+      const withLostResponse = async (call: () => Promise<unknown>): Promise<void> => {
         isLost = false
         await call()
-        await stage.brokers.sleep(1000)
+        await fixture.brokers.sleep(1000)
       }
-      for (const [make, after] of mirrorChanges) {
-        await losing(async () => make(mirrors))
+      for (const [perform, after] of mirrorChanges) {
+        await withLostResponse(async () => perform(mirrors))
         expect([isLost, await phases()]).toEqual([true, after])
       }
       for (const name of ['a', 'b', 'c']) await client.admin.deleteTopic(name)
-      await losing(async () => mirrors.stop())
+      await withLostResponse(async () => mirrors.stop())
       expect(await phases()).toBe('')
       await mirrors.start(copying)
-      await expect(losing(async () => mirrors.restart('a'))).rejects.toMatchObject({
+      await expect(withLostResponse(async () => mirrors.restart('a'))).rejects.toMatchObject({
         outcome: 'unknown',
       })
     })
@@ -231,12 +239,12 @@ test.each(['before it happened', 'after it happened'] as const)(
 )
 
 test('only deletions are not retried, because a retry could delete something created since', () => {
-  const once = apiNames.filter((api) => {
+  const unrepeatable = apiNames.filter((api) => {
     const { viaBrokers, isRead, isRepeatable } = operationOf(api)
     return viaBrokers === true && isRead !== true && isRepeatable !== true
   })
   // Restarting a mirror deletes its mirror topics. The SDK retries the other actions of that request.
-  expect(once.filter((api) => !api.startsWith('delete-'))).toEqual(['alter-mirror'])
+  expect(unrepeatable.filter((api) => !api.startsWith('delete-'))).toEqual(['alter-mirror'])
 })
 
 /** Calls that take the topic `t`, which has one partition. */

@@ -112,7 +112,7 @@ test('a client that first saw a single broker also queries brokers that it disco
   cluster.partition([1], [2, 3, 4, 5])
   // The isolated first broker keeps responding from stale metadata, in which it is not fenced.
   let seen = 2
-  for (let tries = 0; seen === 2 && tries < 200; tries += 1) {
+  for (let attempts = 0; seen === 2 && attempts < 200; attempts += 1) {
     await cluster.advance(100)
     seen = await servingCount()
   }

@@ -35,11 +35,11 @@ test('LogAppendTime applies from the config change on, is returned to producers,
     await cluster.advance(20) // the leader learns of the change by metadata replay
     time = await send()
   }
-  const wanted = [...new Array<number>(count).fill(5), time]
+  const expected = [...new Array<number>(count).fill(5), time]
   expect(time).toBeGreaterThan(5)
-  expect(await timesOf(client, count + 1)).toEqual(wanted)
+  expect(await timesOf(client, count + 1)).toEqual(expected)
   await cluster.kill(await cluster.leaderOf(topic))
-  expect(await timesOf(client, count + 1)).toEqual(wanted)
+  expect(await timesOf(client, count + 1)).toEqual(expected)
   const found = { partition: 0, offset: count, timestampMs: time }
   expect(await admin.listOffsets(topic, { type: 'at-time', timestampMs: 6 })).toEqual([found])
   expect(await admin.listOffsets(topic, { type: 'max-timestamp' })).toEqual([found])
@@ -62,9 +62,9 @@ test('a consumer starts at the exact record for a timestamp, even inside a batch
     return undefined
   }
   expect([await firstFrom(1001), await firstFrom(4001), await firstFrom(0)]).toEqual([1, 3, 0])
-  const heard: (number | undefined)[] = []
-  const late = firstFrom(6000).then((offset) => heard.push(offset))
-  while (heard.length === 0) await producer.send(topic, { value: utf8('y'), timestampMs: 10 })
+  const received: (number | undefined)[] = []
+  const late = firstFrom(6000).then((offset) => received.push(offset))
+  while (received.length === 0) await producer.send(topic, { value: utf8('y'), timestampMs: 10 })
   await late
-  expect(heard[0]).toBeGreaterThanOrEqual(5)
+  expect(received[0]).toBeGreaterThanOrEqual(5)
 })

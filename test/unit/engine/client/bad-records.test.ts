@@ -15,7 +15,7 @@ import { type BatchRejection } from '../../../../src/core/record/validate.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { type ProducerRecord } from '../../../../src/engine/client/records.ts'
-import { type Between, clientBehind, startCluster } from './start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster } from './start-cluster.ts'
 
 type Bytes = ProducerRecord<Uint8Array, Uint8Array>
 
@@ -28,7 +28,7 @@ async function sendTen(
   how: { readonly topic: string; readonly badIndex: number; readonly bad: Partial<Bytes> },
 ): Promise<readonly string[]> {
   const producer = client.producer()
-  const ends = await Promise.all(
+  const results = await Promise.all(
     Array.from({ length: 10 }, async (_, index) => {
       const good: Bytes = { key: utf8(`k${index}`), value: utf8(`v${index}`) }
       const record = index === how.badIndex ? { ...good, ...how.bad } : good
@@ -39,7 +39,7 @@ async function sendTen(
     }),
   )
   await producer.close()
-  return ends
+  return results
 }
 
 async function keysIn(client: Client, topic: string, count: number): Promise<string[]> {
@@ -93,8 +93,8 @@ test.each(realCases)(
     for (const badIndex of [0, 4, 9]) {
       const topic = `t${badIndex}`
       await client.admin.createTopic(topic, { partitions: 1, config })
-      const ends = await sendTen(client, { topic, badIndex, bad })
-      expect(ends).toEqual(ends.map((_, index) => (index === badIndex ? code : 'stored')))
+      const results = await sendTen(client, { topic, badIndex, bad })
+      expect(results).toEqual(results.map((_, index) => (index === badIndex ? code : 'stored')))
       const good = Array.from({ length: 10 }, (_, index) => `k${index}`)
       expect(await keysIn(client, topic, 9)).toEqual(good.toSpliced(badIndex, 1))
     }
@@ -102,7 +102,7 @@ test.each(realCases)(
 )
 
 /** Returns an interceptor that acts as the leader and rejects every batch that contains the value. */
-function rejecting(value: string, code: ErrorCode): Between {
+function rejecting(value: string, code: ErrorCode): Interceptor {
   const isBad = (records: Uint8Array): boolean => {
     let isFound = false
     forEachBatch(records, (at) => {
@@ -124,7 +124,7 @@ function rejecting(value: string, code: ErrorCode): Between {
 }
 
 /** All codes with which a broker rejects a batch. The type makes the compiler report a missing one. */
-const claimCodes: Readonly<Record<BatchRejection['code'], true>> = {
+const batchErrorCodes: Readonly<Record<BatchRejection['code'], true>> = {
   CORRUPT_MESSAGE: true,
   INVALID_RECORD: true,
   INVALID_TIMESTAMP: true,
@@ -132,16 +132,16 @@ const claimCodes: Readonly<Record<BatchRejection['code'], true>> = {
   UNSUPPORTED_COMPRESSION_TYPE: true,
 }
 
-test.each(Object.keys(claimCodes) as (keyof typeof claimCodes)[])(
+test.each(Object.keys(batchErrorCodes) as (keyof typeof batchErrorCodes)[])(
   'whichever record a broker rejects with %s, the other nine of its batch are stored',
   async (code) => {
     await using cluster = await startCluster(1)
-    await using client = clientBehind(cluster, rejecting('bad', code))
+    await using client = interceptedClient(cluster, rejecting('bad', code))
     await client.admin.createTopic('t', { partitions: 1 })
     const startMs = cluster.nowMs()
     for (let badIndex = 0; badIndex < 10; badIndex++) {
-      const ends = await sendTen(client, { topic: 't', badIndex, bad: { value: utf8('bad') } })
-      expect(ends).toEqual(ends.map((_, index) => (index === badIndex ? code : 'stored')))
+      const results = await sendTen(client, { topic: 't', badIndex, bad: { value: utf8('bad') } })
+      expect(results).toEqual(results.map((_, index) => (index === badIndex ? code : 'stored')))
     }
     expect(cluster.nowMs() - startMs).toBeLessThan(20_000)
   },

@@ -11,10 +11,15 @@ import { reject } from '../../../../src/core/api/error-code.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
-import { type Between, clientBehind, startCluster, transportBehind } from './start-cluster.ts'
+import {
+  type Interceptor,
+  interceptedClient,
+  startCluster,
+  interceptedTransport,
+} from './start-cluster.ts'
 
 /** Returns a client on a separate host. `disconnect` closes its connections and blocks new ones until `heal`. */
-function onWeakLine(cluster: TestCluster) {
+function flakyClient(cluster: TestCluster) {
   const parts = cluster.parts()
   const { transport, ...ports } = parts.clientPorts()
   const open = new Set<() => Promise<void>>()
@@ -43,17 +48,17 @@ function onWeakLine(cluster: TestCluster) {
     isDisconnected = true
     await Promise.all(Array.from(open, async (each) => each()))
   }
-  const mend = (): void => {
+  const heal = (): void => {
     isDisconnected = false
   }
-  return { client, disconnect, mend }
+  return { client, disconnect, heal }
 }
 
 /** Runs `work` with two members that share four partitions, and the events of the member with the flaky network. */
-async function withTwo(
+async function withTwoMembers(
   work: (parts: {
     readonly cluster: TestCluster
-    readonly line: ReturnType<typeof onWeakLine>
+    readonly network: ReturnType<typeof flakyClient>
     readonly other: { readonly assignment: () => readonly unknown[] }
     readonly events: GroupEvent['type'][]
   }) => Promise<void>,
@@ -61,25 +66,25 @@ async function withTwo(
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 4 })
-  const line = onWeakLine(cluster)
+  const network = flakyClient(cluster)
   const events: GroupEvent['type'][] = []
-  const weak = line.client.consumer({ group: 'g', onEvent: ({ type }) => events.push(type) })
+  const flaky = network.client.consumer({ group: 'g', onEvent: ({ type }) => events.push(type) })
   const other = client.consumer({ group: 'g' })
-  const running = [weak.run('t', () => undefined), other.run('t', () => undefined)]
-  await cluster.waitUntil(() => weak.assignment().length === 2 && other.assignment().length === 2)
+  const running = [flaky.run('t', () => undefined), other.run('t', () => undefined)]
+  await cluster.waitUntil(() => flaky.assignment().length === 2 && other.assignment().length === 2)
   await cluster.advance(6000)
   events.length = 0
-  await work({ cluster, line, other, events })
-  line.mend()
-  await line.client.close()
+  await work({ cluster, network, other, events })
+  network.heal()
+  await network.client.close()
   await other.close()
   await Promise.all(running)
 }
 
 test('the partitions of a killed member are reassigned within two seconds', async () => {
-  await withTwo(async ({ cluster, line, other }) => {
+  await withTwoMembers(async ({ cluster, network, other }) => {
     const startMs = cluster.nowMs()
-    await line.disconnect()
+    await network.disconnect()
     await cluster.waitUntil(() => other.assignment().length === 4)
     expect(cluster.nowMs() - startMs).toBeLessThan(2000)
   })
@@ -88,10 +93,10 @@ test('the partitions of a killed member are reassigned within two seconds', asyn
 test.each([0, 100, 300, 500])(
   'a member whose connections break for %i ms keeps its partitions',
   async (ms) => {
-    await withTwo(async ({ cluster, line, other, events }) => {
-      await line.disconnect()
+    await withTwoMembers(async ({ cluster, network, other, events }) => {
+      await network.disconnect()
       await cluster.advance(ms)
-      line.mend()
+      network.heal()
       await cluster.advance(10_000)
       expect(events).toEqual([])
       expect(other.assignment()).toHaveLength(2)
@@ -103,14 +108,22 @@ test.each([0, 100, 300, 500])(
  * Returns a client whose clock is `stalledMs()` ahead of the cluster's, and whose requests pass through the
  * interceptor.
  */
-function stalledClient(cluster: TestCluster, stoodStillMs: () => number, between: Between): Client {
+function stalledClient(
+  cluster: TestCluster,
+  stalledMs: () => number,
+  interceptor: Interceptor,
+): Client {
   const parts = cluster.parts()
   const { clock, transport, ...ports } = parts.clientPorts()
   const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-  const nowMs = (): number => clock.nowMs() + stoodStillMs()
+  const nowMs = (): number => clock.nowMs() + stalledMs()
   return new Client(
     { bootstrap },
-    { ...ports, clock: { ...clock, nowMs }, transport: transportBehind(transport, between) },
+    {
+      ...ports,
+      clock: { ...clock, nowMs },
+      transport: interceptedTransport(transport, interceptor),
+    },
   )
 }
 
@@ -126,14 +139,14 @@ test.each(['partition', 'key'] as const)(
       Array.from({ length: 10 }, () => ({ value: 'x' })),
     )
     await producer.flush()
-    let stoodStillMs = 0
+    let stalledMs = 0
     await using client = stalledClient(
       cluster,
-      () => stoodStillMs,
+      () => stalledMs,
       async (api, forward) => {
-        const isOut =
-          api === 'consumer-group-heartbeat' && stoodStillMs > 6000 && events.length === 0
-        return isOut ? reject('UNKNOWN_MEMBER_ID', 'its session has ended') : forward()
+        const isEvicted =
+          api === 'consumer-group-heartbeat' && stalledMs > 6000 && events.length === 0
+        return isEvicted ? reject('UNKNOWN_MEMBER_ID', 'its session has ended') : forward()
       },
     )
     const events: string[] = []
@@ -145,8 +158,8 @@ test.each(['partition', 'key'] as const)(
     const handler = ({ offset }: { readonly offset: number }): void => {
       // The first record takes long enough for the run to yield, so with concurrency by key all other records yield
       // together.
-      if (seen.push(offset) === 1) stoodStillMs = 500
-      if (seen.length === 3) stoodStillMs = 9000
+      if (seen.push(offset) === 1) stalledMs = 500
+      if (seen.length === 3) stalledMs = 9000
     }
     const running = consumer.run('t', handler, { concurrency: { by } })
     await cluster.waitUntil(() => events.length === 1)
@@ -163,12 +176,12 @@ test('a record that arrives while others wait for a heartbeat response waits too
   await cluster.client().admin.createTopic('t', { partitions: 2 })
   const producer = cluster.client().producer()
   for (const value of ['x', 'y']) await producer.send('t', { partition: 0, value })
-  const line = { stoodStillMs: 0, isHeld: false, isBack: new Notifier() }
+  const network = { stalledMs: 0, isHeld: false, isBack: new Notifier() }
   await using client = stalledClient(
     cluster,
-    () => line.stoodStillMs,
+    () => network.stalledMs,
     async (api, forward) => {
-      if (api === 'consumer-group-heartbeat') await line.isBack.until(() => !line.isHeld)
+      if (api === 'consumer-group-heartbeat') await network.isBack.until(() => !network.isHeld)
       return forward()
     },
   )
@@ -176,18 +189,18 @@ test('a record that arrives while others wait for a heartbeat response waits too
   const seen: string[] = []
   const running = consumer.run('t', ({ partition, offset }) => {
     if (seen.push(`${partition}:${offset}`) > 1) return
-    line.stoodStillMs = 9000
-    line.isHeld = true
+    network.stalledMs = 9000
+    network.isHeld = true
   })
-  await cluster.waitUntil(() => line.isHeld)
+  await cluster.waitUntil(() => network.isHeld)
   await cluster.advance(100)
   await producer.send('t', { partition: 1, value: 'z' })
   await cluster.advance(1000)
-  const seenUnasked = [...seen]
-  line.isHeld = false
-  line.isBack.notify()
+  const seenBeforeResponse = [...seen]
+  network.isHeld = false
+  network.isBack.notify()
   await cluster.waitUntil(() => seen.length === 3)
-  expect(seenUnasked).toEqual(['0:0'])
+  expect(seenBeforeResponse).toEqual(['0:0'])
   expect(seen).toEqual(['0:0', '0:1', '1:0'])
   await consumer.close()
   await running
@@ -196,12 +209,12 @@ test('a record that arrives while others wait for a heartbeat response waits too
 test('a member that lost its partitions on a commit can switch topic, and its buffered records are discarded', async () => {
   // A busy loop would starve the timer that ends the test. `batches` checks its signal on each iteration, which can
   // break such a loop, so it runs first.
-  await goOnToOtherTopic(async (consumer) => {
+  await switchTopic(async (consumer) => {
     for await (const batch of consumer.batches('b', { signal: signalThatEndsSpinning() }))
       return [...batch][0]
     return undefined
   })
-  await goOnToOtherTopic(async (consumer) => {
+  await switchTopic(async (consumer) => {
     for await (const record of consumer.subscribe('b')) return record
     return undefined
   })
@@ -209,9 +222,9 @@ test('a member that lost its partitions on a commit can switch topic, and its bu
 
 /** Returns a signal that never aborts, and throws the 1000th time that `aborted` is read. */
 function signalThatEndsSpinning(): AbortSignal {
-  let lookCount = 0
+  let readCount = 0
   const get = (): boolean => {
-    if (++lookCount === 1000) throw new Error('the loop spins')
+    if (++readCount === 1000) throw new Error('the loop spins')
     return false
   }
   return Object.defineProperty(new AbortController().signal, 'aborted', { get })
@@ -221,15 +234,14 @@ function signalThatEndsSpinning(): AbortSignal {
  * Makes a member lose topic `a` on a commit, with a record still buffered. `firstOf` must then return the first record
  * of `b`.
  */
-async function goOnToOtherTopic(
-  firstOf: (consumer: GroupConsumer) => Promise<unknown>,
-): Promise<void> {
+async function switchTopic(firstOf: (consumer: GroupConsumer) => Promise<unknown>): Promise<void> {
   await using cluster = await startCluster(1)
-  let isOut = false
-  const heard = new Notifier()
-  const client = clientBehind(cluster, async (api, forward) => {
-    if (!isOut || (api !== 'commit-offsets' && api !== 'consumer-group-heartbeat')) return forward()
-    if (api === 'consumer-group-heartbeat') await heard.wait()
+  let isEvicted = false
+  const heartbeatReleased = new Notifier()
+  const client = interceptedClient(cluster, async (api, forward) => {
+    if (!isEvicted || (api !== 'commit-offsets' && api !== 'consumer-group-heartbeat'))
+      return forward()
+    if (api === 'consumer-group-heartbeat') await heartbeatReleased.wait()
     return reject('UNKNOWN_MEMBER_ID', 'its session has ended')
   })
   for (const name of ['a', 'b']) {
@@ -241,14 +253,14 @@ async function goOnToOtherTopic(
     record.done()
     break
   }
-  isOut = true
+  isEvicted = true
   const committing = consumer.commit().catch(() => undefined)
   await cluster.waitUntil(() => consumer.assignment().length === 0)
   const next = firstOf(consumer)
   // The loop must wait without blocking other work.
   for (let count = 0; count < 5; count++) await client.admin.listOffsets('b', { type: 'latest' })
-  isOut = false
-  heard.notify()
+  isEvicted = false
+  heartbeatReleased.notify()
   await committing
   expect(await next).toMatchObject({ topic: 'b', offset: 0 })
 }

@@ -10,7 +10,7 @@ import { type HandledBy } from '../../../../src/core/api/operations.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { CoordinatorClient } from '../../../../src/engine/client/coordinator-calls.ts'
 import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
-import { onCluster, type Stage } from './cluster.ts'
+import { onCluster, type ClusterFixture } from './cluster.ts'
 
 const hourMs = 3_600_000
 const minuteMs = 60_000
@@ -20,9 +20,12 @@ interface Wait {
   readonly name: string
   readonly ms: number
   /** Starts the wait. Resolves with a function that reports whether it is still in progress. */
-  readonly begin: (client: ClusterClient, stage: Stage) => Promise<() => Promise<boolean>>
+  readonly begin: (
+    client: ClusterClient,
+    fixture: ClusterFixture,
+  ) => Promise<() => Promise<boolean>>
   /** Node settings in addition to the shared ones. */
-  readonly more?: Readonly<Record<string, string>>
+  readonly extraSettings?: Readonly<Record<string, string>>
   /** Default 1. */
   readonly nodeCount?: number
 }
@@ -111,7 +114,7 @@ const waits: readonly Wait[] = [
   {
     name: 'the expiry of an unused transactional ID',
     ms: 20_000,
-    more: { 'transactional.id.expiration.ms': '20000' },
+    extraSettings: { 'transactional.id.expiration.ms': '20000' },
     begin: async (client) => {
       await client.admin.createTopic('ledger', { partitions: 1 })
       const producer = client.producer({ transactionalId: 'transfers' })
@@ -124,8 +127,8 @@ const waits: readonly Wait[] = [
   {
     name: 'the minimum compaction lag',
     ms: 20_000,
-    more: { 'log.cleaner.backoff.ms': '500' },
-    begin: async (client, stage) => {
+    extraSettings: { 'log.cleaner.backoff.ms': '500' },
+    begin: async (client, fixture) => {
       const config = {
         'cleanup.policy': 'compact',
         'message.timestamp.type': 'LogAppendTime',
@@ -136,9 +139,9 @@ const waits: readonly Wait[] = [
       await client.admin.createTopic('prices', { partitions: 1, config })
       const producer = client.producer()
       await producer.send('prices', { key: 'tea', value: 'old' })
-      await stage.sleep(1000) // the next record rolls a new segment, so the first can be compacted
+      await fixture.sleep(1000) // the next record rolls a new segment, so the first can be compacted
       await producer.send('prices', { key: 'tea', value: 'new' })
-      const deps = stage.cluster.partsOf(await stage.leaderOf(client, 'prices', 0))
+      const deps = fixture.cluster.partsOf(await fixture.leaderOf(client, 'prices', 0))
       const hosted = [...(deps?.hosted() ?? [])].find(({ topicName }) => topicName === 'prices')
       return async () => Promise.resolve(hosted?.log.cleanedTo() === 0)
     },
@@ -172,8 +175,8 @@ const waits: readonly Wait[] = [
       await client.admin.createTopic('jobs', { partitions: 1 })
       await client.producer().send('jobs', { value: 'later', delayMs: 20_000 })
       return async () => {
-        const [end] = await client.admin.listOffsets('jobs', { type: 'latest' })
-        return end?.offset === 0
+        const [side] = await client.admin.listOffsets('jobs', { type: 'latest' })
+        return side?.offset === 0
       }
     },
   },
@@ -183,24 +186,24 @@ const waits: readonly Wait[] = [
     begin: async (client) => {
       await client.admin.createTopic('jobs', { partitions: 1 })
       await client.producer().send('jobs', { value: 'hard' })
-      let tryCount = 0
+      let attemptCount = 0
       await new Promise<void>((resolve, reject) => {
         const fail = (): void => {
           resolve()
-          if (++tryCount === 1) throw new Error('not yet')
+          if (++attemptCount === 1) throw new Error('not yet')
         }
         const retry = { attempts: 2, backoff: { initialMs: 20_000, maxMs: 20_000 } }
         client.queue('jobs', { group: 'g' }).run(fail, { retry }).catch(reject)
       })
-      return async () => Promise.resolve(tryCount === 1)
+      return async () => Promise.resolve(attemptCount === 1)
     },
   },
   {
     name: 'retention in tiered storage',
     ms: 20_000,
-    more: storeSettings,
-    begin: async (client, stage) => {
-      await upload(client, stage)
+    extraSettings: storeSettings,
+    begin: async (client, fixture) => {
+      await upload(client, fixture)
       return async () => {
         const [start] = await client.admin.listOffsets('events', { type: 'earliest' })
         return start?.offset === 0
@@ -210,17 +213,17 @@ const waits: readonly Wait[] = [
   {
     name: 'the retention of remote objects of a deleted topic',
     ms: 20_000,
-    more: { ...storeSettings, 'remote.log.keep.after.delete.ms': '20000' },
-    begin: async (client, stage) => {
-      await upload(client, stage)
+    extraSettings: { ...storeSettings, 'remote.log.keep.after.delete.ms': '20000' },
+    begin: async (client, fixture) => {
+      await upload(client, fixture)
       await client.admin.deleteTopic('events')
-      return async () => Promise.resolve(hasUploads(stage))
+      return async () => Promise.resolve(hasUploads(fixture))
     },
   },
   ...Object.entries(joins).map(([kind, join]): Wait => ({
     name: `the session of a silent member of a ${kind} group`,
     ms: 10_000,
-    more: {
+    extraSettings: {
       'group.consumer.session.timeout.ms': '10000',
       'group.share.session.timeout.ms': '10000',
     },
@@ -234,7 +237,7 @@ const waits: readonly Wait[] = [
     name: 'the session of a broker after a power loss',
     ms: 10_000,
     nodeCount: 3,
-    more: { 'broker.session.timeout.ms': '10000', 'broker.heartbeat.interval.ms': '500' },
+    extraSettings: { 'broker.session.timeout.ms': '10000', 'broker.heartbeat.interval.ms': '500' },
     begin: async (client, { cluster }) => {
       // A new controller would restart all sessions, so the active controller stays up.
       const { leaderId } = await client.admin.describeQuorum()
@@ -256,17 +259,17 @@ const waits: readonly Wait[] = [
     name: 'the state of an idle producer',
     // Partitions check for idle producers every 10 s from node startup. The check at 20 s expires this one.
     ms: 19_000,
-    more: { 'producer.id.expiration.ms': '19000' },
-    begin: async (client, stage) => {
+    extraSettings: { 'producer.id.expiration.ms': '19000' },
+    begin: async (client, fixture) => {
       await client.admin.createTopic('orders', { partitions: 1 })
       await client.producer().send('orders', { value: 'only' })
-      const deps = stage.cluster.partsOf(await stage.leaderOf(client, 'orders', 0))
+      const deps = fixture.cluster.partsOf(await fixture.leaderOf(client, 'orders', 0))
       const hosted = [...(deps?.hosted() ?? [])].find(({ topicName }) => topicName === 'orders')
       return async () => Promise.resolve(hosted?.producers.describe()?.length === 1)
     },
   },
-  ...['leader', 'follower'].map((end): Wait => ({
-    name: `a reassignment that is throttled at the ${end}`,
+  ...['leader', 'follower'].map((side): Wait => ({
+    name: `a reassignment that is throttled at the ${side}`,
     ms: 10_000,
     nodeCount: 2,
     begin: async (client) => {
@@ -275,7 +278,7 @@ const waits: readonly Wait[] = [
       // A fetch holds one of the two records. The first is sent at once, and the second when the throttle has paid for
       // the first.
       for (const letter of 'ab') await producer.send('orders', { value: letter.repeat(600_000) })
-      const rate = { [`${end}.replication.throttled.rate`]: '60000' }
+      const rate = { [`${side}.replication.throttled.rate`]: '60000' }
       for (const name of ['1', '2']) await client.admin.alterConfig({ type: 'broker', name }, rate)
       await client.admin.reassignments.start([{ topic: 'orders', partition: 0, replicas: [2] }])
       return async () => (await client.admin.reassignments.list()).length > 0
@@ -284,7 +287,7 @@ const waits: readonly Wait[] = [
   {
     name: 'the metadata snapshot interval',
     ms: 20_000,
-    more: { 'metadata.log.max.snapshot.interval.ms': '20000' },
+    extraSettings: { 'metadata.log.max.snapshot.interval.ms': '20000' },
     begin: async (client, { cluster }) => {
       await client.admin.createTopic('orders', { partitions: 1 })
       return async () =>
@@ -309,70 +312,70 @@ async function requestCoordinator<A extends HandledBy<'group-coordinator'>>(
 }
 
 /** Uploads a record with a retention of 20 s to the object store. */
-async function upload(client: ClusterClient, stage: Stage): Promise<void> {
+async function upload(client: ClusterClient, fixture: ClusterFixture): Promise<void> {
   const config = { ...tiered, 'retention.ms': '20000', 'message.timestamp.type': 'LogAppendTime' }
   await client.admin.createTopic('events', { partitions: 1, config })
   await client.producer().send('events', { value: 'old' })
-  await stage.until(() => hasUploads(stage))
+  await fixture.until(() => hasUploads(fixture))
 }
 
-function hasUploads({ cluster }: Stage): boolean {
+function hasUploads({ cluster }: ClusterFixture): boolean {
   return [...cluster.objectStore.objects.keys()].some((key) => key.endsWith('.records'))
 }
 
 test('records are accepted while the clocks of all brokers are temporarily an hour behind', async () => {
-  await onCluster(1, async (stage) => {
-    await using client = stage.newClient()
+  await onCluster(1, async (fixture) => {
+    await using client = fixture.newClient()
     await client.admin.createTopic('orders', { partitions: 1 })
     await using producer = client.producer()
-    setClocks(stage, 0)
+    setClocks(fixture, 0)
     await producer.send('orders', { value: 'one' })
-    setClocks(stage, -hourMs - minuteMs)
+    setClocks(fixture, -hourMs - minuteMs)
     await producer.send('orders', { value: 'two' })
-    const farMs = stage.cluster.clock.wallMs() + 2 * hourMs
+    const farMs = fixture.cluster.clock.wallMs() + 2 * hourMs
     const rejected = producer.send('orders', { value: 'far', timestampMs: farMs })
     await expect(rejected).rejects.toMatchObject({ code: 'INVALID_TIMESTAMP' })
   })
 })
 
-function setClocks({ cluster }: Stage, aheadMs: number): void {
+function setClocks({ cluster }: ClusterFixture, aheadMs: number): void {
   for (const { machine } of cluster.nodes) machine.wallSkewMs = aheadMs
 }
 
-for (const { name, ms, begin, more, nodeCount = 1 } of waits) {
+for (const { name, ms, begin, extraSettings, nodeCount = 1 } of waits) {
   test(`${name}: ends on time even if all clocks were an hour ahead at its start`, async () => {
     await onCluster(
       nodeCount,
-      async (stage) => {
-        setClocks(stage, hourMs)
-        await using client = stage.newClient()
-        const goesOn = await begin(client, stage)
-        await stage.sleep(ms / 2)
-        setClocks(stage, 0)
-        expect(await goesOn()).toBe(true)
-        await stage.sleep(ms / 2 + 4000)
-        expect(await goesOn()).toBe(false)
+      async (fixture) => {
+        setClocks(fixture, hourMs)
+        await using client = fixture.newClient()
+        const isWaiting = await begin(client, fixture)
+        await fixture.sleep(ms / 2)
+        setClocks(fixture, 0)
+        expect(await isWaiting()).toBe(true)
+        await fixture.sleep(ms / 2 + 4000)
+        expect(await isWaiting()).toBe(false)
       },
-      { settings: { ...settings, ...more } },
+      { settings: { ...settings, ...extraSettings } },
     )
   })
 
   test(`${name}: does not end early while all clocks are temporarily an hour ahead`, async () => {
     await onCluster(
       nodeCount,
-      async (stage) => {
-        setClocks(stage, 0)
-        await using client = stage.newClient()
-        const goesOn = await begin(client, stage)
-        await stage.sleep(ms / 4)
-        setClocks(stage, hourMs)
-        await stage.sleep(ms / 2)
-        expect(await goesOn()).toBe(true)
-        setClocks(stage, 0)
-        await stage.sleep(ms / 4 + 4000)
-        expect(await goesOn()).toBe(false)
+      async (fixture) => {
+        setClocks(fixture, 0)
+        await using client = fixture.newClient()
+        const isWaiting = await begin(client, fixture)
+        await fixture.sleep(ms / 4)
+        setClocks(fixture, hourMs)
+        await fixture.sleep(ms / 2)
+        expect(await isWaiting()).toBe(true)
+        setClocks(fixture, 0)
+        await fixture.sleep(ms / 4 + 4000)
+        expect(await isWaiting()).toBe(false)
       },
-      { settings: { ...settings, ...more } },
+      { settings: { ...settings, ...extraSettings } },
     )
   })
 }

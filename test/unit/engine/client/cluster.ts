@@ -13,13 +13,13 @@ import { SimCluster, type ClusterNode } from '../../../../src/sim/sim-cluster.ts
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 
 /** A simulated cluster, with helpers to create clients and to wait. */
-export interface Stage {
+export interface ClusterFixture {
   readonly cluster: SimCluster
   /** `ports` overrides individual ports of the simulator for this client. */
   readonly newClient: (options?: ClientOptions, ports?: Partial<ClientPorts>) => ClusterClient
   readonly sleep: (ms: number) => Promise<void>
   /** Waits until the condition holds, and throws after one minute. */
-  readonly until: (isSo: () => boolean) => Promise<void>
+  readonly until: (condition: () => boolean) => Promise<void>
   readonly nowMs: () => number
   /** Returns the node that leads a partition according to the metadata. */
   readonly leaderOf: (
@@ -30,7 +30,7 @@ export interface Stage {
 }
 
 /** Options for the cluster that a test runs on. */
-interface StageOptions {
+interface FixtureOptions {
   /** If true, the nodes are brokers only, and three dedicated controllers are added. */
   readonly isSplit?: boolean
   /** Settings of every node, by key. */
@@ -48,14 +48,14 @@ const host = openSimHost()
 /** Runs a test on a cluster of `nodeCount` nodes. By default each node is both broker and controller. */
 export async function onCluster(
   nodeCount: number,
-  work: (stage: Stage) => Promise<void>,
+  work: (fixture: ClusterFixture) => Promise<void>,
   {
     isSplit = false,
     settings = {},
     directories = ['/data'],
     wallSkewMsMax = 120_000,
     watch,
-  }: StageOptions = {},
+  }: FixtureOptions = {},
 ): Promise<void> {
   const scheduler = new SimScheduler({ seed: `client/${nodeCount}`, host })
   const violations: Violation[] = []
@@ -75,26 +75,26 @@ export async function onCluster(
     async () => {
       await cluster.format()
       for (const node of cluster.nodes) cluster.start(node)
-      const stage = stageOf(cluster)
-      await allRegistered(stage, nodeCount)
-      await work(stage)
+      const fixture = fixtureOf(cluster)
+      await allRegistered(fixture, nodeCount)
+      await work(fixture)
     },
     { virtualMsMax: 600_000, eventCountMax: 2_000_000 },
   )
   if (violations.length > 0) throw new Error(violations.map(({ message }) => message).join('\n'))
 }
 
-async function allRegistered(stage: Stage, nodeCount: number): Promise<void> {
-  const client = stage.newClient({ connectTimeoutMs: 60_000 })
+async function allRegistered(fixture: ClusterFixture, nodeCount: number): Promise<void> {
+  const client = fixture.newClient({ connectTimeoutMs: 60_000 })
   for (;;) {
     const { brokers } = await client.admin.describeCluster()
     if (brokers.filter((broker) => !broker.isFenced).length === nodeCount) break
-    await stage.sleep(50)
+    await fixture.sleep(50)
   }
   await client.close()
 }
 
-function stageOf(cluster: SimCluster): Stage {
+function fixtureOf(cluster: SimCluster): ClusterFixture {
   const { clock } = cluster
   return {
     cluster,
@@ -103,10 +103,11 @@ function stageOf(cluster: SimCluster): Stage {
       return new ClusterClient({ ...cluster.clientPorts(), ...ports }, { bootstrap, ...options })
     },
     sleep: async (ms) => sleep(clock, ms),
-    until: async (isSo) => {
+    until: async (condition) => {
       const endAtMs = clock.nowMs() + 60_000
-      while (!isSo()) {
-        if (clock.nowMs() > endAtMs) throw new Error(`the condition never held: ${String(isSo)}`)
+      while (!condition()) {
+        if (clock.nowMs() > endAtMs)
+          throw new Error(`the condition never held: ${String(condition)}`)
         await sleep(clock, 100)
       }
     },
@@ -122,7 +123,7 @@ function stageOf(cluster: SimCluster): Stage {
 
 function shapeOf(
   nodeCount: number,
-  { isSplit, settings, directories, wallSkewMsMax }: Required<Omit<StageOptions, 'watch'>>,
+  { isSplit, settings, directories, wallSkewMsMax }: Required<Omit<FixtureOptions, 'watch'>>,
 ): ConstructorParameters<typeof SimCluster>[1] {
   return {
     nodes: Array.from({ length: nodeCount + (isSplit ? 3 : 0) }, (_, index) => ({

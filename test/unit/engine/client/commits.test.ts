@@ -8,7 +8,7 @@ import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type ConsumedRecord } from '../../../../src/engine/client/consumed-record.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
-import { clientBehind, startCluster } from './start-cluster.ts'
+import { interceptedClient, startCluster } from './start-cluster.ts'
 
 type Step =
   | { readonly type: 'read'; readonly by: 'record' | 'batch'; readonly count: number }
@@ -36,7 +36,7 @@ const first: Step = { type: 'read', by: 'record', count: 1 }
 type Markable = Pick<ConsumedRecord<unknown, unknown>, 'done' | 'commit'>
 
 /** A delivered record or batch, with the offsets that its `done` marks. */
-interface HandedOver {
+interface Delivered {
   readonly item: Markable
   readonly offsets: readonly number[]
 }
@@ -45,7 +45,7 @@ interface HandedOver {
  * Creates a realistic log, with compaction gaps and with aborted and committed transactions. Returns its visible
  * offsets.
  */
-async function makeLog(cluster: TestCluster, client: Client): Promise<readonly number[]> {
+async function createLog(cluster: TestCluster, client: Client): Promise<readonly number[]> {
   const config = {
     'cleanup.policy': 'compact',
     'segment.bytes': '16384',
@@ -85,12 +85,12 @@ async function makeLog(cluster: TestCluster, client: Client): Promise<readonly n
 type Exit = 'break' | 'throw' | 'abort'
 
 /** Continues reading, and exits the loop after `count` records, or after one batch of at most that many. */
-async function readOn(
+async function readMore(
   consumer: GroupConsumer,
   { by, count }: Extract<Step, { type: 'read' }>,
   exit: Exit,
-): Promise<readonly HandedOver[]> {
-  const records: HandedOver[] = []
+): Promise<readonly Delivered[]> {
+  const records: Delivered[] = []
   const stop = new AbortController()
   const { signal } = stop
   const isBreak = (): boolean => {
@@ -121,19 +121,19 @@ async function readOn(
  * Reads and marks a log according to `steps`. `done` holds the marked offsets, and `safe` those for which `commit` has
  * resolved.
  */
-async function work(
+async function runSteps(
   consumer: GroupConsumer,
   log: readonly number[],
   steps: readonly Step[],
   exit: Exit,
 ) {
-  const all: HandedOver[] = []
+  const all: Delivered[] = []
   const [done, safe] = [new Set<number>(), new Set<number>()]
   for (const step of steps) {
     if (step.type === 'read') {
       const leftCount = log.length - new Set(all.flatMap(({ offsets }) => offsets)).size
       const count = Math.min(step.count, leftCount)
-      if (count > 0) all.push(...(await readOn(consumer, { ...step, count }, exit)))
+      if (count > 0) all.push(...(await readMore(consumer, { ...step, count }, exit)))
       continue
     }
     const { item, offsets } = all[step.pick % all.length] ?? expect.fail('nothing was read')
@@ -153,7 +153,7 @@ interface Reader {
   readonly cluster: TestCluster
   readonly consumer: GroupConsumer
   readonly group: string
-  readonly all: readonly HandedOver[]
+  readonly all: readonly Delivered[]
   /** Blocks all further requests of the consumer. */
   readonly disconnect: () => void
 }
@@ -171,12 +171,15 @@ const endings: Readonly<
   rebalance: {
     end: async ({ cluster, consumer, group, all }) => {
       await using client = cluster.client()
-      const heir = client.consumer({ group, from: 'earliest' })
-      heir.pause()
+      const successor = client.consumer({ group, from: 'earliest' })
+      successor.pause()
       const stop = new AbortController()
       const { signal } = stop
-      const runs = [heir.run('t', () => 0, { signal }), consumer.run('other', () => 0, { signal })]
-      await cluster.waitUntil(() => heir.assignment().length > 0)
+      const runs = [
+        successor.run('t', () => 0, { signal }),
+        consumer.run('other', () => 0, { signal }),
+      ]
+      await cluster.waitUntil(() => successor.assignment().length > 0)
       // Marks made after the partition was revoked have no effect.
       for (const { item } of all) await item.commit()
       stop.abort()
@@ -197,20 +200,20 @@ test.each(Object.entries(endings))(
   async (name, { exit = 'break', end }) => {
     await using cluster = await startCluster(1, { settings: { 'log.cleaner.backoff.ms': 500 } })
     await using client = cluster.client()
-    const log = await makeLog(cluster, client)
+    const log = await createLog(cluster, client)
     expect(log.length).toBeLessThan((log.at(-1) ?? 0) - 10) // the log has gaps
     await client.admin.createTopic('other', { partitions: 1 })
     let groupCount = 0
     const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
       const group = `g${groupCount++}`
       let isDisconnected = false
-      await using own = clientBehind(cluster, async (_, forward) => {
+      await using own = interceptedClient(cluster, async (_, forward) => {
         if (isDisconnected) await cluster.waitUntil(() => !isDisconnected)
         return forward()
       })
       const options = { group, from: 'earliest', rebalanceTimeoutMs: 0, commitIntervalMs } as const
       const consumer = own.consumer(options)
-      const { all, done, safe } = await work(consumer, log, [first, ...steps], exit)
+      const { all, done, safe } = await runSteps(consumer, log, [first, ...steps], exit)
       await end({ cluster, consumer, group, all, disconnect: () => (isDisconnected = true) })
       const { partitions } = await client.admin.groups.describe(group)
       isDisconnected = false

@@ -79,10 +79,10 @@ test('a consumer that starts at the end receives only new records', async () => 
   await using client = cluster.client()
   await fill(client, 'tail', 5)
   const consumer = client.consumer({ from: 'end' })
-  const heard = take(consumer, 'tail', 1)
+  const received = take(consumer, 'tail', 1)
   await cluster.advance(1000)
   await client.producer().send('tail', { value: utf8('news') })
-  expect(await heard).toEqual([5])
+  expect(await received).toEqual([5])
 })
 
 test('a new loop resumes with the next record, even inside a batch', async () => {
@@ -184,10 +184,10 @@ test('after an offset was deleted, outOfRange chooses between earliest, latest a
   const from = { from: 2 }
   const earliest = client.consumer({ outOfRange: 'earliest' })
   expect(await take(earliest, 'deleted', 2, from)).toEqual([6, 7])
-  const heard = take(client.consumer({ outOfRange: 'latest' }), 'deleted', 1, from)
+  const received = take(client.consumer({ outOfRange: 'latest' }), 'deleted', 1, from)
   await cluster.advance(1000)
   await client.producer().send('deleted', { value: utf8('news') })
-  expect(await heard).toEqual([10])
+  expect(await received).toEqual([10])
   const strict = client.consumer({ outOfRange: 'fail' })
   expect(await codeOf(take(strict, 'deleted', 1, from))).toBe('OFFSET_OUT_OF_RANGE')
   expect(await take(strict, 'deleted', 1, { from: 'beginning' })).toEqual([6])
@@ -207,13 +207,13 @@ test('partitions added to a subscribed topic are read from their beginning', asy
   await using client = cluster.client()
   await fill(client, 'grows', 1)
   const consumer = client.consumer({ from: 'end' })
-  const heard = take(consumer, 'grows', 1)
+  const received = take(consumer, 'grows', 1)
   await cluster.advance(500)
   await client.admin.createPartitions('grows', 2)
   const producer = client.producer()
   await cluster.advance(500)
   await producer.send('grows', { value: utf8('new'), partition: 1 })
-  expect(await heard).toEqual([0])
+  expect(await received).toEqual([0])
   expect(consumer.assignment()).toEqual([
     { topic: 'grows', partition: 0 },
     { topic: 'grows', partition: 1 },
@@ -281,9 +281,9 @@ test('a consumer switches to the new leader when the old one hangs with its conn
   const leader = await cluster.leaderOf('silent')
   cluster.pause(leader)
   const startMs = cluster.nowMs()
-  const heard = take(consumer, 'silent', 1)
+  const received = take(consumer, 'silent', 1)
   await producer.send('silent', { value: utf8('after') })
-  expect(await heard).toEqual([1])
+  expect(await received).toEqual([1])
   expect(cluster.nowMs() - startMs).toBeLessThan(10_000)
 })
 
@@ -296,14 +296,14 @@ test('a broker that restarts without a quorum, and so knows no topics yet, does 
   const consumer = client.consumer({ from: 'beginning' })
   expect(await take(consumer, 'kept', 1)).toEqual([0])
   const leader = await cluster.leaderOf('kept')
-  const heard = take(consumer, 'kept', 1)
+  const received = take(consumer, 'kept', 1)
   for (const id of [1, 2, 3]) await cluster.kill(id)
   await cluster.advance(5000)
   const starts = [cluster.start(leader)]
   await cluster.advance(5000)
   for (const id of [1, 2, 3]) if (id !== leader) starts.push(cluster.start(id))
   await producer.send('kept', { value: utf8('after') })
-  expect(await heard).toEqual([1])
+  expect(await received).toEqual([1])
   await Promise.all(starts)
 })
 

@@ -9,7 +9,7 @@ import { startCluster } from './start-cluster.ts'
  * Sends values to `jobs` and waits until all are dead-lettered. The handler fails each with its first word as the
  * reason.
  */
-async function giveUp(
+async function deadLetterAll(
   cluster: TestCluster,
   client: Client,
   values: readonly string[],
@@ -51,7 +51,13 @@ test('dead letters are selected by reason or ID, and each is retried once as its
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { deadLetters } = client.admin
-  await giveUp(cluster, client, ['timeout 1', 'corrupt 2', 'timeout 3', 'timeout 4', 'corrupt 5'])
+  await deadLetterAll(cluster, client, [
+    'timeout 1',
+    'corrupt 2',
+    'timeout 3',
+    'timeout 4',
+    'corrupt 5',
+  ])
   const { count, reasons, letters } = await deadLetters.list('jobs.dead', { countMax: 1 })
   expect({ count, reasons }).toEqual({
     count: 5,
@@ -76,7 +82,7 @@ test('a dead letter without its payload is not retried as an empty record, and a
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { deadLetters } = client.admin
-  await giveUp(cluster, client, [`large ${'x'.repeat(3000)}`, 'small'])
+  await deadLetterAll(cluster, client, [`large ${'x'.repeat(3000)}`, 'small'])
   const misspelt: object = { id: '0@0' }
   await expect(deadLetters.delete('jobs.dead', misspelt)).rejects.toThrow('no option id')
   expect(await deadLetters.retry('jobs.dead')).toEqual({ count: 1, incompleteCount: 1 })

@@ -6,13 +6,13 @@ import { type HandleMessage, type SendMessage } from '../../../../src/engine/por
 import { startCluster } from './start-cluster.ts'
 
 test('a traceparent set by the sender or by a subscriber reaches the handler, whose start and end are published', async () => {
-  const heard: string[] = []
+  const events: string[] = []
   const addParent = (message: unknown): void => {
     const { topic, headers } = message as SendMessage
     headers['traceparent'] = `of ${topic}`
   }
   const recordAs = (what: string) => (message: unknown) => {
-    heard.push(`${what} ${(message as HandleMessage).group}`)
+    events.push(`${what} ${(message as HandleMessage).group}`)
   }
   const sends = channel('sluice:producer:send')
   const { start, asyncEnd } = tracingChannel('sluice:consumer:handle')
@@ -39,7 +39,7 @@ test('a traceparent set by the sender or by a subscriber reaches the handler, wh
   stop.abort()
   await running
   expect(seen).toEqual(['traceparent of jobs', 'traceparent own'])
-  expect(heard).toEqual(['begins g', 'ends g', 'begins g', 'ends g'])
+  expect(events).toEqual(['begins g', 'ends g', 'begins g', 'ends g'])
   sends.unsubscribe(addParent)
   start.unsubscribe(begins)
   asyncEnd.unsubscribe(ends)

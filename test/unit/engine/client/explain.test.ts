@@ -5,7 +5,7 @@ import { type Client } from '../../../../src/app/sdk/client.ts'
 import { startCluster } from './start-cluster.ts'
 
 /** Returns the events of a subject, one per line, with their causes. */
-async function why(client: Client, subject: ExplainRequest): Promise<string> {
+async function explain(client: Client, subject: ExplainRequest): Promise<string> {
   const line = ({ what, why: reason }: PastEvent): string =>
     reason === undefined ? what : `${what}, because ${reason}`
   return (await client.admin.explain(subject)).map(line).join('\n')
@@ -18,7 +18,7 @@ test('a leader change is explained by the fenced broker, which later rejoins the
   const id = await cluster.leaderOf('orders')
   await cluster.kill(id)
   await cluster.advance(5000)
-  const topic = await why(client, { type: 'topic', name: 'orders' })
+  const topic = await explain(client, { type: 'topic', name: 'orders' })
   expect(topic).toMatch(/^topic orders was created\norders-0 was created on brokers/)
   expect(topic).toMatch(
     new RegExp(
@@ -27,14 +27,14 @@ test('a leader change is explained by the fenced broker, which later rejoins the
   )
   await cluster.start(id)
   await cluster.advance(10_000)
-  expect(await why(client, { type: 'topic', name: 'orders' })).toContain(
+  expect(await explain(client, { type: 'topic', name: 'orders' })).toContain(
     `orders-0: broker ${id} is in sync again, because it has caught up`,
   )
-  const broker = await why(client, { type: 'broker', name: String(id) })
+  const broker = await explain(client, { type: 'broker', name: String(id) })
   expect(broker).toMatch(
     new RegExp(`broker ${id} was fenced[^]*broker ${id} started\nbroker ${id} is online`),
   )
-  expect(await why(client, { type: 'controller', name: '' })).toMatch(
+  expect(await explain(client, { type: 'controller', name: '' })).toMatch(
     /^node \d is the active controller, in epoch \d+, because the quorum elected its first leader/,
   )
 })
@@ -42,10 +42,10 @@ test('a leader change is explained by the fenced broker, which later rejoins the
 test('an unknown topic or broker is rejected at once', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await expect(why(client, { type: 'topic', name: 'nix' })).rejects.toThrow(
+  await expect(explain(client, { type: 'topic', name: 'nix' })).rejects.toThrow(
     'topic nix does not exist',
   )
-  await expect(why(client, { type: 'broker', name: '9' })).rejects.toThrow(
+  await expect(explain(client, { type: 'broker', name: '9' })).rejects.toThrow(
     'broker 9 does not exist',
   )
 })
@@ -67,7 +67,7 @@ test('a group reports which members joined and left, and which partitions moved 
   await other.close()
   await cluster.waitUntil(() => first.assignment().length === 2)
   await cluster.advance(1000)
-  const group = await why(client, { type: 'group', name: 'billing' })
+  const group = await explain(client, { type: 'group', name: 'billing' })
   expect(group).toMatch(/^first \S+ joined from .*\nfirst \S+ reads orders-0, orders-1/)
   expect(group).toMatch(/second \S+ joined from .*\nfirst \S+ released orders-\d, because second/)
   expect(group).toMatch(
@@ -98,7 +98,7 @@ test('an aborted transaction reports its cause: a timeout, an operator or a new 
   expect(await client.admin.transactions.abort('transfers')).toBe(true)
   await open(600_000)
   await open(600_000)
-  const reasons = await why(client, { type: 'transaction', name: 'transfers' })
+  const reasons = await explain(client, { type: 'transaction', name: 'transfers' })
   expect(reasons).toMatch(
     /exceeded its timeout[^]*an operator \(payer\)[^]*a new producer initialized/,
   )

@@ -48,7 +48,7 @@ test('options of other clients are rejected with their Sluice equivalents', asyn
     [() => client.producer({ acks: -1 }), "acks is -1, use acks: 'all'"],
     [() => client.producer({ lingreMs: 1 }), 'there is no option lingreMs, did you mean lingerMs?'],
   ]
-  for (const [call, words] of rejected) expect(call).toThrow(words)
+  for (const [call, expected] of rejected) expect(call).toThrow(expected)
 })
 
 test('calls in the style of other clients are rejected, and none waits for a topic without a name', async () => {
@@ -85,8 +85,8 @@ test('arguments that would be ignored or misread are rejected with a correction'
     [async () => send('ab'), 'headers must be { name: value }'],
     [async () => send([{ key: 'a', value: 'b' }]), 'a header in a list has no name'],
   ]
-  for (const [call, words] of rejected)
-    await expect(Promise.resolve().then(call)).rejects.toThrow(words)
+  for (const [call, expected] of rejected)
+    await expect(Promise.resolve().then(call)).rejects.toThrow(expected)
 })
 
 test('an ambiguous offset reset changes no offset', async () => {
@@ -110,8 +110,8 @@ test('an ambiguous offset reset changes no offset', async () => {
     ['latest', { validateOnly: true }, 'no option validateOnly'],
     ['latest', { dryrun: true }, 'no option dryrun, did you mean dryRun?'],
   ]
-  for (const [to, options, words] of rejected)
-    await expect(groups.resetOffsets('g', to as never, options)).rejects.toThrow(words)
+  for (const [to, options, expected] of rejected)
+    await expect(groups.resetOffsets('g', to as never, options)).rejects.toThrow(expected)
   expect((await groups.describe('g')).partitions).toMatchObject([{ committed: 1 }])
   expect(await groups.resetOffsets('g', 'beginning')).toMatchObject([{ to: 0 }])
   expect(await groups.resetOffsets('g', 'end')).toMatchObject([{ to: 2 }])

@@ -5,7 +5,7 @@ import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { clientBehind, startCluster } from './start-cluster.ts'
+import { interceptedClient, startCluster } from './start-cluster.ts'
 
 async function fill(client: Client, topic: string, values: readonly string[]): Promise<void> {
   const producer = client.producer()
@@ -48,9 +48,9 @@ test('two members share a topic, and when one leaves the other resumes where it 
 test('a member that crashes loses its partitions, and only its uncommitted records are redelivered', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
-  const line = { isDisconnected: false }
-  const doomed = clientBehind(cluster, async (_api, forward) => {
-    if (line.isDisconnected) throw new TransportFault('disconnected', 'the network is down')
+  const network = { isDisconnected: false }
+  const doomed = interceptedClient(cluster, async (_api, forward) => {
+    if (network.isDisconnected) throw new TransportFault('disconnected', 'the network is down')
     return forward()
   })
   await client.admin.createTopic('shared', { partitions: 4 })
@@ -63,21 +63,21 @@ test('a member that crashes loses its partitions, and only its uncommitted recor
   const second = client.consumer({ group: 'g', from: 'earliest' })
   const others = readAll(second, 'shared', seen[1])
   await cluster.waitUntil(() => second.assignment().length === 2)
-  line.isDisconnected = true
+  network.isDisconnected = true
   await cluster.waitUntil(() => second.assignment().length === 4)
   await fill(client, 'shared', ['after'])
   await cluster.waitUntil(() => seen[1].includes('after'))
   expect(seen[1]).toEqual(['after'])
-  line.isDisconnected = false
+  network.isDisconnected = false
   await Promise.all([doomed.close(), client.close(), reading, others])
 })
 
 test("a silent member keeps its partitions for its group's session timeout, not for the broker's 6 s", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
-  const line = { isDisconnected: false }
-  const doomed = clientBehind(cluster, async (_api, forward) => {
-    if (line.isDisconnected) throw new TransportFault('disconnected', 'the network is down')
+  const network = { isDisconnected: false }
+  const doomed = interceptedClient(cluster, async (_api, forward) => {
+    if (network.isDisconnected) throw new TransportFault('disconnected', 'the network is down')
     return forward()
   })
   await client.admin.createTopic('shared', { partitions: 4 })
@@ -87,12 +87,12 @@ test("a silent member keeps its partitions for its group's session timeout, not 
   const second = client.consumer({ group: 'g' })
   const reading = [readAll(first, 'shared', []), readAll(second, 'shared', [])]
   await cluster.waitUntil(() => first.assignment().length === 2 && second.assignment().length === 2)
-  line.isDisconnected = true
+  network.isDisconnected = true
   await cluster.advance(30_000)
   expect(second.assignment()).toHaveLength(2)
   await cluster.advance(35_000)
   expect(second.assignment()).toHaveLength(4)
-  line.isDisconnected = false
+  network.isDisconnected = false
   await Promise.all([doomed.close(), client.close(), ...reading])
 })
 
@@ -111,7 +111,7 @@ test('a member that dies while its join is being committed keeps no partition', 
   const coordinator = await cluster.leaderOf('__consumer_offsets', 1)
   const others = [1, 2, 3].filter((id) => id !== coordinator)
   let isDead = false
-  const doomed = clientBehind(cluster, async (api, forward) => {
+  const doomed = interceptedClient(cluster, async (api, forward) => {
     if (isDead) throw new TransportFault('disconnected', 'the network is down')
     if (api !== 'consumer-group-heartbeat') return forward()
     for (const id of others) cluster.pause(id)

@@ -5,7 +5,7 @@ import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
-import { clientBehind, startCluster } from './start-cluster.ts'
+import { interceptedClient, startCluster } from './start-cluster.ts'
 
 const jobs = { name: 'jobs', key: serde.string, value: serde.string }
 
@@ -82,23 +82,23 @@ test('a failing record is retried, then dead-lettered with the details of the fa
   await fill(client, ['a', 'bad', 'c'])
   const consumer = client.consumer({ group: 'g', from: 'earliest' })
   const stop = new AbortController()
-  const tries: string[] = []
+  const attempts: string[] = []
   const running = consumer.run(
     jobs,
     ({ value }, { attempt }) => {
-      tries.push(`${value}${attempt}`)
+      attempts.push(`${value}${attempt}`)
       if (value === 'bad') throw new Error('no such customer')
     },
     { signal: stop.signal, retry: { attempts: 3 }, deadLetter: 'jobs.dlq' },
   )
-  await cluster.waitUntil(() => tries.includes('c1'))
+  await cluster.waitUntil(() => attempts.includes('c1'))
   stop.abort()
   await running
-  expect(tries).toEqual(['a1', 'bad1', 'bad2', 'bad3', 'c1'])
+  expect(attempts).toEqual(['a1', 'bad1', 'bad2', 'bad3', 'c1'])
   for await (const letter of client.consumer({ from: 'earliest' }).subscribe('jobs.dlq')) {
     expect(textOf(letter.value ?? utf8(''))).toBe('bad')
-    const facts = letter.headers.map(({ name, value }) => [name, textOf(value ?? utf8(''))])
-    expect(Object.fromEntries(facts)).toEqual({
+    const headers = letter.headers.map(({ name, value }) => [name, textOf(value ?? utf8(''))])
+    expect(Object.fromEntries(headers)).toEqual({
       'dead-letter-reason': 'no such customer',
       'dead-letter-topic': 'jobs',
       'dead-letter-partition': '0',
@@ -144,47 +144,47 @@ test('a record that is waiting for a handler when its partition is lost is left 
   for (const partition of [0, 1])
     await producer.send(jobs, { partition, key: 'k', value: `of ${partition}` })
   await producer.close()
-  let isOut = false
-  const robbed = clientBehind(cluster, async (api, forward) => {
-    if (!isOut || api !== 'consumer-group-heartbeat') return forward()
-    isOut = false
+  let isEvicted = false
+  const evicted = interceptedClient(cluster, async (api, forward) => {
+    if (!isEvicted || api !== 'consumer-group-heartbeat') return forward()
+    isEvicted = false
     return { ok: false, code: 'UNKNOWN_MEMBER_ID', message: 'the session has ended' }
   })
   const lost: string[] = []
-  const consumer = robbed.consumer({
+  const consumer = evicted.consumer({
     group: 'g',
     from: 'earliest',
     onEvent: ({ type }) => {
       if (type === 'lost') lost.push(type)
     },
   })
-  const begun: string[] = []
+  const started: string[] = []
   const held = new AbortController()
   const running = consumer.run(
     jobs,
     async ({ value }) => {
-      begun.push(value)
-      if (begun.length === 1) await once(held.signal, 'abort')
+      started.push(value)
+      if (started.length === 1) await once(held.signal, 'abort')
     },
     { concurrency: { by: 'partition', max: 1 } },
   )
-  await cluster.waitUntil(() => begun.length === 1)
+  await cluster.waitUntil(() => started.length === 1)
   await cluster.advance(100) // the record of the other partition waits for the handler by now
-  isOut = true
+  isEvicted = true
   await cluster.waitUntil(() => lost.length === 1)
   held.abort()
-  await cluster.waitUntil(() => begun.length >= 3)
+  await cluster.waitUntil(() => started.length >= 3)
   await cluster.advance(1000)
-  const waited = begun[0] === 'of 0' ? 'of 1' : 'of 0'
-  expect(begun.filter((value) => value === waited)).toEqual([waited])
-  await robbed.close()
+  const waited = started[0] === 'of 0' ? 'of 1' : 'of 0'
+  expect(started.filter((value) => value === waited)).toEqual([waited])
+  await evicted.close()
   await running
 })
 
 test('run works with an older cluster that does not support permission checks', async () => {
   await using cluster = await startCluster(1)
   const requested: string[] = []
-  await using client = clientBehind(cluster, async (api, forward) => {
+  await using client = interceptedClient(cluster, async (api, forward) => {
     requested.push(api)
     return api === 'check-rights'
       ? { ok: false, code: 'UNSUPPORTED_VERSION', message: 'An older broker.' }

@@ -22,27 +22,27 @@ import { startCluster, warningsTo } from './start-cluster.ts'
 const backoff = { initialMs: 5, maxMs: 10 }
 
 /** The modes in which `run` processes records. */
-const ways = ['by partition', 'by key', 'in transactions', 'as a queue'] as const
+const modes = ['by partition', 'by key', 'in transactions', 'as a queue'] as const
 
 /** Runs `handler` in the given mode, in the group that the options name (default `g`). */
 async function run<K, V>(
-  { client, way }: { readonly client: Client; readonly way: (typeof ways)[number] },
+  { client, mode }: { readonly client: Client; readonly mode: (typeof modes)[number] },
   topic: TopicHandle<K, V> | string,
   handler: (...args: Parameters<TransactionalHandler<K, V>>) => unknown,
   options: RunOptions<K, V> & { readonly group?: string } = {},
 ): Promise<void> {
   const { group = 'g', ...others } = options
-  if (way === 'as a queue')
+  if (mode === 'as a queue')
     return client.queue(topic, { group }).run(handler as never, others as never)
   const consumer = client.consumer({ group, from: 'earliest' })
   const transaction = client.producer({ transactionalId: group })
   try {
-    if (way === 'in transactions')
+    if (mode === 'in transactions')
       await consumer.run<K, V>(topic, handler, { ...others, transaction })
     else
       await consumer.run<K, V>(topic, handler as never, {
         ...others,
-        concurrency: { by: way === 'by key' ? 'key' : 'partition' },
+        concurrency: { by: mode === 'by key' ? 'key' : 'partition' },
       })
   } finally {
     await consumer.close()
@@ -67,7 +67,7 @@ async function firstDeadLetter(client: Client): Promise<{
 }
 
 /** Mutates everything that a handler can reach. */
-function spoil(record: Partial<HandledRecord<unknown, unknown>>): void {
+function mutate(record: Partial<HandledRecord<unknown, unknown>>): void {
   const { value, key, headers = [] } = record
   for (const given of [value, key, ...headers.map((header) => header.value)])
     if (given instanceof Uint8Array) given.fill(0)
@@ -78,7 +78,7 @@ function spoil(record: Partial<HandledRecord<unknown, unknown>>): void {
 }
 
 /** Overwrites the bytes that it has read, like a serde that decrypts in place. */
-const careless: typeof serde.string = {
+const mutatingSerde: typeof serde.string = {
   serialize: serde.string.serialize,
   deserialize: (bytes) => {
     const text = serde.string.deserialize(bytes)
@@ -87,32 +87,32 @@ const careless: typeof serde.string = {
   },
 }
 
-test.each(ways)(
+test.each(modes)(
   '%s, every attempt, onFailure and the dead letter see the record as it was sent',
-  async (way) => {
+  async (mode) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
     const object = client.topic('objects', { value: serde.json<unknown>() })
     for (const [topic, value] of [
       [object, { total: 100, list: [1, 2] }],
       [client.topic('bytes'), utf8('as it was')],
-      [client.topic('careless', { value: careless }), 'as it was'],
+      [client.topic('careless', { value: mutatingSerde }), 'as it was'],
     ] as const) {
       await client.admin.createTopic(topic.name, { partitions: 1 })
       await client.admin.createTopic('dead', { partitions: 1, ifNotExists: true })
       const record = { key: utf8('ann'), value, headers: { a: 'b' } }
       await client.producer().send(topic as TopicHandle<Uint8Array, unknown>, record)
       const seen: string[] = []
-      const look = (given: Partial<HandledRecord<unknown, unknown>>): void => {
+      const inspect = (given: Partial<HandledRecord<unknown, unknown>>): void => {
         seen.push(JSON.stringify([given.offset, given.key, given.value, given.headers]))
-        spoil(given)
+        mutate(given)
       }
       const stop = new AbortController()
       const running = run<Uint8Array, unknown>(
-        { client, way },
+        { client, mode },
         topic as TopicHandle<Uint8Array, unknown>,
         (given) => {
-          look(given)
+          inspect(given)
           throw new Error('again')
         },
         {
@@ -121,7 +121,7 @@ test.each(ways)(
           retry: { attempts: 3, backoff },
           deadLetter: 'dead',
           onFailure: (_, given) => {
-            look(given)
+            inspect(given)
             return 'dead-letter'
           },
         },
@@ -151,9 +151,11 @@ function clientWithBuffers(cluster: TestCluster): Client {
   return new Client({ bootstrap, logger }, { ...ports, compressor: { ...compressor, decompress } })
 }
 
-test.each(ways.flatMap((way) => (['key', 'value'] as const).map((part) => [way, part] as const)))(
+test.each(
+  modes.flatMap((mode) => (['key', 'value'] as const).map((part) => [mode, part] as const)),
+)(
   '%s, the dead letter has the original record when its %s serde mutates the bytes and throws',
-  async (way, part) => {
+  async (mode, part) => {
     await using cluster = await startCluster(1)
     await using client = clientWithBuffers(cluster)
     for (const name of ['t', 'dead']) await client.admin.createTopic(name, { partitions: 1 })
@@ -163,12 +165,16 @@ test.each(ways.flatMap((way) => (['key', 'value'] as const).map((part) => [way, 
     await client
       .producer({ compression: part === 'key' ? 'gzip' : 'none' })
       .sendMany('t', [good, bad])
-    const deserialize: typeof careless.deserialize = (bytes) =>
-      careless.deserialize(bytes) === 'good' ? 'good' : expect.fail('not readable')
-    const serdes = { key: careless, value: careless, [part]: { ...careless, deserialize } }
+    const deserialize: typeof mutatingSerde.deserialize = (bytes) =>
+      mutatingSerde.deserialize(bytes) === 'good' ? 'good' : expect.fail('not readable')
+    const serdes = {
+      key: mutatingSerde,
+      value: mutatingSerde,
+      [part]: { ...mutatingSerde, deserialize },
+    }
     const stop = new AbortController()
     const options = { signal: stop.signal, deadLetter: 'dead' }
-    const running = run({ client, way }, client.topic('t', serdes), () => undefined, options)
+    const running = run({ client, mode }, client.topic('t', serdes), () => undefined, options)
     expect(await firstDeadLetter(client)).toMatchObject(bad)
     stop.abort()
     await running
@@ -198,7 +204,7 @@ test('in Streams, the dead letter has the original record even if onError mutate
   const app = new StreamsApp(client, builder.build(), {
     applicationId: 'app',
     onError: ({ record }) => {
-      spoil(record ?? {})
+      mutate(record ?? {})
       return { deadLetter: 'dead' }
     },
   })
@@ -257,7 +263,7 @@ const badRecords: Readonly<Record<string, { readonly thrown?: unknown; readonly 
     'a value that is not JSON': { value: 'not JSON' },
   }
 
-test.each(ways)('%s, one bad record among 20 affects no other', async (way) => {
+test.each(modes)('%s, one bad record among 20 affects no other', async (mode) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const topic = client.topic('t', { key: serde.string, value: serde.json<string>() })
@@ -274,7 +280,7 @@ test.each(ways)('%s, one bad record among 20 affects no other', async (way) => {
     const good = new Set<string | undefined>()
     const stop = new AbortController()
     const running = run(
-      { client, way },
+      { client, mode },
       topic,
       ({ key }) => {
         if (key === 'bad') throw thrown
@@ -307,9 +313,9 @@ const outcomes = {
   PRODUCER_FENCED: 'run ends',
 } as const
 
-test.each(ways)(
+test.each(modes)(
   '%s, an error counts against a record only if it would not also affect the next record',
-  async (way) => {
+  async (mode) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
     await client.admin.createTopic('dead', { partitions: 1 })
@@ -320,12 +326,12 @@ test.each(ways)(
     const stop = new AbortController()
     setMaxListeners(0, stop.signal)
     const runs = codes.map((code) => {
-      const state = { code, tryCount: 0, failure: '' }
+      const state = { code, attemptCount: 0, failure: '' }
       const running = run(
-        { client, way },
+        { client, mode },
         't',
         () => {
-          if (++state.tryCount < 6)
+          if (++state.attemptCount < 6)
             throw new Error('wrapped', { cause: new SluiceError(code, 'why') })
         },
         { group: code, signal: stop.signal, retry: { attempts: 3, backoff }, deadLetter: 'dead' },
@@ -334,9 +340,9 @@ test.each(ways)(
     })
     const states = runs.map(({ state }) => state)
     await cluster.waitUntil(() =>
-      states.every(({ code, tryCount, failure }) => {
+      states.every(({ code, attemptCount, failure }) => {
         return (
-          failure !== '' || tryCount >= (outcomes[code] === 'retried until it succeeds' ? 6 : 3)
+          failure !== '' || attemptCount >= (outcomes[code] === 'retried until it succeeds' ? 6 : 3)
         )
       }),
     )
@@ -349,9 +355,9 @@ test.each(ways)(
       const group = headers.find(({ name }) => name === 'dead-letter-group')
       groups.push(new TextDecoder().decode(group?.value))
     }
-    for (const { code, tryCount, failure } of states) {
+    for (const { code, attemptCount, failure } of states) {
       if (failure !== '') expect(failure).toContain('wrapped')
-      const otherwise = tryCount === 6 ? 'retried until it succeeds' : 'dead letter'
+      const otherwise = attemptCount === 6 ? 'retried until it succeeds' : 'dead letter'
       const end = failure === '' ? otherwise : 'run ends'
       expect([code, end, groups.includes(code)]).toEqual([
         code,
@@ -363,7 +369,7 @@ test.each(ways)(
 )
 
 /** Ways in which one record makes its transaction fail. */
-const spoilers: Readonly<Record<string, TransactionalHandler<string, string>>> = {
+const failingHandlers: Readonly<Record<string, TransactionalHandler<string, string>>> = {
   'it throws': () => {
     throw new Error('declined')
   },
@@ -377,9 +383,9 @@ const spoilers: Readonly<Record<string, TransactionalHandler<string, string>>> =
 }
 let slowly: () => Promise<void> = async () => Promise.resolve()
 
-test.each(Object.entries(spoilers))(
+test.each(Object.entries(failingHandlers))(
   'in transactions, the bad record is identified while others keep arriving: %s',
-  async (_, spoiler) => {
+  async (_, failingHandler) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
     slowly = async () => cluster.advance(2500)
@@ -396,7 +402,7 @@ test.each(Object.entries(spoilers))(
       async (record, context) => {
         const { value } = record
         calls[value] = (calls[value] ?? 0) + 1
-        if (value === 'bad') await spoiler(record, context)
+        if (value === 'bad') await failingHandler(record, context)
       },
       { transaction, signal: stop.signal, retry: { attempts: 3, backoff }, deadLetter: 'dead' },
     )

@@ -32,9 +32,9 @@ test.each([false, true])(
     await survivor.send('t', { value: utf8('0') })
     await cluster.kill(1)
     if (closesOne) {
-      const brief = client.producer()
-      brief.send('t', { value: utf8('x') }).catch(() => undefined)
-      await brief.close({ timeoutMs: 500 }).catch(() => undefined)
+      const shortLived = client.producer()
+      shortLived.send('t', { value: utf8('x') }).catch(() => undefined)
+      await shortLived.close({ timeoutMs: 500 }).catch(() => undefined)
     } else await cluster.advance(500)
     await cluster.start(1)
     const sent = await survivor.send('t', { value: utf8('1') }).catch((cause: unknown) => cause)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
-import { onTestCluster, type TestStage } from './start-cluster.ts'
+import { onTestCluster, type TestFixture } from './start-cluster.ts'
 
 const jobs = { name: 'jobs', key: serde.string, value: serde.string }
 
@@ -14,21 +14,24 @@ const jobs = { name: 'jobs', key: serde.string, value: serde.string }
 async function withMember(
   work: (
     consumer: GroupConsumer,
-    stage: TestStage & { readonly close: () => Promise<number>; readonly client: ClusterClient },
+    fixture: TestFixture & {
+      readonly close: () => Promise<number>
+      readonly client: ClusterClient
+    },
   ) => Promise<void>,
 ) {
-  await onTestCluster(1, async (stage) => {
-    const client = stage.newClient()
+  await onTestCluster(1, async (fixture) => {
+    const client = fixture.newClient()
     await client.admin.createTopic('jobs', { partitions: 1 })
     const producer = client.producer()
     for (const value of ['a', 'b', 'c', 'd', 'e']) await producer.send(jobs, { key: 'k', value })
     const consumer = client.consumer({ group: 'g', from: 'earliest' })
     const close = async (): Promise<number> => {
-      const startMs = stage.nowMs()
+      const startMs = fixture.nowMs()
       await consumer.close()
-      return stage.nowMs() - startMs
+      return fixture.nowMs() - startMs
     }
-    await work(consumer, { ...stage, client, close })
+    await work(consumer, { ...fixture, client, close })
     await client.close()
   })
 }

@@ -43,7 +43,7 @@ const causes: Readonly<Record<string, readonly [(parts: Fixture) => Promise<unkn
 test.each(Object.entries(causes))(
   '%s: the consumer warns about what it skipped',
   async (_, cause) => {
-    const [leaveOut, sentence] = cause
+    const [skip, warning] = cause
     await using cluster = await startCluster(1)
     const reasons: unknown[] = []
     const logger = warningsTo((fields) => reasons.push(fields['reason']))
@@ -56,11 +56,11 @@ test.each(Object.entries(causes))(
     await cluster.waitUntil(() => count === 5)
     consumer.pause()
     await cluster.advance(2000)
-    await leaveOut({ cluster, client, consumer })
+    await skip({ cluster, client, consumer })
     await fill(client, 1)
     consumer.resume()
     await cluster.waitUntil(() => count === 6)
-    expect(reasons).toContain(sentence)
+    expect(reasons).toContain(warning)
     await consumer.close()
     await running
   },

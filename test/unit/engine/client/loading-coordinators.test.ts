@@ -1,14 +1,14 @@
 /** Tests admin calls against a coordinator that is still loading its state. */
 import { expect, test } from 'vitest'
-import { type Between, clientBehind, startCluster } from './start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster } from './start-cluster.ts'
 
 /** Fails the first request of each batched API with a per-entry `COORDINATOR_LOAD_IN_PROGRESS` error. */
-function firstWhileLoading(): Between {
-  const met = new Set<string>()
+function firstWhileLoading(): Interceptor {
+  const seenApis = new Set<string>()
   const error = { code: 'COORDINATOR_LOAD_IN_PROGRESS', message: 'being loaded' }
   return async (api, forward) => {
-    const isFirst = !met.has(api)
-    met.add(api)
+    const isFirst = !seenApis.has(api)
+    seenApis.add(api)
     if (isFirst && api === 'describe-transactions')
       return { ok: true, value: { transactions: [{ transactionalId: 't', error }] } }
     if (isFirst && (api === 'describe-groups' || api === 'delete-groups'))
@@ -19,7 +19,7 @@ function firstWhileLoading(): Between {
 
 test('group and transaction calls wait for a coordinator that is loading', async () => {
   await using cluster = await startCluster(1)
-  await using client = clientBehind(cluster, firstWhileLoading())
+  await using client = interceptedClient(cluster, firstWhileLoading())
   await client.admin.createTopic('read', { partitions: 1 })
   const consumer = client.consumer({ group: 'g' })
   const reading = consumer.run('read', () => undefined)

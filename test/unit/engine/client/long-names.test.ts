@@ -22,45 +22,50 @@ const settings = {
 
 /** Appends a record to the log of an internal topic, bypassing its coordinator. */
 async function store(
-  stage: TieredFixture,
+  fixture: TieredFixture,
   topic: string,
   keyParts: readonly Uint8Array[],
   value: Uint8Array,
 ): Promise<void> {
-  const replica = present(stage.replica(1, topic), topic)
+  const replica = present(fixture.replica(1, topic), topic)
   const batch = encodeBatch({
     records: [{ key: concatBytes(keyParts), value, timestampMs: 1 }],
     baseOffset: replica.log.endOffset(),
     leaderEpoch: present(replica.state.leader(), 'a leader').registration().leaderEpoch,
   })
-  await replica.appendAsLeader(batch, stage.on.nowMs())
+  await replica.appendAsLeader(batch, fixture.on.nowMs())
 }
 
 test('a stored group and transactional ID of 40,000 bytes load, hide no others, and can be removed', async () => {
-  const play = async (stage: TieredFixture): Promise<void> => {
-    const { admin, client, on } = stage
+  const scenario = async (fixture: TieredFixture): Promise<void> => {
+    const { admin, client, on } = fixture
     await admin.createTopic('t', { partitions: 1 })
     await admin.groups.resetOffsets('billing', 'latest', { topic: 't' })
     await client
       .producer({ transactionalId: 'till' })
       .transaction(async (transaction) => transaction.send('t', { value: 'x' }))
     await on.sleep(1000)
-    const wallMs = Math.round(on.cluster.clock.wallMs() + stage.node(1).machine.wallSkewMs)
+    const wallMs = Math.round(on.cluster.clock.wallMs() + fixture.node(1).machine.wallSkewMs)
     // Version 3: offset, leader epoch, empty metadata, commit time.
     const commit = new ByteWriter().int16(3).int64(1).int32(-1).int16(0).int64(wallMs)
     const partition = new ByteWriter().int16(1).bytes(utf8('t')).int32(0).finish()
-    await store(stage, offsetsTopic, [Uint8Array.of(0, 1), storedName, partition], commit.finish())
+    await store(
+      fixture,
+      offsetsTopic,
+      [Uint8Array.of(0, 1), storedName, partition],
+      commit.finish(),
+    )
     // Version 0: producer ID and epoch, timeout, the state Empty, no partitions, update and start time.
     const empty = new ByteWriter().int16(0).int64(5000).int16(0).int32(60_000)
     empty.bytes(Uint8Array.of(0)).int32(0).int64(wallMs).int64(-1)
-    await store(stage, transactionsTopic, [Uint8Array.of(0, 0), storedName], empty.finish())
+    await store(fixture, transactionsTopic, [Uint8Array.of(0, 0), storedName], empty.finish())
 
     const groupIds = async () => (await admin.groups.list()).map(({ groupId }) => groupId)
     const transactionalIds = async () =>
       (await admin.transactions.list()).map(({ transactionalId }) => transactionalId)
     const restart = async (): Promise<void> => {
-      stage.restart([1])
-      await on.until(() => stage.replica(1, offsetsTopic)?.state.leader() !== undefined)
+      fixture.restart([1])
+      await on.until(() => fixture.replica(1, offsetsTopic)?.state.leader() !== undefined)
       await on.sleep(2000)
     }
     await restart()
@@ -85,5 +90,5 @@ test('a stored group and transactional ID of 40,000 bytes load, hide no others, 
     expect(await groupIds()).toEqual(['billing'])
     expect(await transactionalIds()).toEqual([])
   }
-  await withTieredCluster(1, play, settings)
+  await withTieredCluster(1, scenario, settings)
 })

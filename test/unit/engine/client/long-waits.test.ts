@@ -8,19 +8,19 @@ import { clusterId } from '../../../../src/base/id.ts'
 import { type MetadataResponse } from '../../../../src/core/api/metadata.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { type Between, clientBehind, startCluster, warningsTo } from './start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster, warningsTo } from './start-cluster.ts'
 
 /** Returns a logger that records the warnings of a client. */
-function listener(): { readonly logger: Logger; readonly said: string[] } {
-  const said: string[] = []
+function warningRecorder(): { readonly logger: Logger; readonly warnings: string[] } {
+  const warnings: string[] = []
   const logger = warningsTo((fields, event) => {
-    said.push(`${event} ${String(fields['what'])}: ${String(fields['reason'])}`)
+    warnings.push(`${event} ${String(fields['what'])}: ${String(fields['reason'])}`)
   })
-  return { logger, said }
+  return { logger, warnings }
 }
 
 /** Returns an interceptor that rewrites metadata responses. */
-function withMetadata(change: (response: MetadataResponse) => MetadataResponse): Between {
+function withMetadata(change: (response: MetadataResponse) => MetadataResponse): Interceptor {
   return async (api, forward) => {
     const outcome = await forward()
     if (api !== 'metadata' || !outcome.ok) return outcome
@@ -37,7 +37,7 @@ async function errorOf(work: Promise<unknown>): Promise<SluiceError> {
 test('an unreachable advertised address causes one warning, and is the cause of the final error', async () => {
   await using cluster = await startCluster(1)
   await cluster.client().admin.createTopic('t', { partitions: 10 })
-  const { logger, said } = listener()
+  const { logger, warnings } = warningRecorder()
   const elsewhere = withMetadata((response) => ({
     ...response,
     brokers: response.brokers.map((broker) => ({
@@ -45,7 +45,7 @@ test('an unreachable advertised address causes one warning, and is the cause of 
       endpoints: broker.endpoints.map((endpoint) => ({ ...endpoint, port: 9 })),
     })),
   }))
-  const client = clientBehind(cluster, elsewhere, { logger })
+  const client = interceptedClient(cluster, elsewhere, { logger })
   const reading = client.consumer({ from: 'beginning' }).subscribe('t').next()
   const producer = client.producer({ deliveryTimeoutMs: 20_000 })
   const sends = Array.from({ length: 10 }, async (_, partition) =>
@@ -57,14 +57,14 @@ test('an unreachable advertised address causes one warning, and is the cause of 
   expect(error?.code).toBe('TIMED_OUT')
   expect(error?.message).toMatch(reason)
   expect(error?.cause).toMatchObject({ code: 'BROKER_UNREACHABLE' })
-  expect(said.filter((line) => reason.test(line))).toHaveLength(1)
+  expect(warnings.filter((line) => reason.test(line))).toHaveLength(1)
   await client.close()
   await reading
 })
 
 test('an unreachable cluster causes one warning with its addresses, and is the cause of the timeout', async () => {
   await using cluster = await startCluster(1)
-  const { logger, said } = listener()
+  const { logger, warnings } = warningRecorder()
   const client = cluster.client({ logger })
   await client.admin.createTopic('t', { partitions: 1 })
   const producer = client.producer({ deliveryTimeoutMs: 15_000 })
@@ -72,18 +72,18 @@ test('an unreachable cluster causes one warning with its addresses, and is the c
   await cluster.kill(1)
   const late = errorOf(producer.send('t', { value: 'y' }, { timeoutMs: 8000 }))
   expect(await late).toMatchObject({ code: 'TIMED_OUT', cause: { code: 'BROKER_UNREACHABLE' } })
-  expect(said.filter((line) => line.includes('no broker responded at node-1'))).toHaveLength(1)
+  expect(warnings.filter((line) => line.includes('no broker responded at node-1'))).toHaveLength(1)
 })
 
 test('when a cluster is recreated at the same addresses, every call fails with INCONSISTENT_CLUSTER_ID', async () => {
   await using cluster = await startCluster(1)
-  let isAnew = false
+  let isRecreated = false
   const other = withMetadata((response) => ({
     ...response,
     clusterId: clusterId('AAAAAAAAAAAAAAAAAAAAAA'),
   }))
-  await using client = clientBehind(cluster, async (api, forward, request) => {
-    if (!isAnew) return forward()
+  await using client = interceptedClient(cluster, async (api, forward, request) => {
+    if (!isRecreated) return forward()
     if (api !== 'metadata') throw new TransportFault('rejected', 'another cluster')
     return other(api, forward, request)
   })
@@ -92,7 +92,7 @@ test('when a cluster is recreated at the same addresses, every call fails with I
   await producer.send('t', { value: 'x' })
   const reading = client.consumer({ from: 'end' }).subscribe('t')
   const next = errorOf(reading.next())
-  isAnew = true
+  isRecreated = true
   const startMs = cluster.nowMs()
   const errors = [
     await errorOf(producer.send('t', { value: 'y' })),
@@ -147,8 +147,8 @@ test('close fails after ten seconds without an acknowledgement, or earlier on it
 
 test('records that are already past retention cause one warning that names the setting', async () => {
   await using cluster = await startCluster(1)
-  const said: string[] = []
-  const logger = warningsTo(({ message }) => said.push(String(message)))
+  const warnings: string[] = []
+  const logger = warningsTo(({ message }) => warnings.push(String(message)))
   const client = cluster.client({ logger })
   await client.admin.createTopic('short', { config: { 'retention.ms': '86400000' } })
   await client.admin.createTopic('long', { config: { 'retention.ms': '-1' } })
@@ -158,7 +158,7 @@ test('records that are already past retention cause one warning that names the s
     await producer.send(topic, { value: 'old', timestampMs })
   await producer.sendMany('short', [{ value: 'older', timestampMs: 0 }])
   await client.close()
-  expect(said).toEqual([expect.stringMatching(/^a record for short .*retention\.ms=86400000/)])
+  expect(warnings).toEqual([expect.stringMatching(/^a record for short .*retention\.ms=86400000/)])
 })
 
 test.each(['refused', 'timeout'] as const)(
@@ -166,12 +166,12 @@ test.each(['refused', 'timeout'] as const)(
   async (code) => {
     await using cluster = await startCluster(1)
     const startMs = cluster.nowMs()
-    const notYet: Between = async (_api, forward) => {
+    const notYet: Interceptor = async (_api, forward) => {
       if (cluster.nowMs() - startMs < 8000) throw new TransportFault(code, 'not now')
       return forward()
     }
     const limits = { connectTimeoutMs: 15_000, refusedTimeoutMs: 3000 }
-    await using client = clientBehind(cluster, notYet, limits)
+    await using client = interceptedClient(cluster, notYet, limits)
     const result = client.admin.listTopics().then(
       () => 'answered',
       (cause: unknown) => (cause instanceof SluiceError ? cause.code : ''),

@@ -4,10 +4,10 @@ import { type ConsumerGroupHeartbeatResponse } from '../../../../src/core/api/co
 import { type GroupEvent } from '../../../../src/engine/client/group/group-options.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
-import { type Between, clientBehind, startCluster } from './start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster } from './start-cluster.ts'
 
 /** Drops the first response that carries an assignment for a member that has already joined. */
-function losesNews(lost: string[]): Between {
+function dropAssignment(lost: string[]): Interceptor {
   return async (api, forward, request) => {
     const outcome = await forward()
     const isLater = (request as { readonly memberEpoch?: number }).memberEpoch !== 0
@@ -26,7 +26,7 @@ test('a member whose heartbeat response is lost still gets its assignment, and k
   const lost: [string[], string[]] = [[], []]
   const events: GroupEvent[] = []
   const members = lost.map((ofOne) => {
-    const client = clientBehind(cluster, losesNews(ofOne))
+    const client = interceptedClient(cluster, dropAssignment(ofOne))
     return client.consumer({ group: 'g', onEvent: (event) => events.push(event) })
   })
   const reading: Promise<unknown>[] = []
@@ -46,30 +46,31 @@ test('a heartbeat that was overtaken by a newer one releases no partition', asyn
   await using cluster = await startCluster(1)
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
-  const heartbeats: Parameters<Between>[1][] = []
-  const line = { isDeaf: false, hasNews: false, isBack: new Notifier() }
-  const first = clientBehind(cluster, async (api, forward) => {
+  const heartbeats: Parameters<Interceptor>[1][] = []
+  const network = { holdsResponses: false, hasAssignment: false, isBack: new Notifier() }
+  const first = interceptedClient(cluster, async (api, forward) => {
     if (api !== 'consumer-group-heartbeat') return forward()
     heartbeats.push(forward)
     const outcome = await forward()
     const response = outcome.ok ? (outcome.value as ConsumerGroupHeartbeatResponse) : undefined
-    if (!line.isDeaf || response?.assignment?.[0]?.partitions.length !== 2) return outcome
-    line.hasNews = true
-    await line.isBack.wait({})
+    if (!network.holdsResponses || response?.assignment?.[0]?.partitions.length !== 2)
+      return outcome
+    network.hasAssignment = true
+    await network.isBack.wait({})
     return outcome
   }).consumer({ group: 'g' })
   const reading = [first.run('shared', () => undefined)]
   await cluster.waitUntil(() => first.assignment().length === 4 && heartbeats.length > 1)
-  line.isDeaf = true
+  network.holdsResponses = true
   const second = cluster.client().consumer({ group: 'g' })
   reading.push(second.run('shared', () => undefined))
-  await cluster.waitUntil(() => line.hasNews)
+  await cluster.waitUntil(() => network.hasAssignment)
   const join = await heartbeats[0]?.()
   const { members } = await admin.admin.groups.describe('g')
   expect(members.flatMap(({ assignment }) => assignment).length).toBe(2)
   expect(join).toMatchObject({ ok: false, code: 'STALE_MEMBER_EPOCH' })
-  line.isDeaf = false
-  line.isBack.notify()
+  network.holdsResponses = false
+  network.isBack.notify()
   await cluster.waitUntil(() => second.assignment().length === 2)
   for (const member of [first, second]) await member.close()
   await Promise.all(reading)
@@ -81,18 +82,18 @@ test('a late heartbeat that is the first to reach a new coordinator releases no 
   await using cluster = await startCluster(1)
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
-  const heartbeats: Parameters<Between>[1][] = []
+  const heartbeats: Parameters<Interceptor>[1][] = []
   const events: GroupEvent[] = []
-  const line = { isHeld: false, isBack: new Notifier() }
-  const first = clientBehind(cluster, async (api, forward) => {
+  const network = { isHeld: false, isBack: new Notifier() }
+  const first = interceptedClient(cluster, async (api, forward) => {
     if (api !== 'consumer-group-heartbeat') return forward()
     heartbeats.push(forward)
-    if (line.isHeld) await line.isBack.wait({})
+    if (network.isHeld) await network.isBack.wait({})
     return forward()
   }).consumer({ group: 'g', instanceId: 'one', onEvent: (event) => events.push(event) })
   const reading = [first.run('shared', () => undefined)]
   await cluster.waitUntil(() => first.assignment().length === 4 && heartbeats.length > 1)
-  line.isHeld = true
+  network.isHeld = true
   await cluster.kill(1)
   await cluster.start(1)
   const second = cluster.client().consumer({ group: 'g' })
@@ -102,8 +103,8 @@ test('a late heartbeat that is the first to reach a new coordinator releases no 
   expect(await heartbeats[0]?.()).toMatchObject({ ok: true })
   const holder = (await members()).find(({ instanceId }) => instanceId === 'one')
   expect(holder?.assignment).toHaveLength(4)
-  line.isHeld = false
-  line.isBack.notify()
+  network.isHeld = false
+  network.isBack.notify()
   await cluster.waitUntil(() => second.assignment().length === 2)
   expect(events.filter(({ type }) => type === 'lost')).toEqual([])
   for (const member of [first, second]) await member.close()
@@ -114,10 +115,11 @@ test.each([0, 2])(
   'after a commit whose responses were all lost, a seek back to %i rewinds the committed offset',
   async (to) => {
     await using cluster = await startCluster(1)
-    let isDeaf = false
-    await using client = clientBehind(cluster, async (api, forward) => {
+    let dropsResponses = false
+    await using client = interceptedClient(cluster, async (api, forward) => {
       const outcome = await forward()
-      if (isDeaf && api === 'commit-offsets') throw new TransportFault('timeout', 'it is lost')
+      if (dropsResponses && api === 'commit-offsets')
+        throw new TransportFault('timeout', 'it is lost')
       return outcome
     })
     await client.admin.createTopic('t', { partitions: 1 })
@@ -128,11 +130,11 @@ test.each([0, 2])(
     for await (const record of consumer.subscribe('t')) {
       if (record.offset < 2) continue
       await cluster.waitUntil(() => consumer.committed(topicPartition) === 0)
-      isDeaf = true
+      dropsResponses = true
       await expect(record.commit()).rejects.toMatchObject({ code: 'COORDINATOR_NOT_AVAILABLE' })
       break
     }
-    isDeaf = false
+    dropsResponses = false
     consumer.seek(topicPartition, to)
     await cluster.waitUntil(() => consumer.position(topicPartition) === to)
     await consumer.commit()
@@ -145,8 +147,8 @@ test.each([
   { name: 'does not repeat an earlier rewind', late: 1, last: 2 },
 ])('a commit that arrives after newer ones $name', async ({ late, last }) => {
   await using cluster = await startCluster(1)
-  const commits: Parameters<Between>[1][] = []
-  await using client = clientBehind(cluster, async (api, forward) => {
+  const commits: Parameters<Interceptor>[1][] = []
+  await using client = interceptedClient(cluster, async (api, forward) => {
     if (api === 'commit-offsets') commits.push(forward)
     return forward()
   })
@@ -156,14 +158,14 @@ test.each([
   const topicPartition = { topic: 't', partition: 0 }
   for await (const record of consumer.subscribe('t')) if (record.offset === 0) break
   const offsets = [3, 1, 2].slice(0, last + 1)
-  const tries = []
+  const requests = []
   for (const to of offsets) {
     consumer.seek(topicPartition, to)
     await cluster.waitUntil(() => consumer.position(topicPartition) === to)
     await consumer.commit()
-    tries.push(commits.at(-1))
+    requests.push(commits.at(-1))
   }
-  await tries[late]?.()
+  await requests[late]?.()
   expect((await client.admin.groups.describe('g')).partitions[0]?.committed).toBe(offsets.at(-1))
 })
 

@@ -2,70 +2,73 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
-import { onCluster, type Stage } from './cluster.ts'
+import { onCluster, type ClusterFixture } from './cluster.ts'
 
 /** Moves the log of `debits` to the other directory, then kills and restarts the broker so that it reloads the log. */
-async function moveAndRestart({ cluster, newClient, until }: Stage): Promise<void> {
+async function moveAndRestart({ cluster, newClient, until }: ClusterFixture): Promise<void> {
   const [broker] = cluster.nodes
   const node = present(broker, 'the broker')
-  const homeOf = (): string | undefined =>
+  const directoryOf = (): string | undefined =>
     [...(node.node?.internals().hosted() ?? [])]
       .find(({ topicName }) => topicName === 'debits')
       ?.log.directory().path
-  const path = homeOf() === '/data' ? '/more' : '/data'
+  const path = directoryOf() === '/data' ? '/more' : '/data'
   const client = newClient()
   await client.admin.moveReplica({ broker: 1, topic: 'debits', partition: 0, path })
-  await until(() => homeOf() === path)
+  await until(() => directoryOf() === path)
   await client.close()
   cluster.stop(node, 'kill')
   cluster.start(node)
-  await until(() => homeOf() === path)
+  await until(() => directoryOf() === path)
 }
 
 test.each([
   { end: 'committed', shown: ['open', 'behind it'] },
   { end: 'aborted', shown: ['behind it'] },
-])('a transaction that is open while its log moves is $end afterwards', async ({ end, shown }) => {
-  await onCluster(
-    1,
-    async (stage) => {
-      const { newClient, sleep } = stage
-      const client = newClient()
-      await client.admin.createTopic('debits', { partitions: 1 })
-      const read = (): string[] => {
-        const values: string[] = []
-        const reading = async (): Promise<void> => {
-          const consumer = client.consumer({ from: 'beginning' })
-          const debits = client.topic('debits', { value: serde.string })
-          for await (const { value } of consumer.subscribe(debits)) values.push(value)
+])(
+  'a transaction that is open while its log moves is $end afterwards',
+  async ({ end, shown: visible }) => {
+    await onCluster(
+      1,
+      async (fixture) => {
+        const { newClient, sleep } = fixture
+        const client = newClient()
+        await client.admin.createTopic('debits', { partitions: 1 })
+        const read = (): string[] => {
+          const values: string[] = []
+          const reading = async (): Promise<void> => {
+            const consumer = client.consumer({ from: 'beginning' })
+            const debits = client.topic('debits', { value: serde.string })
+            for await (const { value } of consumer.subscribe(debits)) values.push(value)
+          }
+          reading().catch(() => undefined)
+          return values
         }
-        reading().catch(() => undefined)
-        return values
-      }
-      const producer = client.producer({ transactionalId: 'transfers' })
-      const failing = async (value: string, work: () => Promise<void>): Promise<void> =>
-        producer.transaction(async (tx) => {
-          await tx.send('debits', { value })
-          await work()
-          if (value === 'lost' || end === 'aborted') throw new Error('no money')
+        const producer = client.producer({ transactionalId: 'transfers' })
+        const failing = async (value: string, work: () => Promise<void>): Promise<void> =>
+          producer.transaction(async (tx) => {
+            await tx.send('debits', { value })
+            await work()
+            if (value === 'lost' || end === 'aborted') throw new Error('no money')
+          })
+        await expect(failing('lost', async () => Promise.resolve())).rejects.toThrow('no money')
+        const open = failing('open', async () => {
+          await client.producer().send('debits', { value: 'behind it' })
+          await moveAndRestart(fixture)
+          const meanwhile = read()
+          await sleep(5000)
+          expect(meanwhile).toEqual([])
         })
-      await expect(failing('lost', async () => Promise.resolve())).rejects.toThrow('no money')
-      const open = failing('open', async () => {
-        await client.producer().send('debits', { value: 'behind it' })
-        await moveAndRestart(stage)
-        const meanwhile = read()
+        await open.catch((cause: unknown) => {
+          expect(String(cause)).toContain('no money')
+        })
+        await moveAndRestart(fixture)
+        const afterwards = read()
         await sleep(5000)
-        expect(meanwhile).toEqual([])
-      })
-      await open.catch((cause: unknown) => {
-        expect(String(cause)).toContain('no money')
-      })
-      await moveAndRestart(stage)
-      const afterwards = read()
-      await sleep(5000)
-      expect(afterwards).toEqual(shown)
-      await client.close()
-    },
-    { directories: ['/data', '/more'] },
-  )
-})
+        expect(afterwards).toEqual(visible)
+        await client.close()
+      },
+      { directories: ['/data', '/more'] },
+    )
+  },
+)

@@ -9,7 +9,7 @@ import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
-import { clientBehind, startCluster } from './start-cluster.ts'
+import { interceptedClient, startCluster } from './start-cluster.ts'
 import { valuesOf } from './values-of.ts'
 
 const input = topic('in', { key: serde.string, value: serde.string })
@@ -137,12 +137,12 @@ describe.each(Object.entries(copiers))('%s', (_name, copy) => {
       for (const step of steps) await actions[step]()
       phase = 'after'
     }
-    await using zombie = clientBehind(cluster, async (api, forward, request) => {
-      const isOfCoordinator = api === 'init-producer-id' || api === 'end-transaction'
-      if (isOfCoordinator) transactionalId ||= (request as typeof options).transactionalId
+    await using zombie = interceptedClient(cluster, async (api, forward, request) => {
+      const isCoordinatorRequest = api === 'init-producer-id' || api === 'end-transaction'
+      if (isCoordinatorRequest) transactionalId ||= (request as typeof options).transactionalId
       if (api === at && phase === 'armed') await interrupt()
       const outcome = await forward()
-      if (isOfCoordinator && cluster.nowMs() < loseUntilMs)
+      if (isCoordinatorRequest && cluster.nowMs() < loseUntilMs)
         throw new TransportFault('timeout', 'the response is lost')
       return outcome
     })
@@ -208,7 +208,7 @@ test('an operator’s abort does not count as a failed attempt of the record', a
 test('a delayed duplicate of a producer’s first request does not fence that producer', async () => {
   await using cluster = await startWithTopics(1)
   let repeat: (() => Promise<unknown>) | undefined
-  await using client = clientBehind(cluster, async (api, forward) => {
+  await using client = interceptedClient(cluster, async (api, forward) => {
     if (api === 'init-producer-id') repeat ??= forward
     return forward()
   })
@@ -222,7 +222,7 @@ test('a delayed duplicate of a producer’s first request does not fence that pr
 
 test('a producer recovers from an abort at a coordinator of release 0.1.0, which accepts only the newest epoch', async () => {
   await using cluster = await startWithTopics(1)
-  await using client = clientBehind(cluster, async (api, forward, request) => {
+  await using client = interceptedClient(cluster, async (api, forward, request) => {
     const { current } = request as { current?: { producerEpoch: number } }
     if (api !== 'init-producer-id' || current?.producerEpoch !== 0) return forward()
     const message = 'The open transaction of “copier” was aborted, and its producer shut out. It took longer' // prettier-ignore

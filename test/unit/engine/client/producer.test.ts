@@ -7,7 +7,7 @@ import { Client } from '../../../../src/app/sdk/client.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { clientBehind, startCluster } from './start-cluster.ts'
+import { interceptedClient, startCluster } from './start-cluster.ts'
 
 async function errorOf(work: Promise<unknown>): Promise<SluiceError> {
   const outcome = await work.catch((cause: unknown) => cause)
@@ -131,7 +131,7 @@ test('a send to an unknown topic fails within seconds, and the producer stays us
 
 test('an unreachable bootstrap address is named in the error', async () => {
   await using cluster = await startCluster(1)
-  await using client = clientBehind(cluster, async (_api, forward) => forward(), {
+  await using client = interceptedClient(cluster, async (_api, forward) => forward(), {
     bootstrap: 'node-1:1',
     connectTimeoutMs: 2000,
   })
@@ -436,23 +436,23 @@ test('an argument that is not a record, or not an array of records, is rejected 
 // Found by seed 5257178506 of the `streams` scenario.
 test('a producer that is closed with a timeout of zero sends nothing more', async () => {
   await using cluster = await startCluster(1)
-  const line = { sentCount: 0, cut: new AbortController() }
-  const client = clientBehind(cluster, async (api, forward) => {
-    if (api !== 'produce' || line.sentCount++ === 0) return forward()
-    await once(line.cut.signal, 'abort')
+  const network = { sentCount: 0, cut: new AbortController() }
+  const client = interceptedClient(cluster, async (api, forward) => {
+    if (api !== 'produce' || network.sentCount++ === 0) return forward()
+    await once(network.cut.signal, 'abort')
     throw new TransportFault('disconnected', 'the network is down')
   })
   await client.admin.createTopic('orders', { partitions: 1 })
   const producer = client.producer({ lingerMs: 1000 })
   await producer.send('orders', { value: 'answered' })
   const first = errorOf(producer.send('orders', { value: 'first' }))
-  await cluster.waitUntil(() => line.sentCount === 2)
+  await cluster.waitUntil(() => network.sentCount === 2)
   const second = errorOf(producer.send('orders', { value: 'second' })) // lingers while the first is in flight
   const closing = errorOf(producer.close({ timeoutMs: 0 }))
   await cluster.advance(10)
-  line.cut.abort()
+  network.cut.abort()
   await closing
   await Promise.all([first, second])
-  expect(line.sentCount).toBe(2)
+  expect(network.sentCount).toBe(2)
   await client.close()
 })

@@ -16,12 +16,12 @@ import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-bu
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
-import { clientBehind, startCluster, warningsTo } from './start-cluster.ts'
+import { interceptedClient, startCluster, warningsTo } from './start-cluster.ts'
 
-const words = 'the broker has its reasons'
+const brokerMessage = 'the broker has its reasons'
 
 /** Codes that no retry can fix. */
-const finalCodes = errorCodes.filter((code) => /AUTH\w+_FAILED|INVALID_REQUEST/.test(code))
+const permanentCodes = errorCodes.filter((code) => /AUTH\w+_FAILED|INVALID_REQUEST/.test(code))
 
 /** A client call and the requests that it sends. The `name` passed to `use` is unique in the cluster. */
 interface Loop {
@@ -161,7 +161,7 @@ const byPartition: readonly ApiName[] = [
 function rejectEach(response: Outcome<unknown>, code: ErrorCode): Outcome<unknown> {
   if (!response.ok) return response
   const { partitions, ...others } = response.value as { readonly partitions?: readonly object[] }
-  const error = { code, message: words }
+  const error = { code, message: brokerMessage }
   if (partitions === undefined) return { ok: true, value: { coordinators: [{ key: '', error }] } }
   return {
     ok: true,
@@ -199,7 +199,7 @@ function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
       .filter(
         ({ api }, index) =>
           index === chosen ||
-          finalCodes[index % finalCodes.length] === code ||
+          permanentCodes[index % permanentCodes.length] === code ||
           special[api]?.includes(code) === true,
       )
       .map((request) => ({ ...request, name, code, use }))
@@ -210,37 +210,37 @@ function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
  * Returns how a call has ended by `timeUp`. Its client is closed as soon as that is known, so that it sends no more
  * requests.
  */
-async function endOf(
+async function outcomeOf(
   cluster: TestCluster,
   { name, api, code, isEach, use }: Case,
   timeUp: Promise<void>,
 ): Promise<string> {
   let rejectedAtMs = 0
-  let hear = (): void => undefined
-  const warned = new Promise<void>((resolve) => (hear = resolve))
+  let onWarning = (): void => undefined
+  const warned = new Promise<void>((resolve) => (onWarning = resolve))
   const logger = warningsTo(({ reason }) => {
-    if (String(reason).includes(words)) hear()
+    if (String(reason).includes(brokerMessage)) onWarning()
   })
-  const client = clientBehind(
+  const client = interceptedClient(
     cluster,
     async (requestedApi, forward) => {
       if (requestedApi !== api) return forward()
       rejectedAtMs ||= cluster.nowMs()
-      return isEach ? rejectEach(await forward(), code) : reject(code, words)
+      return isEach ? rejectEach(await forward(), code) : reject(code, brokerMessage)
     },
     { logger },
   )
   const ended = use(client, `${name} ${api} ${code} ${isEach}`.replaceAll(' ', '-')).then(
     () => 'succeeds',
     (cause: unknown) =>
-      cluster.nowMs() - rejectedAtMs > 1000 || !String(cause).includes(words)
+      cluster.nowMs() - rejectedAtMs > 1000 || !String(cause).includes(brokerMessage)
         ? `ends late or without a reason: ${String(cause)}`
         : 'ends',
   )
   const end = await Promise.race([
     ended,
     // A call may warn just before it ends.
-    warned.then(async () => (finalCodes.includes(code) ? ended : 'says why')),
+    warned.then(async () => (permanentCodes.includes(code) ? ended : 'says why')),
     timeUp.then(() => 'waits without a warning'),
   ])
   await client.close({ timeoutMs: 0 }).catch(() => undefined)
@@ -253,17 +253,17 @@ test('for every error code, a rejected call fails at once or warns why it is wai
   for (const name of ['t', 'u']) await admin.createTopic(name, { partitions: 1 })
   await cluster.client().producer().send('t', { value: 'a' })
   await cluster.client().producer().send('t', { value: 'b', delayMs: 60_000 })
-  const wrong: string[] = []
+  const failures: string[] = []
   for (const [name, loop] of Object.entries(loops)) {
     const timeUp = cluster.advance(4000)
     const all = casesOf(name, loop).map(async (one) => {
-      const end = await endOf(cluster, one, timeUp)
+      const end = await outcomeOf(cluster, one, timeUp)
       if (end === 'ends' || end === 'says why') return
-      wrong.push(`${name}, ${one.api}${one.isEach ? ' by partition' : ''}, ${one.code}: ${end}`)
+      failures.push(`${name}, ${one.api}${one.isEach ? ' by partition' : ''}, ${one.code}: ${end}`)
     })
     await Promise.all([timeUp, ...all])
   }
-  expect(wrong).toEqual([])
+  expect(failures).toEqual([])
 })
 
 test('a failed offset fetch is retried, and no record is skipped', async () => {
@@ -274,7 +274,7 @@ test('a failed offset fetch is retried, and no record is skipped', async () => {
   for (const value of ['a', 'b']) await producer.send('t', { value })
   await client.admin.groups.resetOffsets('g', { offset: 1 }, { topic: 't' })
   let requestCount = 0
-  const late = clientBehind(cluster, async (api, forward) => {
+  const late = interceptedClient(cluster, async (api, forward) => {
     if (api !== 'fetch-offsets' || ++requestCount > 2) return forward()
     return rejectEach(await forward(), requestCount === 1 ? 'KAFKA_STORAGE_ERROR' : 'NOT_READY')
   })

@@ -78,10 +78,10 @@ const cases: readonly Case[] = [
 ]
 
 /** Returns the settings whose data is still retained. */
-async function retained(stage: TieredFixture, deletedId: string): Promise<readonly string[]> {
-  const { admin } = stage
-  const replica = (name: string) => present(stage.replica(1, name), name)
-  const holds = async (name: string, at = 0) => (await offsetsIn(stage.client, name)).includes(at)
+async function retained(fixture: TieredFixture, deletedId: string): Promise<readonly string[]> {
+  const { admin } = fixture
+  const replica = (name: string) => present(fixture.replica(1, name), name)
+  const holds = async (name: string, at = 0) => (await offsetsIn(fixture.client, name)).includes(at)
   const found = {
     'retention.ms': replica('retention.ms').firstOffset() === 0,
     'remote-retention.ms': replica('remote-retention.ms').firstOffset() === 0,
@@ -92,13 +92,13 @@ async function retained(stage: TieredFixture, deletedId: string): Promise<readon
     'delete.retention.ms': await holds('delete.retention.ms'),
     'offsets.retention.minutes': (await admin.groups.list()).length > 0,
     'transactional.id.expiration.ms': (await admin.transactions.list()).length > 0,
-    'producer.id.expiration.ms': await hasProducers(stage),
-    'remote.log.keep.after.delete.ms': stage
+    'producer.id.expiration.ms': await hasProducers(fixture),
+    'remote.log.keep.after.delete.ms': fixture
       .keys('.records')
       .some((key) => key.includes(deletedId)),
-    'metadata.max.retention.ms': metadataStart(stage) === 0,
+    'metadata.max.retention.ms': metadataStart(fixture) === 0,
   }
-  return Object.entries(found).flatMap(([key, isThere]) => (isThere ? [key] : []))
+  return Object.entries(found).flatMap(([key, isRetained]) => (isRetained ? [key] : []))
 }
 
 async function offsetsIn(client: ClusterClient, topic: string): Promise<readonly number[]> {
@@ -109,26 +109,26 @@ async function offsetsIn(client: ClusterClient, topic: string): Promise<readonly
   return offsets
 }
 
-function metadataStart(stage: TieredFixture): number {
+function metadataStart(fixture: TieredFixture): number {
   return present(
-    stage.on.cluster.partsOf(stage.node(1)),
+    fixture.on.cluster.partsOf(fixture.node(1)),
     'a running node',
   ).metadataLog.startOffset()
 }
 
 /** Changes the metadata, which causes a snapshot: the metadata log is truncated only after one. */
-async function causeSnapshot(stage: TieredFixture): Promise<void> {
-  const changes = { 'num.partitions': String(Math.round(stage.on.nowMs())) }
-  await stage.admin.alterConfig({ type: 'cluster', name: '' }, changes)
+async function causeSnapshot(fixture: TieredFixture): Promise<void> {
+  const changes = { 'num.partitions': String(Math.round(fixture.on.nowMs())) }
+  await fixture.admin.alterConfig({ type: 'cluster', name: '' }, changes)
 }
 
 async function topicPartitionOf({ admin }: TieredFixture, topic: string) {
   return { topicId: (await admin.describeTopic(topic)).id, partition: partitionIndex(0) }
 }
 
-async function hasProducers(stage: TieredFixture): Promise<boolean> {
-  const partitions = [await topicPartitionOf(stage, 'ledger')]
-  const outcome = await stage.client
+async function hasProducers(fixture: TieredFixture): Promise<boolean> {
+  const partitions = [await topicPartitionOf(fixture, 'ledger')]
+  const outcome = await fixture.client
     .connection()
     .request(nodeId(1), 'describe-producers', { partitions }, { timeoutMs: 5000 })
   return outcome.ok && outcome.value.partitions[0]?.producers.length === 1
@@ -136,7 +136,7 @@ async function hasProducers(stage: TieredFixture): Promise<boolean> {
 
 /** Writes a batch directly, since the SDK does not send a timestamp of -1. */
 async function write(
-  stage: TieredFixture,
+  fixture: TieredFixture,
   topic: string,
   { key, value, timestampMs }: { key: string; value?: string; timestampMs: number },
 ): Promise<void> {
@@ -145,18 +145,18 @@ async function write(
     baseOffset: offset(0),
     leaderEpoch: epoch(0),
   })
-  const partitions = [{ ...(await topicPartitionOf(stage, topic)), records }]
-  const outcome = await stage.client
+  const partitions = [{ ...(await topicPartitionOf(fixture, topic)), records }]
+  const outcome = await fixture.client
     .connection()
     .request(nodeId(1), 'produce', { acks: 'all', partitions }, { timeoutMs: 5000 })
   expect(outcome.ok && outcome.value.partitions[0]?.error).toBeUndefined()
 }
 
-test.each(cases)('every retention setting holds with $name', async (how) => {
-  const { timestampOf = (nowMs) => nowMs, jump, expired = [] } = how
-  const play = async (stage: TieredFixture): Promise<void> => {
-    const { admin, on } = stage
-    const { machine } = stage.node(1)
+test.each(cases)('every retention setting holds with $name', async (testCase) => {
+  const { timestampOf = (nowMs) => nowMs, jump, expired = [] } = testCase
+  const scenario = async (fixture: TieredFixture): Promise<void> => {
+    const { admin, on } = fixture
+    const { machine } = fixture.node(1)
     const timestampMs = (): number =>
       timestampOf(Math.round(on.cluster.clock.wallMs() + machine.wallSkewMs))
     for (const [name, config] of Object.entries({
@@ -165,24 +165,24 @@ test.each(cases)('every retention setting holds with $name', async (how) => {
       deleted: remote,
     }))
       await admin.createTopic(name, { partitions: 1, config })
-    await stage.send(0, 1, 'deleted')
-    await stage.client
+    await fixture.send(0, 1, 'deleted')
+    await fixture.client
       .producer({ transactionalId: 'till' })
       .transaction(async (transaction) => transaction.send('ledger', { value: 'x' }))
     await admin.groups.resetOffsets('billing', 'latest', { topic: 'ledger' })
     for (const name of Object.keys(topics)) {
       const value = name === 'delete.retention.ms' ? {} : { value: 'old' }
-      await write(stage, name, { key: 'k', ...value, timestampMs: timestampMs() })
+      await write(fixture, name, { key: 'k', ...value, timestampMs: timestampMs() })
     }
-    await write(stage, 'min.compaction.lag.ms', {
+    await write(fixture, 'min.compaction.lag.ms', {
       key: 'k',
       value: 'new',
       timestampMs: timestampMs(),
     })
-    stage.replica(1, 'segment.ms')?.log.checkpointSoon()
-    const lagging = present(stage.replica(1, 'max.compaction.lag.ms'), 'a replica')
+    fixture.replica(1, 'segment.ms')?.log.checkpointSoon()
+    const lagging = present(fixture.replica(1, 'max.compaction.lag.ms'), 'a replica')
     const writeLagging = async (key: string): Promise<void> => {
-      await write(stage, lagging.topicName, { key, value: 'x', timestampMs: timestampMs() })
+      await write(fixture, lagging.topicName, { key, value: 'x', timestampMs: timestampMs() })
       lagging.log.checkpointSoon()
     }
     lagging.log.checkpointSoon()
@@ -203,10 +203,10 @@ test.each(cases)('every retention setting holds with $name', async (how) => {
           'delete.retention.ms',
         ]) {
           const stampMs = jump === undefined ? timestampMs() : -1
-          await write(stage, name, { key: 'other', value: 'x'.repeat(100), timestampMs: stampMs })
-          stage.replica(1, name)?.log.checkpointSoon()
+          await write(fixture, name, { key: 'other', value: 'x'.repeat(100), timestampMs: stampMs })
+          fixture.replica(1, name)?.log.checkpointSoon()
         }
-        await causeSnapshot(stage)
+        await causeSnapshot(fixture)
         await on.sleep(ms / 3)
       }
     }
@@ -223,56 +223,56 @@ test.each(cases)('every retention setting holds with $name', async (how) => {
       'remote.log.keep.after.delete.ms',
       'metadata.max.retention.ms',
     ]
-    expect(await retained(stage, id)).toEqual(all.filter((key) => !expired.includes(key)))
+    expect(await retained(fixture, id)).toEqual(all.filter((key) => !expired.includes(key)))
     await pass(periodMs)
-    expect(await retained(stage, id)).toEqual([])
+    expect(await retained(fixture, id)).toEqual([])
   }
-  await withTieredCluster(1, play, settings)
+  await withTieredCluster(1, scenario, settings)
 })
 
 test('a metadata log that was truncated keeps its new records for the whole period, also after a restart', async () => {
-  const play = async (stage: TieredFixture): Promise<void> => {
+  const scenario = async (fixture: TieredFixture): Promise<void> => {
     const change = async (count: number, pauseMs: number): Promise<void> => {
       for (let step = 0; step < count; step++) {
-        await causeSnapshot(stage)
-        await stage.on.sleep(pauseMs)
+        await causeSnapshot(fixture)
+        await fixture.on.sleep(pauseMs)
       }
     }
     await change(3, 100)
-    stage.restart([1])
+    fixture.restart([1])
     await change(3, 100)
-    expect(metadataStart(stage)).toBe(0)
-    await stage.on.sleep(periodMs)
+    expect(metadataStart(fixture)).toBe(0)
+    await fixture.on.sleep(periodMs)
     await change(4, 100)
-    const start = metadataStart(stage)
+    const start = metadataStart(fixture)
     expect(start).toBeGreaterThan(0)
     await change(4, periodMs / 8)
-    expect(metadataStart(stage)).toBe(start)
+    expect(metadataStart(fixture)).toBe(start)
   }
-  await withTieredCluster(1, play, settings)
+  await withTieredCluster(1, scenario, settings)
 })
 
 test('explain still knows a topic, a broker or the controller whose events were trimmed from the metadata log', async () => {
-  const play = async (stage: TieredFixture): Promise<void> => {
-    for (const name of ['kept', 'deleted']) await stage.admin.createTopic(name, { partitions: 1 })
-    await stage.admin.deleteTopic('deleted')
-    await stage.on.sleep(1000)
+  const scenario = async (fixture: TieredFixture): Promise<void> => {
+    for (const name of ['kept', 'deleted']) await fixture.admin.createTopic(name, { partitions: 1 })
+    await fixture.admin.deleteTopic('deleted')
+    await fixture.on.sleep(1000)
     for (let step = 0; step < 4; step++) {
-      await causeSnapshot(stage)
-      await stage.on.sleep(100)
+      await causeSnapshot(fixture)
+      await fixture.on.sleep(100)
     }
     for (const [type, name] of [
       ['topic', 'kept'],
       ['broker', '1'],
       ['controller', ''],
     ] as const)
-      expect(await stage.admin.explain({ type, name })).toMatchObject([
+      expect(await fixture.admin.explain({ type, name })).toMatchObject([
         { what: expect.stringContaining('earlier events are no longer available') as unknown },
       ])
-    await expect(stage.admin.explain({ type: 'topic', name: 'deleted' })).rejects.toMatchObject({
+    await expect(fixture.admin.explain({ type: 'topic', name: 'deleted' })).rejects.toMatchObject({
       code: 'UNKNOWN_TOPIC_OR_PARTITION',
       message: expect.stringContaining('does not exist, and') as unknown,
     })
   }
-  await withTieredCluster(1, play, { ...settings, 'metadata.max.retention.bytes': '0' })
+  await withTieredCluster(1, scenario, { ...settings, 'metadata.max.retention.bytes': '0' })
 })

@@ -5,27 +5,31 @@
 import { expect, test } from 'vitest'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
-import { onTestCluster, type TestStage } from './start-cluster.ts'
+import { onTestCluster, type TestFixture } from './start-cluster.ts'
 
 const jobs = { name: 'jobs', key: serde.string, value: serde.string }
 const group = { group: 'g', from: 'earliest' } as const
 
 /** Runs `work` with a client and its warnings. The topic has the records a, b and c in one partition. */
 async function withJobs(
-  work: (client: ClusterClient, stage: TestStage, warnings: readonly unknown[]) => Promise<void>,
+  work: (
+    client: ClusterClient,
+    fixture: TestFixture,
+    warnings: readonly unknown[],
+  ) => Promise<void>,
 ) {
-  await onTestCluster(1, async (stage) => {
+  await onTestCluster(1, async (fixture) => {
     const warnings: unknown[] = []
     const telemetry = {
       log: (level: string, _event: string, fields: Readonly<Record<string, unknown>> = {}) => {
         if (level === 'warn') warnings.push(fields['reason'])
       },
     }
-    const client = stage.newClient({}, { telemetry })
+    const client = fixture.newClient({}, { telemetry })
     await client.admin.createTopic('jobs', { partitions: 1 })
     const producer = client.producer()
     for (const value of ['a', 'b', 'c']) await producer.send(jobs, { key: 'k', value })
-    await work(client, stage, warnings)
+    await work(client, fixture, warnings)
     await client.close()
   })
 }
@@ -81,10 +85,10 @@ test('on shutdown, a hanging handler is aborted after the rebalance timeout, and
     expect(nowMs() - startMs).toBeGreaterThanOrEqual(2000)
     const again = new AbortController()
     const seen: string[] = []
-    const anew = consumer.run(jobs, ({ value }) => seen.push(value), { signal: again.signal })
+    const rerun = consumer.run(jobs, ({ value }) => seen.push(value), { signal: again.signal })
     await until(() => seen.length === 3)
     again.abort()
-    await anew
+    await rerun
     expect(seen).toEqual(['a', 'b', 'c'])
   })
 })
@@ -102,7 +106,7 @@ test('a run whose signal is already aborted ends without an error', async () => 
 interface Reader {
   readonly close: () => Promise<void>
 }
-const ways: Readonly<
+const modes: Readonly<
   Record<string, (client: ClusterClient) => readonly [Reader, Promise<unknown>]>
 > = {
   run: (client) => {
@@ -139,12 +143,12 @@ test('a close before the first record ends every consumption mode without an err
     const closes = ['consumer', 'client'].flatMap((closed) =>
       [0, 1, 2, 4, 8].map((afterMs) => ({ closed, afterMs })),
     )
-    for (const [way, begin] of Object.entries(ways))
+    for (const [mode, begin] of Object.entries(modes))
       for (const { closed, afterMs } of closes) {
         const client = newClient()
         const [consumer, reading] = begin(client)
         const ended = reading.catch((cause: unknown) => {
-          failures.push(`${way}, ${closed} closed after ${afterMs} ms: ${String(cause)}`)
+          failures.push(`${mode}, ${closed} closed after ${afterMs} ms: ${String(cause)}`)
         })
         if (afterMs > 0) await sleep(afterMs)
         await (closed === 'client' ? client : consumer).close()
@@ -186,7 +190,7 @@ test('invalid arguments of run are rejected by name before a record is read', as
   await withJobs(async (client) => {
     const consumer = client.consumer(group)
     const never = () => expect.fail('no record should be read')
-    const wrong = [
+    const invalid = [
       [undefined, {}, /run requires a handler function/],
       [never, { fromBeginning: true }, /no option fromBeginning/],
       [never, { concurrency: { by: 'partitions' } }, /concurrency.by is partitions/],
@@ -195,30 +199,30 @@ test('invalid arguments of run are rejected by name before a record is read', as
       [never, { deadLetter: 'jobs' }, /deadLetter is jobs, which this run consumes/],
       [never, { deadLetter: jobs }, /deadLetter is jobs, which this run consumes/],
     ] as const
-    for (const [handler, options, message] of wrong) {
+    for (const [handler, options, message] of invalid) {
       // @ts-expect-error -- untyped JavaScript can make this call
       await expect(consumer.run(jobs, handler, options)).rejects.toThrow(message)
     }
   })
 })
 
-type Use = (client: ClusterClient, stage: TestStage) => Promise<unknown>
+type Use = (client: ClusterClient, fixture: TestFixture) => Promise<unknown>
 
 /** Returns a member of a new group, which starts at the first record. */
-const memberOf = (client: ClusterClient, { nowMs }: TestStage) =>
+const memberOf = (client: ClusterClient, { nowMs }: TestFixture) =>
   client.consumer({ ...group, group: `g${nowMs()}` })
 
 const runningWith =
   (options: object): Use =>
-  async (client, stage) => {
-    await using consumer = memberOf(client, stage)
+  async (client, fixture) => {
+    await using consumer = memberOf(client, fixture)
     await consumer.run(jobs, async () => consumer.close(), options)
   }
 const looping =
-  (way: 'subscribe' | 'batches', options: object): Use =>
-  async (client, stage) => {
-    await using consumer = memberOf(client, stage)
-    const loop: AsyncIterator<unknown> = consumer[way](jobs, options)
+  (mode: 'subscribe' | 'batches', options: object): Use =>
+  async (client, fixture) => {
+    await using consumer = memberOf(client, fixture)
+    const loop: AsyncIterator<unknown> = consumer[mode](jobs, options)
     expect((await loop.next()).done).toBe(false)
     await loop.return?.()
   }
@@ -234,10 +238,10 @@ const resetting =
     const resets = await admin.groups.resetOffsets('g', to as never, { topic: 'jobs', ...options })
     expect(resets).toMatchObject([{ to: expected }])
   }
-const runningOnNothing: Use = async (client, stage) => {
+const runningOnNothing: Use = async (client, fixture) => {
   const consumer = client.consumer(group)
   const ended = consumer.run([], () => undefined)
-  await stage.sleep(100)
+  await fixture.sleep(100)
   await consumer.close()
   await ended
 }
@@ -256,12 +260,12 @@ test.each<[string, Use]>([
   ['resetOffsets has no option reason', resetting({ offset: '1' }, { reason: 'replay' }, 1)],
   ["treats 'LATEST' as 'latest'", resetting('LATEST', {}, 3)],
   ["a negative offset as 'earliest'", resetting({ offset: -97 }, {}, 0)],
-])('an argument that has no effect is ignored, with one warning: %s', async (words, use) => {
-  await withJobs(async (client, stage, warnings) => {
-    await use(client, stage)
-    await stage.sleep(1)
-    await use(client, stage)
-    expect(warnings).toEqual([expect.stringContaining(words)])
+])('an argument that has no effect is ignored, with one warning: %s', async (expected, use) => {
+  await withJobs(async (client, fixture, warnings) => {
+    await use(client, fixture)
+    await fixture.sleep(1)
+    await use(client, fixture)
+    expect(warnings).toEqual([expect.stringContaining(expected)])
   })
 })
 

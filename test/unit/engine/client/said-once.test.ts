@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { errorCodes, isRetriable, outcomeOf, reject } from '../../../../src/core/api/error-code.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
-import { type Between, clientBehind, startCluster, warningsTo } from './start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster, warningsTo } from './start-cluster.ts'
 
 /** For each API, an SDK call that waits for its response. */
 const waits: Readonly<Partial<Record<ApiName, (client: Client) => Promise<unknown>>>> = {
@@ -31,7 +31,7 @@ async function nextOfGroup(client: Client): Promise<unknown> {
 }
 
 /** Codes after which the client retries until the request succeeds. */
-const passing = errorCodes.filter((code) => {
+const transientCodes = errorCodes.filter((code) => {
   const isHandledSpecially = ['CORRUPT_MESSAGE', 'UNKNOWN_TOPIC_OR_PARTITION'].includes(code)
   return isRetriable(code) && outcomeOf(code) === 'refused' && !isHandledSpecially
 })
@@ -45,19 +45,21 @@ test.each(Object.entries(waits))(
     await first.producer().send('t', { value: 'there' })
     await nextOfGroup(first)
     await first.close()
-    for (const code of passing) {
-      const said: string[] = []
+    for (const code of transientCodes) {
+      const warnings: string[] = []
       const logger = warningsTo(({ reason }, event) => {
-        if (event === 'still-waiting') said.push(String(reason))
+        if (event === 'still-waiting') warnings.push(String(reason))
       })
       const untilMs = cluster.nowMs() + 8000
-      const rejecting: Between = async (requestedApi, forward) =>
+      const rejecting: Interceptor = async (requestedApi, forward) =>
         requestedApi === api && cluster.nowMs() < untilMs
           ? reject(code, 'the reason of this test')
           : forward()
-      const client = clientBehind(cluster, rejecting, { logger })
+      const client = interceptedClient(cluster, rejecting, { logger })
       await wait(client)
-      expect(said.filter((reason) => reason.includes('the reason of this test'))).toHaveLength(1)
+      expect(warnings.filter((reason) => reason.includes('the reason of this test'))).toHaveLength(
+        1,
+      )
       await client.close()
     }
   },

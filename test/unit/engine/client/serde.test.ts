@@ -81,8 +81,8 @@ test('a validator checks both serialization and deserialization', () => {
   expect(codeOf(() => json.deserialize(utf8('{"n":"1"}')))).toBe(
     'DESERIALIZATION_FAILED: the validator rejected the value: n is not a number',
   )
-  const wrong: unknown = { n: 'x' }
-  expect(codeOf(() => json.serialize(wrong as { n: number }))).toMatch(/^SERIALIZATION_FAILED/)
+  const invalid: unknown = { n: 'x' }
+  expect(codeOf(() => json.serialize(invalid as { n: number }))).toMatch(/^SERIALIZATION_FAILED/)
 })
 
 test('an asynchronous validator is rejected with the reason', () => {
@@ -112,18 +112,18 @@ test('data in the wrong format is rejected with the reason', () => {
 })
 
 test('the string serde rejects a value that is not a string', () => {
-  const wrong = 5 as unknown as string
-  expect(codeOf(() => serde.string.serialize(wrong))).toBe(
+  const invalid = 5 as unknown as string
+  expect(codeOf(() => serde.string.serialize(invalid))).toBe(
     'SERIALIZATION_FAILED: serde.string requires a string, not a value of type number',
   )
 })
 
 test('an error reports whether it is retriable and whether the operation may have happened', () => {
-  const facts = (error: SluiceError): readonly unknown[] => [error.isRetriable, error.outcome]
-  expect(facts(new SluiceError('NOT_LEADER_OR_FOLLOWER', 'x'))).toEqual([true, 'refused'])
-  expect(facts(new SluiceError('REQUEST_TIMED_OUT', 'x'))).toEqual([true, 'unknown'])
-  expect(facts(new SluiceError('MESSAGE_TOO_LARGE', 'x'))).toEqual([false, 'refused'])
-  expect(facts(new SluiceError('CLOSED', 'x'))).toEqual([false, 'refused'])
+  const classOf = (error: SluiceError): readonly unknown[] => [error.isRetriable, error.outcome]
+  expect(classOf(new SluiceError('NOT_LEADER_OR_FOLLOWER', 'x'))).toEqual([true, 'refused'])
+  expect(classOf(new SluiceError('REQUEST_TIMED_OUT', 'x'))).toEqual([true, 'unknown'])
+  expect(classOf(new SluiceError('MESSAGE_TOO_LARGE', 'x'))).toEqual([false, 'refused'])
+  expect(classOf(new SluiceError('CLOSED', 'x'))).toEqual([false, 'refused'])
 })
 
 test.each([

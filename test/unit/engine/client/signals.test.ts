@@ -37,7 +37,7 @@ const fail = (): never => {
 const retry = { attempts: 99, backoff: { initialMs: 5000, maxMs: 5000 } }
 
 /** Ways to make many operations wait on one signal. The topic has 16 partitions, with 32 keys in the first. */
-const crowds: Readonly<Record<string, (client: Client, signal: AbortSignal) => Promise<unknown>>> =
+const waiters: Readonly<Record<string, (client: Client, signal: AbortSignal) => Promise<unknown>>> =
   {
     'a run with many partitions': async (client, signal) =>
       client.consumer({ group: 'g' }).run('t', () => undefined, { signal }),
@@ -49,7 +49,7 @@ const crowds: Readonly<Record<string, (client: Client, signal: AbortSignal) => P
       client.queue('t', { group: 'g' }).run(fail, { signal, retry, concurrency: 32 }),
   }
 
-test.each(Object.entries(crowds))(
+test.each(Object.entries(waiters))(
   '%s does not trigger the listener leak warning of Node 20',
   async (_, wait) => {
     await using cluster = await startCluster(1)

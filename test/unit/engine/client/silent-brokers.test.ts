@@ -8,7 +8,7 @@ import { startCluster } from './start-cluster.ts'
 const groupIds = ['a', 'b', 'c', 'd']
 
 /** Creates groups on both partitions of `__consumer_offsets`, which two of the three brokers lead. */
-async function makeGroups(client: Client): Promise<void> {
+async function createGroups(client: Client): Promise<void> {
   await client.admin.createTopic('orders', { partitions: 1 })
   for (const group of groupIds)
     await client.admin.groups.resetOffsets(group, 'earliest', { topic: 'orders' })
@@ -17,7 +17,7 @@ async function makeGroups(client: Client): Promise<void> {
 test('the list of groups is complete again as soon as a dead broker is fenced', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
-  await makeGroups(client)
+  await createGroups(client)
   await cluster.kill(await cluster.leaderOf('__consumer_offsets'))
   const groups = await client.admin.groups.list()
   expect(groups.map(({ groupId }) => groupId)).toEqual(groupIds)
@@ -27,7 +27,7 @@ test('the list of groups is complete again as soon as a dead broker is fenced', 
 test('with onSilentBroker, a listing returns the groups of the other brokers and reports the unreachable one', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
-  await makeGroups(client)
+  await createGroups(client)
   const dead = await cluster.leaderOf('__consumer_offsets')
   await cluster.kill(dead)
   const silent: SilentBroker[] = []

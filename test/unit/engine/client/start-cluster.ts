@@ -9,7 +9,7 @@ import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
-import { type Stage } from './cluster.ts'
+import { type ClusterFixture } from './cluster.ts'
 
 /** Starts a cluster that detects a dead broker quickly, and whose offsets topic has two partitions. */
 export async function startCluster(
@@ -25,15 +25,15 @@ export async function startCluster(
 }
 
 /** The subset of `ClusterFixture` that works from outside the cluster. `onTestCluster` passes it to a test. */
-export type TestStage = Omit<Stage, 'cluster'> & {
-  readonly cluster: Pick<Stage['cluster'], 'nodes' | 'stop' | 'start'> &
+export type TestFixture = Omit<ClusterFixture, 'cluster'> & {
+  readonly cluster: Pick<ClusterFixture['cluster'], 'nodes' | 'stop' | 'start'> &
     Pick<ReturnType<TestCluster['parts']>, 'clientPorts'>
 }
 
 /** Runs a test that was written for a `ClusterFixture` on a testkit cluster. */
 export async function onTestCluster(
   brokers: number,
-  work: (stage: TestStage) => Promise<void>,
+  work: (fixture: TestFixture) => Promise<void>,
   options: Omit<TestClusterOptions, 'brokers'> = {},
 ): Promise<void> {
   const settings = { 'group.consumer.session.timeout.ms': 6000, ...options.settings }
@@ -57,7 +57,7 @@ export async function onTestCluster(
         { bootstrap, ...given },
       ),
     sleep: async (ms) => test.advance(ms),
-    until: async (isSo) => test.waitUntil(isSo),
+    until: async (condition) => test.waitUntil(condition),
     nowMs: () => test.nowMs(),
     leaderOf: async (_client, topic, partition) => {
       const leader = await test.leaderOf(topic, partition)
@@ -70,16 +70,16 @@ export async function onTestCluster(
 }
 
 /** Intercepts a request to a broker and returns its response. `forward` sends the request to the broker. */
-export type Between = (
+export type Interceptor = (
   api: ApiName,
   forward: () => Promise<Outcome<unknown>>,
   request: unknown,
 ) => Promise<Outcome<unknown>>
 
 /** Returns a client whose requests pass through `interceptor`, which may reject them or drop their responses. */
-export function clientBehind(
+export function interceptedClient(
   cluster: TestCluster,
-  between: Between,
+  interceptor: Interceptor,
   options: SdkClientOptions = {},
 ): Client {
   const parts = cluster.parts()
@@ -87,26 +87,26 @@ export function clientBehind(
   const { transport, ...ports } = parts.clientPorts()
   return new Client(
     { bootstrap, ...options },
-    { ...ports, transport: transportBehind(transport, between) },
+    { ...ports, transport: interceptedTransport(transport, interceptor) },
   )
 }
 
 /** Returns a transport whose requests pass through `interceptor`. */
-export function transportBehind<T extends Pick<Transport, 'connect'>>(
+export function interceptedTransport<T extends Pick<Transport, 'connect'>>(
   transport: T,
-  between: Between,
+  interceptor: Interceptor,
 ): T {
   const connect: Transport['connect'] = (to) => {
     const channel = transport.connect(to)
     const request = async (...[api, body, how]: Parameters<Channel['request']>) =>
-      between(api, async () => channel.request(api, body, how), body)
+      interceptor(api, async () => channel.request(api, body, how), body)
     return { ...channel, request: request as Channel['request'] }
   }
   return { ...transport, connect }
 }
 
 /** Returns a client logger that passes warnings to `warn` and ignores all other levels. */
-export function warningsTo(hear: Logger['warn']): Logger {
+export function warningsTo(warn: Logger['warn']): Logger {
   const ignore = (): void => undefined
-  return { debug: ignore, info: ignore, warn: hear, error: ignore }
+  return { debug: ignore, info: ignore, warn, error: ignore }
 }

@@ -8,7 +8,7 @@ import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
 import { type QueueRunOptions } from '../../../../src/engine/client/queue/queue-options.ts'
-import { clientBehind, startCluster } from './start-cluster.ts'
+import { interceptedClient, startCluster } from './start-cluster.ts'
 
 const recordCount = 60
 
@@ -16,7 +16,7 @@ const recordCount = 60
 type Work = (record: { readonly partition: number }) => Promise<void>
 
 /** The consumption modes. Each function settles when its consumption ends. */
-const ways: Readonly<
+const modes: Readonly<
   Record<
     string,
     (
@@ -63,7 +63,7 @@ const stops: Readonly<
     string,
     {
       readonly stop: (consumer: GroupConsumer, signal: AbortController, client: Client) => void
-      readonly goesOn?: (consumer: GroupConsumer) => void
+      readonly resume?: (consumer: GroupConsumer) => void
     }
   >
 > = {
@@ -86,7 +86,7 @@ const stops: Readonly<
     stop: (consumer) => {
       consumer.pause()
     },
-    goesOn: (consumer) => {
+    resume: (consumer) => {
       consumer.resume()
     },
   },
@@ -95,7 +95,7 @@ const stops: Readonly<
       const partitions = consumer.assignment()
       consumer.pause(partitions.length > 0 ? partitions : undefined)
     },
-    goesOn: (consumer) => {
+    resume: (consumer) => {
       consumer.resume()
     },
   },
@@ -108,12 +108,12 @@ const stops: Readonly<
 const moments: Readonly<Record<string, number>> = { 'at once': 0, 'while it works': 3 }
 
 /** The requests with which a member initializes its partitions: topic metadata, committed offsets and start offsets. */
-const lookUps: readonly ApiName[] = ['metadata', 'fetch-offsets', 'list-offsets']
+const lookupApis: readonly ApiName[] = ['metadata', 'fetch-offsets', 'list-offsets']
 
 /** Returns a client that calls `stop` while the first response to `api` is in flight. */
 function clientThatStops(cluster: TestCluster, api: string, stop: () => void): Client {
   let isStopped = false
-  return clientBehind(cluster, async (requestedApi, forward) => {
+  return interceptedClient(cluster, async (requestedApi, forward) => {
     const response = await forward()
     if (requestedApi !== api || isStopped) return response
     isStopped = true
@@ -138,29 +138,29 @@ async function startWithRecords(partitions = 1): Promise<TestCluster> {
   return cluster
 }
 
-test.each(Object.keys(ways))('%s: no handler starts after a stop', async (way) => {
+test.each(Object.keys(modes))('%s: no handler starts after a stop', async (mode) => {
   await using cluster = await startWithRecords()
   let groupCount = 0
-  for (const [name, { stop, goesOn }] of Object.entries(stops))
-    for (const [moment, begunCount] of Object.entries(moments)) {
+  for (const [name, { stop, resume }] of Object.entries(stops))
+    for (const [moment, startedCount] of Object.entries(moments)) {
       await using client = cluster.client()
       const consumer = client.consumer({ group: `g${groupCount++}`, from: 'earliest' })
       const signal = new AbortController()
       let count = 0
       const work: Work = async () => {
         count += 1
-        if (count === begunCount) stop(consumer, signal, client)
+        if (count === startedCount) stop(consumer, signal, client)
         await cluster.advance(5)
       }
-      const reading = ways[way]?.({ consumer, client }, work, signal.signal)
+      const reading = modes[mode]?.({ consumer, client }, work, signal.signal)
       const ended = reading?.catch(() => undefined)
-      if (begunCount === 0) stop(consumer, signal, client)
-      else await cluster.waitUntil(() => count >= begunCount)
-      const atStopCount = begunCount
+      if (startedCount === 0) stop(consumer, signal, client)
+      else await cluster.waitUntil(() => count >= startedCount)
+      const atStopCount = startedCount
       await cluster.advance(3000)
       expect([name, moment, count]).toEqual([name, moment, atStopCount])
-      if (goesOn !== undefined) {
-        goesOn(consumer)
+      if (resume !== undefined) {
+        resume(consumer)
         await cluster.waitUntil(() => count > atStopCount)
       }
       signal.abort()
@@ -169,34 +169,39 @@ test.each(Object.keys(ways))('%s: no handler starts after a stop', async (way) =
     }
 })
 
-test.each(Object.keys(ways))('%s: no handler starts after a stop during a lookup', async (way) => {
-  await using cluster = await startWithRecords()
-  // Each case has a separate group, so that all of them share one wait.
-  const cases = Object.entries(stops).flatMap(([name, { stop, goesOn }]) =>
-    lookUps.map(async (api) => {
-      const state = { isStopped: false, count: 0 }
-      const signal = new AbortController()
-      await using client: Client = clientThatStops(cluster, api, () => {
-        state.isStopped = true
-        stop(consumer, signal, client)
-      })
-      const consumer = client.consumer({ group: `${name} ${api}`, from: 'earliest' })
-      const work: Work = async () => {
-        state.count += 1
-        await cluster.advance(5)
-      }
-      const ended = ways[way]?.({ consumer, client }, work, signal.signal).catch(() => undefined)
-      await cluster.waitUntil(() => state.isStopped)
-      await cluster.advance(3000)
-      expect([name, api, state.count]).toEqual([name, api, 0])
-      goesOn?.(consumer)
-      await cluster.waitUntil(() => goesOn === undefined || state.count > 0)
-      signal.abort()
-      await ended
-    }),
-  )
-  await Promise.all(cases)
-})
+test.each(Object.keys(modes))(
+  '%s: no handler starts after a stop during a lookup',
+  async (mode) => {
+    await using cluster = await startWithRecords()
+    // Each case has a separate group, so that all of them share one wait.
+    const cases = Object.entries(stops).flatMap(([name, { stop, resume }]) =>
+      lookupApis.map(async (api) => {
+        const state = { isStopped: false, count: 0 }
+        const signal = new AbortController()
+        await using client: Client = clientThatStops(cluster, api, () => {
+          state.isStopped = true
+          stop(consumer, signal, client)
+        })
+        const consumer = client.consumer({ group: `${name} ${api}`, from: 'earliest' })
+        const work: Work = async () => {
+          state.count += 1
+          await cluster.advance(5)
+        }
+        const ended = modes[mode]?.({ consumer, client }, work, signal.signal).catch(
+          () => undefined,
+        )
+        await cluster.waitUntil(() => state.isStopped)
+        await cluster.advance(3000)
+        expect([name, api, state.count]).toEqual([name, api, 0])
+        resume?.(consumer)
+        await cluster.waitUntil(() => resume === undefined || state.count > 0)
+        signal.abort()
+        await ended
+      }),
+    )
+    await Promise.all(cases)
+  },
+)
 
 test.each(Object.entries(stops))(
   'a batch that is still filling is not delivered after a stop: %s',
@@ -223,24 +228,24 @@ test.each(Object.entries(stops))(
   },
 )
 
-test.each(Object.keys(ways))(
+test.each(Object.keys(modes))(
   '%s: no handler starts on a partition that another member owns',
-  async (way) => {
+  async (mode) => {
     await using cluster = await startWithRecords(2)
     await using client = cluster.client()
     const signal = new AbortController()
     const group = { group: 'g', from: 'earliest' } as const
     const [consumer, other] = [client.consumer(group), client.consumer(group)]
-    const begun: number[] = []
+    const started: number[] = []
     const late: number[] = []
     const work: Work = async ({ partition }) => {
-      begun.push(partition)
+      started.push(partition)
       if (other.assignment().some((topicPartition) => topicPartition.partition === partition))
         late.push(partition)
       await cluster.advance(1000)
     }
-    const first = ways[way]?.({ consumer, client }, work, signal.signal).catch(() => undefined)
-    await cluster.waitUntil(() => begun.length > 0)
+    const first = modes[mode]?.({ consumer, client }, work, signal.signal).catch(() => undefined)
+    await cluster.waitUntil(() => started.length > 0)
     const second = other.run('t', () => undefined, { signal: signal.signal })
     await cluster.waitUntil(() => other.assignment().length > 0)
     await cluster.advance(10_000)
@@ -261,10 +266,10 @@ test.each<[string, QueueRunOptions]>([
     'a queue whose attempts fail',
     { retry: { attempts: 99, backoff: { initialMs: 20, maxMs: 20 } } },
   ],
-])('%s: no handler starts after a stop', async (way, options) => {
+])('%s: no handler starts after a stop', async (mode, options) => {
   await using cluster = await startWithRecords()
   for (const name of ['signal', 'close', 'close-of-client'])
-    for (const [moment, begunCount] of Object.entries(queueMoments)) {
+    for (const [moment, startedCount] of Object.entries(queueMoments)) {
       await using client = clientThatStops(cluster, moment, () => {
         stop()
       })
@@ -276,14 +281,14 @@ test.each<[string, QueueRunOptions]>([
       }
       let count = 0
       const work: Work = async () => {
-        if (++count === begunCount) stop()
+        if (++count === startedCount) stop()
         await cluster.advance(5)
-        if (way.endsWith('fail')) throw new Error('not yet')
+        if (mode.endsWith('fail')) throw new Error('not yet')
       }
       const running = queue.run(work, { ...options, signal: signal.signal })
       if (moment === 'at once') stop()
       await running
       await cluster.advance(3000)
-      expect([name, moment, count]).toEqual([name, moment, begunCount])
+      expect([name, moment, count]).toEqual([name, moment, startedCount])
     }
 })

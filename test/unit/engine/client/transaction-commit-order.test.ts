@@ -2,19 +2,19 @@
 import { expect, test } from 'vitest'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { type Between, clientBehind, startCluster } from './start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster } from './start-cluster.ts'
 
-type Forward = Parameters<Between>[1]
+type Forward = Parameters<Interceptor>[1]
 
 /**
  * Creates a group at offset 3 of both partitions. Its member has rewound the first partition to offset 1, without
  * committing.
  */
-async function afterSeekBack(between: Between) {
+async function afterSeekBack(interceptor: Interceptor) {
   const cluster = await startCluster(1)
-  let isStaged = false
-  const client = clientBehind(cluster, async (api, forward, request) =>
-    isStaged ? between(api, forward, request) : forward(),
+  let isScripted = false
+  const client = interceptedClient(cluster, async (api, forward, request) =>
+    isScripted ? interceptor(api, forward, request) : forward(),
   )
   await client.admin.createTopic('t', { partitions: 2 })
   const records = [0, 0, 0, 1, 1, 1].map((partition) => ({ partition, value: 'v' }))
@@ -31,16 +31,16 @@ async function afterSeekBack(between: Between) {
   }
   await consumer.commit()
   await seek(0, 1)
-  isStaged = true
-  const handedOver: { readonly done: () => void }[] = []
+  isScripted = true
+  const delivered: { readonly done: () => void }[] = []
   return {
-    handedOver,
+    delivered,
     consumer,
     seek,
     /** Commits the rest of the first partition in a transaction. */
     transact: async (): Promise<void> => {
       for await (const batch of consumer.batches('t')) {
-        handedOver.push(...batch)
+        delivered.push(...batch)
         await client.producer({ transactionalId: 'x' }).transaction(async (transaction) => {
           transaction.commitOffsets(consumer)
           await transaction.send('t', { partition: 1, value: 'copy' })
@@ -66,46 +66,46 @@ function isPlainCommit(api: string, request: unknown): boolean {
 // Found by seed 179828510852265 of the `transactions` scenario: the responses to a commit were lost, and it was resent
 // after two transactions.
 test('a commit attempt that arrives after a transaction does not undo it', async () => {
-  const tries: Forward[] = []
-  await using stage = await afterSeekBack(async (api, forward, request) => {
+  const attempts: Forward[] = []
+  await using fixture = await afterSeekBack(async (api, forward, request) => {
     if (!isPlainCommit(api, request)) return forward()
-    if (tries.push(forward) === 1)
+    if (attempts.push(forward) === 1)
       throw new TransportFault('disconnected', 'it is still on its way')
     return forward()
   })
-  await stage.consumer.commit()
-  await stage.transact()
-  await tries[0]?.()
-  expect(await stage.committed()).toEqual([3, 3])
+  await fixture.consumer.commit()
+  await fixture.transact()
+  await attempts[0]?.()
+  expect(await fixture.committed()).toEqual([3, 3])
 })
 
 test('a transaction sends its offsets only after a retried commit has completed', async () => {
   const order: string[] = []
-  await using stage = await afterSeekBack(async (api, forward, request) => {
+  await using fixture = await afterSeekBack(async (api, forward, request) => {
     if (api !== 'commit-offsets') return forward()
     const kind = isPlainCommit(api, request) ? 'plain' : 'transaction'
     if (order.push(kind) < 5 && kind === 'plain') throw new TransportFault('timeout', 'it is lost')
     return forward()
   })
-  await Promise.all([stage.consumer.commit(), stage.transact()])
+  await Promise.all([fixture.consumer.commit(), fixture.transact()])
   expect(order.at(-1)).toBe('transaction') // a new coordinator would not know the commit sequence numbers
-  expect(await stage.committed()).toEqual([3, 3])
+  expect(await fixture.committed()).toEqual([3, 3])
 })
 
 test('a commit that starts while a transaction ends does not undo it', async () => {
   let ending = async (): Promise<void> => Promise.resolve()
-  await using stage = await afterSeekBack(async (api, forward) => {
+  await using fixture = await afterSeekBack(async (api, forward) => {
     const outcome = await forward()
     if (api === 'end-transaction') await ending()
     return outcome
   })
   ending = async () => {
     let offset: number | undefined
-    while (offset !== 3) [offset] = await stage.committed() // until the marker is written
-    stage.handedOver[0]?.done() // makes offset 2 of the first partition due for commit, along with the seek
-    await stage.seek(1, 0)
-    await stage.consumer.commit()
+    while (offset !== 3) [offset] = await fixture.committed() // until the marker is written
+    fixture.delivered[0]?.done() // makes offset 2 of the first partition due for commit, along with the seek
+    await fixture.seek(1, 0)
+    await fixture.consumer.commit()
   }
-  await stage.transact()
-  expect(await stage.committed()).toEqual([3, 0])
+  await fixture.transact()
+  expect(await fixture.committed()).toEqual([3, 0])
 })

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
-import { onCluster, type Stage } from './cluster.ts'
+import { onCluster, type ClusterFixture } from './cluster.ts'
 
 /** A transaction that commits offsets and writes to two topics completes in 16 steps, and an aborted one in fewer. */
 const stepCount = 16
@@ -19,7 +19,9 @@ function stepsOf({ node }: ClusterNode): number {
 }
 
 /** Returns a function that kills a broker after the given number of further steps. The broker restarts after 3 s. */
-function killing({ cluster }: Stage): (broker: ClusterNode, stepsLeft: number) => void {
+function brokerKiller({
+  cluster,
+}: ClusterFixture): (broker: ClusterNode, stepsLeft: number) => void {
   let next: { readonly broker: ClusterNode; readonly at: number } | undefined
   cluster.scheduler.afterEachEvent(() => {
     if (next === undefined || stepsOf(next.broker) < next.at) return
@@ -38,8 +40,8 @@ function killing({ cluster }: Stage): (broker: ClusterNode, stepsLeft: number) =
 test('a transaction completes, at whichever step its coordinator dies', async () => {
   await onCluster(
     3,
-    async (stage) => {
-      const { cluster, newClient, leaderOf, sleep, until } = stage
+    async (fixture) => {
+      const { cluster, newClient, leaderOf, sleep, until } = fixture
       const client = newClient()
       for (const name of ['orders', 'debits', 'credits'])
         await client.admin.createTopic(name, { partitions: 1 })
@@ -51,19 +53,19 @@ test('a transaction completes, at whichever step its coordinator dies', async ()
       await client.producer().sendMany('orders', orders)
       const producer = client.producer({ transactionalId: 'transfers' })
       await producer.transaction(async (tx) => tx.send('debits', { value: 'before' }))
-      const kill = killing(stage)
-      const tried = new Set<string>()
+      const kill = brokerKiller(fixture)
+      const attempted = new Set<string>()
       const consumer = client.consumer({ group: 'billing', from: 'earliest' })
       for await (const batch of consumer.batches(text('orders'), { recordCountMax: 1 })) {
         const { value } = present([...batch][0], 'an order')
-        const isFirstTry = !tried.has(value)
-        const isAborted = isFirstTry && value.endsWith('late')
-        tried.add(value)
+        const isFirstAttempt = !attempted.has(value)
+        const isAborted = isFirstAttempt && value.endsWith('late')
+        attempted.add(value)
         await until(() =>
           cluster.nodes.every(({ node }) => node?.status().broker?.state === 'running'),
         )
         const coordinator = await leaderOf(client, '__transaction_state', 0)
-        if (isFirstTry) kill(coordinator, 1 + Number.parseInt(value))
+        if (isFirstAttempt) kill(coordinator, 1 + Number.parseInt(value))
         const paying = producer.transaction(async (tx) => {
           tx.commitOffsets(consumer)
           for (const topic of ['debits', 'credits']) await tx.send(topic, { value })

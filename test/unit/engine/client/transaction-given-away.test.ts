@@ -5,9 +5,9 @@
 import { expect, test } from 'vitest'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { type Between, clientBehind, startCluster } from './start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster } from './start-cluster.ts'
 
-type Forward = Parameters<Between>[1]
+type Forward = Parameters<Interceptor>[1]
 
 /**
  * Creates a member that has received one record each from the topics `kept` and `given`. Records of the topics in
@@ -16,16 +16,16 @@ type Forward = Parameters<Between>[1]
  */
 async function memberOfBoth(done: readonly string[]) {
   const cluster = await startCluster(1)
-  let firstTry: ((forward: Forward) => ReturnType<Forward>) | undefined
+  let firstAttempt: ((forward: Forward) => ReturnType<Forward>) | undefined
   /** The number of partitions in each attempt to commit a transaction's offsets. */
-  const tries: number[] = []
-  const client = clientBehind(cluster, async (api, forward, request) => {
+  const attempts: number[] = []
+  const client = interceptedClient(cluster, async (api, forward, request) => {
     if (api !== 'commit-offsets') return forward()
     const { transaction, partitions } = request as CommitOffsetsRequest
-    const isFirst = transaction !== undefined && tries.push(partitions.length) === 1
-    return isFirst && firstTry !== undefined ? firstTry(forward) : forward()
+    const isFirst = transaction !== undefined && attempts.push(partitions.length) === 1
+    return isFirst && firstAttempt !== undefined ? firstAttempt(forward) : forward()
   })
-  const others = clientBehind(cluster, async (_api, forward) => forward())
+  const others = interceptedClient(cluster, async (_api, forward) => forward())
   for (const topic of ['kept', 'given', 'copies'])
     await others.admin.createTopic(topic, { partitions: 1 })
   for (const topic of ['kept', 'given']) await others.producer().send(topic, { value: 'v' })
@@ -39,21 +39,24 @@ async function memberOfBoth(done: readonly string[]) {
   const producer = client.producer({ transactionalId: 'x' })
   const other = others.consumer(options)
   return {
-    tries,
+    attempts,
     consumer,
     /**
      * Commits the member's offsets in a transaction, with a copied record if `isWriting`. `interceptor` gets the first
      * offset commit attempt.
      */
-    transact: async (between: typeof firstTry, { isWriting = true } = {}): Promise<void> => {
-      firstTry = between
+    transact: async (
+      interceptor: typeof firstAttempt,
+      { isWriting = true } = {},
+    ): Promise<void> => {
+      firstAttempt = interceptor
       await producer.transaction(async (transaction) => {
         transaction.commitOffsets(consumer)
         if (isWriting) await transaction.send('copies', { value: 'copy' })
       })
     },
     /** The second member takes over `given`, and commits offset 2 there. */
-    giveAway: async (): Promise<void> => {
+    reassign: async (): Promise<void> => {
       await others.producer().send('given', { value: 'v' })
       for await (const record of other.subscribe('given')) {
         record.done()
@@ -62,14 +65,14 @@ async function memberOfBoth(done: readonly string[]) {
       await other.commit()
     },
     /** The member releases both partitions, but stays in the group. */
-    giveBothUp: async (): Promise<void> => {
+    revokeBoth: async (): Promise<void> => {
       await others.producer().send('copies', { value: 'v' })
       for await (const record of consumer.subscribe('copies')) {
         record.done()
         break
       }
     },
-    getBack: async (): Promise<void> => {
+    reassignBack: async (): Promise<void> => {
       await other.close()
       await cluster.waitUntil(() => consumer.assignment().length === 2)
     },
@@ -87,47 +90,47 @@ async function memberOfBoth(done: readonly string[]) {
 }
 
 test('a transaction commits at once without a revoked partition from which it has no record', async () => {
-  await using stage = await memberOfBoth(['given'])
-  await stage.transact(async (forward) => {
-    await stage.giveAway()
+  await using fixture = await memberOfBoth(['given'])
+  await fixture.transact(async (forward) => {
+    await fixture.reassign()
     return forward()
   })
-  expect(stage.tries).toEqual([2, 1])
-  expect(await stage.committed()).toEqual({ kept: 1, given: 2 })
+  expect(fixture.attempts).toEqual([2, 1])
+  expect(await fixture.committed()).toEqual({ kept: 1, given: 2 })
 })
 
 // Found by seed 179829117899847 of the `transactions` scenario: the offsets were retried until the partition came back,
 // and were then accepted.
 test('a transaction does not rewind a partition that was revoked and then assigned again', async () => {
-  await using stage = await memberOfBoth(['given'])
-  await stage.transact(async (forward) => {
-    await stage.giveAway()
-    await stage.getBack()
+  await using fixture = await memberOfBoth(['given'])
+  await fixture.transact(async (forward) => {
+    await fixture.reassign()
+    await fixture.reassignBack()
     return forward()
   })
-  expect(await stage.committed()).toEqual({ kept: 1, given: 2 })
+  expect(await fixture.committed()).toEqual({ kept: 1, given: 2 })
 })
 
 test('a transaction aborts when a partition with its records was revoked, even if it was assigned again', async () => {
-  await using stage = await memberOfBoth([])
-  const ended = stage.transact(async (forward) => {
-    await stage.giveAway()
-    await stage.getBack()
+  await using fixture = await memberOfBoth([])
+  const ended = fixture.transact(async (forward) => {
+    await fixture.reassign()
+    await fixture.reassignBack()
     return forward()
   })
   await expect(ended).rejects.toMatchObject({ code: 'UNKNOWN_MEMBER_ID' })
-  expect(await stage.committed()).toEqual({ kept: 0, given: 2 })
+  expect(await fixture.committed()).toEqual({ kept: 0, given: 2 })
 })
 
 test('a closing consumer waits for the transaction that commits its records', async () => {
-  await using stage = await memberOfBoth(['given'])
+  await using fixture = await memberOfBoth(['given'])
   let closed: Promise<void> | undefined
-  await stage.transact(async (forward) => {
-    closed = stage.consumer.close()
+  await fixture.transact(async (forward) => {
+    closed = fixture.consumer.close()
     return forward()
   })
   await closed
-  expect(await stage.committed()).toEqual({ kept: 1, given: 1 })
+  expect(await fixture.committed()).toEqual({ kept: 1, given: 1 })
 })
 
 // If the transaction stayed open, the next owner would wait for stable offsets until the transaction timed out.
@@ -136,15 +139,15 @@ test.for([
   ['was accepted but its response lost', true],
 ] as const)(
   'a transaction whose partitions were all revoked is still ended, when its first attempt %s',
-  async ([, isTaken]) => {
-    await using stage = await memberOfBoth(['kept', 'given'])
-    const between = async (forward: Forward) => {
-      if (isTaken) await forward()
-      await stage.giveBothUp()
-      if (isTaken) throw new TransportFault('disconnected', 'the response is lost')
+  async ([, isAccepted]) => {
+    await using fixture = await memberOfBoth(['kept', 'given'])
+    const interceptor = async (forward: Forward) => {
+      if (isAccepted) await forward()
+      await fixture.revokeBoth()
+      if (isAccepted) throw new TransportFault('disconnected', 'the response is lost')
       return forward()
     }
-    await stage.transact(between, { isWriting: false })
-    expect(await stage.state()).toMatch(/-commit$/)
+    await fixture.transact(interceptor, { isWriting: false })
+    expect(await fixture.state()).toMatch(/-commit$/)
   },
 )

@@ -11,13 +11,13 @@ import { serde } from '../../../../src/engine/client/serde.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Transport } from '../../../../src/engine/ports/transport.ts'
 import { wrapRequests } from '../../../../src/sim/wrap-requests.ts'
-import { onTestCluster, type TestStage } from './start-cluster.ts'
+import { onTestCluster, type TestFixture } from './start-cluster.ts'
 import { valuesOf } from './values-of.ts'
 
 const transactionalId = 'transfers'
 
 /** Wraps a transport. `change` returns a rejection to replace the broker's response, or undefined to keep it. */
-function onTheWayBack(
+function interceptResponses(
   transport: Transport,
   change: (api: ApiName) => Rejection | undefined,
 ): Transport {
@@ -127,35 +127,35 @@ test('a leader whose log is truncated during a read returns no aborted records',
 
 test('a coordinator failover right after a transaction does not affect the next one', async () => {
   const settings = { 'transaction.state.log.num.partitions': '1' }
-  const onThree = async (work: (stage: TestStage, client: ClusterClient) => Promise<void>) =>
+  const onThree = async (work: (fixture: TestFixture, client: ClusterClient) => Promise<void>) =>
     onTestCluster(
       3,
-      async (stage) => {
-        await using client = stage.newClient()
+      async (fixture) => {
+        await using client = fixture.newClient()
         await client.admin.createTopic('debits', { partitions: 1, replicationFactor: 3 })
-        await work(stage, client)
+        await work(fixture, client)
       },
       { settings },
     )
   const options = { transactionalId, transactionTimeoutMs: 3000 }
-  const loseCoordinator = async ({ cluster, leaderOf }: TestStage, client: ClusterClient) => {
+  const loseCoordinator = async ({ cluster, leaderOf }: TestFixture, client: ClusterClient) => {
     cluster.stop(await leaderOf(client, '__transaction_state', 0), 'kill')
   }
-  await onThree(async (stage, client) => {
+  await onThree(async (fixture, client) => {
     const producer = client.producer(options)
     await producer.transaction(async (transaction) => transaction.send('debits', { value: '1' }))
     await producer.transaction(async (transaction) => {
       await transaction.send('debits', { value: '2' })
-      await loseCoordinator(stage, client)
+      await loseCoordinator(fixture, client)
     })
     expect(await valuesOf(client, 'debits')).toEqual(['1', '2'])
   })
   // The next transaction has not started, so its producer may stay idle for longer than the transaction timeout.
-  await onThree(async (stage, client) => {
+  await onThree(async (fixture, client) => {
     const producer = client.producer(options)
     await producer.transaction(async (transaction) => transaction.send('debits', { value: '1' }))
-    await loseCoordinator(stage, client)
-    await stage.sleep(20_000)
+    await loseCoordinator(fixture, client)
+    await fixture.sleep(20_000)
     await producer.transaction(async (transaction) => transaction.send('debits', { value: '2' }))
     expect(await valuesOf(client, 'debits')).toEqual(['1', '2'])
   })
@@ -182,13 +182,13 @@ test('a send after the end of a transaction does not join the next one', async (
 
 test('a commit whose responses are all lost fails with an unknown outcome', async () => {
   await onTestCluster(3, async ({ cluster, newClient }) => {
-    const deaf = onTheWayBack(cluster.clientPorts().transport, (api) => {
+    const lossy = interceptResponses(cluster.clientPorts().transport, (api) => {
       if (api === 'end-transaction') throw new TransportFault('timeout', 'the response is lost')
       return undefined
     })
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
-    const producer = newClient({}, { transport: deaf }).producer({
+    const producer = newClient({}, { transport: lossy }).producer({
       transactionalId,
       transactionTimeoutMs: 2000,
     })
@@ -208,13 +208,13 @@ test('a producer learns why its transaction was aborted: a timeout, an operator 
     const producer = client.producer({ transactionalId, transactionTimeoutMs: 2000 })
     const expectRejection = async (
       meanwhile: () => Promise<unknown>,
-      why: string,
+      reason: string,
     ): Promise<void> => {
       const committing = producer.transaction(async (transaction) => {
         await transaction.send('debits', { value: 'lost' })
         await meanwhile()
       })
-      const message = expect.stringContaining(why) as unknown
+      const message = expect.stringContaining(reason) as unknown
       const rejection = { code: 'PRODUCER_FENCED', outcome: 'refused', message }
       await expect(committing).rejects.toMatchObject(rejection)
     }
@@ -288,7 +288,7 @@ test('consume-transform-produce processes each record exactly once despite abort
 test('records of a transaction that could not start are redelivered', async () => {
   await onTestCluster(3, async ({ cluster, newClient }) => {
     const { transport } = cluster.clientPorts()
-    let isAway = true
+    let isLoading = true
     const rejecting: Transport = {
       probe: async (...to) => transport.probe(...to),
       connect: (to) => {
@@ -297,7 +297,7 @@ test('records of a transaction that could not start are redelivered', async () =
           peer: () => channel.peer(),
           close: async () => channel.close(),
           request: async (api, request, options) =>
-            isAway && api === 'init-producer-id'
+            isLoading && api === 'init-producer-id'
               ? reject('COORDINATOR_LOAD_IN_PROGRESS', 'ask again')
               : channel.request(api, request, options),
         }
@@ -319,9 +319,9 @@ test('records of a transaction that could not start are redelivered', async () =
         transaction.commitOffsets(consumer)
         for (const { value } of batch) await transaction.send('invoices', { value })
       })
-      if (isAway) await expect(copying).rejects.toMatchObject({ message: 'ask again' })
+      if (isLoading) await expect(copying).rejects.toMatchObject({ message: 'ask again' })
       else await copying
-      isAway = false
+      isLoading = false
       if (batch.nextOffset === numbers.length) break
     }
     expect(await valuesOf(client, 'invoices')).toEqual(numbers)
@@ -333,7 +333,7 @@ test('a transaction fails after its partitions were lost, even if only a backgro
   await onTestCluster(1, async ({ cluster, newClient, until }) => {
     // A new member commits its start offset.
     let wasRejected = false
-    const transport = onTheWayBack(cluster.clientPorts().transport, (api) => {
+    const transport = interceptResponses(cluster.clientPorts().transport, (api) => {
       if (wasRejected || api !== 'commit-offsets') return undefined
       wasRejected = true
       return reject('UNKNOWN_MEMBER_ID', 'join again')

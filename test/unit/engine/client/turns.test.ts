@@ -14,7 +14,7 @@ const recordCount = 100
 const computeMs = 20
 
 /** Each consumption mode, calling a synchronous function for every record. */
-const ways: Readonly<Record<string, (client: Client, compute: () => void) => Promise<void>>> = {
+const modes: Readonly<Record<string, (client: Client, compute: () => void) => Promise<void>>> = {
   'run by partition': async (client, compute) => {
     await client.consumer({ group: 'g', from: 'earliest' }).run('t', compute)
   },
@@ -67,7 +67,7 @@ function timedClient(cluster: TestCluster) {
   return { client, compute, longestMs: () => longestMs }
 }
 
-test.each(Object.entries(ways))('%s lets timers run between records', async (_, read) => {
+test.each(Object.entries(modes))('%s lets timers run between records', async (_, read) => {
   await using cluster = await startCluster(1)
   const producer = cluster.client().producer()
   await cluster.client().admin.createTopic('t', { partitions: 1 })
@@ -133,7 +133,7 @@ test.each<[string, string, { put: Rows['put'] }]>([
 
 test.each(['run', 'subscribe', 'batches'] as const)(
   '%s switches to another topic while records of the first are buffered, and back again',
-  async (way) => {
+  async (mode) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
     for (const name of ['t', 'other']) {
@@ -154,8 +154,8 @@ test.each(['run', 'subscribe', 'batches'] as const)(
         seen.push(`${of} ${offset}`)
         stop.abort()
       }
-      if (way === 'run') await consumer.run(name, take, { signal: stop.signal })
-      else if (way === 'subscribe')
+      if (mode === 'run') await consumer.run(name, take, { signal: stop.signal })
+      else if (mode === 'subscribe')
         for await (const record of consumer.subscribe(name)) {
           take(record)
           record.done()

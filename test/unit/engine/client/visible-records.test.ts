@@ -69,7 +69,7 @@ test('arbitrary bytes in keys, values and headers round-trip', async () => {
     name: fc.string({ unit: 'grapheme' }),
     value: fc.option(bytes, { nil: undefined }),
   })
-  const wanted = fc.sample(
+  const expected = fc.sample(
     fc.record({
       key: fc.option(bytes, { nil: undefined }),
       value: fc.option(bytes, { nil: undefined }),
@@ -78,11 +78,11 @@ test('arbitrary bytes in keys, values and headers round-trip', async () => {
     { numRuns: 500, seed: 7 },
   )
   const producer = client.producer()
-  await Promise.all(wanted.map(async (record) => producer.send('t', record)))
+  await Promise.all(expected.map(async (record) => producer.send('t', record)))
   const seen: unknown[] = []
   for await (const { key, value, headers } of client.consumer({ from: 0 }).subscribe('t')) {
     seen.push({ key, value, headers })
-    if (seen.length === wanted.length) break
+    if (seen.length === expected.length) break
   }
-  expect(seen).toEqual(wanted)
+  expect(seen).toEqual(expected)
 })

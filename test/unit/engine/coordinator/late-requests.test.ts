@@ -6,7 +6,7 @@ import { offsetsTopic, transactionsTopic } from '../../../../src/core/api/intern
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
-import { clientBehind, startCluster } from '../client/start-cluster.ts'
+import { interceptedClient, startCluster } from '../client/start-cluster.ts'
 
 test.each([
   { what: 'a seek backwards', late: 3, later: [1] },
@@ -15,7 +15,7 @@ test.each([
 ])('after a coordinator failover, a late commit does not undo $what', async ({ late, later }) => {
   await using cluster = await startCluster(1)
   const commits: CommitOffsetsRequest[] = []
-  await using client = clientBehind(cluster, async (api, ask, request) => {
+  await using client = interceptedClient(cluster, async (api, ask, request) => {
     if (api === 'commit-offsets') commits.push(request as CommitOffsetsRequest)
     return ask()
   })

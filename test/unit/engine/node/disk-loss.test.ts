@@ -6,13 +6,13 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { formatLost, recoverOnBest } from '../../../../src/sim/recovery/operator.ts'
-import { onCluster, type Stage } from '../client/cluster.ts'
+import { onCluster, type ClusterFixture } from '../client/cluster.ts'
 
 class Outage {
   readonly client: ClusterClient
-  readonly stage: Stage
+  readonly stage: ClusterFixture
 
-  constructor(stage: Stage) {
+  constructor(stage: ClusterFixture) {
     this.stage = stage
     this.client = stage.newClient({ connectTimeoutMs: 60_000 })
   }

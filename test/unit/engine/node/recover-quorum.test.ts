@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { recoverQuorum, type SurvivingLog } from '../../../../src/engine/node/recover-quorum.ts'
 import { type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
-import { onCluster, type Stage } from '../client/cluster.ts'
+import { onCluster, type ClusterFixture } from '../client/cluster.ts'
 
 /** Recovers the quorum from the disk of a stopped node. */
 async function recover(
@@ -23,7 +23,7 @@ async function recover(
   return found
 }
 
-function rolesIn(stage: Stage): {
+function rolesIn(stage: ClusterFixture): {
   readonly brokers: readonly ClusterNode[]
   readonly controllers: readonly ClusterNode[]
 } {
@@ -32,7 +32,7 @@ function rolesIn(stage: Stage): {
   return { controllers, brokers: nodes.filter((node) => !controllers.includes(node)) }
 }
 
-async function valuesOf(stage: Stage, topic: string): Promise<readonly string[]> {
+async function valuesOf(stage: ClusterFixture, topic: string): Promise<readonly string[]> {
   const client = stage.newClient({ connectTimeoutMs: 60_000 })
   const values: string[] = []
   for await (const { value } of client

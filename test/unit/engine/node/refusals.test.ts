@@ -5,7 +5,7 @@ import { type ErrorCode, reject } from '../../../../src/core/api/error-code.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
-import { type Between, transportBehind } from '../client/start-cluster.ts'
+import { type Interceptor, interceptedTransport } from '../client/start-cluster.ts'
 
 const peerReason = 'the other node has its reasons'
 const codes: readonly ErrorCode[] = [
@@ -61,7 +61,7 @@ test.each(
 )('$name: repeated rejections with $code are logged', async ({ api, code, begin, isEach }) => {
   let now: (() => number) | undefined
   let rejectedAtMs: number | undefined
-  const intercept: Between = async (requested, forward, request) => {
+  const intercept: Interceptor = async (requested, forward, request) => {
     if (requested !== api || now === undefined) return forward()
     const { positions = [] } = request as { readonly positions?: readonly object[] }
     if (isEach && positions.length === 0) return forward()
@@ -99,7 +99,7 @@ test.each(
       await client.close({ timeoutMs: 0 }).catch(() => undefined)
     },
     { 'transaction.state.log.num.partitions': '1', 'broker.session.timeout.ms': '9000' },
-    (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, intercept) }),
+    (_, __, ports) => ({ ...ports, transport: interceptedTransport(ports.transport, intercept) }),
   )
 })
 
@@ -123,7 +123,7 @@ test.each(quorumErrors)(
   'a voter that is rejected with %s logs at most one warning',
   async (code, expected) => {
     let isRejecting = false
-    const intercept: Between = async (api, forward) => {
+    const intercept: Interceptor = async (api, forward) => {
       if (!isRejecting || api !== 'vote') return forward()
       if (code === 'rejected') throw new TransportFault(code, peerReason)
       return { ok: true, value: { error: code, leader: { epoch: 0 }, isGranted: false } }
@@ -151,7 +151,7 @@ test.each(quorumErrors)(
         )
       },
       {},
-      (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, intercept) }),
+      (_, __, ports) => ({ ...ports, transport: interceptedTransport(ports.transport, intercept) }),
     )
   },
 )

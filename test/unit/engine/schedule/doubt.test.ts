@@ -5,13 +5,13 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type Admin } from '../../../../src/engine/client/admin.ts'
-import { onCluster, type Stage } from '../client/cluster.ts'
+import { onCluster, type ClusterFixture } from '../client/cluster.ts'
 
 const jobs = { type: 'topic', name: 'jobs' } as const
 const inDoubtReason = expect.stringContaining('an earlier try may have arrived') as unknown
 const unknown = { code: 'UNKNOWN_OUTCOME', outcome: 'unknown', isRetriable: false }
 
-interface InDoubtFixture extends Stage {
+interface InDoubtFixture extends ClusterFixture {
   readonly admin: Admin
   readonly ids: readonly [string, string]
 }
@@ -25,7 +25,7 @@ async function afterLostResponse(
     'scheduled.topic.num.partitions': '1',
     'scheduled.topic.replication.factor': '1',
   }
-  const run = async (fixture: Stage): Promise<void> => {
+  const run = async (fixture: ClusterFixture): Promise<void> => {
     const { cluster, sleep } = fixture
     await using client = fixture.newClient()
     const { admin } = client

@@ -5,7 +5,7 @@
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type Producer } from '../../../../src/engine/client/producer.ts'
-import { onCluster, type Stage } from '../client/cluster.ts'
+import { onCluster, type ClusterFixture } from '../client/cluster.ts'
 
 /** A record as the consumer received it. */
 export interface Arrival {
@@ -16,7 +16,7 @@ export interface Arrival {
   readonly atMs: number
 }
 
-export interface ScheduleFixture extends Stage {
+export interface ScheduleFixture extends ClusterFixture {
   readonly client: ClusterClient
   readonly producer: Producer
   readonly arrivals: readonly Arrival[]
@@ -37,7 +37,7 @@ export async function onSchedule(
     'transaction.state.log.num.partitions': '1',
     ...settings,
   }
-  const run = async (fixture: Stage): Promise<void> => {
+  const run = async (fixture: ClusterFixture): Promise<void> => {
     const { cluster } = fixture
     const client = fixture.newClient()
     await client.admin.createTopic('jobs', { partitions: 2 })

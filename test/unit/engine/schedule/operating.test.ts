@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { onCluster } from '../client/cluster.ts'
-import { clientBehind, startCluster } from '../client/start-cluster.ts'
+import { interceptedClient, startCluster } from '../client/start-cluster.ts'
 import { onSchedule } from './on-schedule.ts'
 
 const hourMs = 3_600_000
@@ -60,7 +60,7 @@ test('an index that lost one write but kept a later one is rebuilt', async () =>
 test('a cancellation whose response was lost reports an unknown outcome', async () => {
   await using cluster = await startCluster(1)
   let lossCount = 1
-  await using client = clientBehind(cluster, async (api, ask) => {
+  await using client = interceptedClient(cluster, async (api, ask) => {
     const response = await ask()
     if (api === 'change-scheduled' && lossCount-- > 0)
       throw new TransportFault('disconnected', 'lost')

@@ -13,7 +13,7 @@ const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
  * Closes a directory while write number `afterCount` fails, and reopens it. Returns false if the close needed fewer
  * writes.
  */
-async function closesWithout(code: 'no-space' | 'io', afterCount: number): Promise<boolean> {
+async function closeWithFault(code: 'no-space' | 'io', afterCount: number): Promise<boolean> {
   const world = new StorageFixture({ seed: afterCount, host })
   return world.scheduler.run(async () => {
     await world.format()
@@ -36,7 +36,7 @@ async function closesWithout(code: 'no-space' | 'io', afterCount: number): Promi
 for (const code of ['no-space', 'io'] as const)
   test(`a directory closes and can be reopened, whichever of its final writes fails with ${code}`, async () => {
     let writeCount = 0
-    while (await closesWithout(code, writeCount)) writeCount += 1
+    while (await closeWithFault(code, writeCount)) writeCount += 1
     expect(writeCount).toBeGreaterThan(3)
   })
 

@@ -30,7 +30,7 @@ async function inWorld(
 }
 
 /** Returns the state of a promise after at most `ms` of virtual time. */
-async function within(
+async function stateAfter(
   world: StorageFixture,
   work: Promise<unknown>,
   ms = 10_000,
@@ -63,7 +63,7 @@ test('the log end offset advances immediately for appends during a flush mode ch
     }
     for (const mode of ['interval', 'ack', 'interval'] as const) {
       append()
-      const changed = within(world, log.configure(sizeOnlyPolicy(mode, 65_536)))
+      const changed = stateAfter(world, log.configure(sizeOnlyPolicy(mode, 65_536)))
       for (let count = 0; count < 40; count++) {
         const end = log.endOffset()
         append()
@@ -90,7 +90,9 @@ test('appends during a flush mode change stay ordered before a later truncation'
     const changed = log.configure(sizeOnlyPolicy('interval', 65_536))
     const appended = [appendTo(log, 'b'), appendTo(log, 'c')]
     const truncation = log.truncateTo(offset(6))
-    expect(await within(world, Promise.all([changed, ...appended, truncation]))).toBe('resolved')
+    expect(await stateAfter(world, Promise.all([changed, ...appended, truncation]))).toBe(
+      'resolved',
+    )
     expect(log.endOffset()).toBe(6)
     await appendTo(log, 'd', { epoch: 2 })
     await directory.close()
@@ -118,9 +120,9 @@ for (const [name, act] of [
         await fill(log, 3000)
         const held = appendTo(log, 'x', { bytes: 300 })
         const acted = act(log)
-        expect(await within(world, Promise.all([held, acted]))).toBe('resolved')
-        expect(await within(world, appendTo(other, 'o'))).toBe('resolved')
-        expect(await within(world, directory.close())).toBe('resolved')
+        expect(await stateAfter(world, Promise.all([held, acted]))).toBe('resolved')
+        expect(await stateAfter(world, appendTo(other, 'o'))).toBe('resolved')
+        expect(await stateAfter(world, directory.close())).toBe('resolved')
       },
       { checkpointBytes: 1e9, uncheckpointedBytesMax: 3000 },
     )
@@ -141,9 +143,9 @@ test('an append too large for the journal does not block a second truncation', a
         const large = appendTo(log, 'large', { bytes: 30 * 1024, epoch: 2 })
         await Promise.all([large, log.truncateTo(offset(3))])
       })
-      expect(await within(world, Promise.all(truncations))).toBe('resolved')
+      expect(await stateAfter(world, Promise.all(truncations))).toBe('resolved')
       for (const log of logs) expect(log.endOffset()).toBe(3)
-      expect(await within(world, directory.close())).toBe('resolved')
+      expect(await stateAfter(world, directory.close())).toBe('resolved')
     },
     { checkpointBytes: 1e9, uncheckpointedBytesMax: 1e9 },
   )
@@ -153,9 +155,9 @@ test('advancing the log start to an offset that is truncated meanwhile is reject
   await inWorld(5, async (world) => {
     const log = await createLog(await world.open(), 1)
     for (let count = 0; count < 20; count++) await appendTo(log, 'a', { bytes: 200 })
-    const cutting = log.truncateTo(offset(10))
+    const truncating = log.truncateTo(offset(10))
     await expect(log.startAt(offset(15))).rejects.toMatchObject({ code: 'closed' })
-    await cutting
+    await truncating
     expect([log.startOffset(), log.endOffset()]).toEqual([0, 10])
     await log.startAt(offset(10))
     expect(await appendTo(log, 'b')).toBe(11)

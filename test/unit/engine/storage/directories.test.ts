@@ -44,8 +44,8 @@ test('open rejects a directory that is unformatted, foreign or in another format
   const world = new StorageFixture({ seed: 2, host })
   await world.scheduler.run(async () => {
     const { ports } = world.machine.start()
-    const open = async (path: string, who = owner): Promise<LogDirectory> =>
-      LogDirectory.open({ ports, path, ...who, settings: smallStorage })
+    const open = async (path: string, identity = owner): Promise<LogDirectory> =>
+      LogDirectory.open({ ports, path, ...identity, settings: smallStorage })
     await expect(open('/none')).rejects.toMatchObject({ code: 'not-found' })
     await LogDirectory.format({ ...ports, ...owner, path: '/a' })
     const other = { ...owner, clusterId: clusterId('D'.repeat(22)) }
@@ -247,10 +247,10 @@ test('a free space query that fails temporarily is retried', async () => {
   await world.scheduler.run(async () => {
     const { disk } = world.machine
     await world.format()
-    let isSilent = false
+    let isFailing = false
     const directory = await world.open(world.settings, ({ files, stores }) => {
       const space: typeof files.space = async (path) => {
-        if (isSilent) throw new StorageFault('io', `statfs of ${path}`)
+        if (isFailing) throw new StorageFault('io', `statfs of ${path}`)
         return files.space(path)
       }
       return { stores, files: { ...files, space } }
@@ -259,12 +259,12 @@ test('a free space query that fails temporarily is retried', async () => {
     disk.capacityBytes = disk.usedBytes() + 39 * 1024 * 1024
     await world.sleep(2000)
     expect(directory.state()).toBe('low')
-    isSilent = true
+    isFailing = true
     await world.sleep(2000)
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
     await expect(appendTo(log, 'lost')).rejects.toMatchObject({ code: 'no-space' })
     await world.sleep(3000)
-    isSilent = false
+    isFailing = false
     disk.capacityBytes = Infinity
     await world.sleep(3000)
     expect(directory.state()).toBe('online')

@@ -36,9 +36,9 @@ for (const [how, bytes] of [
       await world.format()
       const directory = await world.open()
       const log = await createLog(directory, 0)
-      const whole = await appendGapped(log, bytes)
+      const expected = await appendGapped(log, bytes)
       const check = async (reopened: PartitionLog): Promise<void> => {
-        expect(concatBytes(await readAll(reopened))).toEqual(whole)
+        expect(concatBytes(await readAll(reopened))).toEqual(expected)
         expect(reopened.endOffset()).toBe(91)
         const { slices } = await reopened.read({ from: offset(40), bytesMax: 1 })
         expect(slices).toEqual([createBatch({ base: 90, tag: '90 ', bytes, epoch: 2 })])

@@ -71,10 +71,10 @@ test('a promotion of a future log succeeds after one failure, and later appends 
 })
 
 /** Restarts a node that crashed during a log move, while a write to one directory fails. */
-async function startsWithout(
+async function restartWithFault(
   path: string,
   afterCount: number,
-  isHandedOver: boolean,
+  isPromoted: boolean,
 ): Promise<void> {
   const world = new StorageFixture({ seed: afterCount, host })
   await world.scheduler.run(async () => {
@@ -87,13 +87,13 @@ async function startsWithout(
     await appendTo(log, 'moved')
     const futureLog = await directories.createFutureLog(log, present(to, 'b'))
     await futureLog.append(createBatch({ base: 0, tag: 'moved' }))
-    if (isHandedOver) await directories.promoteFutureLog(log, present(to, 'b'))
+    if (isPromoted) await directories.promoteFutureLog(log, present(to, 'b'))
     else await from?.setRole(present(from.copies()[0], 'the log'), 'leaving')
     world.kill()
     const fault = { on: 'write', code: 'io', afterCount, pathPrefix: path } as const
     world.machine.disk.faults.inject(fault)
     const after = await openBoth(world)
-    const home = isHandedOver ? '/b' : '/a'
+    const home = isPromoted ? '/b' : '/a'
     const found = after.find(topicOf(0), partition)
     // Only `/b` knows whether the future log was promoted.
     const isOpen = after.unopened.every((each) => each.path !== home && each.path !== '/b')
@@ -110,11 +110,11 @@ async function startsWithout(
   })
 }
 
-for (const isHandedOver of [true, false])
+for (const isPromoted of [true, false])
   for (const path of paths)
-    test(`a node starts with ${path} failing after a move whose future log was ${isHandedOver ? '' : 'not '}promoted`, async () => {
+    test(`a node starts with ${path} failing after a move whose future log was ${isPromoted ? '' : 'not '}promoted`, async () => {
       for (let afterCount = 0; afterCount < 15; afterCount++)
-        await startsWithout(path, afterCount, isHandedOver)
+        await restartWithFault(path, afterCount, isPromoted)
     })
 
 test('an unclean log that one startup did not report is reported by the startup that serves it', async () => {
@@ -204,7 +204,7 @@ const policy = sizeOnlyPolicy('ack', 64 * 1024)
  * A partition left a broker while the failed directory `/a` kept its log, and then came back to `/b`. Returns what the
  * next startup finds: the log's directory, its end offset, and the reasons why it is unclean.
  */
-async function comesBack(of: {
+async function recoverDuplicate(of: {
   readonly countBefore: number
   readonly countAfter: number
   readonly isKnown: boolean
@@ -244,16 +244,23 @@ async function comesBack(of: {
 
 test('the log of a returning replica wins over the stale one that a failed directory kept', async () => {
   const [countBefore, countAfter] = [3, 2]
-  expect(await comesBack({ countBefore, countAfter, isKnown: true })).toEqual([['/b', 2]])
-  const unsure = await comesBack({ countBefore, countAfter, isKnown: false })
+  expect(await recoverDuplicate({ countBefore, countAfter, isKnown: true })).toEqual([['/b', 2]])
+  const unsure = await recoverDuplicate({ countBefore, countAfter, isKnown: false })
   expect(unsure).toEqual([['/b', 2, 'interval']])
 })
 
 test('the log with the newest records wins, even if the stale one had moved more often', async () => {
-  const found = await comesBack({ countBefore: 3, countAfter: 2, isKnown: false, moveCount: 2 })
+  const found = await recoverDuplicate({
+    countBefore: 3,
+    countAfter: 2,
+    isKnown: false,
+    moveCount: 2,
+  })
   expect(found).toEqual([['/b', 2, 'interval']])
 })
 
 test('an empty duplicate does not make the other log of its partition unclean', async () => {
-  expect(await comesBack({ countBefore: 0, countAfter: 2, isKnown: false })).toEqual([['/b', 2]])
+  expect(await recoverDuplicate({ countBefore: 0, countAfter: 2, isKnown: false })).toEqual([
+    ['/b', 2],
+  ])
 })

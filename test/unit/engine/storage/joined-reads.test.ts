@@ -24,18 +24,22 @@ const logCount = 40
  */
 class WatchedReads {
   readonly lengths: number[] = []
-  bad = Infinity
+  badPosition = Infinity
   #badPath: string | undefined
 
-  over(files: FileStore): FileStore {
+  wrap(files: FileStore): FileStore {
     return {
       ...files,
       open: async (path, how) => {
         const file = await files.open(path, how)
         const read = async (position: number, length: number): Promise<Uint8Array> => {
-          const isOfRecords = path.endsWith('.segment') && length > 100
-          if (isOfRecords) this.lengths.push(length)
-          if (isOfRecords && position <= this.bad && this.bad < position + length) {
+          const isRecordRead = path.endsWith('.segment') && length > 100
+          if (isRecordRead) this.lengths.push(length)
+          if (
+            isRecordRead &&
+            position <= this.badPosition &&
+            this.badPosition < position + length
+          ) {
             this.#badPath ??= path
             if (path === this.#badPath) throw new StorageFault('io', 'a bad sector')
           }
@@ -65,7 +69,7 @@ async function withNeighbours(
     const reads = new WatchedReads()
     const directory = await world.open(undefined, (disk) => ({
       ...disk,
-      files: reads.over(disk.files),
+      files: reads.wrap(disk.files),
     }))
     const logs: PartitionLog[] = []
     for (let index = 0; index < logCount; index++) logs.push(await createLog(directory, index))
@@ -95,7 +99,7 @@ test('pending reads of adjacent logs are merged', async () => {
 
 test('in a merged read, only the log with the unreadable bytes fails', async () => {
   await withNeighbours(async (logs, reads) => {
-    reads.bad = 64 + 1.5 * batchOf(0).length
+    reads.badPosition = 64 + 1.5 * batchOf(0).length
     const found = await Promise.allSettled(logs.map(readFrom))
     const lost = found.flatMap(({ status }, index) => (status === 'rejected' ? [index] : []))
     expect(lost).toHaveLength(1)

@@ -19,12 +19,12 @@ class HeldReads {
   count = 0
   readonly #notifier = new Notifier()
 
-  letGo(): void {
+  release(): void {
     this.isHolding = false
     this.#notifier.notify()
   }
 
-  over(files: FileStore): FileStore {
+  wrap(files: FileStore): FileStore {
     return {
       ...files,
       open: async (path, how) => {
@@ -58,7 +58,7 @@ test('an in-flight read returns its records even if retention deletes their file
     const held = new HeldReads()
     const directory = await world.open(undefined, (disk) => ({
       ...disk,
-      files: held.over(disk.files),
+      files: held.wrap(disk.files),
     }))
     const log = await createLog(directory, 0, 'ack', 8192)
     const batches = Array.from({ length: 12 }, (_, base) =>
@@ -72,7 +72,7 @@ test('an in-flight read returns its records even if retention deletes their file
     while (held.count === 0) await world.sleep(1)
     await log.startAt(log.endOffset())
     while (segmentPaths().some((path) => before.includes(path))) await world.sleep(1)
-    held.letGo()
+    held.release()
     expect(concatBytes((await read).slices)).toEqual(batches[0])
     const after = async (): Promise<unknown> => log.read({ from: offset(0), bytesMax: 1 })
     await expect(after()).rejects.toMatchObject({ code: 'not-found' })

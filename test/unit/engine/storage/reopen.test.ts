@@ -156,11 +156,11 @@ test('an open reports a log as unclean if its sync failed during the previous op
     await expect(world.open()).rejects.toMatchObject({ code: 'io' })
     world.kill()
     const again = await world.open()
-    const [vouchedFor] = again.logs().map((each): number => each.durableOffset())
+    const [durableOffset] = again.logs().map((each): number => each.durableOffset())
     expect(again.report.uncleanLogs).toHaveLength(1)
     world.powerOff()
     const left = (await world.open()).logs().map((each): number => each.endOffset())
-    expect(left).toEqual([vouchedFor])
+    expect(left).toEqual([durableOffset])
   })
 })
 
@@ -222,7 +222,7 @@ test('a log whose creation failed on a full disk does not exist once space retur
       const directory = await world.open()
       await appendTo(await createLog(directory, 0), 'a record')
       world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount })
-      const isMade = await createLog(directory, 1).then(
+      const isCreated = await createLog(directory, 1).then(
         () => true,
         () => false,
       )
@@ -230,7 +230,7 @@ test('a log whose creation failed on a full disk does not exist once space retur
       await world.sleep(5000)
       expect(directory.state()).toBe('online')
       const known = directory.copies().map(({ state }) => state.topicId)
-      expect(known).toEqual(isMade ? [topicOf(0), topicOf(1)] : [topicOf(0)])
+      expect(known).toEqual(isCreated ? [topicOf(0), topicOf(1)] : [topicOf(0)])
       await directory.close()
     })
   }

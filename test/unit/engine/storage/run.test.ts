@@ -10,11 +10,11 @@ test('any flipped bit in a run fails the header or body check, and never throws'
   ])
   const original = describeRun([bytes])
   for (let bit = 0; bit < bytes.length * 8; bit++) {
-    const rotten = bytes.slice()
+    const corrupted = bytes.slice()
     const at = bit >> 3
-    rotten[at] = (rotten[at] ?? 0) ^ (1 << (bit & 7))
+    corrupted[at] = (corrupted[at] ?? 0) ^ (1 << (bit & 7))
     const isSame =
-      describeRun([rotten])?.headersCrc === original?.headersCrc && bodiesAreValid(rotten)
+      describeRun([corrupted])?.headersCrc === original?.headersCrc && bodiesAreValid(corrupted)
     expect(isSame, `bit ${bit}`).toBe(false)
   }
 })

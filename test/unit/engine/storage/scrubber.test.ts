@@ -82,9 +82,9 @@ test('without corruption, a pass reads everything once, spread over the period',
     await world.sleep(intervalMs / 2)
     const half = directory.scrubCursor()?.bytes ?? 0
     await world.sleep(intervalMs / 2)
-    const whole = 2 * batchCount * 5000
-    expect(half).toBeGreaterThan(whole / 4)
-    expect(half).toBeLessThan((whole * 3) / 4)
+    const totalBytes = 2 * batchCount * 5000
+    expect(half).toBeGreaterThan(totalBytes / 4)
+    expect(half).toBeLessThan((totalBytes * 3) / 4)
     await world.sleep(intervalMs)
     const reads = world.machine.disk.faults.count('read') - before
     expect(reads).toBeGreaterThan(3)

@@ -12,10 +12,10 @@ const mib = 1024 * 1024
  * Deletes 48 MiB that lie in one file. Returns the time taken to free them, and the most bytes freed in one
  * millisecond.
  */
-async function dropped(
+async function measureRemoval(
   world: StorageFixture,
   isAwaited: boolean,
-): Promise<{ readonly lastMs: number; readonly greatestBytes: number }> {
+): Promise<{ readonly elapsedMs: number; readonly stepBytesMax: number }> {
   const { disk } = world.machine
   const directory = await world.open({
     ...world.settings,
@@ -25,27 +25,27 @@ async function dropped(
   await new Writer(log).append(48, mib)
   const startedAtMs = world.clock.nowMs()
   await log.startAt(log.endOffset())
-  let greatestBytes = 0
+  let stepBytesMax = 0
   for (let used = disk.usedBytes(); used > mib; used = disk.usedBytes()) {
     await world.sleep(1)
-    greatestBytes = Math.max(greatestBytes, used - disk.usedBytes())
+    stepBytesMax = Math.max(stepBytesMax, used - disk.usedBytes())
   }
-  const lastMs = world.clock.nowMs() - startedAtMs
+  const elapsedMs = world.clock.nowMs() - startedAtMs
   await directory.close()
-  return { lastMs, greatestBytes }
+  return { elapsedMs, stepBytesMax }
 }
 
 test('space is freed at 20 MB per second, in small steps', async () => {
   await withFixture('paced', async (world) => {
-    const { lastMs, greatestBytes } = await dropped(world, false)
-    expect(greatestBytes).toBeLessThan(17 * mib)
-    expect(lastMs).toBeGreaterThan(1500)
-    expect(lastMs).toBeLessThan(3000)
+    const { elapsedMs, stepBytesMax } = await measureRemoval(world, false)
+    expect(stepBytesMax).toBeLessThan(17 * mib)
+    expect(elapsedMs).toBeGreaterThan(1500)
+    expect(elapsedMs).toBeLessThan(3000)
   })
 })
 
 test('space is freed at once while producers wait for it', async () => {
   await withFixture('awaited', async (world) => {
-    expect((await dropped(world, true)).lastMs).toBeLessThan(100)
+    expect((await measureRemoval(world, true)).elapsedMs).toBeLessThan(100)
   })
 })

@@ -27,7 +27,7 @@ class TornGroup {
   isTorn = false
   readonly #owned = new Set<string>()
 
-  over(files: Ports['files']): Ports['files'] {
+  wrap(files: Ports['files']): Ports['files'] {
     return {
       ...files,
       open: async (path, how) => {
@@ -67,7 +67,7 @@ test('a segment file that only the journal refers to is not a stray', async () =
       const torn = new TornGroup()
       const directory = await world.open(undefined, ({ files, stores }) => ({
         stores,
-        files: torn.over(files),
+        files: torn.wrap(files),
       }))
       await new Writer(await createLog(directory, 1, 'ack', 1e9)).append(4, 3 * kib) // the shared file is ready
       await world.sleep(500)

@@ -14,7 +14,7 @@ import {
 } from '../../../../src/engine/ports/key-value-store.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type StreamsOptions } from '../../../../src/engine/streams/streams-options.ts'
-import { startCluster, transportBehind } from '../client/start-cluster.ts'
+import { startCluster, interceptedTransport } from '../client/start-cluster.ts'
 
 const events = topic('events', { key: serde.string, value: serde.nullable(serde.string) })
 const onDisk = { stateDir: '/state' }
@@ -135,7 +135,7 @@ test.each([
     const { clientPorts, cluster: brokers } = cluster.parts()
     const ports = clientPorts()
     let [isStalled, passedHourCount, listOffsetsCount] = [false, 0, 0]
-    const transport = transportBehind(ports.transport, async (api, ask) => {
+    const transport = interceptedTransport(ports.transport, async (api, ask) => {
       if (api === 'list-offsets') listOffsetsCount += 1
       const response = await ask()
       if (api === 'fetch' && isStalled)

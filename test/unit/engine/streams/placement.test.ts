@@ -8,7 +8,7 @@ import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type ClientPorts } from '../../../../src/engine/client/cluster-view.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { onCluster } from '../client/cluster.ts'
-import { type Between, clientBehind, startCluster } from '../client/start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster } from '../client/start-cluster.ts'
 import { trackCounts, createTopics, wordCount, writeLines } from './word-count.ts'
 
 const options = { applicationId: 'words' }
@@ -128,17 +128,17 @@ test('processes form a consumer group with an older process until all of them ha
 })
 
 /** Responds like a broker that does not support the streams protocol. */
-const oldBrokerInterceptor: Between = async (api, send) =>
+const oldBrokerInterceptor: Interceptor = async (api, send) =>
   api === 'streams-group-heartbeat'
     ? reject('UNSUPPORTED_VERSION', 'the broker does not support this API')
     : send()
 
 test('with older brokers, the processes form a consumer group', async () => {
   await using cluster = await startCluster(1)
-  await using client = clientBehind(cluster, oldBrokerInterceptor)
+  await using client = interceptedClient(cluster, oldBrokerInterceptor)
   await createTopics(client)
   const newest = trackCounts(client)
-  const apps = [client, clientBehind(cluster, oldBrokerInterceptor)].map(
+  const apps = [client, interceptedClient(cluster, oldBrokerInterceptor)].map(
     (one) => new StreamsApp(one, wordCount(), options),
   )
   for (const app of apps) await app.start()

@@ -8,13 +8,13 @@ import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-bu
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
-import { clientBehind, startCluster } from '../client/start-cluster.ts'
+import { interceptedClient, startCluster } from '../client/start-cluster.ts'
 
 const texts = (name: string) => topic(name, { key: serde.string, value: serde.string })
 
 test('all missing ACLs are reported in one error', async () => {
   await using cluster = await startCluster(1)
-  await using client = clientBehind(cluster, async (api, send, request) => {
+  await using client = interceptedClient(cluster, async (api, send, request) => {
     if (api !== 'check-rights') return send()
     const results = (request as CheckRightsRequest).rights.map(({ operation, name }) => ({
       error: { code: 'TOPIC_AUTHORIZATION_FAILED', message: `${operation} ${name}` },

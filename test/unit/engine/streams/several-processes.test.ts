@@ -8,7 +8,7 @@ import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
-import { type Between, clientBehind, startCluster } from '../client/start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster } from '../client/start-cluster.ts'
 import { counts, trackCounts, createTopics, wordCount, writeLines } from './word-count.ts'
 
 test('with standby replicas, the tasks of a killed process fail over in about a second', async () => {
@@ -122,7 +122,7 @@ test('a process that is fenced while writing changelog records writes no more of
     changed.notify()
   }
   let lateCount = 0
-  const faultyClient = clientBehind(cluster, async (api, send) => {
+  const faultyClient = interceptedClient(cluster, async (api, send) => {
     if (api === 'produce' && phase === 'before') {
       enter('writing')
       await changed.until(() => phase !== 'writing')
@@ -163,7 +163,7 @@ test('a partitioned process retries no write until the coordinator confirms its 
   let phase: 'before' | 'cut off' | 'back' = 'before'
   const changed = new Notifier()
   const sent = { before: 0, 'cut off': 0, back: 0 }
-  const faultyClient = clientBehind(cluster, async (api, send) => {
+  const faultyClient = interceptedClient(cluster, async (api, send) => {
     if (api === 'produce') {
       sent[phase] += 1
       if (phase === 'before') phase = 'cut off'
@@ -196,7 +196,7 @@ test.each(['breaks', 'is silent for a session'] as const)(
     let isBroken = false
     const changed = new Notifier()
     const sentIn = new Set<string>()
-    const faultyClient = clientBehind(cluster, async (api, send) => {
+    const faultyClient = interceptedClient(cluster, async (api, send) => {
       if (api === 'produce') sentIn.add(phase)
       if (api === 'init-producer-id' && phase === 'before') {
         phase = 'cut off'
@@ -234,7 +234,7 @@ test('a process that is stopping after an error sends nothing once it is fenced'
   let phase: 'before' | 'waiting' | 'failed' | 'given up' | 'back' = 'before'
   const changed = new Notifier()
   let sentCount = 0
-  const faultyClient = clientBehind(cluster, async (api, send) => {
+  const faultyClient = interceptedClient(cluster, async (api, send) => {
     if (api === 'produce') sentCount += 1
     if (api === 'init-producer-id') {
       if (phase === 'before') phase = 'waiting'
@@ -277,7 +277,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     await client.admin.createTopic('sales', { partitions: 1 })
     let phase: 'before' | 'standing still' | 'half back' | 'back' = 'before'
     const changed = new Notifier()
-    const faultyClient = clientBehind(cluster, async (api, send) => {
+    const faultyClient = interceptedClient(cluster, async (api, send) => {
       if (api === 'streams-group-heartbeat')
         await changed.until(() => phase === 'before' || phase === 'back')
       if (api === 'list-offsets') await changed.until(() => phase !== 'standing still')
@@ -312,7 +312,7 @@ test('a process that is fenced while releasing its last task never commits the o
   await client.admin.createTopic('counts', { partitions: 1 })
   let phase: 'before' | 'told to go' | 'handing over' | 'given up' | 'back' = 'before'
   const changed = new Notifier()
-  const faultyClient = clientBehind(cluster, async (api, send) => {
+  const faultyClient = interceptedClient(cluster, async (api, send) => {
     if (api === 'list-offsets' && phase === 'told to go') {
       phase = 'handing over'
       await changed.until(() => phase === 'back')
@@ -369,7 +369,7 @@ test('a fenced process commits nothing that its wall-clock punctuations wrote', 
   }
   let isPartitioned = false
   const changed = new Notifier()
-  const faultyClient = clientBehind(cluster, async (api, send) => {
+  const faultyClient = interceptedClient(cluster, async (api, send) => {
     if (api === 'streams-group-heartbeat') await changed.until(() => !isPartitioned)
     return send()
   })
@@ -403,10 +403,10 @@ test('a delayed heartbeat that reaches a new coordinator first does not release 
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['sales', 'counts']) await client.admin.createTopic(name, { partitions: 4 })
-  const heartbeats: Parameters<Between>[1][] = []
+  const heartbeats: Parameters<Interceptor>[1][] = []
   let isHeld = false
   const changed = new Notifier()
-  await using faultyClient = clientBehind(cluster, async (api, send) => {
+  await using faultyClient = interceptedClient(cluster, async (api, send) => {
     if (api !== 'streams-group-heartbeat') return send()
     heartbeats.push(send)
     await changed.until(() => !isHeld)

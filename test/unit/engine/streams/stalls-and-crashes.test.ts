@@ -11,10 +11,10 @@ import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import {
-  type Between,
-  clientBehind,
+  type Interceptor,
+  interceptedClient,
   startCluster,
-  transportBehind,
+  interceptedTransport,
 } from '../client/start-cluster.ts'
 import { counts, trackCounts } from './word-count.ts'
 
@@ -47,7 +47,7 @@ test.each(['a punctuator', 'the start of a processor'])(
     }
     let isPartitioned = false
     const changed = new Notifier()
-    const zombie = clientBehind(cluster, async (api, ask) => {
+    const zombie = interceptedClient(cluster, async (api, ask) => {
       if (api === 'streams-group-heartbeat') await changed.until(() => !isPartitioned)
       return api === 'list-offsets' ? reject('LEADER_NOT_AVAILABLE', 'no leader') : ask()
     })
@@ -71,7 +71,7 @@ function stallingClient(cluster: TestCluster) {
   const { clientPorts, cluster: brokers } = cluster.parts()
   const ports = clientPorts()
   const stall = { topicId: '', hourCount: 0 }
-  const transport = transportBehind(ports.transport, async (api, ask, request) => {
+  const transport = interceptedTransport(ports.transport, async (api, ask, request) => {
     const outcome = await ask()
     const stalled = api === 'fetch' && outcome.ok ? (request as Partitions).partitions : []
     const { topicId } = stall
@@ -217,7 +217,7 @@ test.each([
   // The write to the buffer's changelog fails permanently, which stops the process. Other partitions accept their
   // writes.
   let rejectedId = ''
-  const interceptor: Between = async (api, ask, request) => {
+  const interceptor: Interceptor = async (api, ask, request) => {
     const { partitions } = request as { partitions: Partitions['partitions'][number][] }
     const at =
       api === 'produce' ? partitions.findIndex(({ topicId }) => topicId === rejectedId) : -1
@@ -230,7 +230,7 @@ test.each([
   await earlier.start()
   await send(row.before)
   await earlier.close()
-  await using failing = clientBehind(cluster, interceptor)
+  await using failing = interceptedClient(cluster, interceptor)
   const first = new StreamsApp(failing, topology, app)
   const ended = first.finished.catch(() => 'failed')
   await first.start()

@@ -6,7 +6,7 @@ import {
   TransactionalWriter,
   TransactionUndone,
 } from '../../../../src/engine/streams/transactional-writer.ts'
-import { clientBehind, startCluster } from '../client/start-cluster.ts'
+import { interceptedClient, startCluster } from '../client/start-cluster.ts'
 
 // Regression test for seed 179830492992485 of the streams scenario, in which no later transaction ever began.
 test.each(['offsets', 'records'])(
@@ -14,7 +14,7 @@ test.each(['offsets', 'records'])(
   async (first) => {
     await using cluster = await startCluster(1)
     let isRejected = false
-    const client = clientBehind(cluster, async (api, send) =>
+    const client = interceptedClient(cluster, async (api, send) =>
       isRejected && api === 'init-producer-id' ? reject('INVALID_REQUEST', 'not now') : send(),
     )
     for (const name of ['in', 'out']) await client.admin.createTopic(name, { partitions: 1 })

@@ -12,7 +12,7 @@ import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
 import { type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { type SimObjectStore } from '../../../../src/sim/sim-object-store.ts'
 import { manifestAt, prefixOf } from '../../../../src/sim/tiered/stored-batches.ts'
-import { onCluster, type Stage } from '../client/cluster.ts'
+import { onCluster, type ClusterFixture } from '../client/cluster.ts'
 
 export const storeSettings = {
   'remote.log.storage.url': 'sim://bucket',
@@ -45,12 +45,12 @@ export function numbers(from: number, to: number): readonly string[] {
 
 /** Its methods refer to partition 0 of topic `t`, unless another topic is given. */
 export class TieredFixture {
-  readonly on: Stage
+  readonly on: ClusterFixture
   readonly client: ClusterClient
   readonly admin: ClusterClient['admin']
   readonly store: SimObjectStore
 
-  constructor(stage: Stage) {
+  constructor(stage: ClusterFixture) {
     this.on = stage
     this.client = stage.newClient()
     this.admin = this.client.admin

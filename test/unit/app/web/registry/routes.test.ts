@@ -24,7 +24,7 @@ async function runSteps(
   await using client = cluster.client()
   await (isOn ? client.admin.schemas.takeOver() : client.admin.listTopics())
   const view = client.connection()
-  const reach: Pick<RegistryAccess, 'request'> = {
+  const context: Pick<RegistryAccess, 'request'> = {
     request: async (api, request) =>
       view.requestAt(present(view.candidates()[0], 'a broker'), api, request, { timeoutMs: 5000 }),
   }
@@ -44,7 +44,7 @@ async function runSteps(
       signal: new AbortController().signal,
     }
     const response = await route
-      .handle(request, { ...reach, allowsChanges: index < frozenIndex })
+      .handle(request, { ...context, allowsChanges: index < frozenIndex })
       .then(
         (given): unknown =>
           'json' in given
@@ -199,19 +199,19 @@ test.each([
   ['FORWARD_TRANSITIVE', false, true, false],
   ['FULL', false, false, true],
   ['FULL_TRANSITIVE', false, false, false],
-])('compatibility level %s', async (compatibility, takesWider, takesNarrower, forgetsFirst) => {
+])('compatibility level %s', async (compatibility, acceptsWider, acceptsNarrower, ignoresFirst) => {
   const of = (type: string): object => ({ schema: `"${type}"` })
   const verdict = (isCompatible: boolean): unknown =>
     expect.objectContaining({ is_compatible: isCompatible })
   await runSteps([
     ['PUT /config', { compatibility }, { compatibility }],
     ['POST /subjects/n/versions', of('long'), { id: 1 }],
-    ['POST /compatibility/subjects/n/versions/latest', of('double'), verdict(takesWider)],
-    ['POST /compatibility/subjects/n/versions/1', of('int'), verdict(takesNarrower)],
+    ['POST /compatibility/subjects/n/versions/latest', of('double'), verdict(acceptsWider)],
+    ['POST /compatibility/subjects/n/versions/1', of('int'), verdict(acceptsNarrower)],
     ['POST /subjects/s/versions', first, { id: 2 }],
     ['POST /subjects/s/versions', schemaOf(), { id: 3 }],
-    ['POST /compatibility/subjects/s/versions', asText, verdict(forgetsFirst)],
-    ['POST /subjects/s/versions', asText, forgetsFirst ? { id: 4 } : /^409 409 .*ersion 1/],
+    ['POST /compatibility/subjects/s/versions', asText, verdict(ignoresFirst)],
+    ['POST /subjects/s/versions', asText, ignoresFirst ? { id: 4 } : /^409 409 .*ersion 1/],
   ])
 })
 

@@ -4,7 +4,7 @@ import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
 import { type Acknowledgement } from '../../../../../src/core/api/share-groups.ts'
 import { Notifier } from '../../../../../src/engine/runtime/bell.ts'
-import { type Between, transportBehind } from '../../client/start-cluster.ts'
+import { type Interceptor, interceptedTransport } from '../../client/start-cluster.ts'
 import { type BrokerFixture, withBrokers } from '../stage.ts'
 
 const groupId = 'g'
@@ -13,7 +13,7 @@ const partition = partitionIndex(0)
 // Simulator seed 179823146026302, scenario `queues`.
 test('a claim that completes after its partition was reassigned does not redeliver accepted records', async () => {
   const network = { isSlow: false, holdsResponse: false, isBack: new Notifier() }
-  const between: Between = async (api, ask) => {
+  const between: Interceptor = async (api, ask) => {
     const outcome = await ask()
     if (api !== 'claim-share-state' || !network.isSlow || !outcome.ok) return outcome
     network.isSlow = false
@@ -68,6 +68,6 @@ test('a claim that completes after its partition was reassigned does not redeliv
   }
   await withBrokers(2, play, settings, (_, __, ports) => ({
     ...ports,
-    transport: transportBehind(ports.transport, between),
+    transport: interceptedTransport(ports.transport, between),
   }))
 })

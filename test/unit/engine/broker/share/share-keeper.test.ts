@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { offsetsTopic, shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
 import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
-import { type Between, transportBehind } from '../../client/start-cluster.ts'
+import { type Interceptor, interceptedTransport } from '../../client/start-cluster.ts'
 import { type BrokerFixture, withBrokers } from '../stage.ts'
 
 const groupId = 'g'
@@ -12,8 +12,8 @@ const partition = partitionIndex(0)
 test.each(['its retry', 'a timeout'])(
   'a delayed reset that arrives after %s and a later reset has no effect',
   async (after) => {
-    const network: { isReset: boolean; late?: Parameters<Between>[1] } = { isReset: false }
-    const between: Between = async (api, ask, request) => {
+    const network: { isReset: boolean; late?: Parameters<Interceptor>[1] } = { isReset: false }
+    const between: Interceptor = async (api, ask, request) => {
       if (api !== 'reset-share-state' || !network.isReset || !('changeId' in (request as object)))
         return ask()
       network.isReset = after === 'a timeout'
@@ -56,7 +56,7 @@ test.each(['its retry', 'a timeout'])(
     }
     await withBrokers(2, play, settings, (_, __, ports) => ({
       ...ports,
-      transport: transportBehind(ports.transport, between),
+      transport: interceptedTransport(ports.transport, between),
     }))
   },
 )

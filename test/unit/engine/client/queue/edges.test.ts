@@ -12,22 +12,22 @@ import { type ShareFetchResponse } from '../../../../../src/core/api/share-group
 import { batchHeaderBytes } from '../../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
 import {
-  type Between,
-  clientBehind,
+  type Interceptor,
+  interceptedClient,
   startCluster,
-  transportBehind,
+  interceptedTransport,
   warningsTo,
 } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
-const quietly = { logger: warningsTo(() => undefined) }
+const quiet = { logger: warningsTo(() => undefined) }
 
 test.each([
   ['a tracer adds a header to its retry', undefined, { traceparent: 'of the retry' }],
   ['its timestamp is in microseconds', 1_700_000_000_000_000, {}],
 ])('a record returns from the retry topic unchanged when %s', async (_, timestampMs, added) => {
   await using cluster = await startCluster(1)
-  await using client = cluster.client(quietly)
+  await using client = cluster.client(quiet)
   const config = { 'message.timestamp.after.max.ms': String(Number.MAX_SAFE_INTEGER) }
   await client.admin.createTopic('jobs', { partitions: 1, config })
   await client
@@ -40,30 +40,30 @@ test.each([
   onTestFinished(() => {
     channel('sluice:producer:send').unsubscribe(trace)
   })
-  const tries: { record: unknown; attempt: number }[] = []
+  const attempts: { record: unknown; attempt: number }[] = []
   const queue = client.queue(jobs, group)
   await queue.run(
     async (record, { attempt }) => {
-      if (tries.push({ record, attempt }) === 1) throw new Error('no good')
+      if (attempts.push({ record, attempt }) === 1) throw new Error('no good')
       await queue.close()
     },
     { retry: { attempts: 2, backoff: { initialMs: 122_000, maxMs: 122_000 } } },
   )
-  expect(tries[1]).toEqual({ record: tries[0]?.record, attempt: 2 })
+  expect(attempts[1]).toEqual({ record: attempts[0]?.record, attempt: 2 })
 })
 
 test('a worker that started at the end misses nothing when its topic is recreated', async () => {
   await using cluster = await startCluster(1)
-  await using client = cluster.client(quietly)
+  await using client = cluster.client(quiet)
   await fill(client, ['old'])
   let isDisconnected = false
-  await using worker = clientBehind(
+  await using worker = interceptedClient(
     cluster,
     async (api, forward) =>
       isDisconnected && api === 'share-fetch'
         ? reject('BROKER_NOT_AVAILABLE', 'cut off')
         : forward(),
-    quietly,
+    quiet,
   )
   const seen: string[] = []
   const queue = worker.queue(jobs, { ...group, from: 'latest' })
@@ -88,7 +88,7 @@ test('a record in flight to a stopping worker goes to another worker at once, wi
   await fill(client, ['slow'])
   const stop = new AbortController()
   let isBusy = false
-  await using leaving = clientBehind(cluster, async (api, forward) => {
+  await using leaving = interceptedClient(cluster, async (api, forward) => {
     const response = await forward()
     const shared =
       api === 'share-fetch' && response.ok ? (response.value as ShareFetchResponse) : undefined
@@ -129,12 +129,12 @@ test('a worker that waits for the schema registry holds no records, so they lose
     typed,
     numbers(2).map((value, partition) => ({ value, partition })),
   )
-  let isAway = true
+  let isUnavailable = true
   const warnings: string[] = []
-  await using waiting = clientBehind(
+  await using waiting = interceptedClient(
     cluster,
     async (api, forward) =>
-      isAway && api === 'get-schema'
+      isUnavailable && api === 'get-schema'
         ? reject('COORDINATOR_NOT_AVAILABLE', 'no registry')
         : forward(),
     { logger: warningsTo((...line) => warnings.push(JSON.stringify(line))) },
@@ -150,7 +150,7 @@ test('a worker that waits for the schema registry holds no records, so they lose
   await cluster.advance(20_000)
   runs.push(work(client))
   await cluster.advance(2000)
-  isAway = false
+  isUnavailable = false
   await cluster.advance(5000)
   stop.abort()
   await Promise.all(runs)
@@ -160,9 +160,9 @@ test('a worker that waits for the schema registry holds no records, so they lose
 
 test.each(['onFailure', 'catch'])(
   'a record that refers to an unknown topic ends the run, and the error names the record and the fix: %s',
-  async (way) => {
+  async (mode) => {
     await using cluster = await startCluster(1)
-    await using client = cluster.client(quietly)
+    await using client = cluster.client(quiet)
     await fill(client, ['absent', 'replies'])
     await client.admin.createTopic('replies', { partitions: 1 })
     const producer = client.producer()
@@ -175,12 +175,12 @@ test.each(['onFailure', 'catch'])(
       message: expect.stringMatching(/jobs-0 at offset 0.*catch the error.*onFailure/) as unknown,
       cause: { code: 'UNKNOWN_TOPIC_OR_PARTITION' },
     })
-    const blamed = (): never => {
+    const throwRecordError = (): never => {
       throw new Error('no such replyTo')
     }
     const running =
-      way === 'catch'
-        ? queue.run(async (record) => reply(record).catch(blamed), options)
+      mode === 'catch'
+        ? queue.run(async (record) => reply(record).catch(throwRecordError), options)
         : queue.run(reply, { ...options, onFailure: () => 'dead-letter' })
     await using consumer = client.consumer({ from: 'earliest' })
     for await (const { value } of consumer.subscribe({ ...jobs, name: 'dead' })) {
@@ -220,7 +220,7 @@ test('a worker decompresses a limited part of a response and retains only its re
     decompressedPerResponse.push((decompressedPerResponse.pop() ?? 0) + 1)
     return Promise.resolve(plain)
   }
-  const between: Between = async (api, forward) => {
+  const interceptor: Interceptor = async (api, forward) => {
     const response = await forward()
     if (api === 'share-fetch') decompressedPerResponse.push(0)
     return response
@@ -229,7 +229,7 @@ test('a worker decompresses a limited part of a response and retains only its re
     { bootstrap: nodes.bootstrap().map(({ host, port }) => `${host}:${port}`) },
     {
       ...ports,
-      transport: transportBehind(transport, between),
+      transport: interceptedTransport(transport, interceptor),
       compressor: { ...compressor, decompress },
     },
   )

@@ -9,10 +9,10 @@ import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { textOf } from '../../../../../src/base/bytes.ts'
 import { reject } from '../../../../../src/core/api/error-code.ts'
 import { SluiceError } from '../../../../../src/engine/client/errors.ts'
-import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
+import { interceptedClient, startCluster, warningsTo } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
-const quickly = { initialMs: 10, maxMs: 10 }
+const shortBackoff = { initialMs: 10, maxMs: 10 }
 
 async function countsOf(client: Client): Promise<Record<string, number>> {
   const sums = { lag: 0, inFlight: 0, retrying: 0, dead: 0 }
@@ -33,9 +33,12 @@ async function firstDeadLetter(client: Client): Promise<Record<string, string>> 
 }
 
 /** Returns a client whose requests all fail once `die` is called. */
-function mortal(cluster: TestCluster): { readonly client: Client; readonly die: () => void } {
+function killableClient(cluster: TestCluster): {
+  readonly client: Client
+  readonly die: () => void
+} {
   let isDead = false
-  const client = clientBehind(
+  const client = interceptedClient(
     cluster,
     async (_api, forward) => {
       const response = isDead ? undefined : await forward()
@@ -79,13 +82,13 @@ test('a failing record is overtaken by thousands, keeps its ID, and is finally d
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['bad', ...numbers(3000)])
-  const tries: { id: string; attempt: number; atMs: number; doneCount: number }[] = []
+  const attempts: { id: string; attempt: number; atMs: number; doneCount: number }[] = []
   let doneCount = 0
   const queue = client.queue(jobs, group)
   const running = queue.run(
     ({ id, value }, { attempt }) => {
       if (value !== 'bad') return (doneCount += 1)
-      tries.push({ id, attempt, atMs: cluster.nowMs(), doneCount })
+      attempts.push({ id, attempt, atMs: cluster.nowMs(), doneCount })
       throw new Error('no good')
     },
     { retry: { attempts: 3, backoff: { initialMs: 4000, maxMs: 8000 } }, deadLetter: 'dead' },
@@ -104,13 +107,13 @@ test('a failing record is overtaken by thousands, keeps its ID, and is finally d
   })
   await queue.close()
   await running
-  expect(tries.map(({ attempt, doneCount: count }) => [attempt, count])).toEqual([
+  expect(attempts.map(({ attempt, doneCount: count }) => [attempt, count])).toEqual([
     [1, 0],
     [2, 3000],
     [3, 3000],
   ])
-  expect(new Set(tries.map(({ id }) => id)).size).toBe(1)
-  expect((tries[2]?.atMs ?? 0) - (tries[1]?.atMs ?? 0)).toBeGreaterThanOrEqual(4000)
+  expect(new Set(attempts.map(({ id }) => id)).size).toBe(1)
+  expect((attempts[2]?.atMs ?? 0) - (attempts[1]?.atMs ?? 0)).toBeGreaterThanOrEqual(4000)
   expect(await countsOf(client)).toEqual({ lag: 0, inFlight: 0, retrying: 0, dead: 1 })
 })
 
@@ -118,18 +121,18 @@ test("a backoff of over a minute frees the record's in-flight slot, and the reco
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['good', 'bad'])
-  const tries: { record: unknown; attempt: number; atMs: number }[] = []
+  const attempts: { record: unknown; attempt: number; atMs: number }[] = []
   const queue = client.queue(jobs, group)
   const running = queue.run(
     (record, { attempt }) => {
       if (record.value === 'good') return
-      tries.push({ record, attempt, atMs: cluster.nowMs() })
+      attempts.push({ record, attempt, atMs: cluster.nowMs() })
       throw new Error('no good')
     },
     { retry: { attempts: 2, backoff: { initialMs: 130_000, maxMs: 130_000 } }, deadLetter: 'dead' },
   )
   await cluster.advance(5000)
-  expect(tries).toHaveLength(1)
+  expect(attempts).toHaveLength(1)
   expect(await countsOf(client)).toEqual({ lag: 0, inFlight: 0, retrying: 0, dead: 0 })
   await cluster.advance(130_000)
   const deadLetter = await firstDeadLetter(client)
@@ -141,9 +144,9 @@ test("a backoff of over a minute frees the record's in-flight slot, and the reco
     'dead-letter-attempts': '2',
   })
   expect(deadLetter).not.toHaveProperty('sluice-retry')
-  expect(tries.map(({ attempt }) => attempt)).toEqual([1, 2])
-  expect(tries[1]?.record).toEqual(tries[0]?.record)
-  expect((tries[1]?.atMs ?? 0) - (tries[0]?.atMs ?? 0)).toBeGreaterThan(60_000)
+  expect(attempts.map(({ attempt }) => attempt)).toEqual([1, 2])
+  expect(attempts[1]?.record).toEqual(attempts[0]?.record)
+  expect((attempts[1]?.atMs ?? 0) - (attempts[0]?.atMs ?? 0)).toBeGreaterThan(60_000)
 })
 
 test('without a dead-letter topic, a record is discarded with a warning after five attempts', async () => {
@@ -152,12 +155,12 @@ test('without a dead-letter topic, a record is discarded with a warning after fi
   const logger = warningsTo((...line) => warnings.push(JSON.stringify(line)))
   await using client = cluster.client({ logger })
   await fill(client, ['bad'])
-  let triedCount = 0
+  let attemptCount = 0
   const running = client.queue(jobs, group).run(
     () => {
-      throw new Error(`try ${++triedCount}`)
+      throw new Error(`try ${++attemptCount}`)
     },
-    { retry: { backoff: quickly } },
+    { retry: { backoff: shortBackoff } },
   )
   await cluster.waitUntil(() => warnings.length > 0)
   await client.close()
@@ -169,10 +172,10 @@ test('a long-running handler keeps its record, even across a leader failover', a
   await using cluster = await startCluster(3)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['long'])
-  let [begunCount, isDone] = [0, false]
+  let [startedCount, isDone] = [0, false]
   const stop = new AbortController()
   const work = async (_: unknown, { signal }: { signal: AbortSignal }): Promise<void> => {
-    begunCount += 1
+    startedCount += 1
     await cluster.advance(25_000)
     isDone = !signal.aborted
   }
@@ -180,13 +183,13 @@ test('a long-running handler keeps its record, even across a leader failover', a
   const runs = [0, 1].map(async () =>
     client.queue(jobs, options).run(work, { signal: stop.signal }),
   )
-  await cluster.waitUntil(() => begunCount > 0)
+  await cluster.waitUntil(() => startedCount > 0)
   await cluster.advance(8000)
   await cluster.kill(await cluster.leaderOf('jobs'))
   await cluster.waitUntil(() => isDone)
   stop.abort()
   await Promise.all(runs)
-  expect(begunCount).toBe(1)
+  expect(startedCount).toBe(1)
   expect(await countsOf(client)).toMatchObject({ lag: 0 })
 })
 
@@ -209,7 +212,7 @@ test('the records of a disconnected worker are released within seconds, and that
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
-  const { client: doomed, die } = mortal(cluster)
+  const { client: doomed, die } = killableClient(cluster)
   const stop = new AbortController()
   let diedAtMs = 0
   const dying = doomed.queue(jobs, { ...group, lockMs: 60_000, stopTimeoutMs: 0 }).run(
@@ -242,7 +245,7 @@ test('a poison record that kills its workers is dead-lettered, and its neighbour
   const stop = new AbortController()
   const runs: Promise<unknown>[] = []
   const start = (): void => {
-    const { client: own, die } = mortal(cluster)
+    const { client: own, die } = killableClient(cluster)
     const death = new AbortController()
     const run = own.queue(jobs, { ...group, lockMs: 1000, stopTimeoutMs: 0 }).run(
       async ({ value }) => {
@@ -299,7 +302,7 @@ test('a fast handler on a high-latency connection gets more records per response
   await using near = cluster.client()
   await fill(near, numbers(500))
   let fetchCount = 0
-  await using far = clientBehind(cluster, async (api, forward) => {
+  await using far = interceptedClient(cluster, async (api, forward) => {
     const response = await forward()
     if (api !== 'share-fetch') return response
     fetchCount += 1
@@ -340,7 +343,7 @@ test('a worker that was silent past its lock is notified, and a record that it s
   await using cluster = await startCluster(1)
   const warnings: string[] = []
   let isDisconnected = false
-  await using client = clientBehind(
+  await using client = interceptedClient(
     cluster,
     async (api, forward) =>
       isDisconnected && api === 'share-fetch'

@@ -4,23 +4,23 @@
  */
 import { expect, test } from 'vitest'
 import { reject } from '../../../../../src/core/api/error-code.ts'
-import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
+import { interceptedClient, startCluster, warningsTo } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
 const retry = { attempts: 3, backoff: { initialMs: 122_000, maxMs: 122_000 } }
-const forEver = { 'retention.ms': '-1', 'retention.bytes': '-1' }
+const unlimited = { 'retention.ms': '-1', 'retention.bytes': '-1' }
 const safe = { 'min.insync.replicas': '2', 'unclean.leader.election.enable': 'false' }
-const bounded = {
+const limited = {
   'cleanup.policy': 'delete',
   'retention.ms': '999999999',
   'retention.bytes': '5000000',
 }
 
 test.each([
-  ['has retention limits', bounded, { ...safe, ...bounded, 'retention.bytes': '10000000' }],
-  ['has unlimited retention', { ...bounded, ...forEver }, { ...safe, ...forEver }],
-  ['never deletes', { ...bounded, 'cleanup.policy': '' }, { ...safe, ...forEver }],
-  ['hides its settings', bounded, forEver],
+  ['has retention limits', limited, { ...safe, ...limited, 'retention.bytes': '10000000' }],
+  ['has unlimited retention', { ...limited, ...unlimited }, { ...safe, ...unlimited }],
+  ['never deletes', { ...limited, 'cleanup.policy': '' }, { ...safe, ...unlimited }],
+  ['hides its settings', limited, unlimited],
 ])(
   'the retry topic is as durable as a source topic that %s, whatever the cluster defaults',
   async (how, config, expected) => {
@@ -41,7 +41,7 @@ test.each([
     const isHidden = how === 'hides its settings'
     const error = { code: 'TOPIC_AUTHORIZATION_FAILED', message: 'no right' }
     const warnings: string[] = []
-    await using worker = clientBehind(
+    await using worker = interceptedClient(
       cluster,
       async (api, forward) =>
         isHidden && api === 'describe-configs'
@@ -70,29 +70,29 @@ test.each([
   ['the leader of jobs', 'after'],
   ['the leader of __scheduled', 'before'],
   ['the leader of __scheduled', 'after'],
-])('no job is lost when %s dies just %s the write of a retry', async (who, when) => {
+])('no job is lost when %s dies just %s the write of a retry', async (victim, when) => {
   await using cluster = await startCluster(3)
-  const quietly = { logger: warningsTo(() => undefined) }
-  await using client = cluster.client(quietly)
+  const quiet = { logger: warningsTo(() => undefined) }
+  await using client = cluster.client(quiet)
   await fill(client, numbers(3))
-  let [hasStruck, isDead] = [false, false]
+  let [hasCrashed, isDead] = [false, false]
   const death = new AbortController()
-  const strike = async (): Promise<void> => {
-    hasStruck = true
-    isDead = who === 'the worker'
+  const crash = async (): Promise<void> => {
+    hasCrashed = true
+    isDead = victim === 'the worker'
     if (isDead) death.abort()
-    else await cluster.kill(await cluster.leaderOf(who.replace('the leader of ', '')))
+    else await cluster.kill(await cluster.leaderOf(victim.replace('the leader of ', '')))
   }
   const gone = reject('BROKER_NOT_AVAILABLE', 'gone')
-  await using first = clientBehind(
+  await using first = interceptedClient(
     cluster,
     async (api, forward) => {
-      if (api === 'produce' && when === 'before' && !hasStruck) await strike()
+      if (api === 'produce' && when === 'before' && !hasCrashed) await crash()
       const response = isDead ? gone : await forward()
-      if (api === 'produce' && response.ok && !hasStruck) await strike()
+      if (api === 'produce' && response.ok && !hasCrashed) await crash()
       return isDead ? gone : response
     },
-    quietly,
+    quiet,
   )
   // Every attempt in the first minute fails. By then each job is acknowledged in `jobs`, so only its retry can complete
   // it.
@@ -105,7 +105,7 @@ test.each([
   }
   const options = { ...group, lockMs: 3000, stopTimeoutMs: 0 }
   const runs = [first.queue(jobs, options).run(work, { retry, signal: death.signal })]
-  await cluster.waitUntil(() => hasStruck)
+  await cluster.waitUntil(() => hasCrashed)
   const queue = client.queue(jobs, options)
   runs.push(queue.run(work, { retry }))
   await cluster.advance(untilMs - cluster.nowMs())

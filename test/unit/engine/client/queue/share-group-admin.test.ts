@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
-import { type Between, clientBehind, startCluster } from '../start-cluster.ts'
+import { type Interceptor, interceptedClient, startCluster } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
 test('share group offsets can be reset and deleted only while the group is empty, with immediate effect', async () => {
@@ -96,9 +96,9 @@ test('share groups and their settings require metadata.version 4, which cannot b
 
 test('an attempt to set or delete offsets that arrives after a later change has no effect', async () => {
   await using cluster = await startCluster(1)
-  const delayed: Parameters<Between>[1][] = []
+  const delayed: Parameters<Interceptor>[1][] = []
   let failure: 'transient' | 'permanent' | undefined
-  await using client = clientBehind(cluster, async (api, forward) => {
+  await using client = interceptedClient(cluster, async (api, forward) => {
     if (api !== 'alter-share-offsets' || failure === undefined) return forward()
     const isPermanent = failure === 'permanent'
     failure = undefined
@@ -134,7 +134,7 @@ test('a reset is retried when another change happens between its read and its wr
   await using cluster = await startCluster(1)
   await using other = cluster.client()
   let attemptCount = 0
-  await using client = clientBehind(cluster, async (api, forward) => {
+  await using client = interceptedClient(cluster, async (api, forward) => {
     if (api === 'alter-share-offsets' && ++attemptCount === 1)
       await other.admin.groups.resetOffsets('g', 'earliest', { topic: 'jobs' })
     return forward()

@@ -4,16 +4,16 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { type ShareFetchRequest } from '../../../../../src/core/api/share-groups.ts'
 import { SluiceError } from '../../../../../src/engine/client/errors.ts'
 import { Notifier } from '../../../../../src/engine/runtime/bell.ts'
-import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
+import { interceptedClient, startCluster, warningsTo } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
-const quietly = { logger: warningsTo(() => undefined) }
+const quiet = { logger: warningsTo(() => undefined) }
 
 test('a slow worker serves all partitions in turn, whichever leader responds first', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await fill(client, numbers(200), 6)
-  await using worker = clientBehind(cluster, async (api, forward, request) => {
+  await using worker = interceptedClient(cluster, async (api, forward, request) => {
     const [first] = api === 'share-fetch' ? (request as ShareFetchRequest).partitions : []
     await cluster.advance(10 * ((first?.partition ?? 0) % 3))
     return forward()
@@ -47,7 +47,7 @@ test('a hanging handler causes one warning, and another when it blocks shutdown'
 
 test('a record with more deliveries than a lowered attempt limit is reported as such', async () => {
   await using cluster = await startCluster(1)
-  await using client = cluster.client(quietly)
+  await using client = cluster.client(quiet)
   await fill(client, ['bad'])
   const before = client.queue(jobs, group)
   await before.run(
@@ -64,7 +64,7 @@ test('a record with more deliveries than a lowered attempt limit is reported as 
 
 test('many handlers that wait out an outage add few listeners to any signal, and end with their run', async () => {
   await using cluster = await startCluster(1)
-  await using client = cluster.client(quietly)
+  await using client = cluster.client(quiet)
   await fill(client, numbers(32))
   const added = vi.spyOn(AbortSignal.prototype, 'addEventListener')
   onTestFinished(() => {
@@ -113,7 +113,7 @@ test.each([
 
 test('idle workers retry a failed record after its backoff, and write exactly one dead letter', async () => {
   await using cluster = await startCluster(1)
-  await using client = cluster.client(quietly)
+  await using client = cluster.client(quiet)
   await fill(client, ['bad'])
   const times: number[] = []
   const fail = (): never => {
