@@ -13,21 +13,24 @@ export const crashMutants: readonly CrashMutant[] = [
   {
     name: 'the directory of a new segment file is not synced',
     file: 'src/engine/storage/files/segment-files.ts',
-    find: 'await file.sync()\n      await this.#names.run()',
+    find: `await file.sync()
+      await this.#directorySync.run()`,
     replacement: 'await file.sync()',
   },
   {
     name: 'the directory of a new journal file is not synced',
     file: 'src/engine/storage/journal/journal-ring.ts',
-    find: 'await file.sync()\n      await this.#parts.fileStore.syncDirectory(this.#directory)',
+    find: `await file.sync()
+      await this.#deps.fileStore.syncDirectory(this.#directory)`,
     replacement: 'await file.sync()',
   },
   {
     name: 'the commit mark is written before the group that it covers',
     file: 'src/engine/storage/journal/group-commit.ts',
     find: '    this.#inFlight = group\n',
-    replacement:
-      "    this.#inFlight = group\n    if (this.ring.mode === 'ack') await this.#mark(group)\n",
+    replacement: `    this.#inFlight = group
+    if (this.ring.mode === 'ack') await this.#updateMark(group)
+`,
   },
   {
     name: 'recovered journal files are treated as durable without a sync',
@@ -56,13 +59,14 @@ export const crashMutants: readonly CrashMutant[] = [
   {
     name: 'recovery keeps a torn group whose direct writes are incomplete',
     file: 'src/engine/storage/recovery/read-journal.ts',
-    find: '(await bodiesOfAreSound(group)) && (await judge.rangesAreSound(group))',
-    replacement: 'await bodiesOfAreSound(group)',
+    find: '(await groupBodiesAreValid(group)) && (await context.rangesAreValid(group))',
+    replacement: 'await groupBodiesAreValid(group)',
   },
   {
     name: 'a journal file is reused before the commit mark allows it',
     file: 'src/engine/storage/journal/journal-ring.ts',
-    find: '    await this.#parts.mark.writeBoth()\n    this.#lives.splice',
-    replacement: '    this.#lives.splice',
+    find: `    await this.#deps.mark.writeBoth()
+    this.#generations.splice`,
+    replacement: '    this.#generations.splice',
   },
 ]

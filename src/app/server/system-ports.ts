@@ -37,7 +37,7 @@ const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const schemaProgram = new URL(`../server/schema-thread.${extension}`, import.meta.url)
 
 /**
- * Throws `CertificateProblem` if a TLS listener is misconfigured. `onListening` is called for each listener that opens.
+ * Throws `CertificateError` if a TLS listener is misconfigured. `onListening` is called for each listener that opens.
  */
 export function systemPorts(
   nodeSettings: Settings,

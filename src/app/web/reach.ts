@@ -111,7 +111,7 @@ export class ClusterAccess {
   }
 
   /**
-   * A client with the caller's permissions, closed when the request ends. Throws `HttpRefusal` on a controller-only
+   * A client with the caller's permissions, closed when the request ends. Throws `HttpError` on a controller-only
    * node.
    */
   client(): Client {
@@ -195,7 +195,7 @@ export class ClusterAccess {
     return this.shared.secretInHeap()
   }
 
-  /** Throws `HttpRefusal` on a node that is only a controller. */
+  /** Throws `HttpError` on a node that is only a controller. */
   requireBroker(): void {
     if (this.shared.listen.topics !== undefined) return
     const message = `Node ${this.shared.listen.nodeId} is only a controller: use the HTTP port of a broker.`

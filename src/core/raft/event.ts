@@ -66,7 +66,7 @@ export type RaftEvent =
   | { readonly type: 'request'; readonly requestId: number; readonly request: RaftRequest }
   /** The response to the request that was sent with this ID. */
   | { readonly type: 'response'; readonly requestId: number; readonly response: RaftResponse }
-  /** The request failed without a response. `isRefused`: the connection was refused, so no process is listening. */
+  /** The request failed without a response. `isRejected`: the connection was refused, so no process is listening. */
   | { readonly type: 'no-answer'; readonly requestId: number; readonly isRejected: boolean }
   /** Append records, but only if this node leads `epoch`. */
   | { readonly type: 'propose'; readonly epoch: Epoch; readonly recordCount: number }

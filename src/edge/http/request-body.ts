@@ -18,7 +18,7 @@ const bytesPerItemMin = 2
 
 /**
  * Reads the body and calls `use` with it. Until `use` finishes, a large body reserves the maximum number of items that
- * it could contain. Throws `HttpRefusal` if the body exceeds `bytesMax`, without reading it if the request declares its
+ * it could contain. Throws `HttpError` if the body exceeds `bytesMax`, without reading it if the request declares its
  * length.
  */
 export async function withBody<T>(
@@ -62,7 +62,7 @@ function tooLarge(bytesMax: number): HttpError {
   return new HttpError(413, 'BODY_TOO_LARGE', message)
 }
 
-/** Parses a body as JSON, skipping a byte order mark. Returns undefined for an empty body. Throws `HttpRefusal`. */
+/** Parses a body as JSON, skipping a byte order mark. Returns undefined for an empty body. Throws `HttpError`. */
 export function jsonOf(body: Uint8Array, itemCountMax: number): unknown {
   if (body.length === 0) return undefined
   checkStructure(body, itemCountMax)

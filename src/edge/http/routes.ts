@@ -62,7 +62,7 @@ export interface Route<Context> {
   readonly path: string
   /** Default: 1 MiB. A larger body is rejected with 413. */
   readonly bodyBytesMax?: number
-  /** May throw `HttpRefusal`. */
+  /** May throw `HttpError`. */
   readonly handle: (request: WebRequest, context: Context) => Promise<WebResponse>
 }
 

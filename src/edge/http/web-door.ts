@@ -134,7 +134,7 @@ export class WebServer<Context> {
     )
   }
 
-  /** Runs the access checks and returns the client's principal. Throws `HttpRefusal`. */
+  /** Runs the access checks and returns the client's principal. Throws `HttpError`. */
   async #admit(request: IncomingMessage, { audience }: RouteFamily<Context>): Promise<string> {
     const { logins: authenticator } = this.#options
     const requestInfo = requestInfoOf(request)

@@ -61,7 +61,7 @@ export class WebAuthenticator {
     return session === undefined || this.hasCredentials(session.authorization)
   }
 
-  /** Returns the client's principal. Throws `HttpRefusal`. */
+  /** Returns the client's principal. Throws `HttpError`. */
   async identify(authorization: string, peer: string): Promise<string> {
     const { logins } = this.#options
     if (logins === undefined) return anonymous

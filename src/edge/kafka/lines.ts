@@ -1,6 +1,6 @@
 /**
  * Outgoing Kafka protocol connections from a mirror to the brokers of its source cluster. This file implements the
- * `KafkaLines` port with plaintext or TLS sockets, and fetches OAuth tokens for the source.
+ * `KafkaConnector` port with plaintext or TLS sockets, and fetches OAuth tokens for the source.
  */
 import { connect, type Socket } from 'node:net'
 import { MalformedBytesError } from '../../base/bytes.ts'
@@ -185,7 +185,7 @@ class SourceConnection implements KafkaConnection {
 
 const certificateCache = new WeakMap<SourceTls, Certificates>()
 
-/** Throws `CertificateProblem`. */
+/** Throws `CertificateError`. */
 function certificatesOf(tls: SourceTls, clock: Clock): Certificates {
   const { ca, cert, key = '', passphrase } = tls
   const certificates =

@@ -1,5 +1,5 @@
 /**
- * Implements the `SchemaJudge` port on a worker thread. The thread starts on the first request and exits after a period
+ * Implements the `SchemaChecker` port on a worker thread. The thread starts on the first request and exits after a period
  * of inactivity. A thread that runs too long or uses too much memory is terminated, which fails only its current
  * request.
  */

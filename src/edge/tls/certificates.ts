@@ -64,7 +64,7 @@ export class Certificates {
   #checkedAtMs: number
   #lastLogged: { readonly certificate: X509Certificate; readonly atMs: number } | undefined
 
-  /** Throws `CertificateProblem` if the certificates are unusable. */
+  /** Throws `CertificateError` if the certificates are unusable. */
   constructor(
     options: CertificateOptions,
     deps: { readonly clock: Clock; readonly telemetry: Telemetry },

@@ -44,7 +44,7 @@ const derTrue = Uint8Array.of(0x01, 1, 0xff)
 
 const sequence = (...parts: readonly Uint8Array[]): Uint8Array => element(0x30, ...parts)
 
-/** Creates a self-signed CA. Throws `CertificateProblem`. */
+/** Creates a self-signed CA. Throws `CertificateError`. */
 export function createCa(spec: CertificateSpec): IssuedCertificate {
   return issue(spec, undefined, [
     extension('2.5.29.19', sequence(derTrue), derTrue), // basicConstraints: CA
@@ -54,7 +54,7 @@ export function createCa(spec: CertificateSpec): IssuedCertificate {
 
 /**
  * Issues a certificate. `hosts` are its subject alternative names, which a client certificate does not need. Throws
- * `CertificateProblem`.
+ * `CertificateError`.
  */
 export function issueCertificate(
   ca: IssuedCertificate,

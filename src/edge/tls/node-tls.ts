@@ -33,7 +33,7 @@ export interface NodeTls {
 }
 
 /**
- * Loads the certificates of all TLS listeners that the node opens or connects to. Throws `CertificateProblem` if any is
+ * Loads the certificates of all TLS listeners that the node opens or connects to. Throws `CertificateError` if any is
  * unusable.
  */
 export function openNodeTls(
@@ -125,7 +125,7 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
   }
 }
 
-/** Converts Kafka's protocol and cipher suite names to Node's TLS options. Throws `CertificateProblem`. */
+/** Converts Kafka's protocol and cipher suite names to Node's TLS options. Throws `CertificateError`. */
 function allowedTls(protocols: readonly string[], suites: readonly string[]): AllowedTls {
   const invalid = protocols.find((name) => !/^(TLSv1(\.[123])?|SSLv3|SSLv2Hello)$/.test(name))
   const enabled = (['TLSv1.2', 'TLSv1.3'] as const).filter((name) => protocols.includes(name))

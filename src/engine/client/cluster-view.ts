@@ -163,7 +163,7 @@ export class ClusterView {
 
   /**
    * Like `refresh`, but retries with backoff until a broker responds or the deadline passes. The initial connection is
-   * also limited to `connectTimeoutMs`, or to `refusedTimeoutMs` while connections are refused.
+   * also limited to `connectTimeoutMs`, or to `rejectedTimeoutMs` while connections are refused.
    */
   async refreshUntilReached(until: Deadline): Promise<void> {
     const { clock, entropy } = this.ports

@@ -1,6 +1,6 @@
 /**
  * The leader-side state of one mirror partition, and the updates that its leader stores in the metadata log
- * (`PartitionCopy`).
+ * (`MirrorPartitionState`).
  */
 import { type Moment } from '../../base/ages.ts'
 import { type Epoch, type Offset, offset } from '../../base/id.ts'

@@ -1,5 +1,5 @@
 /**
- * Authenticates SASL clients: passwords against the users in the metadata, and access tokens through the `Tokens` port.
+ * Authenticates SASL clients: passwords against the users in the metadata, and access tokens through the `TokenValidator` port.
  * Nodes authenticate to each other with credentials from their settings, which need no metadata. So a quorum can form
  * before any user exists, and changing users never locks the nodes out.
  */

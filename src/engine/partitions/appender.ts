@@ -183,7 +183,7 @@ export class Appender {
     return log
   }
 
-  /** See `LedLog.confirm`. */
+  /** See `LeaderLog.confirmLeadership`. */
   async #confirm(
     hosted: HostedPartition,
     leader: Leader,

@@ -3,7 +3,7 @@
  * if:
  * - its codec differs from the topic's `compression.type`,
  * - the topic validates individual records (keys for compaction, `sluice.schema.validation`, or
- *   `message.timestamp.before.max.ms`), or
+ *   `message.timestamp.previous.max.ms`), or
  * - it might decompress to more than consumers accept.
  *
  * Invariants:

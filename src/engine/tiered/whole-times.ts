@@ -1,6 +1,6 @@
 /**
  * Finds batches by timestamp in an entire partition: first in its objects below the local start offset, then in its
- * local log. Objects and blocks whose maximum timestamp cannot match are skipped without a read. `TimeLookup` searches
+ * local log. Objects and blocks whose maximum timestamp cannot match are skipped without a read. `TimestampLookup` searches
  * inside the batches.
  *
  * Invariant: the local start offset may advance while a search waits, and the log then skips records that only the

@@ -76,9 +76,7 @@ export const encryption: Suite = async ({ isQuick }) => {
   return [written, read]
 }
 
-async function twoListeners(
-  directory: string,
-): Promise<{
+async function twoListeners(directory: string): Promise<{
   readonly set: readonly string[]
   readonly plain: ListenerOptions
   readonly secure: ListenerOptions

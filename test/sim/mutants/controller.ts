@@ -30,7 +30,7 @@ export const controllerMutants: readonly Mutant[] = [
   {
     name: 'an unclean election happens although it is disabled',
     file: 'src/core/controller/election/unclean.ts',
-    find: 'if (!ballot.allowsUnclean()) return undefined',
+    find: 'if (!election.allowsUnclean()) return undefined',
     replacement: '',
     scenario: 'cluster',
     firstSeed: 20,
@@ -55,7 +55,8 @@ export const controllerMutants: readonly Mutant[] = [
   {
     name: 'a restarted broker keeps its leaderships and ISR memberships',
     file: 'src/core/controller/cluster/register.ts',
-    find: '  endPreviousLife(draft, request, uncleanLogs)\n',
+    find: `  endPreviousIncarnation(draft, request, uncleanLogs)
+`,
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 20,
@@ -63,8 +64,8 @@ export const controllerMutants: readonly Mutant[] = [
   {
     name: 'a reassignment completes as soon as the first new replica is in sync',
     file: 'src/core/controller/moves/completion.ts',
-    find: 'const isWhole = missing.length === 0',
-    replacement: 'const isWhole = missing.length < target.length',
+    find: 'const isFullyInSync = missing.length === 0',
+    replacement: 'const isFullyInSync = missing.length < target.length',
     scenario: 'cluster',
     firstSeed: 20,
     seedCountMax: 10,
@@ -72,7 +73,7 @@ export const controllerMutants: readonly Mutant[] = [
   {
     name: 'the leader epoch is kept when a replica is removed, so its stale progress counts if it returns',
     file: 'src/core/controller/replication/plan-change.ts',
-    find: '(leader !== before.leader || isLeft)',
+    find: '(leader !== before.leader || isReplicaRemoved)',
     replacement: '(leader !== before.leader)',
     scenario: 'cluster',
     firstSeed: 20,
@@ -81,9 +82,10 @@ export const controllerMutants: readonly Mutant[] = [
   {
     name: 'a leader keeps serving a partition that was reassigned away from it',
     file: 'src/engine/broker/replicas.ts',
-    find: '    if (this.#isPresent(this.#image)) this.#drop(hosted)\n',
+    find: `    if (this.#isUpToDate(this.#image)) this.#drop(hosted)
+`,
     replacement: `    if (hosted.state.leader() !== undefined) return
-    if (this.#isPresent(this.#image)) this.#drop(hosted)
+    if (this.#isUpToDate(this.#image)) this.#drop(hosted)
 `,
     scenario: 'cluster',
     firstSeed: 26,
@@ -101,9 +103,9 @@ export const controllerMutants: readonly Mutant[] = [
   {
     name: 'a broker replaced by one with the same ID is rejected as stale instead of duplicate, and retries forever',
     file: 'src/core/controller/cluster/register.ts',
-    find: 'facts.isAlive(before.id) && ',
+    find: 'context.isAlive(before.id) && ',
     replacement:
-      'facts.isAlive(before.id) && (before.isFenced || !facts.wasRegistered(before.id, request.incarnationId)) && ',
+      'context.isAlive(before.id) && (before.isFenced || !context.wasRegistered(before.id, request.incarnationId)) && ',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/unit/core/controller/registration.test.ts',

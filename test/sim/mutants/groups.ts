@@ -27,7 +27,7 @@ export const groupMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a partition is reassigned before its owner has confirmed the revocation',
     file: `${group}/reconcile.ts`,
-    find: 'if (revoking.size > 0 && holdsAny(owned, revoking)) {',
+    find: 'if (revoking.size > 0 && ownsAny(owned, revoking)) {',
     replacement: 'if (revoking.size > 0 && target.size < 0) {',
   },
   {
@@ -36,26 +36,26 @@ export const groupMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/coordinator/refusals.test.ts',
     name: 'an offset commit is accepted without checking membership or ownership',
     file: `${group}/offsets.ts`,
-    find: `  const refusal = refuseMember(view, request)
-  if (refusal !== undefined) return refusal
+    find: `  const rejection = validateCommitter(view, request)
+  if (rejection !== undefined) return rejection
   const records: GroupRecord[] = []
   const partitions = request.partitions.map((item) => {
     const { topicId, partition, offset, leaderEpoch, metadata, isFromStart } = item
     const topic = view.topics.byId(topicId)
     const error =
-      refuseItem(view, item, topic?.partitions.length) ?? refuseOwner(view, request, item)`,
+      validatePartition(view, item, topic?.partitions.length) ?? validateOwner(view, request, item)`,
     replacement: `  const records: GroupRecord[] = []
   const partitions = request.partitions.map((item) => {
     const { topicId, partition, offset, leaderEpoch, metadata, isFromStart } = item
     const topic = view.topics.byId(topicId)
-    const error = refuseItem(view, item, topic?.partitions.length)`,
+    const error = validatePartition(view, item, topic?.partitions.length)`,
   },
   {
     ...defaults,
     name: 'a new coordinator serves offsets before it has replayed its entire log',
     file: 'src/engine/term/machine-replica.ts',
     find: '      if (this.#end >= upTo) {',
-    replacement: `      if (led !== undefined) this.#end = log.endOffset()
+    replacement: `      if (leaderLog !== undefined) this.#end = log.endOffset()
       if (this.#end >= upTo) {`,
   },
   {
@@ -87,7 +87,7 @@ export const groupMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a new coordinator starts no session timers for loaded members, so dead members keep their partitions',
     file: shardService,
-    find: 'for (const groupId of loaded.value.ids()) desk.#watch(groupId)',
+    find: 'for (const groupId of loaded.value.ids()) service.#trackGroup(groupId)',
     replacement: '',
   },
   {
@@ -113,7 +113,7 @@ export const groupMutants: readonly Mutant[] = [
     seedCountMax: 5,
     name: 'a former coordinator never loads its shard again',
     file: 'src/engine/term/machine-replica.ts',
-    find: 'if (this.#taken?.term.isOn() === false) this.#leave()',
+    find: 'if (this.#active?.term.isActive() === false) this.#deactivate()',
     replacement: '',
   },
   {
@@ -136,7 +136,7 @@ export const groupMutants: readonly Mutant[] = [
     ...defaults,
     name: 'queued records of a lost partition are still passed to the handler',
     file: 'src/engine/client/group/run.ts',
-    find: 'return reader.isPaused || isGivenUp() ? undefined',
+    find: 'return reader.isPaused || hasEnded() ? undefined',
     replacement: 'return reader.isPaused ? undefined',
     stagedIn: 'test/unit/engine/client/group-run.test.ts',
   },
@@ -161,8 +161,8 @@ export const groupMutants: readonly Mutant[] = [
   {
     name: 'a member forgets that a commit without a response may have succeeded',
     file: 'src/engine/client/group/commits.ts',
-    find: 'if (offset >= (partition.unanswered ?? 0)) partition.unanswered = offset',
-    replacement: 'if (offset < 0) partition.unanswered = offset',
+    find: 'if (offset >= (partition.unacknowledged ?? 0)) partition.unacknowledged = offset',
+    replacement: 'if (offset < 0) partition.unacknowledged = offset',
     scenario: 'groups',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
@@ -170,7 +170,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     name: 'a rejected backward commit blocks the commits of other partitions',
     file: 'src/engine/client/group/commits.ts',
-    find: 'refused.set(partition, new SluiceError(error.code, error.message))',
+    find: 'errors.set(partition, new SluiceError(error.code, error.message))',
     replacement: 'throw new SluiceError(error.code, error.message)',
     scenario: 'groups',
     seedCountMax: 1,
@@ -198,7 +198,7 @@ export const groupMutants: readonly Mutant[] = [
     name: 'a record overtakes records that are waiting for membership confirmation',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/reading.ts',
-    find: 'this.#resting !== undefined || ',
+    find: 'this.#yielding !== undefined || ',
     replacement: '',
   },
   {
@@ -214,8 +214,8 @@ export const groupMutants: readonly Mutant[] = [
     name: 'a transaction commits offsets of unprocessed records when their partition is revoked',
     stagedIn: 'test/unit/engine/client/transactional-run.test.ts',
     file: 'src/engine/client/group/transactional-run.ts',
-    find: 'partition.takeBack(record.offset)',
-    replacement: "if (partition.phase === 'reading') partition.takeBack(record.offset)",
+    find: 'partition.redeliverFrom(record.offset)',
+    replacement: "if (partition.phase === 'reading') partition.redeliverFrom(record.offset)",
   },
   {
     ...defaults,
@@ -230,7 +230,7 @@ export const groupMutants: readonly Mutant[] = [
     name: 'a member that changes its subscription keeps fetching lost partitions forever',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/group/group-session.ts',
-    find: 'this.#arrange() // including those',
+    find: 'this.#updateReaders() // including those',
     replacement: '// including those',
   },
   {
@@ -238,8 +238,8 @@ export const groupMutants: readonly Mutant[] = [
     name: 'handlers that yielded together resume without checking how long the previous one ran',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/group/run.ts',
-    find: 'while (reading.isRestDue() && !isGivenUp())',
-    replacement: 'if (reading.isRestDue() && !isGivenUp())',
+    find: 'while (collector.isYieldDue() && !hasEnded())',
+    replacement: 'if (collector.isYieldDue() && !hasEnded())',
   },
   {
     name: 'a handler that seeks inside a transaction still receives the rest of its batch',

@@ -26,8 +26,8 @@ export const logLifecycleMutants: readonly Mutant[] = [
     firstSeed: 12,
     seedCountMax: 3,
     file: 'src/base/ages.ts',
-    find: 'return Math.max(nowMs - known.sinceMs, byWallMs)',
-    replacement: 'return Math.min(this.#startMsMax * 1000, wallMs - storedAtMs)',
+    find: 'return Math.max(nowMs - entry.sinceMs, byWallMs)',
+    replacement: 'return Math.min(this.#initialAgeMsMax * 1000, wallMs - storedAtMs)',
   },
   {
     ...defaults,
@@ -35,22 +35,24 @@ export const logLifecycleMutants: readonly Mutant[] = [
     firstSeed: 12,
     seedCountMax: 3,
     file: 'src/engine/partitions/log-upkeep.ts',
-    find: 'const ageOf = ages.at(parts.time.now())',
-    replacement: 'const ageOf: AgeOf = (_, storedAtMs) => parts.ports.clock.wallMs() - storedAtMs',
+    find: 'const ageOf = ages.at(deps.time.now())',
+    replacement: 'const ageOf: AgeOf = (_, storedAtMs) => deps.ports.clock.wallMs() - storedAtMs',
   },
   {
     ...defaults,
     name: 'a log switches directories while appends are in progress',
     file: 'src/engine/partitions/log-move.ts',
-    find: 'await hosted.hold(async () => handOver(move, copy)).finally(move.released)',
-    replacement: 'await handOver(move, copy)',
+    find: `await hosted
+      .whilePaused(async () => switchOver(move, future))
+      .finally(move.onUnpaused)`,
+    replacement: 'await switchOver(move, future)',
   },
   {
     ...defaults,
     name: 'a future log replaces the current log before it is durable',
     file: 'src/engine/partitions/log-move.ts',
-    find: 'await Promise.all(planned.runs.map(async (run) => copy.appendFetched(run)))',
-    replacement: 'for (const run of planned.runs) copy.appendFetched(run).catch(() => undefined)',
+    find: 'await Promise.all(planned.runs.map(async (run) => future.appendFetched(run)))',
+    replacement: 'for (const run of planned.runs) future.appendFetched(run).catch(() => undefined)',
     firstSeed: 1032,
     seedCountMax: 10,
   },
@@ -67,8 +69,8 @@ export const logLifecycleMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a replica reports records that it knows are corrupt as durable',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: 'const damagedFrom = log.damagedFrom()',
-    replacement: 'const damagedFrom: Offset | undefined = undefined',
+    find: 'const corruptFrom = log.corruptFrom()',
+    replacement: 'const corruptFrom: Offset | undefined = undefined',
   },
   {
     ...defaults,
@@ -91,7 +93,8 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'the old log of a move is deleted before the controller has recorded the new directory',
     file: 'src/engine/partitions/log-moves.ts',
-    find: 'if (await placed(hosted, signal)) await',
+    find: `if (await awaitDirectoryAssignment(hosted, signal))
+        await`,
     replacement: 'await',
   },
   {
@@ -99,7 +102,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'startup deletes the old log of a move that the controller does not know about',
     file: 'src/engine/storage/log-directories.ts',
-    find: 'if (!isHandedOver(loser))',
+    find: 'if (!isMoveSource(loser))',
     replacement: '',
   },
   {
@@ -115,7 +118,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
     name: "a log's unclean flag is cleared although the log was never reported",
     file: 'src/engine/storage/log-directory.ts',
-    find: '(row) => !this.hasLeft(row)',
+    find: '(row) => !this.hasUnservedSource(row)',
     replacement: '() => true',
   },
   {
@@ -123,14 +126,14 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/reopen.test.ts',
     name: 'a waiting append fails without reporting that the disk is merely full',
     file: 'src/engine/storage/log/open-log.ts',
-    find: 'this.parts.guard.failure() ?? new',
+    find: 'this.deps.guard.failure() ?? new',
     replacement: 'new',
   },
   {
     name: 'a move resumes with a future log that has missed tombstones',
     file: 'src/engine/partitions/log-move.ts',
-    find: 'isCleaned && copy.endOffset()',
-    replacement: '!isCleaned && copy.endOffset()',
+    find: 'mayBeCompacted && future.endOffset()',
+    replacement: '!mayBeCompacted && future.endOffset()',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
@@ -165,7 +168,8 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/damage.test.ts',
     name: 'a move retries corrupt records forever without reporting them',
     file: 'src/engine/partitions/log-move.ts',
-    find: ', provesBodies: true',
+    find: `,
+    verifiesBodies: true`,
     replacement: '',
   },
   {
@@ -173,7 +177,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/unclean-election.test.ts',
     name: 'an empty log keeps the producer state of records lost in an unclean election',
     file: 'src/engine/broker/replica-stream.ts',
-    find: ' && !hasUnprovenProducers(hosted, this.#parts.localId)',
+    find: ' && !hasUnverifiedProducers(hosted, this.#deps.localId)',
     replacement: '',
   },
   {
@@ -181,14 +185,14 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
     name: 'the future log of a move is never deleted after its partition is gone',
     file: 'src/engine/broker/replicas.ts',
-    find: ', ...directories.arriving()]',
+    find: ', ...directories.futureLogs()]',
     replacement: ']',
   },
   {
     ...defaults,
     name: 'a log whose creation failed on a full disk appears once space is free',
     file: 'src/engine/storage/log-directory.ts',
-    find: 'await this.#dropNeverMade(life)',
+    find: 'await this.#dropUnacknowledgedLogs(incarnation)',
     replacement: '',
     stagedIn: 'test/unit/engine/storage/reopen.test.ts',
   },
@@ -196,15 +200,15 @@ export const logLifecycleMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a new log does not get a higher copy number than the one in a failed directory',
     file: 'src/engine/storage/log-directories.ts',
-    find: 'home.createLog({ ...what, copy })',
-    replacement: 'home.createLog(what)',
+    find: 'home.createLog({ ...options, copy })',
+    replacement: 'home.createLog(options)',
     stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
   },
   {
     ...defaults,
     name: 'startup chooses between two logs of a partition by copy number, ignoring missing records',
     file: 'src/engine/storage/log-directories.ts',
-    find: '[first, ...rivals].toSorted(byRecords)[0] ?? first',
+    find: '[first, ...rivals].toSorted(byLastRecord)[0] ?? first',
     replacement: 'first',
     stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
   },
@@ -236,8 +240,9 @@ export const logLifecycleMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a returning replica keeps its log in a failed directory',
     file: 'src/engine/broker/replicas.ts',
-    find: "log.home().state() === 'offline' || (isCleaned",
-    replacement: '(isCleaned',
+    find: `log.directory().state() === 'offline' ||
+      (mayBeCompacted`,
+    replacement: '(mayBeCompacted',
     stagedIn: 'test/unit/engine/broker/reassignments.test.ts',
   },
   {
@@ -251,7 +256,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'a temporary forward clock jump of an hour stops the mirror of a compacted topic',
     file: 'src/engine/mirror/led-copy.ts',
-    find: 'wallMs - steady.wallMs > jumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady',
+    find: 'wallMs - steady.wallMs > clockJumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady',
     replacement: '{ nowMs: steady.nowMs, wallMs }',
     scenario: 'mirror',
     seedCountMax: 1,
@@ -269,8 +274,8 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'the recorded progress of a compacted mirror keeps a timestamp in the future',
     file: 'src/core/mirror/progress.ts',
-    find: 'Math.abs(currentAtMs - (noted.currentAtMs ?? -Infinity))',
-    replacement: 'currentAtMs - (noted.currentAtMs ?? -Infinity)',
+    find: 'Math.abs(currentAtMs - (stored.currentAtMs ?? -Infinity))',
+    replacement: 'currentAtMs - (stored.currentAtMs ?? -Infinity)',
     scenario: 'mirror',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
@@ -278,7 +283,8 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'DescribeLogDirs lists the old log of a move as a replica',
     file: 'src/engine/broker/handlers/log-dirs.ts',
-    find: ' || directory.hasLeft(row)',
+    find: `||
+      directory.hasUnservedSource(row)`,
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
@@ -287,7 +293,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'moves resume from stale metadata images before the broker is serving',
     file: 'src/engine/broker/broker.ts',
-    find: `standing.changed.until(() => standing.isServing(), { signal }))
+    find: `registrationState.changed.until(() => registrationState.isServing(), { signal }))
       await moves.run`,
     replacement: `true)
       await moves.run`,
@@ -298,7 +304,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'startup serves the old log of a move while the new directory is offline',
     file: 'src/engine/storage/log-directories.ts',
-    find: 'if (isLeaving && !isHere && !areAllOpen)',
+    find: 'if (isLeaving && !hasFutureLog && !areAllOpen)',
     replacement: 'if (false)',
     scenario: 'cluster',
     seedCountMax: 1,
@@ -307,7 +313,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'a move whose future log was deleted with its stray log is retried forever',
     file: 'src/engine/partitions/log-moves.ts',
-    find: ' || !hasCopy()',
+    find: ' || !hasFutureLog()',
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
@@ -318,7 +324,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/move-back.test.ts',
     name: 'a move back starts before the controller knows about the first move',
     file: 'src/engine/partitions/log-moves.ts',
-    find: 'if (!(await placed(hosted, signal))) return true',
+    find: 'if (!(await awaitDirectoryAssignment(hosted, signal))) return true',
     replacement: '',
   },
   {
@@ -327,7 +333,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     name: 'the old log of a move is never deleted, because deletion is tried before the broker is serving',
     file: 'src/engine/broker/broker.ts',
     find: 'this.#moveLogs(signal))',
-    replacement: 'this.#parts.moves.run(signal))',
+    replacement: 'this.#deps.moves.run(signal))',
   },
   {
     ...defaults,
@@ -335,8 +341,8 @@ export const logLifecycleMutants: readonly Mutant[] = [
     name: 'a repeated move request cancels the deletion of the old log after a restart',
     file: 'src/engine/partitions/log-moves.ts',
     // The edit models the deletion as a pending move to the log's current directory, which `request` cancels.
-    find: 'await this.#dropHandedOver(signal)',
-    replacement: `for (const log of this.#parts.directories.handedOver())
-      if (!this.#met.has(partitionKey(log))) this.#wanted.set(partitionKey(log), log.home().directoryId)`,
+    find: 'await this.#dropSourceLogs(signal)',
+    replacement: `for (const log of this.#deps.directories.movedLogs())
+      if (!this.#seen.has(partitionKey(log))) this.#targets.set(partitionKey(log), log.directory().directoryId)`,
   },
 ]

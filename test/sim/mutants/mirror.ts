@@ -15,8 +15,8 @@ export const mirrorMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a mirror continues although the source has lost the end of its log',
     file: 'src/core/mirror/history.ts',
-    find: 'if (agreedTo < next) {',
-    replacement: 'if (agreedTo < 0) {',
+    find: 'if (matchingEnd < next) {',
+    replacement: 'if (matchingEnd < 0) {',
   },
   {
     ...defaults,
@@ -29,14 +29,14 @@ export const mirrorMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a mirrored batch is appended although its CRC is wrong',
     file: 'src/core/record/copied-batches.ts',
-    find: 'if (unsound !== undefined) return',
-    replacement: "if (unsound !== undefined && unsound !== 'wrong CRC') return",
+    find: 'if (problem !== undefined) return',
+    replacement: "if (problem !== undefined && problem !== 'wrong CRC') return",
   },
   {
     ...defaults,
     name: 'a promotion ignores the topic configuration from the final source scan',
     file: 'src/core/controller/mirrors/final-survey.ts',
-    find: 'syncConfigs(draft, topic, surveyed)',
+    find: 'syncConfigs(draft, topic, scanned)',
     replacement: '[syncConfigs.name].slice(1)',
   },
   {

@@ -9,7 +9,7 @@ export const recoveryMutants: readonly Mutant[] = [
   {
     name: 'recovery: the lost brokers keep their leaderships and ISR memberships',
     file: 'src/engine/node/recover-quorum.ts',
-    find: 'recoveredImage(known, isKnown ? lostBrokers : [])',
+    find: 'recoveredImage(known, areLossesKnown ? lostBrokers : [])',
     replacement: 'known',
     scenario: 'recovery',
     seedCountMax: 12,
@@ -45,7 +45,7 @@ export const recoveryMutants: readonly Mutant[] = [
   {
     name: 'recovery: a returning replica uses its old log in another directory',
     file: 'src/engine/broker/replicas.ts',
-    find: 'if (this.#directoryOf(this.#image, log) !== log.home().directoryId) return true',
+    find: 'if (this.#directoryOf(this.#image, log) !== log.directory().directoryId) return true',
     replacement: '',
     ...inMove,
   },

@@ -12,14 +12,14 @@ export const replicaMutants: readonly Mutant[] = [
     // it is correct by accident. This mutant instead counts the records that the leader has sent.
     name: 'the leader counts records sent to a follower as durable there',
     file: 'src/engine/broker/replica-sessions.ts',
-    find: 'told.push(news)',
-    replacement: `told.push(news)
+    find: 'updates.push(update)',
+    replacement: `updates.push(update)
       hosted?.state.leader()?.followerFetched({
-        brokerId: stream.session.replicaId,
-        brokerEpoch: stream.session.brokerEpoch,
+        brokerId: state.session.replicaId,
+        brokerEpoch: state.session.brokerEpoch,
         durableOffset: hosted.log.endOffset(),
         logStartOffset: hosted.log.startOffset(),
-        nowMs: this.#parts.clock.nowMs(),
+        nowMs: this.#deps.clock.nowMs(),
       })`,
     scenario: 'cluster',
     seedCountMax: 60,
@@ -27,7 +27,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'acks=all is acknowledged before the high watermark has passed the append',
     file: 'src/core/replica/delayed.ts',
-    find: 'const isDone = partition.highWatermark() >= parked.endOffset',
+    find: 'const isDone = partition.highWatermark() >= append.endOffset',
     replacement: 'const isDone = partition.highWatermark() >= 0',
     scenario: 'cluster',
     seedCountMax: 60,
@@ -51,7 +51,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'the leader serves a follower whose last epoch diverges from its own history',
     file: fetchCheck,
-    find: "return { type: 'diverging', ...agreed }",
+    find: "return { type: 'diverging', ...common }",
     replacement: "return { type: 'serve' }",
     scenario: 'cluster',
     seedCountMax: 60,
@@ -59,10 +59,10 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a replica joins the ISR before it has all committed records',
     file: isrChange,
-    find: ` || mustLeave(follower, situation)) return false
+    find: ` || mustLeave(follower, context)) return false
   return (
-    follower.durableOffset >= situation.highWatermark &&
-    follower.durableOffset >= situation.epochStartOffset &&
+    follower.durableOffset >= context.highWatermark &&
+    follower.durableOffset >= context.epochStartOffset &&
 `,
     replacement: `) return false
   return (
@@ -90,8 +90,8 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: "a follower keeps uncommitted records below the leader's log start offset",
     file: fetchCheck,
-    find: 'if (isProven) return undefined',
-    replacement: 'if (isProven || start > 0) return undefined',
+    find: 'if (isVerified) return undefined',
+    replacement: 'if (isVerified || start > 0) return undefined',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/broker/idempotence.test.ts',
@@ -108,8 +108,8 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader that no follower can fetch from never transfers leadership',
     file: leader,
-    find: '= isLong && ',
-    replacement: '= isLong && !isAlone && ',
+    find: '= isOverdue && ',
+    replacement: '= isOverdue && !isIsolated && ',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
@@ -117,8 +117,8 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader transfers leadership although it has the only copy of acks=1 records',
     file: 'src/engine/broker/handlers/produce.ts',
-    find: "if (acks !== 'all') leader.promised",
-    replacement: 'if (acks === 0) leader.promised',
+    find: "if (acks !== 'all') leader.ackedWithoutReplication",
+    replacement: 'if (acks === 0) leader.ackedWithoutReplication',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
@@ -126,7 +126,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a replica fetches before it knows whether its log is from an earlier assignment',
     file: 'src/core/replica/partition.ts',
-    find: 'news.isPresent ? followingOf(registration, this.#localId) : undefined',
+    find: 'update.isUpToDate ? followingOf(registration, this.#localId) : undefined',
     replacement: 'followingOf(registration, this.#localId)',
     scenario: 'groups',
     seedCountMax: 1,
@@ -135,7 +135,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a follower does not report its corrupt log to the leader',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: '...(damagedFrom !== undefined && { isDamaged: true }),',
+    find: '...(corruptFrom !== undefined && { isDamaged: true }),',
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
@@ -144,7 +144,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a corrupt replica stays in the ELR while the high watermark is unknown',
     file: 'src/core/replica/leader.ts',
-    find: 'follower?.isDamaged === true || (follower?.durableOffset',
+    find: 'follower?.isCorrupt === true || (follower?.durableOffset',
     replacement: '(follower?.durableOffset',
     scenario: 'transactions',
     seedCountMax: 1,
@@ -153,7 +153,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a corrupt replica stays in the ISR',
     file: 'src/core/replica/isr-change.ts',
-    find: 'follower.isSuspect || follower.isDamaged',
+    find: 'follower.isSuspect || follower.isCorrupt',
     replacement: 'follower.isSuspect',
     scenario: 'transactions',
     seedCountMax: 1,
@@ -162,7 +162,8 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader whose own log is corrupt lets a follower truncate',
     file: 'src/engine/broker/replica-sessions.ts',
-    find: '    log.damagedFrom() === undefined &&\n',
+    find: `    log.corruptFrom() === undefined &&
+`,
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
@@ -180,7 +181,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'the fetch offset of an empty log is rejected after it was once accepted',
     file: 'src/core/replica/fetch-check.ts',
-    find: 'wasTaken || ',
+    find: 'wasAccepted || ',
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
@@ -189,7 +190,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader with a full disk does not report that it has all committed records',
     file: 'src/engine/partitions/storage-failures.ts',
-    find: "cause.code === 'no-space' && isWhole(hosted)",
+    find: "cause.code === 'no-space' && isIntact(hosted)",
     replacement: 'false',
     scenario: 'counters',
     seedCountMax: 1,
@@ -198,7 +199,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader accepts acks=1 records during a leadership transfer',
     file: 'src/engine/broker/handlers/produce.ts',
-    find: 'if (leader.isHandingOver())',
+    find: 'if (leader.isTransferringLeadership())',
     replacement: 'if (false)',
     scenario: 'cluster',
     seedCountMax: 1,
@@ -207,7 +208,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader transfers leadership while a follower is catching up',
     file: 'src/core/replica/leader.ts',
-    find: 'this.#aloneSinceMs = undefined',
+    find: 'this.#isolatedSinceMs = undefined',
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
@@ -225,7 +226,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader transfers leadership to a replica whose directory is offline',
     file: 'src/core/replica/leader.ts',
-    find: 'serves(brokers(id), directories[at])',
+    find: 'isReplicaOnline(brokers(id), directories[at])',
     replacement: 'brokers(id)?.isActive === true',
     scenario: 'cluster',
     seedCountMax: 1,
@@ -234,7 +235,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader transfers leadership although a controller may be too old to support it',
     file: 'src/engine/broker/isr-changes.ts',
-    find: ' && this.#parts.mayHandOver()',
+    find: ' && this.#deps.mayTransferLeadership()',
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,

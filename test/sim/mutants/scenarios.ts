@@ -64,13 +64,13 @@ export const scenarioMutants: readonly Mutant[] = [
     replacement: `disk.flipBit(path, position, this.#rotRandom.below(8))
       const { scheduler } = this.#cluster
       const foundAtMs = scheduler.nowMs() + 3 * this.#shape.rot.scrubMs
-      this.isRotFound = () => scheduler.nowMs() > foundAtMs`,
+      this.isScrubComplete = () => scheduler.nowMs() > foundAtMs`,
   },
   {
     ...raftDefaults,
     name: 'the scenario corrupts both snapshots of a Raft node',
     file: 'src/sim/raft/raft-damage.ts',
-    find: ' && disk.snapshots().at(-2)?.isDamaged !== true',
+    find: ' && disk.snapshots().at(-2)?.isCorrupt !== true',
     replacement: '',
   },
   {

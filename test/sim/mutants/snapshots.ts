@@ -23,8 +23,8 @@ export const snapshotMutants: readonly Mutant[] = [
     ...defaults,
     name: 'log entries are deleted before a snapshot covers them',
     file: `${core}/snapshots.ts`,
-    find: 'if (mayCut && oldest !== undefined && this.#kept.length >= keptCount) this.#start = oldest',
-    replacement: `if (mayCut && oldest !== undefined)
+    find: 'if (mayTrim && oldest !== undefined && this.#kept.length >= keptCount) this.#start = oldest',
+    replacement: `if (mayTrim && oldest !== undefined)
       this.#start = { ...oldest, endOffset: offset(oldest.endOffset + 1) }`,
   },
   {

@@ -38,22 +38,22 @@ export const storageMutants: readonly Mutant[] = [
     ...defaults,
     name: 'relocated bytes are recorded although their log was truncated meanwhile',
     file: `${storage}/table/log-table.ts`,
-    find: 'const isTaken = mayTake && version === this.version',
-    replacement: 'const isTaken = version >= 0',
+    find: 'const isApplied = mayApply && version === this.version',
+    replacement: 'const isApplied = version >= 0',
   },
   {
     ...defaults,
     name: 'recovery treats journal data that may be only in the page cache as durable',
     file: `${storage}/recovery/recovery.ts`,
-    find: 'await mapBounded(syncsAtOnce, lives, async ({ file }) => file.file.sync())',
+    find: 'await mapBounded(concurrentSyncsMax, lives, async ({ file }) => file.file.sync())',
     replacement: '',
   },
   {
     ...defaults,
     name: 'a journal file is reused before its entries are in the table',
     file: `${storage}/journal/journal-ring.ts`,
-    find: 'if (life.heldCount > 0 || index === this.#lives.length - 1) break',
-    replacement: 'if (index === this.#lives.length - 1) break',
+    find: 'if (life.heldCount > 0 || index === this.#generations.length - 1) break',
+    replacement: 'if (index === this.#generations.length - 1) break',
   },
   {
     ...defaults,
@@ -73,7 +73,7 @@ export const storageMutants: readonly Mutant[] = [
     ...defaults,
     name: 'the directory entry of a new segment file is not synced',
     file: `${storage}/files/segment-files.ts`,
-    find: `      await this.#names.run()
+    find: `      await this.#directorySync.run()
       this.#assertOpen()
     })
     const handle`,
@@ -99,7 +99,7 @@ export const storageMutants: readonly Mutant[] = [
     ...defaults,
     name: 'the numbers of discarded journal groups are reused',
     file: `${storage}/recovery/read-journal.ts`,
-    find: 'nextGroup: Math.max(lastGroup, lastFound, judge.lastSettled) + 1',
+    find: 'nextGroup: Math.max(lastGroup, lastFound, context.lastCheckpointed) + 1',
     replacement: 'nextGroup: lastGroup + 1',
   },
   {
@@ -158,7 +158,7 @@ export const storageMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/reopen.test.ts',
     name: 'truncated records are checkpointed without their truncation',
     file: 'src/engine/storage/log/log-state.ts',
-    find: ' && group > (cut?.group ?? -1)',
+    find: ' && group > (lastTruncation?.group ?? -1)',
     replacement: '',
   },
   {
@@ -166,7 +166,7 @@ export const storageMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/shared-files.test.ts',
     name: 'on a full disk, an evacuation that moved nothing restarts immediately',
     file: 'src/engine/storage/files/shared-space.ts',
-    find: 'isDiskFull ? !this.#isFullAnswered : this.#mayWaste',
+    find: 'isDiskFull ? !this.#isCheckedWhileFull : this.#mayWaste',
     replacement: 'isDiskFull || this.#mayWaste',
   },
   {
@@ -174,17 +174,18 @@ export const storageMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/scrubber.test.ts',
     name: 'truncating a corrupt range marks a log clean even if it was unclean for another reason',
     file: 'src/engine/storage/log/log-state.ts',
-    find: ' && this.#isUncleanByDamage) this.change',
-    replacement: ') this.change',
+    find: `&& this.#isUncleanByCorruption)
+      this.updateRow`,
+    replacement: ') this.updateRow',
   },
   {
     ...defaults,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
     name: 'a broken log is truncated in the table before it is marked unclean',
     file: 'src/engine/storage/recovery/replay.ts',
-    find: '  if (broken.size > 0) await parts',
-    replacement:
-      '  for (const state of broken) await leaveBehind(state, image, parts)\n  if (broken.size > 0) await parts',
+    find: '  if (broken.size > 0) await deps',
+    replacement: `  for (const state of broken) await truncateBrokenLog(state, image, deps)
+  if (broken.size > 0) await deps`,
   },
   {
     ...defaults,
@@ -215,7 +216,7 @@ export const storageMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
     name: 'a gap in the journal remains after the recovery that reported it',
     file: 'src/engine/storage/recovery/recovery.ts',
-    find: 'await settler.settle(holding)',
-    replacement: 'await settler.settle([])',
+    find: 'await checkpointer.checkpoint(holding)',
+    replacement: 'await checkpointer.checkpoint([])',
   },
 ]

@@ -13,8 +13,8 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'stores are restored with the writes of aborted transactions',
     inGate: true,
     file: worker,
-    find: `const isolation = isExact ? 'committed' : 'uncommitted'`,
-    replacement: `const isolation = isExact ? 'uncommitted' : 'committed'`,
+    find: "const isolation = isExactlyOnce ? 'committed' : 'uncommitted'",
+    replacement: "const isolation = isExactlyOnce ? 'uncommitted' : 'committed'",
   },
   {
     ...defaults,
@@ -34,9 +34,9 @@ export const streamsMutants: readonly Mutant[] = [
     ...defaults,
     name: 'the partitions of a closed task are never released',
     file: worker,
-    find: `this.#positions.forget(index)
-    this.#group.letGo(index)`,
-    replacement: 'this.#positions.forget(index)',
+    find: `this.#taskOffsets.remove(index)
+    this.#group.release(index)`,
+    replacement: 'this.#taskOffsets.remove(index)',
   },
   {
     ...defaults,
@@ -51,7 +51,7 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'suppress keeps a session that was extended just before a crash',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',
-    find: 'deleteParts?.(record, streamTimeMs - options.waitMs)',
+    find: 'deleteMergedSessions?.(record, streamTimeMs - options.waitMs)',
     replacement: '',
   },
   {
@@ -107,16 +107,16 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'rows reach the changelog before their output records are acknowledged',
     stagedIn: 'test/unit/engine/streams/kept-state.test.ts',
     file: 'src/engine/streams/logged-rows.ts',
-    find: 'outputs.addRow(row, stage)',
-    replacement: 'outputs.add(row)',
+    find: 'collector.addRow(row, stage)',
+    replacement: 'collector.add(row)',
   },
   {
     ...defaults,
     name: "an idle fenced instance checkpoints past the new owner's changelog records",
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: worker,
-    find: 'isOwn ? known[at] : undefined',
-    replacement: 'known[at]',
+    find: 'ownsEnds ? endOffsets[at] : undefined',
+    replacement: 'endOffsets[at]',
   },
   {
     ...defaults,
@@ -124,7 +124,7 @@ export const streamsMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: worker,
     find: 'if (isLost) await this.#transactions?.abort()',
-    replacement: 'if (isLost) await (leaving.length > 0 && this.#transactions?.abort())',
+    replacement: 'if (isLost) await (revoked.length > 0 && this.#transactions?.abort())',
   },
   {
     ...defaults,
@@ -147,7 +147,7 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'suppress counts a change twice if a crash lost its index entry',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',
-    find: 'if (this.#rows.get(text) === undefined) ',
+    find: 'if (this.#rows.get(sortKey) === undefined) ',
     replacement: '',
   },
   {
@@ -187,7 +187,7 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'pending records are sent while the instance may have been fenced',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/client/produce-sender.ts',
-    find: 'if (this.#right?.isSure() === false) this.#holdUntilConfirmed()',
+    find: 'if (this.#guard?.isConfirmed() === false) this.#holdUntilConfirmed()',
     replacement: '',
   },
   {
@@ -195,25 +195,25 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'a closing instance stops its heartbeats before its last records are sent',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: worker,
-    find: 'await this.#plain?.close()',
-    replacement: 'stopMember.abort(); await this.#plain?.close()',
+    find: 'await this.#atLeastOnceWriter?.close()',
+    replacement: 'stopMember.abort(); await this.#atLeastOnceWriter?.close()',
   },
   {
     ...defaults,
     name: "a commit writes a window's row before its open-window entry",
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/stores/window-store.ts',
-    find: `this.#open?.flush()
+    find: `this.#openWindows?.flush()
     this.rows.flush()`,
     replacement: `this.rows.flush()
-    this.#open?.flush()`,
+    this.#openWindows?.flush()`,
   },
   {
     ...defaults,
     name: "a window's row is evicted from the cache before its open-window entry is written",
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/stores/window-store.ts',
-    find: 'beforeEviction: () => this.#open?.flush(),',
+    find: 'beforeEviction: () => this.#openWindows?.flush(),',
     replacement: '',
   },
   {
@@ -235,8 +235,8 @@ export const streamsMutants: readonly Mutant[] = [
   {
     name: "an open-window entry is deleted before the window's final result is durable",
     file: 'src/core/topology/stores/window-store.ts',
-    find: 'this.#closed.add(text)',
-    replacement: 'this.#open.delete(text)',
+    find: 'this.#closed.add(sortKey)',
+    replacement: 'this.#openWindows.delete(sortKey)',
     scenario: 'streams',
     seedCountMax: 1,
     stagedIn: 'test/unit/core/topology/task.test.ts',

@@ -11,7 +11,7 @@ export const termMutants: readonly Mutant[] = [
     inGate: true,
     firstSeed: 17,
     file: 'src/engine/term/term.ts',
-    find: 'if (this.#newest === undefined || this.#newest.isSettled) read()',
+    find: 'if (this.#newest === undefined || this.#newest.isComplete) read()',
     replacement: 'if (this.#newest === undefined || this.#newest.bytes >= 0) read()',
     scenario: 'counters',
     seedCountMax: 5,
@@ -19,8 +19,8 @@ export const termMutants: readonly Mutant[] = [
   {
     name: 'a write is acknowledged before it is replicated',
     file: 'src/engine/term/term.ts',
-    find: 'committed.then(settle, () => {',
-    replacement: 'Promise.resolve(true).then(settle); committed.catch(() => {',
+    find: 'committed.then(complete, () => {',
+    replacement: 'Promise.resolve(true).then(complete); committed.catch(() => {',
     scenario: 'counters',
     firstSeed: 1000,
     seedCountMax: 10,
@@ -28,16 +28,17 @@ export const termMutants: readonly Mutant[] = [
   {
     name: 'a state machine keeps its state after a truncation below its replayed offset',
     file: 'src/engine/term/machine-replica.ts',
-    find: 'if (!log.goesOnFrom(this.#end, this.#epoch)) this.#forget()',
-    replacement: 'if (!log.goesOnFrom(this.#end, this.#epoch)) this.#end = log.endOffset()',
+    find: 'if (!log.canResumeFrom(this.#end, this.#epoch)) this.#reset()',
+    replacement: 'if (!log.canResumeFrom(this.#end, this.#epoch)) this.#end = log.endOffset()',
     scenario: 'counters',
     seedCountMax: 20,
   },
   {
     name: 'a leader serves reads without confirmation from its followers',
     file: 'src/engine/term/term.ts',
-    find: 'if (!made.isRead || mayBeOld || confirm === undefined) return outcome',
-    replacement: 'if (!made.isRead || !mayBeOld || confirm === undefined) return outcome',
+    find: 'if (!observed.isRead || allowsStale || confirmLeadership === undefined) return outcome',
+    replacement:
+      'if (!observed.isRead || !allowsStale || confirmLeadership === undefined) return outcome',
     scenario: 'counters',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
@@ -63,7 +64,7 @@ export const termMutants: readonly Mutant[] = [
   {
     name: 'a follower with a full disk does not confirm reads',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: "this.log.home().state() === 'full' && isCompacted(this.config()) && !this.#isDropped",
+    find: "this.log.directory().state() === 'full' && isCompacted(this.config()) && !this.#isDropped",
     replacement: 'false',
     scenario: 'counters',
     seedCountMax: 1,
@@ -72,8 +73,8 @@ export const termMutants: readonly Mutant[] = [
   {
     name: 'listing groups waits for an unresponsive follower',
     file: 'src/engine/coordinator/group-coordinator.ts',
-    find: 'const listed = await desk.value.askUnconfirmed(',
-    replacement: 'const listed = await desk.value.ask(',
+    find: 'const listed = await service.value.executeUnconfirmed(',
+    replacement: 'const listed = await service.value.execute(',
     scenario: 'groups',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/term/lists.test.ts',
@@ -81,7 +82,8 @@ export const termMutants: readonly Mutant[] = [
   {
     name: 'listing transactions waits for an unresponsive follower',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
-    find: '        mayBeOld: true,\n',
+    find: `        allowsStale: true,
+`,
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
@@ -90,8 +92,8 @@ export const termMutants: readonly Mutant[] = [
   {
     name: 'a task that arrives late at a semaphore overtakes a waiting one',
     file: 'src/engine/runtime/gate.ts',
-    find: 'this.#work(work).then(',
-    replacement: 'Promise.resolve().then(() => this.#work(work)).then(',
+    find: 'this.#runAndRelease(work).then(',
+    replacement: 'Promise.resolve().then(() => this.#runAndRelease(work)).then(',
     scenario: 'groups',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/runtime/mailbox.test.ts',
@@ -99,8 +101,8 @@ export const termMutants: readonly Mutant[] = [
   {
     name: 'records recovered by reopening a log are not committed until the next append',
     file: 'src/engine/broker/replicas.ts',
-    find: `leader.advance()
-      this.#parts.announcer.moved(hosted)`,
+    find: `leader.advanceHighWatermark()
+      this.#deps.announcer.partitionChanged(hosted)`,
     replacement: '',
     scenario: 'counters',
     seedCountMax: 1,

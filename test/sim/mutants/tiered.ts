@@ -10,7 +10,7 @@ export const tieredMutants: readonly Mutant[] = [
     name: 'brokers delete local records that are not uploaded yet',
     inGate: true,
     file: 'src/engine/tiered/tier-upkeep.ts',
-    find: 'const highWatermark = lesser(leader.highWatermark(), endOf(manifest))',
+    find: 'const highWatermark = minOffset(leader.highWatermark(), endOf(manifest))',
     replacement: 'const highWatermark = leader.highWatermark()',
   },
   {
@@ -24,14 +24,14 @@ export const tieredMutants: readonly Mutant[] = [
     ...defaults,
     name: 'records of open transactions are uploaded',
     file: 'src/engine/tiered/uploader.ts',
-    find: 'const upTo = hosted.lastSureOffset()',
+    find: 'const upTo = hosted.lastDecidedOffset()',
     replacement: 'const upTo = hosted.state.highWatermark()',
   },
   {
     ...defaults,
     name: 'remote reads use the aborted transactions of the local log',
     file: 'src/engine/broker/handlers/fetch.ts',
-    find: 'aborted && isOld ? read.aborted : aborted',
+    find: 'aborted && isRemote ? read.aborted : aborted',
     replacement: 'aborted',
   },
   {
@@ -53,14 +53,14 @@ export const tieredMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a leader that has not read the manifest reports the local start as the log start offset',
     file: 'src/engine/tiered/partition-tier.ts',
-    find: 'return lesser(this.#keeper.copy()?.start ?? offset(0), this.#hosted.log.startOffset())',
+    find: 'return minOffset(this.#manifests.cached()?.start ?? offset(0), this.#hosted.log.startOffset())',
     replacement: 'return this.#hosted.log.startOffset()',
   },
   {
     ...defaults,
     name: 'the objects of failed uploads are never swept',
     file: 'src/engine/tiered/sweeper.ts',
-    find: 'if (this.#turnsLeft-- <= 0) {',
+    find: 'if (this.#runsUntilList-- <= 0) {',
     replacement: 'if (false) {',
   },
   {
@@ -74,8 +74,8 @@ export const tieredMutants: readonly Mutant[] = [
     ...defaults,
     name: 'DeleteRecords does not update the manifest',
     file: 'src/engine/broker/handlers/delete-records.ts',
-    find: 'const why = await old.deleteBefore(start, until.deadlineAtMs)',
-    replacement: 'const why = undefined as string | undefined',
+    find: 'const problem = await remote.deleteBefore(start, until.deadlineAtMs)',
+    replacement: 'const problem = undefined as string | undefined',
   },
   {
     ...defaults,
@@ -89,8 +89,9 @@ export const tieredMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a follower loads producer state from a manifest that it read before a truncation',
     file: 'src/engine/tiered/tier-upkeep.ts',
-    find: 'const cutCount = partition.producers.cutCount()',
-    replacement: 'const cutCount = this.#lookedCutCount = partition.producers.cutCount()',
+    find: 'const truncationCount = partition.producers.generation()',
+    replacement:
+      'const truncationCount = this.#refreshedTruncationCount = partition.producers.generation()',
     stagedIn: 'test/unit/engine/tiered/leaders.test.ts',
   },
   {
@@ -134,8 +135,8 @@ export const tieredMutants: readonly Mutant[] = [
   {
     name: 'a restore gets an acknowledgement for batches that the log rejected',
     file: 'src/engine/broker/handlers/restore-records.ts',
-    find: 'appender.committed(hosted, landed, ',
-    replacement: 'appender.committed(hosted, { ...landed, endOffset: log.endOffset() }, ',
+    find: 'appender.awaitCommit(hosted, appended, ',
+    replacement: 'appender.awaitCommit(hosted, { ...appended, endOffset: log.endOffset() }, ',
     scenario: 'tiered',
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/broker/refused-appends.test.ts',

@@ -25,7 +25,7 @@ export const voterMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a leader that has removed itself does not resign',
     file: `${core}/roles/leader.ts`,
-    find: 'if (isOutside) return this.resign()',
+    find: 'if (isRemoved) return this.resign()',
     replacement: '',
   },
   {
@@ -46,8 +46,8 @@ export const voterMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a new voter does not vote until its own log lists it as a voter',
     file: `${core}/quorum-state.ts`,
-    find: 'return !this.#isHalted && !this.isShortOfMark()',
-    replacement: 'return !this.#isHalted && !this.isShortOfMark() && this.isNeeded()',
+    find: 'return !this.#isHalted && !this.isBelowCommitMark()',
+    replacement: 'return !this.#isHalted && !this.isBelowCommitMark() && this.mayBeVoter()',
   },
   {
     ...defaults,

@@ -1,4 +1,4 @@
-/** Tests `Pace`, which sends records at a steady rate and holds them back until each planned kill has happened. */
+/** Tests `Pacer`, which sends records at a steady rate and holds them back until each planned kill has happened. */
 import { expect, test } from 'vitest'
 import { Pacer } from '../../../scripts/main-job/pace.ts'
 

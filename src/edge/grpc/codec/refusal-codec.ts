@@ -1,5 +1,5 @@
 /**
- * Hand-written codec for `sluice.v1.Refusal`, the error message that produce and fetch responses embed, and the wire
+ * Hand-written codec for `sluice.v1.Rejection`, the error message that produce and fetch responses embed, and the wire
  * numbers of the error codes. A test checks the numbers against the enum in the .proto file.
  */
 import {

@@ -1,4 +1,4 @@
-/** Registers the `sluice.v1.Login` service, whose Authenticate method carries the SASL exchange of a gRPC client. */
+/** Registers the `sluice.v1.SaslExchange` service, whose Authenticate method carries the SASL exchange of a gRPC client. */
 import { type sendUnaryData, type Server, type ServerUnaryCall } from '@grpc/grpc-js'
 import { failureOf } from '../../listener/dispatch.ts'
 import type { GrpcListenerService } from '../service.ts'

@@ -1,4 +1,4 @@
-/** Encodes and decodes the messages of the `sluice.v1.Login` service, for both the client and the server. */
+/** Encodes and decodes the messages of the `sluice.v1.SaslExchange` service, for both the client and the server. */
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { smallRequest } from '../codec/frame.ts'
 import { errorFromWire, errorToWire } from '../mapping/errors.ts'

@@ -1,6 +1,6 @@
 /**
  * The share coordinator (KIP-932) stores share-partition state in the partitions of `__share_group_state` that this
- * broker leads. `ShareStates` makes the decisions.
+ * broker leads. `ShareStateMachine` makes the decisions.
  */
 import { assert } from '../../../base/assert.ts'
 import { type TopicId } from '../../../base/id.ts'

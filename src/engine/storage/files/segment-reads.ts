@@ -41,7 +41,7 @@ export class ReadScheduler {
   }
 
   /**
-   * Reads a range of a file. The result is short only at the end of the file. Rejects with `GateFullError` if too many
+   * Reads a range of a file. The result is short only at the end of the file. Rejects with `SemaphoreFullError` if too many
    * reads are waiting.
    */
   async read(fileId: number, position: number, length: number): Promise<Uint8Array> {

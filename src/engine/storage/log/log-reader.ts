@@ -2,7 +2,7 @@
  * Reads a log's batches from the in-memory tail or from disk. A disk read finds the extents with one table seek
  * (extents without a row yet are known in memory), and issues one file read per contiguous span.
  *
- * Batch headers are checked against the CRC in the extent's row, and bodies against their batch CRC if `provesBodies`
+ * Batch headers are checked against the CRC in the extent's row, and bodies against their batch CRC if `verifiesBodies`
  * is set. If a check or the read fails although the log did not change meanwhile, the data is corrupt. The range is
  * then quarantined before the caller gets the error, so the log can always report it.
  */

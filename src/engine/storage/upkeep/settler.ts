@@ -20,7 +20,7 @@ import { type TableDeps } from '../table/segment-table.ts'
  */
 const roundBytesMax = 1024 * 1024
 /**
- * A round starts when the queued logs together hold 16 × `settleBytes`. With a round per log, a few busy logs cost 75
+ * A round starts when the queued logs together hold 16 × `checkpointBytes`. With a round per log, a few busy logs cost 75
  * fsyncs per second, and the latency at 20,000 records/s on three brokers was 80 to 110 ms instead of 50 to 80 ms.
  */
 const roundThresholdFactor = 16

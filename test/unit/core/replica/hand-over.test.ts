@@ -18,13 +18,11 @@ function isolatedLeader({ elr = [2, 3], minIsr = 2 } = {}): PartitionFixture {
 function transfersAfter(fixture: PartitionFixture, ms = fixture.lagMsMax / 2): boolean {
   const { brokers, lagMsMax } = fixture
   const decide = (): boolean =>
-    fixture
-      .leader()
-      .decideLeadershipTransfer({
-        brokers: (id) => brokers.get(id),
-        nowMs: fixture.nowMs,
-        lagMsMax,
-      })
+    fixture.leader().decideLeadershipTransfer({
+      brokers: (id) => brokers.get(id),
+      nowMs: fixture.nowMs,
+      lagMsMax,
+    })
   if (decide()) return true
   fixture.nowMs += ms
   return decide()

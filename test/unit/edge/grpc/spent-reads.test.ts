@@ -12,7 +12,7 @@ import { bytesPath, serveBytes } from './byte-server.ts'
 const kib = 1024
 const headerBytes = 9
 
-/** A stream tracked by `returnReads`. `deliver` emits a chunk of a 64 KiB read, as Node does. */
+/** A stream tracked by `freeReadBuffers`. `deliver` emits a chunk of a 64 KiB read, as Node does. */
 function watched(): { readonly deliver: (read: Buffer, from: number, to: number) => void } {
   const stream = new Readable({ read: () => undefined })
   freeReadBuffers(stream)

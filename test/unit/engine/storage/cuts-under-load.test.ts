@@ -16,7 +16,7 @@ import {
 
 const host = openSimHost()
 
-/** Runs `work` in a new, formatted `StorageWorld`. */
+/** Runs `work` in a new, formatted `StorageFixture`. */
 async function inWorld(
   seed: number,
   work: (world: StorageFixture) => Promise<void>,

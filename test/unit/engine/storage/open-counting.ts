@@ -2,7 +2,7 @@
 import { type LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import { type StorageFixture } from '../../../../src/sim/storage/storage-world.ts'
 
-/** Opens the directory of a `StorageWorld`. The caller may reset the counters. */
+/** Opens the directory of a `StorageFixture`. The caller may reset the counters. */
 export async function openCounting(world: StorageFixture): Promise<{
   readonly directory: LogDirectory
   readonly calls: { scanCount: number; batchCount: number }
