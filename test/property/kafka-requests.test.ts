@@ -147,8 +147,8 @@ const nonCoordinatorErrors = [2, 5, 6, 7, 8, 19, 20, 41, 55, 56, 74, 75, 95, 98]
 
 function unknownNumbers({ schema: { name }, needs }: KafkaApi, version: number): readonly number[] {
   const isCoordinatorApi = needs.some((api) => {
-    const { service, answeredBy } = operationOf(api)
-    if (answeredBy === 'partition-leader') return false
+    const { service, handledBy } = operationOf(api)
+    if (handledBy === 'partition-leader') return false
     return service === 'Groups' || service === 'Transactions' || api === 'init-producer-id'
   })
   return [

@@ -36,7 +36,7 @@ export type ServiceName =
 export interface Operation<A extends ApiName = ApiName> {
   readonly service: ServiceName
   /** A function if the role depends on the request. */
-  readonly answeredBy: HandlerRole | ((request: Apis[A]['request']) => BrokerRole)
+  readonly handledBy: HandlerRole | ((request: Apis[A]['request']) => BrokerRole)
   /**
    * Clients may send the request to any broker, which forwards it to the controller. Other controller operations are
    * served only on controller listeners.
@@ -49,184 +49,184 @@ export interface Operation<A extends ApiName = ApiName> {
    * of topics, records and ACLs are not idempotent, because a retry could delete something that was created after the
    * first attempt.
    */
-  readonly isRepeatable?: true
+  readonly isIdempotent?: true
 }
 
 const operations = {
-  produce: { service: 'Log', answeredBy: 'partition-leader' },
-  fetch: { service: 'Log', answeredBy: 'partition-leader', isRead: true },
-  'list-offsets': { service: 'Log', answeredBy: 'partition-leader', isRead: true },
-  'offset-for-leader-epoch': { service: 'Log', answeredBy: 'partition-leader', isRead: true },
-  'delete-records': { service: 'Log', answeredBy: 'partition-leader' },
-  'restore-records': { service: 'Log', answeredBy: 'partition-leader' },
-  'describe-producers': { service: 'Log', answeredBy: 'partition-leader', isRead: true },
-  'init-producer-id': { service: 'Log', answeredBy: 'any-broker' },
+  produce: { service: 'Log', handledBy: 'partition-leader' },
+  fetch: { service: 'Log', handledBy: 'partition-leader', isRead: true },
+  'list-offsets': { service: 'Log', handledBy: 'partition-leader', isRead: true },
+  'offset-for-leader-epoch': { service: 'Log', handledBy: 'partition-leader', isRead: true },
+  'delete-records': { service: 'Log', handledBy: 'partition-leader' },
+  'restore-records': { service: 'Log', handledBy: 'partition-leader' },
+  'describe-producers': { service: 'Log', handledBy: 'partition-leader', isRead: true },
+  'init-producer-id': { service: 'Log', handledBy: 'any-broker' },
 
-  'find-coordinator': { service: 'Groups', answeredBy: 'any-broker', isRead: true },
-  'consumer-group-heartbeat': { service: 'Groups', answeredBy: 'group-coordinator' },
-  'streams-group-heartbeat': { service: 'Groups', answeredBy: 'group-coordinator' },
-  'join-group': { service: 'Groups', answeredBy: 'group-coordinator' },
-  'sync-group': { service: 'Groups', answeredBy: 'group-coordinator' },
-  heartbeat: { service: 'Groups', answeredBy: 'group-coordinator' },
-  'leave-group': { service: 'Groups', answeredBy: 'group-coordinator' },
-  'commit-offsets': { service: 'Groups', answeredBy: 'group-coordinator' },
-  'fetch-offsets': { service: 'Groups', answeredBy: 'group-coordinator', isRead: true },
-  'delete-offsets': { service: 'Groups', answeredBy: 'group-coordinator' },
-  'describe-groups': { service: 'Groups', answeredBy: 'group-coordinator', isRead: true },
-  'list-groups': { service: 'Groups', answeredBy: 'group-coordinator', isRead: true },
-  'delete-groups': { service: 'Groups', answeredBy: 'group-coordinator' },
+  'find-coordinator': { service: 'Groups', handledBy: 'any-broker', isRead: true },
+  'consumer-group-heartbeat': { service: 'Groups', handledBy: 'group-coordinator' },
+  'streams-group-heartbeat': { service: 'Groups', handledBy: 'group-coordinator' },
+  'join-group': { service: 'Groups', handledBy: 'group-coordinator' },
+  'sync-group': { service: 'Groups', handledBy: 'group-coordinator' },
+  heartbeat: { service: 'Groups', handledBy: 'group-coordinator' },
+  'leave-group': { service: 'Groups', handledBy: 'group-coordinator' },
+  'commit-offsets': { service: 'Groups', handledBy: 'group-coordinator' },
+  'fetch-offsets': { service: 'Groups', handledBy: 'group-coordinator', isRead: true },
+  'delete-offsets': { service: 'Groups', handledBy: 'group-coordinator' },
+  'describe-groups': { service: 'Groups', handledBy: 'group-coordinator', isRead: true },
+  'list-groups': { service: 'Groups', handledBy: 'group-coordinator', isRead: true },
+  'delete-groups': { service: 'Groups', handledBy: 'group-coordinator' },
 
-  'share-group-heartbeat': { service: 'Queues', answeredBy: 'group-coordinator' },
-  'share-fetch': { service: 'Queues', answeredBy: 'partition-leader' },
-  'describe-share-offsets': { service: 'Queues', answeredBy: 'group-coordinator', isRead: true },
-  'alter-share-offsets': { service: 'Queues', answeredBy: 'group-coordinator' },
+  'share-group-heartbeat': { service: 'Queues', handledBy: 'group-coordinator' },
+  'share-fetch': { service: 'Queues', handledBy: 'partition-leader' },
+  'describe-share-offsets': { service: 'Queues', handledBy: 'group-coordinator', isRead: true },
+  'alter-share-offsets': { service: 'Queues', handledBy: 'group-coordinator' },
   // These go to the leader of the group's `__share_group_state` partition.
-  'claim-share-state': { service: 'Queues', answeredBy: 'partition-leader' },
-  'save-share-state': { service: 'Queues', answeredBy: 'partition-leader' },
-  'reset-share-state': { service: 'Queues', answeredBy: 'partition-leader' },
+  'claim-share-state': { service: 'Queues', handledBy: 'partition-leader' },
+  'save-share-state': { service: 'Queues', handledBy: 'partition-leader' },
+  'reset-share-state': { service: 'Queues', handledBy: 'partition-leader' },
 
   'add-partitions-to-transaction': {
     service: 'Transactions',
-    answeredBy: 'transaction-coordinator',
+    handledBy: 'transaction-coordinator',
   },
-  'add-offsets-to-transaction': { service: 'Transactions', answeredBy: 'transaction-coordinator' },
-  'end-transaction': { service: 'Transactions', answeredBy: 'transaction-coordinator' },
+  'add-offsets-to-transaction': { service: 'Transactions', handledBy: 'transaction-coordinator' },
+  'end-transaction': { service: 'Transactions', handledBy: 'transaction-coordinator' },
   'describe-transactions': {
     service: 'Transactions',
-    answeredBy: 'transaction-coordinator',
+    handledBy: 'transaction-coordinator',
     isRead: true,
   },
   'list-transactions': {
     service: 'Transactions',
-    answeredBy: 'transaction-coordinator',
+    handledBy: 'transaction-coordinator',
     isRead: true,
   },
-  'abort-transaction': { service: 'Transactions', answeredBy: 'transaction-coordinator' },
-  'write-transaction-markers': { service: 'Transactions', answeredBy: 'partition-leader' },
+  'abort-transaction': { service: 'Transactions', handledBy: 'transaction-coordinator' },
+  'write-transaction-markers': { service: 'Transactions', handledBy: 'partition-leader' },
 
-  'list-scheduled': { service: 'Scheduled', answeredBy: 'partition-leader', isRead: true },
-  'change-scheduled': { service: 'Scheduled', answeredBy: 'partition-leader' },
+  'list-scheduled': { service: 'Scheduled', handledBy: 'partition-leader', isRead: true },
+  'change-scheduled': { service: 'Scheduled', handledBy: 'partition-leader' },
   ...schemaOperations,
 
-  'replica-fetch': { service: 'Replication', answeredBy: 'partition-leader' },
+  'replica-fetch': { service: 'Replication', handledBy: 'partition-leader' },
 
-  metadata: { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
-  'describe-configs': { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
-  'describe-features': { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
-  'describe-log-dirs': { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
-  'alter-replica-log-dirs': { service: 'Cluster', answeredBy: 'any-broker', isRepeatable: true },
-  explain: { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
-  'check-rights': { service: 'Cluster', answeredBy: 'any-broker', isRead: true },
+  metadata: { service: 'Cluster', handledBy: 'any-broker', isRead: true },
+  'describe-configs': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
+  'describe-features': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
+  'describe-log-dirs': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
+  'alter-replica-log-dirs': { service: 'Cluster', handledBy: 'any-broker', isIdempotent: true },
+  explain: { service: 'Cluster', handledBy: 'any-broker', isRead: true },
+  'check-rights': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'create-topics': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
-  'delete-topics': { service: 'Cluster', answeredBy: 'active-controller', viaBrokers: true },
+  'delete-topics': { service: 'Cluster', handledBy: 'active-controller', viaBrokers: true },
   'create-partitions': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
   'alter-configs': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
   'elect-leaders': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
   'alter-reassignments': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
   'list-reassignments': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
     isRead: true,
   },
   'unregister-broker': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
   'update-features': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
   'describe-acls': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
     isRead: true,
   },
   'create-acls': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
-  'delete-acls': { service: 'Cluster', answeredBy: 'active-controller', viaBrokers: true },
+  'delete-acls': { service: 'Cluster', handledBy: 'active-controller', viaBrokers: true },
   'describe-users': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
     isRead: true,
   },
   'alter-users': {
     service: 'Cluster',
-    answeredBy: 'active-controller',
+    handledBy: 'active-controller',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
 
-  'start-mirror': { service: 'Mirrors', answeredBy: 'any-broker', isRepeatable: true },
-  'alter-mirror': { service: 'Mirrors', answeredBy: 'active-controller', viaBrokers: true },
-  'describe-mirrors': { service: 'Mirrors', answeredBy: 'any-broker', isRead: true },
-  'report-mirror': { service: 'Mirrors', answeredBy: 'any-broker', isRead: true },
-  'sync-mirror': { service: 'Mirrors', answeredBy: 'active-controller' },
-  'note-copies': { service: 'Mirrors', answeredBy: 'active-controller' },
+  'start-mirror': { service: 'Mirrors', handledBy: 'any-broker', isIdempotent: true },
+  'alter-mirror': { service: 'Mirrors', handledBy: 'active-controller', viaBrokers: true },
+  'describe-mirrors': { service: 'Mirrors', handledBy: 'any-broker', isRead: true },
+  'report-mirror': { service: 'Mirrors', handledBy: 'any-broker', isRead: true },
+  'sync-mirror': { service: 'Mirrors', handledBy: 'active-controller' },
+  'note-copies': { service: 'Mirrors', handledBy: 'active-controller' },
 
-  vote: { service: 'Quorum', answeredBy: 'voter' },
-  'begin-quorum-epoch': { service: 'Quorum', answeredBy: 'voter' },
-  'end-quorum-epoch': { service: 'Quorum', answeredBy: 'voter' },
-  'quorum-fetch': { service: 'Quorum', answeredBy: 'voter' },
-  'fetch-snapshot': { service: 'Quorum', answeredBy: 'voter', isRead: true },
+  vote: { service: 'Quorum', handledBy: 'voter' },
+  'begin-quorum-epoch': { service: 'Quorum', handledBy: 'voter' },
+  'end-quorum-epoch': { service: 'Quorum', handledBy: 'voter' },
+  'quorum-fetch': { service: 'Quorum', handledBy: 'voter' },
+  'fetch-snapshot': { service: 'Quorum', handledBy: 'voter', isRead: true },
   'describe-quorum': {
     service: 'Quorum',
-    answeredBy: 'quorum-leader',
+    handledBy: 'quorum-leader',
     viaBrokers: true,
     isRead: true,
   },
   'add-voter': {
     service: 'Quorum',
-    answeredBy: 'quorum-leader',
+    handledBy: 'quorum-leader',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
   'remove-voter': {
     service: 'Quorum',
-    answeredBy: 'quorum-leader',
+    handledBy: 'quorum-leader',
     viaBrokers: true,
-    isRepeatable: true,
+    isIdempotent: true,
   },
 
-  'register-broker': { service: 'Controller', answeredBy: 'active-controller' },
-  'broker-heartbeat': { service: 'Controller', answeredBy: 'active-controller' },
-  'alter-partition': { service: 'Controller', answeredBy: 'active-controller' },
-  'allocate-producer-ids': { service: 'Controller', answeredBy: 'active-controller' },
+  'register-broker': { service: 'Controller', handledBy: 'active-controller' },
+  'broker-heartbeat': { service: 'Controller', handledBy: 'active-controller' },
+  'alter-partition': { service: 'Controller', handledBy: 'active-controller' },
+  'allocate-producer-ids': { service: 'Controller', handledBy: 'active-controller' },
 } as const satisfies { readonly [A in ApiName]: Operation<A> }
 
 /** The names of the operations whose rows match `Columns`. */
@@ -262,7 +262,7 @@ export function apisHandledBy<Role extends ControllerRole>(
   ...roles: readonly Role[]
 ): readonly HandledBy<Role>[] {
   const hasRole = (api: ApiName): api is HandledBy<Role> =>
-    roles.some((role) => role === operations[api].answeredBy)
+    roles.some((role) => role === operations[api].handledBy)
   return apiNames.filter(hasRole)
 }
 

@@ -202,8 +202,8 @@ export const schemaApis = {
   'take-over-schemas': { request: shape({ isUndone: flag }), response: shape({ isOn: flag }) },
 } as const
 
-const read = { service: 'Schemas', answeredBy: 'any-broker', isRead: true } as const
-const change = { service: 'Schemas', answeredBy: 'any-broker', isRepeatable: true } as const
+const read = { service: 'Schemas', handledBy: 'any-broker', isRead: true } as const
+const change = { service: 'Schemas', handledBy: 'any-broker', isIdempotent: true } as const
 
 /** The rows for `operations.ts`. */
 export const schemaOperations = {
@@ -212,8 +212,8 @@ export const schemaOperations = {
   'check-schema': read,
   'get-schema': read,
   'list-schemas': read,
-  'delete-schemas': { service: 'Schemas', answeredBy: 'any-broker' },
+  'delete-schemas': { service: 'Schemas', handledBy: 'any-broker' },
   'describe-schema-registry': read,
   'configure-schemas': change,
-  'take-over-schemas': { ...change, answeredBy: 'active-controller', viaBrokers: true },
+  'take-over-schemas': { ...change, handledBy: 'active-controller', viaBrokers: true },
 } as const

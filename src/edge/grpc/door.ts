@@ -38,7 +38,10 @@ import { Http2Sessions, type Http2SessionsOptions } from './sessions.ts'
 import { unaryHandler } from './unary.ts'
 import { setSessionLimits, http2ServersOf } from './window.ts'
 
-export interface GrpcServerOptions extends Pick<Http2SessionsOptions, 'holdings' | 'flowControl'> {
+export interface GrpcServerOptions extends Pick<
+  Http2SessionsOptions,
+  'memoryPool' | 'flowControl'
+> {
   readonly service: ListenerService
   /**
    * Largest record batch that any topic can be configured to accept. The frame limit is this or 1 MiB, whichever is

@@ -24,7 +24,7 @@ import { PendingConnections } from './strangers.ts'
 
 export interface SocketListenersOptions extends Pick<
   GrpcServerOptions,
-  'messageBytesMax' | 'isServing' | 'plainDoor'
+  'messageBytesMax' | 'isServing' | 'pubSub'
 > {
   readonly clock: Clock
   readonly telemetry: Telemetry

@@ -164,7 +164,7 @@ export function createSchemaRegistry(deps: RegistryDeps): SchemaRegistry {
 
 interface MirroringDeps extends Omit<
   MirrorDeps,
-  'fenceOffsets' | 'applied' | 'askController' | 'askBroker'
+  'fenceOffsets' | 'applied' | 'callController' | 'callBroker'
 > {
   readonly replicas: Pick<ReplicaManager, 'applied'>
   readonly peerConnections: PeerConnections

@@ -1,7 +1,7 @@
 /**
  * Sends a request that any broker can handle or forward, or one that is meant for a specific broker. Retriable errors
  * are retried until the deadline. A change whose response was lost is retried only if it is idempotent
- * (`isRepeatable`). Otherwise the call fails with an `unknown` outcome.
+ * (`isIdempotent`). Otherwise the call fails with an `unknown` outcome.
  */
 import { type TopicDescription } from '../../core/api/metadata.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -29,7 +29,7 @@ export interface AnyBrokerOptions {
    */
   readonly to?: number | (() => Promise<number>)
   /** Whether the request is safe to retry after a lost response. Default: as declared for the API. */
-  readonly isRepeatable?: boolean
+  readonly isIdempotent?: boolean
 }
 
 /** Tries one broker after another, or only the broker `to`, until one responds. Rejects with `SluiceError`. */
@@ -55,7 +55,7 @@ async function requestWithRetries<A extends AnyBrokerApi>(
     readonly request: Apis[A]['request']
     readonly attempts: { wasResponseLost: boolean }
   },
-  { deadline, to, isRepeatable = operationOf(call.api).isRepeatable === true }: AnyBrokerOptions,
+  { deadline, to, isIdempotent = operationOf(call.api).isIdempotent === true }: AnyBrokerOptions,
 ): Promise<Apis[A]['response']> {
   const { api, request, attempts } = call
   const { clock, entropy } = cluster.ports
@@ -77,7 +77,7 @@ async function requestWithRetries<A extends AnyBrokerApi>(
       if (outcome.ok) return outcome.value
       const { error } = outcome
       const isLost = error.code === 'UNKNOWN_OUTCOME' || error.code === 'BROKER_UNREACHABLE'
-      if (isLost && error.outcome === 'unknown' && isRepeatable) attempts.wasResponseLost = true
+      if (isLost && error.outcome === 'unknown' && isIdempotent) attempts.wasResponseLost = true
       else if (error.outcome === 'unknown' || !error.isRetriable) throw error
       // Keeps the most informative error: a broker's error response says more than an unreachable broker or a timeout.
       const isNoResponse = error.code === 'BROKER_UNREACHABLE' || error.code === 'TIMED_OUT'

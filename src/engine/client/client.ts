@@ -65,7 +65,7 @@ export class ClusterClient {
       clientId: full.clientId,
       bootstrap: bootstrap.addresses,
       connectTimeoutMs: full.connectTimeoutMs,
-      rejectedTimeoutMs: full.refusedTimeoutMs,
+      refusedTimeoutMs: full.refusedTimeoutMs,
     })
     this.admin = new Admin(this.#cluster, full.requestTimeoutMs)
   }

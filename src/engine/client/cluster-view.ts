@@ -77,7 +77,7 @@ export class ClusterView {
   readonly #clientId: string
   readonly #bootstrap: readonly Address[]
   readonly #connectTimeoutMs: number
-  readonly #rejectedTimeoutMs: number
+  readonly #refusedTimeoutMs: number
   readonly #channels = new Map<string, Channel>()
   /** Reference counts of the topics in use. */
   readonly #topicUseCounts = new Map<string, number>()
@@ -96,14 +96,14 @@ export class ClusterView {
       readonly clientId: string
       readonly bootstrap: readonly Address[]
       readonly connectTimeoutMs: number
-      readonly rejectedTimeoutMs?: number
+      readonly refusedTimeoutMs?: number
     },
   ) {
     this.ports = ports
     this.#clientId = options.clientId
     this.#bootstrap = options.bootstrap
     this.#connectTimeoutMs = options.connectTimeoutMs
-    this.#rejectedTimeoutMs = options.rejectedTimeoutMs ?? Infinity
+    this.#refusedTimeoutMs = options.refusedTimeoutMs ?? Infinity
     this.#lifecycle = new Lifecycle(ports.telemetry)
     this.waits = new LongWaits(ports)
     this.passedOver = new IgnoredArguments(ports.telemetry)
@@ -163,7 +163,7 @@ export class ClusterView {
 
   /**
    * Like `refresh`, but retries with backoff until a broker responds or the deadline passes. The initial connection is
-   * also limited to `connectTimeoutMs`, or to `rejectedTimeoutMs` while connections are refused.
+   * also limited to `connectTimeoutMs`, or to `refusedTimeoutMs` while connections are refused.
    */
   async refreshUntilReached(until: Deadline): Promise<void> {
     const { clock, entropy } = this.ports
@@ -181,7 +181,7 @@ export class ClusterView {
         if (error.code !== 'BROKER_UNREACHABLE') throw error
         const pauseMs = backoff.nextMs()
         const isDown = error.cause instanceof TransportFault && error.cause.code !== 'timeout'
-        const giveUpAtMs = isNew && isDown ? startMs + this.#rejectedTimeoutMs : Infinity
+        const giveUpAtMs = isNew && isDown ? startMs + this.#refusedTimeoutMs : Infinity
         if (clock.nowMs() + pauseMs >= Math.min(deadline.atMs, giveUpAtMs)) throw error
         await sleep(clock, pauseMs, deadline.signal)
       }

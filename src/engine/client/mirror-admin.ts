@@ -188,9 +188,9 @@ export class MirrorAdmin {
   async #alter(request: AlterMirrorRequest, options: CallOptions): Promise<readonly string[]> {
     const deadline = this.#deadline(options)
     // A retried restart would delete the mirror topics that were recreated after the first attempt.
-    const isRepeatable = request.action !== 'restart'
+    const isIdempotent = request.action !== 'restart'
     return (
-      await requestAnyBroker(this.#cluster, 'alter-mirror', request, { deadline, isRepeatable })
+      await requestAnyBroker(this.#cluster, 'alter-mirror', request, { deadline, isIdempotent })
     ).topics
   }
 

@@ -95,7 +95,7 @@ export class SchemaRegistry {
   ): Promise<RegistryOutcome<A>> {
     const { metadata, ports } = this.#deps
     const { clock } = ports
-    const { isRead = false, isRepeatable = isRead } = operationOf(api)
+    const { isRead = false, isIdempotent = isRead } = operationOf(api)
     if (
       !(await metadata.published.until(() => this.#isEnabled(), {
         timeout: { clock, ms: takeoverWaitMs },
@@ -111,7 +111,7 @@ export class SchemaRegistry {
       const outcome = await this.#tryOnce(api, request, caller)
       if (outcome.ok || !isRetriable(outcome.code) || request.isPassedOn === true) return outcome
       if (outcomeOf(outcome.code) === 'unknown' && !isRead) unknown = outcome
-      if (unknown !== undefined && !isRepeatable) return unknown
+      if (unknown !== undefined && !isIdempotent) return unknown
       if (!(await retries.backOff())) return unknown ?? outcome
     }
   }

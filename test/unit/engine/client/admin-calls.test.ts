@@ -240,8 +240,8 @@ test.each(['before it happened', 'after it happened'] as const)(
 
 test('only deletions are not retried, because a retry could delete something created since', () => {
   const unrepeatable = apiNames.filter((api) => {
-    const { viaBrokers, isRead, isRepeatable } = operationOf(api)
-    return viaBrokers === true && isRead !== true && isRepeatable !== true
+    const { viaBrokers, isRead, isIdempotent } = operationOf(api)
+    return viaBrokers === true && isRead !== true && isIdempotent !== true
   })
   // Restarting a mirror deletes its mirror topics. The SDK retries the other actions of that request.
   expect(unrepeatable.filter((api) => !api.startsWith('delete-'))).toEqual(['alter-mirror'])

@@ -47,7 +47,7 @@ async function prepare(
     values.map((value) => ({ value })),
   )
   await new ShareMember(client.connection(), 'g', ['jobs']).heartbeat(new AbortController().signal)
-  return async (memberId, { words: acknowledgements = [], ...options } = {}) => {
+  return async (memberId, { acks: acknowledgements = [], ...options } = {}) => {
     const partitions = [{ topicId, partition: partitionIndex(0), acknowledgements }]
     const defaults = { groupId: 'g', memberId, waitMsMax: 100, bytesMax: 1e6, recordCountMax: 500 }
     const leader = nodeId(await cluster.leaderOf('jobs'))
